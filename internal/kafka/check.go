@@ -130,6 +130,7 @@ func assemble(m *module.Module) *assembly {
 			a.add(p, writing, &a.writes)
 		}
 	}
+	a.checkRegistries(m)
 	return a
 }
 

@@ -143,8 +143,8 @@ var owners = []owner{
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/keystore"}, "keys are read in one package"},
 	{"net/http", []string{
 		"invoker", "internal/kafka", "internal/admin/access", "internal/admin/adminapi", "internal/admin", "internal/admin/console",
-		"internal/admin/client", "internal/traces", "statefun", "embedded", "internal/worker/httpout", "internal/worker/httpin",
-	}, "HTTP is called by invoker, by httpout for functions, by kafka for the tokens of its log-in, " +
+		"internal/admin/client", "internal/traces", "statefun", "embedded", "internal/worker/httpout", "internal/worker/httpin", "internal/kafka/registry",
+	}, "HTTP is called by invoker, by httpout for functions, by kafka for the tokens of its log-in, by registry for schemas, " +
 		"by traces for a collector and by the client of the admin API, and served by admin and httpin; adminapi asks other workers, and console asks adminapi"},
 }
 

@@ -19,9 +19,9 @@ var openers = []opener{
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"NewClient", "NewGroupTransactSession"}, []string{"internal/kafka", "internal/kafka/broker"},
 		"clients are opened by kafka.Settings, which knows security and time-outs"},
 	{"net/http", []string{"Client", "Transport", "DefaultClient", "DefaultTransport", "Get", "Head", "Post", "PostForm"},
-		[]string{"invoker", "internal/kafka", "internal/admin/adminapi", "internal/admin/client", "internal/traces", "internal/worker/httpout"},
+		[]string{"invoker", "internal/kafka", "internal/kafka/registry", "internal/admin/adminapi", "internal/admin/client", "internal/traces", "internal/worker/httpout"},
 		"only invoker calls out over HTTP, httpout for functions, kafka for the tokens of its log-in, adminapi to other workers, " +
-			"client to adminapi, and traces to a collector"},
+			"client to adminapi, registry to a schema registry, and traces to a collector"},
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
 		[]string{"invoker", "internal/kafka", "internal/admin/adminapi", "internal/admin/client", "cmd/statefun-kafka", "internal/doctor", "internal/worker/httpout"},
 		"connections are opened by invoker, httpout, kafka, adminapi and its client; doctor and the command line only look whether they could be"},
