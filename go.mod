@@ -11,6 +11,7 @@ require (
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.2
 	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.16 // tests only: names the address of a mock
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2
+	github.com/bufbuild/protocompile v0.14.1 // parses the schemas of topics in Protobuf, which registries give as text
 	github.com/chromedp/cdproto v0.161.4 // tests only, with chromedp
 	github.com/chromedp/chromedp v0.24.8 // tests only: the console in a real browser
 	github.com/cockroachdb/pebble/v2 v2.1.7 // ordered store in pure Go; after a crash it holds a prefix of what was written, also without its write-ahead log
@@ -19,6 +20,7 @@ require (
 	github.com/parquet-go/parquet-go v0.33.0 // exports of states that other programs can read
 	github.com/prometheus/client_golang v1.25.0 // the convention for metrics
 	github.com/prometheus/client_model v0.6.3
+	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // checks what an egress writes against its JSON Schema, in all drafts
 	github.com/spf13/cobra v1.10.2 // the convention for Go command lines
 	github.com/spf13/pflag v1.0.10
 	github.com/twmb/avro v1.11.0 // schemas of topics in Avro; our own reader makes JSON five times as fast
@@ -29,7 +31,7 @@ require (
 	go.opentelemetry.io/proto/otlp v1.9.0 // tests only: decodes the traces that workers send
 	golang.org/x/oauth2 v0.38.0 // finds Google's credentials
 	golang.org/x/sync v0.24.0
-	google.golang.org/protobuf v1.36.12 // protowire for the codec of package protocol; generated messages in tests
+	google.golang.org/protobuf v1.36.12 // protowire for the codec of package protocol; topics in Protobuf; generated messages in tests
 	pgregory.net/rapid v1.3.0 // tests only: random tests against a model, which shrink what fails
 	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS #12 key stores as Java and openssl write them, also RC2 of Java 8; the standard library reads none
 )

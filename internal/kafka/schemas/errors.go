@@ -1,6 +1,10 @@
 package schemas
 
-import "strings"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // maxPath is how many names of fields an error has.
 const maxPath = 20
@@ -31,3 +35,19 @@ func (e *fieldError) Unwrap() error { return e.err }
 
 // inField names the field that err is about.
 func inField(name string, err error) error { return &fieldError{name: name, err: err} }
+
+// inPath names a field in other fields, the outermost first.
+func inPath(path []string, err error) error {
+	for _, name := range slices.Backward(path) {
+		err = inField(cut(name), err)
+	}
+	return err
+}
+
+// cut shortens what a library says, which may quote a whole value.
+func cut(text string) string {
+	if short := fmt.Sprintf("%.300s", text); len(short) < len(text) {
+		return short + "…"
+	}
+	return text
+}

@@ -63,6 +63,10 @@ func Parse(format Format, text string, references []Reference) (*Schema, error) 
 	switch format {
 	case Avro, "":
 		c, err = parseAvro(text, references)
+	case Protobuf:
+		c, err = parseProtobuf(text, references)
+	case JSON:
+		c, err = parseJSONSchema(text, references)
 	default:
 		err = fmt.Errorf("schemas of the format %s are not known", format)
 	}
@@ -112,5 +116,13 @@ func (s *Schema) EncodeKey(dst []byte, key string) ([]byte, error) { return s.en
 
 // Message gives the full name of a value's Protobuf message, and the message without the indexes before it.
 func (s *Schema) Message(value []byte) (fullName string, message []byte, err error) {
-	return "", nil, errors.New("the schema is not in Protobuf")
+	file, is := s.codec.(*protoSchema)
+	if !is {
+		return "", nil, errors.New("the schema is not in Protobuf")
+	}
+	descriptor, message, err := file.message(value)
+	if err != nil {
+		return "", nil, err
+	}
+	return string(descriptor.FullName()), message, nil
 }
