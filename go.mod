@@ -28,6 +28,7 @@ require (
 	github.com/twmb/franz-go/pkg/kadm v1.19.0
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // Kafka in the process, for dev, broker and tests, with faults on demand. Pinned: its API is not stable
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0
+	github.com/twmb/franz-go/pkg/sr v1.9.0 // tests only: a schema registry in the process, with faults on demand
 	go.opentelemetry.io/proto/otlp v1.9.0 // tests only: decodes the traces that workers send
 	golang.org/x/oauth2 v0.38.0 // finds Google's credentials
 	golang.org/x/sync v0.24.0

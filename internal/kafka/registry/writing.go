@@ -25,7 +25,7 @@ type Mismatch struct {
 
 // Error names the schema and the field.
 func (m *Mismatch) Error() string {
-	return fmt.Sprintf("does not fit schema %d of subject %s: %v", m.Schema, m.Subject, m.Err)
+	return fmt.Sprintf("it does not fit schema %d of subject %s: %v", m.Schema, m.Subject, m.Err)
 }
 
 // Unwrap gives what is wrong.

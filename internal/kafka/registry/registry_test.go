@@ -1,0 +1,309 @@
+package registry
+
+import (
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+const patience = 8 * time.Second
+
+func declared(url string, properties ...string) *module.Module {
+	r := module.Registry{ID: "main", URLs: strings.Split(url, ",")}
+	for _, p := range properties {
+		key, value, _ := strings.Cut(p, "=")
+		r.Properties = append(r.Properties, module.Property{Key: key, Value: value})
+	}
+	return &module.Module{Registries: []module.Registry{r}}
+}
+
+func open(t *testing.T, m *module.Module, o Options) *Client {
+	t.Helper()
+	c, err := Open(&m.Registries[0], o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// fake is a registry with the schema "string" as number 1, which counts its requests.
+func fake(t *testing.T, options ...srfake.Option) (*srfake.Registry, *atomic.Int32) {
+	r, requests := srfake.New(options...), &atomic.Int32{}
+	t.Cleanup(r.Close)
+	r.SeedSchema("notes", 1, 1, sr.Schema{Schema: `"string"`})
+	r.Intercept(func(http.ResponseWriter, *http.Request) bool { requests.Add(1); return false })
+	return r, requests
+}
+
+func serve(t *testing.T, handle http.HandlerFunc) string {
+	s := httptest.NewServer(handle)
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// once gives the outcome of one attempt.
+func once(t *testing.T, c *Client, number uint32) error {
+	_, err := c.Waiting(t.Context(), patience).Schema(schemas.ID{Number: number})
+	return err
+}
+
+// settled asks as a reader does, until a schema is not pending any more.
+func settled(t *testing.T, c *Client, number uint32, existed time.Time) error {
+	t.Helper()
+	for began := time.Now(); time.Since(began) < patience; {
+		_, err := c.Lookup(schemas.ID{Number: number}, existed)
+		var p *Pending
+		if !errors.As(err, &p) {
+			return err
+		}
+		p.awaitChange(t.Context())
+	}
+	t.Fatalf("schema %d stays pending", number)
+	return nil
+}
+
+func TestASchemaIsRequestedOnceWithItsReferences(t *testing.T) {
+	t.Parallel()
+	r, requests := fake(t)
+	r.SeedSchema("a/money", 1, 2, sr.Schema{Schema: `{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}`})
+	r.SeedSchema("price", 1, 3, sr.Schema{Schema: `{"type":"record","name":"Price","fields":[{"name":"net","type":"Money"}]}`,
+		References: []sr.SchemaReference{{Name: "Money", Subject: "a/money", Version: 1}}})
+	r.SeedSchema("order", 1, 4, sr.Schema{Schema: `{"type":"record","name":"Order","fields":[{"name":"price","type":"Price"}]}`,
+		References: []sr.SchemaReference{{Name: "Price", Subject: "price", Version: 1}}})
+	c := open(t, declared(r.URL()), Options{})
+	var all sync.WaitGroup
+	for range 20 {
+		all.Go(func() {
+			s, err := c.Waiting(t.Context(), patience).Schema(schemas.ID{Number: 4})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			if text, _, err := s.Decode(nil, []byte{0x0e}, 100); string(text) != `{"price":{"net":{"cents":7}}}` {
+				t.Errorf("%s, %v", text, err)
+			}
+		})
+	}
+	all.Wait()
+	if n := requests.Load(); n != 3 {
+		t.Errorf("%d requests for three schemas", n)
+	}
+}
+
+func TestASchemaIsFoundByItsGUID(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t)
+	seeded, _ := r.GetSchema("notes", 1)
+	guid, err := hex.DecodeString(strings.ReplaceAll(seeded.GUID, "-", ""))
+	if err != nil || len(guid) != 16 {
+		t.Fatalf("GUID %q: %v", seeded.GUID, err)
+	}
+	if _, err := open(t, declared(r.URL()), Options{}).Waiting(t.Context(), patience).Schema(schemas.ID{GUID: [16]byte(guid)}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		status     int
+		body, want string
+		is         error
+	}{
+		{404, `{"error_code":40403,"message":"Schema not found"}`, "same registry", schemas.ErrUnknown},
+		{404, `<html>Not found</html>`, "check its url", schemas.ErrPending},
+		{404, `{"error_code":404}`, "check its url", schemas.ErrPending},
+		{401, `{"error_code":401}`, "basic.auth.user.info", schemas.ErrPending},
+		{403, `{"error_code":40301}`, "allow its user", schemas.ErrPending},
+		{429, ``, "status 429", schemas.ErrPending},
+		{500, `{"error_code":50001,"message":"store\nfailed"}`, `"store\nfailed"`, schemas.ErrPending},
+		{200, `<html>Log in</html>`, "not that of a schema registry", schemas.ErrPending},
+		{200, `{}`, "not that of a schema registry", schemas.ErrPending},
+		{200, `{"schema":"{"}`, "cannot be used", nil},
+		{200, `{"schema":"` + strings.Repeat(" ", answerBytes) + `"}`, "may have 1 MiB", nil},
+	} {
+		url := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(test.status)
+			fmt.Fprint(w, test.body)
+		})
+		err := once(t, open(t, declared(strings.Replace(url, "//", "//ann:secret@", 1)), Options{}), 1)
+		if err == nil || !strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%d %.40s: %v, want %s", test.status, test.body, err, test.want)
+		}
+		for _, kind := range []error{schemas.ErrUnknown, schemas.ErrPending} {
+			if errors.Is(err, kind) != (kind == test.is) {
+				t.Errorf("%d %.40s: %v, want %v", test.status, test.body, err, test.is)
+			}
+		}
+	}
+}
+
+func TestReplicasGetTimeToLearnOfASchema(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t)
+	c, read := open(t, declared(r.URL()), Options{ReplicaLag: time.Hour}), time.Now()
+	once(t, c, 2)
+	if _, err := c.Lookup(schemas.ID{Number: 2}, read); !errors.Is(err, schemas.ErrPending) {
+		t.Errorf("a record that was just read: %v", err)
+	}
+	r.SeedSchema("late", 1, 2, sr.Schema{Schema: `"long"`})
+	if err := settled(t, c, 2, read); err != nil {
+		t.Error(err)
+	}
+	if err := settled(t, c, 3, read.Add(-time.Hour)); !errors.Is(err, schemas.ErrUnknown) {
+		t.Errorf("a record that has waited: %v", err)
+	}
+}
+
+func TestURLsAreTriedInTurn(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t)
+	var failed atomic.Int32
+	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { failed.Add(1); w.WriteHeader(http.StatusBadGateway) })
+	c := open(t, declared(broken+","+r.URL()), Options{})
+	if err := once(t, c, 1); err != nil {
+		t.Error(err)
+	}
+	if err := once(t, c, 2); !errors.Is(err, schemas.ErrUnknown) || failed.Load() != 1 {
+		t.Errorf("%v, after %d requests to the URL that is broken", err, failed.Load())
+	}
+}
+
+func TestThoseWhoNeedAHangingRegistryWaitOnce(t *testing.T) {
+	t.Parallel()
+	c := open(t, declared(serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })), Options{})
+	source, began := c.Waiting(t.Context(), 100*time.Millisecond), time.Now()
+	for range 1000 {
+		if _, err := source.Schema(schemas.ID{Number: 1}); !errors.Is(err, schemas.ErrPending) || time.Since(began) > patience {
+			t.Fatalf("after %s: %v", time.Since(began), err)
+		}
+	}
+}
+
+func TestARotatedPasswordIsReadAgain(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t, srfake.WithAuth("Basic YW5uOm5ldw==")) // ann:new
+	c := open(t, declared(r.URL(), "basic.auth.user.info=ann:old"), Options{
+		Reread: func() (*module.Module, error) {
+			return declared(r.URL(), "schema.registry.basic.auth.user.info=ann:new"), nil
+		},
+	})
+	if err := once(t, c, 1); !errors.Is(err, schemas.ErrPending) {
+		t.Errorf("with the old password: %v", err)
+	}
+	if err := settled(t, c, 1, time.Now()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestARejectedTokenIsReplacedOverTLS(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t, srfake.WithAuth("Bearer token-2"))
+	secure := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if request.Header.Get("target-sr-cluster") != "lsrc-1" {
+			t.Errorf("the headers are %v", request.Header)
+		}
+		r.Handler().ServeHTTP(w, request)
+	}))
+	t.Cleanup(secure.Close)
+	authority := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var tokens atomic.Int32
+	issuer := serve(t, func(w http.ResponseWriter, request *http.Request) {
+		if id, secret, _ := request.BasicAuth(); id == "shop" && secret == "s" {
+			fmt.Fprintf(w, `{"access_token": "token-%d", "expires_in": 3600}`, tokens.Add(1))
+		}
+	})
+	c := open(t, declared(secure.URL, "ssl.ca.location="+authority, "bearer.auth.issuer.endpoint.url="+issuer, "bearer.auth.client.id=shop",
+		"bearer.auth.client.secret=s", "bearer.auth.logical.cluster=lsrc-1"), Options{})
+	if err := settled(t, c, 1, time.Now()); err != nil || tokens.Load() != 2 {
+		t.Errorf("%v, with %d tokens", err, tokens.Load())
+	}
+}
+
+func TestPropertiesAreCheckedWithoutARequest(t *testing.T) {
+	for properties, want := range map[string]string{
+		"basic.auth.user.info=ann":                             "has no password",
+		"basic.auth.user.info=a:b bearer.auth.token=t":         "are both given",
+		"bearer.auth.issuer.endpoint.url=https://id.invalid/t": "needs bearer.auth.client.id",
+		"basic.auth.credentials.source=SASL_INHERIT":           "has no credentials of its own",
+		"basic.auth.user.inf=a:b":                              `did you mean "basic.auth.user.info"`,
+		"auto.register.schemas=true":                           "workers register no schemas",
+	} {
+		m := declared("https://registry.invalid", strings.Fields(properties)...)
+		if said := module.Errors(append(kafka.Check(m), kafka.Warnings(m)...)).Error(); !strings.Contains(said, want) {
+			t.Errorf("%s: %q lacks %q", properties, said, want)
+		}
+	}
+}
+
+func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int32
+	c := open(t, declared(serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		fmt.Fprint(w, `{"schema":"\"long\""}`)
+	})), Options{})
+	for n := range uint32(cached + 10) {
+		if err := errors.Join(once(t, c, 1), once(t, c, n+2)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(c.entries) != cached || requests.Load() != cached+11 {
+		t.Errorf("%d entries after %d requests", len(c.entries), requests.Load())
+	}
+}
+
+func TestANewVersionIsWrittenAfterAMinuteOrWhenTheOldOneDoesNotFit(t *testing.T) {
+	t.Parallel()
+	r, requests := fake(t)
+	c := open(t, declared(r.URL()), Options{})
+	write := func(json string) string {
+		data, err := Writer{Client: c, Since: time.Now()}.Value(t.Context(), "notes", "", []byte(json))
+		if err != nil {
+			return err.Error()
+		}
+		return fmt.Sprint("schema ", data[4])
+	}
+	first := write(`"a"`)
+	r.SeedSchema("notes", 2, 2, sr.Schema{Schema: `["string","boolean"]`})
+	if got := fmt.Sprint(first, write(`"b"`), requests.Load(), write(`true`)); got != "schema 1schema 11schema 2" {
+		t.Errorf("written with %s", got)
+	}
+	if got := write(`[]`); !strings.Contains(got, "does not fit schema 2 of subject notes") {
+		t.Error(got)
+	}
+
+	r.SeedSchema("notes", 3, 3, sr.Schema{Schema: `["string","boolean","long"]`})
+	c.mu.Lock()
+	e := c.entryLocked(key{subject: "notes"})
+	e.asked, e.next = e.asked.Add(-latestFor), time.Time{}
+	c.mu.Unlock()
+	if got := write(`"c"`); got != "schema 2" {
+		t.Errorf("the write has waited for the registry: %s", got)
+	}
+	c.running.Wait()
+	if got := write(`"d"`); got != "schema 3" {
+		t.Errorf("after a minute: %s", got)
+	}
+}
