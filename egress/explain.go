@@ -20,7 +20,7 @@ func (r *Refusal) Topical() bool {
 }
 
 // Fixable tells a refusal that may end without another answer of the function: somebody may create the topic, give the
-// right to write to it, or let it take more.
+// right to write to it, let it take more, or register a schema.
 func (r *Refusal) Fixable() bool {
-	return r.Topical() || r.Reason == TooLarge || r.Reason == KeyRequired
+	return r.Topical() || r.Reason == TooLarge || r.Reason == KeyRequired || r.Reason == NoSchema || r.Reason == SchemaMismatch
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Encode returns the record that a function sends, without a partition. The function gives the key as text, which the format
-// turns into bytes; an empty one means no key. The value is never absent, so a tombstone cannot be sent. It is a view of m.
+// turns into bytes; an empty one means no key. The value is never absent: only WriteSchemas makes tombstones. It is a view of m.
 func Encode(m protocol.EgressMessage, format module.KeyFormat) (*kgo.Record, error) {
 	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
 	if err != nil {
@@ -54,7 +54,7 @@ func key(text string, format module.KeyFormat) ([]byte, error) {
 	switch {
 	case text == "":
 		return nil, nil
-	case format == "" || format == module.KeyText:
+	case format == "" || format == module.KeyText || format == module.KeyRegistry: // the last is left to WriteSchemas
 		return unsafe.Slice(unsafe.StringData(text), len(text)), nil // nobody writes to it
 	}
 	return format.Key(text)

@@ -19,6 +19,8 @@ const (
 	KeyRequired    = "key-required"
 	RefusedByTopic = "refused-by-topic"
 	InvalidRecord  = "invalid-record"
+	NoSchema       = "no-schema"
+	SchemaMismatch = "schema-mismatch"
 )
 
 // A Refusal says that a topic does not take a record.

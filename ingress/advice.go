@@ -15,6 +15,7 @@ import (
 type advice struct {
 	give       func(about, advice string)
 	key, value atomic.Bool // whether there may still be something to say
+	simple     bool        // the values have one of the SDKs' types
 }
 
 // The subjects of advice.
@@ -28,7 +29,8 @@ const (
 func (d *Decoder) Advise(give func(about, advice string)) {
 	d.advice.give = give
 	d.advice.key.Store(d.topic.Format.Key == "" && d.topic.Routes == nil)
-	d.advice.value.Store(d.topic.Format.Value == "" && protocol.IsSimpleType(d.topic.ValueType))
+	d.advice.value.Store(d.topic.Format.Value == "")
+	d.advice.simple = protocol.IsSimpleType(d.topic.ValueType)
 }
 
 // look looks at a record that has become a message.
@@ -45,7 +47,14 @@ func (a *advice) look(r *kgo.Record, valueType string) {
 				r.Partition, r.Offset, len(r.Key), format))
 		}
 	}
-	if a.value.Load() && !protocol.IsSimpleValue(valueType, r.Value) && a.value.Swap(false) {
+	if !a.value.Load() {
+		return
+	}
+	if !a.simple {
+		if known := registryValue(r.Value); known != "" && a.value.Swap(false) {
+			a.give(AboutValues, fmt.Sprintf("the value of partition %d offset %d is passed on unchanged, and %s", r.Partition, r.Offset, known))
+		}
+	} else if !protocol.IsSimpleValue(valueType, r.Value) && a.value.Swap(false) {
 		a.give(AboutValues, fmt.Sprintf("the value of partition %d offset %d is no protobuf message of type %s, so the function reads nothing or something wrong: %s",
 			r.Partition, r.Offset, valueType, looksLike(r.Value)))
 	}

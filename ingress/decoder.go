@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -18,6 +19,7 @@ const (
 	TooLarge      = "too-large"
 	UnknownTarget = "unknown-target"
 	Undecodable   = "undecodable"
+	UnknownSchema = "unknown-schema"
 )
 
 // An Invalid is the reason why a record cannot become a message.
@@ -46,16 +48,22 @@ type Decoder struct {
 	route    Route                        // nil: the module says where records go
 	traced   int                          // see TraceUpTo
 	advice   advice
+
+	schemas      schemas.Source // nil: no format of the topic is registry
+	keys, values schemaSide
 }
 
 // NewDecoder returns the decoder for a topic of an ingress. known reports whether an endpoint serves a function
 // type. An envelope of more than maxBytes would fit no row of the changelog and is refused; 0 means no bound.
 func NewDecoder(in *module.Ingress, topic *module.IngressTopic, known func(protocol.TypeName) bool, maxBytes int) *Decoder {
-	return &Decoder{ingress: in.ID, topic: topic, known: known, maxBytes: maxBytes, value: valueFormat(topic.ValueType, topic.Format.Value)}
+	return &Decoder{
+		ingress: in.ID, topic: topic, known: known, maxBytes: maxBytes, value: valueFormat(topic.ValueType, topic.Format.Value),
+		keys: schemaSide{header: schemas.KeyHeader}, values: schemaSide{header: schemas.ValueHeader},
+	}
 }
 
 // Decode returns one envelope a target, in list order. The error is an *Invalid, and then there are none: a
-// record is taken as a whole or not at all.
+// record is taken as a whole or not at all. The only other error is that of a schema which is not known yet, schemas.ErrPending.
 func (d *Decoder) Decode(r *kgo.Record) ([]protocol.Envelope, error) {
 	return d.DecodeTo(make([]protocol.Envelope, 0, len(d.topic.Targets)), r)
 }
@@ -63,45 +71,72 @@ func (d *Decoder) Decode(r *kgo.Record) ([]protocol.Envelope, error) {
 // DecodeTo is Decode appending to dst, which is returned as it was when there is an error. Nothing of r is kept
 // (it would pin the fetch it came in): key and value are copied, one allocation each, shared by all targets.
 func (d *Decoder) DecodeTo(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
+	value := r.Value
+	if d.topic.Format.Value == module.ValueConnectJSON {
+		value = connectValue(value)
+	}
+	if value == nil && d.topic.Tombstones == module.TombstonesSkip {
+		return dst, nil
+	}
 	if d.route != nil {
 		return d.called(dst, r)
 	}
 	if r.Key == nil && d.topic.Routes == nil {
 		return dst, d.invalid(NoKey, r, "it has no key, and the key is the id of the target: produce it with one")
 	}
-	if r.Value == nil {
+	if value == nil && d.topic.Tombstones != module.TombstonesNull {
 		return dst, d.invalid(Tombstone, r, "it has no value (a tombstone, which says that its key is deleted), and a function needs one: "+
-			"set invalidRecordHandling of the topic to skip, or let the producer write none, as Debezium does with tombstones.on.delete=false")
+			"set tombstones of the topic to skip, or to null if its values are JSON and the function shall get a null")
 	}
 	before := len(dst)
 	dst, err := d.targets(dst, r)
 	if err != nil || len(dst) == before {
 		return dst[:before], err
 	}
-	value := r.Value
+	switch {
+	case value == nil:
+		err = d.complete(dst[before:], r, d.topic.ValueType, jsonNull)
+	case d.topic.Format.Value == module.ValueRegistry:
+		err = d.withSchema(dst[before:], r)
+	default:
+		err = d.withValue(dst[before:], r, value)
+	}
+	if err != nil {
+		return dst[:before], err
+	}
+	return dst, nil
+}
+
+// withValue completes the envelopes of a record whose value needs no schema.
+func (d *Decoder) withValue(envelopes []protocol.Envelope, r *kgo.Record, value []byte) (err error) {
 	if d.value != nil {
-		if value, err = d.value(r.Value); err != nil {
+		if value, err = d.value(value); err != nil {
 			if known := registryValue(r.Value); known != "" {
 				err = errors.New(known)
 			}
-			return dst[:before], d.invalid(Undecodable, r, "its value cannot become a %s: %w", d.topic.ValueType, err)
+			return d.invalid(Undecodable, r, "its value cannot become a %s: %w", d.topic.ValueType, err)
 		}
 	}
+	return d.complete(envelopes, r, d.topic.ValueType, value)
+}
+
+// complete gives the envelopes of a record their message. The value is copied.
+func (d *Decoder) complete(envelopes []protocol.Envelope, r *kgo.Record, typename string, value []byte) error {
 	var carried []protocol.KafkaHeader
 	if d.topic.ForwardHeaders {
 		carried = metadata(r)
 	}
-	size := protocol.SizeIngressInvocation(d.topic.ValueType, value, carried...)
-	if err := d.check(dst[before:], r, size); err != nil {
-		return dst[:before], err
+	size := protocol.SizeIngressInvocation(typename, value, carried...)
+	if err := d.check(envelopes, r, size); err != nil {
+		return err
 	}
-	d.advice.look(r, d.topic.ValueType)
+	d.advice.look(r, typename)
 	trace := d.trace(r, size)
-	invocation := protocol.AppendIngressInvocation(trace.AppendTo(make([]byte, 0, trace.Size()+size)), d.topic.ValueType, value, carried...)
-	for i := before; i < len(dst); i++ {
-		dst[i].Invocation = invocation
+	invocation := protocol.AppendIngressInvocation(trace.AppendTo(make([]byte, 0, trace.Size()+size)), typename, value, carried...)
+	for i := range envelopes {
+		envelopes[i].Invocation = invocation
 	}
-	return dst, nil
+	return nil
 }
 
 // targets appends an envelope without an Invocation for each target of a record.
@@ -112,12 +147,9 @@ func (d *Decoder) targets(dst []protocol.Envelope, r *kgo.Record) ([]protocol.En
 	if len(d.topic.Targets) == 0 {
 		return dst, nil
 	}
-	id, err := d.id(r.Key)
+	id, err := d.id(r)
 	if err != nil {
-		if schema := keySchema(r.Key); schema != 0 {
-			err = fmt.Errorf("its key has %d bytes that are no id: %s", len(r.Key), ofRegistry(schema))
-		}
-		return dst, d.invalid(Undecodable, r, "%w", err)
+		return dst, err
 	}
 	for _, target := range d.topic.Targets {
 		dst = append(dst, protocol.Envelope{Target: protocol.Address{Type: target, ID: id}})
@@ -125,12 +157,22 @@ func (d *Decoder) targets(dst []protocol.Envelope, r *kgo.Record) ([]protocol.En
 	return dst, nil
 }
 
-// id is the id of the target for a key.
-func (d *Decoder) id(key []byte) (string, error) {
-	if d.topic.Format.Key == module.KeyLossyText {
-		return javaString(key), nil
+// id is the id of the target for the key of a record.
+func (d *Decoder) id(r *kgo.Record) (string, error) {
+	switch d.topic.Format.Key {
+	case module.KeyLossyText:
+		return javaString(r.Key), nil
+	case module.KeyRegistry:
+		return d.schemaKey(r)
 	}
-	return d.topic.Format.Key.ID(key)
+	id, err := d.topic.Format.Key.ID(r.Key)
+	if err != nil {
+		if schema := keySchema(r.Key); schema != 0 {
+			err = fmt.Errorf("its key has %d bytes that are no id: %s", len(r.Key), ofRegistry(schema))
+		}
+		return "", d.invalid(Undecodable, r, "%w", err)
+	}
+	return id, nil
 }
 
 // check refuses targets that nobody serves, and messages of that size that no row takes.

@@ -30,7 +30,7 @@ func valueFormat(typename string, format module.ValueFormat) func(value []byte) 
 			}
 			return fromText(typename, text)
 		}
-	case module.ValueJSON:
+	case module.ValueJSON, module.ValueConnectJSON:
 		return func(value []byte) ([]byte, error) {
 			text, err := plainText(value)
 			if err == nil {
@@ -47,6 +47,17 @@ func valueFormat(typename string, format module.ValueFormat) func(value []byte) 
 		}
 	}
 	return nil
+}
+
+var jsonNull = []byte("null")
+
+// connectValue is the JSON of a value that Kafka Connect wrote. It is nil for a tombstone, which older versions write as a null with a schema.
+func connectValue(value []byte) []byte {
+	payload := module.ConnectPayload(bytes.TrimPrefix(value, byteOrderMark))
+	if bytes.Equal(payload, jsonNull) {
+		return nil
+	}
+	return payload
 }
 
 func plainText(value []byte) ([]byte, error) {

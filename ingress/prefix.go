@@ -15,8 +15,8 @@ const (
 	longRegistryPrefix = 1 + 8
 )
 
-// schemaOf is the id of the schema that stands before the data of a key or a value; 0: there is none.
-func schemaOf(b []byte) (schema uint64, data []byte) {
+// prefixOf is the id of the schema that stands before the data of a key or a value; 0: there is none.
+func prefixOf(b []byte) (schema uint64, data []byte) {
 	if len(b) <= registryPrefix || b[0] != 0 {
 		return 0, nil
 	}
@@ -30,9 +30,9 @@ func schemaOf(b []byte) (schema uint64, data []byte) {
 	return binary.BigEndian.Uint64(b[1:]), b[longRegistryPrefix:]
 }
 
-// keySchema is schemaOf for a key, which may be a number too: that of a Java serializer also begins with 0.
+// keySchema is prefixOf for a key, which may be a number too: that of a Java serializer also begins with 0.
 func keySchema(key []byte) uint64 {
-	schema, data := schemaOf(key)
+	schema, data := prefixOf(key)
 	if len(key) == 8 && !isAvroText(data) && !json.Valid(data) {
 		return 0
 	}
@@ -57,19 +57,19 @@ func isAvroText(data []byte) bool {
 func ofRegistry(schema uint64) string {
 	return fmt.Sprintf("it begins with the prefix of a schema registry (schema %d). "+
 		"Such a key changes when its schema gets a new version, and the function then begins without its state: "+
-		"produce the key as text, with StringSerializer, or StringConverter in Kafka Connect", schema)
+		"set keyFormat: registry for the topic", schema)
 }
 
 // registryValue says what to do with a value that a registry's serializer wrote; "" when none did.
 func registryValue(value []byte) string {
-	schema, data := schemaOf(value)
+	schema, data := prefixOf(value)
 	if schema == 0 {
 		return ""
 	}
-	what, otherwise := "data", "produce it without a schema registry"
+	what := "data"
 	if json.Valid(data) {
-		what, otherwise = "JSON", "produce plain JSON, in Kafka Connect with org.apache.kafka.connect.json.JsonConverter"
+		what = "JSON"
 	}
-	return fmt.Sprintf("it is %s behind the prefix of a schema registry (schema %d, %d bytes): %s, "+
-		"or give the topic a valueType of your own and valueFormat: bytes, and let the function decode all of it", what, schema, len(value)-len(data), otherwise)
+	return fmt.Sprintf("it is %s behind the prefix of a schema registry (schema %d, %d bytes): set valueFormat: registry for the topic, "+
+		"or valueFormat: bytes and a valueType of your own if the function decodes it", what, schema, len(value)-len(data))
 }

@@ -49,7 +49,7 @@ func TestValuesOfASchemaRegistryAreNamed(t *testing.T) {
 		value    string
 		want     string
 	}{
-		{"shop/order", module.ValueJSON, jsonSchema, "it is JSON behind the prefix of a schema registry (schema 7, 5 bytes): produce plain JSON"},
+		{"shop/order", module.ValueJSON, jsonSchema, "it is JSON behind the prefix of a schema registry (schema 7, 5 bytes): set valueFormat: registry"},
 		{"shop/order", module.ValueJSON, apicurio, "(schema 7, 9 bytes)"},
 		{protocol.TypeString, module.ValueJSON, avroCarol, "it is data behind the prefix of a schema registry (schema 1, 5 bytes)"},
 		{protocol.TypeInt, module.ValueText, avroCarol, "prefix of a schema registry"},
@@ -65,7 +65,7 @@ func TestValuesOfASchemaRegistryAreNamed(t *testing.T) {
 // An empty value in the place of a tombstone would keep the key in a compacted topic for ever.
 func TestATombstoneIsNotToBecomeAnEmptyValue(t *testing.T) {
 	_, err := formatted("a/b", module.Format{}).Decode(record([]byte("k"), nil))
-	if err == nil || !strings.Contains(err.Error(), "invalidRecordHandling of the topic to skip") || !strings.Contains(err.Error(), "tombstones.on.delete=false") || strings.Contains(err.Error(), "empty value") {
+	if err == nil || !strings.Contains(err.Error(), "tombstones of the topic to skip") || strings.Contains(err.Error(), "empty value") {
 		t.Errorf("%v", err)
 	}
 }

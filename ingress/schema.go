@@ -1,0 +1,171 @@
+package ingress
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// UseSchemas gives a topic with the format registry its schemas, before the first record is decoded.
+func (d *Decoder) UseSchemas(source schemas.Source) { d.schemas = source }
+
+// A schemaSide is the keys or the values of a topic.
+type schemaSide struct {
+	header string
+	last   atomic.Pointer[knownSchema] // most records have the schema of the one before
+}
+
+type knownSchema struct {
+	id schemas.ID
+	*schemas.Schema
+}
+
+// schemaOf finds the schema that the key or the value of a record was written with, and gives the data without its prefix.
+func (d *Decoder) schemaOf(side *schemaSide, r *kgo.Record, data []byte) (*knownSchema, []byte, error) {
+	if d.schemas == nil {
+		return nil, nil, errors.New("the format registry needs a schema registry")
+	}
+	var header []byte
+	for i := range r.Headers {
+		if r.Headers[i].Key == side.header {
+			header = r.Headers[i].Value
+		}
+	}
+	id, rest, err := schemas.Split(data, header)
+	if errors.Is(err, schemas.ErrNoPrefix) {
+		err = fmt.Errorf("%w: %s", err, withoutPrefix(r))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if last := side.last.Load(); last != nil && last.id == id {
+		return last, rest, nil
+	}
+	s, err := d.schemas.Schema(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	known := &knownSchema{id, s}
+	side.last.Store(known)
+	return known, rest, nil
+}
+
+// withoutPrefix says what to do about a record that names no schema.
+func withoutPrefix(r *kgo.Record) string {
+	for _, h := range r.Headers {
+		if strings.HasPrefix(h.Key, "apicurio.") {
+			return "Apicurio's serializer has put it into a header, so set apicurio.registry.headers.enabled=false for the producer"
+		}
+	}
+	return "produce it with the serializer of a schema registry, or give the topic another format than registry"
+}
+
+// within names the schema that data does not fit.
+func (d *Decoder) within(s *knownSchema, err error) error {
+	return fmt.Errorf("schema %s of registry %s: %w", s.id, d.topic.Registry, err)
+}
+
+// schemaKey is the id of the target for a key that has a schema.
+func (d *Decoder) schemaKey(r *kgo.Record) (string, error) {
+	s, data, err := d.schemaOf(&d.keys, r, r.Key)
+	if err != nil {
+		return "", d.undecodable(r, "its key cannot become an id", err)
+	}
+	id, err := s.DecodeKey(data)
+	if err != nil {
+		return "", d.undecodable(r, "its key cannot become an id", d.within(s, err))
+	}
+	return id, nil
+}
+
+// texts keeps buffers for the JSON of values, which is copied into their messages.
+var texts = sync.Pool{New: func() any { return new([]byte) }}
+
+const (
+	// textKept bounds the buffers that are kept.
+	textKept = 1 << 20
+
+	// largestText bounds the JSON of a value if nothing else does: an array of nulls has no bytes in Avro.
+	largestText = 64 << 20
+)
+
+// withSchema completes the envelopes of a record whose value has a schema.
+func (d *Decoder) withSchema(envelopes []protocol.Envelope, r *kgo.Record) error {
+	buffer := texts.Get().(*[]byte)
+	typename, value, err := d.schemaValue(r, buffer)
+	if err != nil {
+		err = d.undecodable(r, "its value cannot become a "+d.topic.ValueType, err)
+	} else {
+		err = d.complete(envelopes, r, typename, value)
+	}
+	if cap(*buffer) <= textKept {
+		texts.Put(buffer)
+	}
+	return err
+}
+
+// schemaValue gives the type and the bytes of a record's message. They may be a view of the buffer or of the record.
+func (d *Decoder) schemaValue(r *kgo.Record, buffer *[]byte) (typename string, value []byte, err error) {
+	s, data, err := d.schemaOf(&d.values, r, r.Value)
+	if err != nil {
+		return "", nil, err
+	}
+	typename = d.topic.ValueType
+	if wanted, is := strings.CutPrefix(typename, module.ProtobufTypes); is {
+		name, message, err := s.Message(data)
+		if err == nil && name != wanted && wanted != "*" {
+			err = fmt.Errorf("it is a %s: correct valueType, or write %s* for all types", name, module.ProtobufTypes)
+		}
+		if err != nil {
+			return "", nil, d.within(s, err)
+		}
+		return module.ProtobufTypes + name, message, nil
+	}
+	limit := largestText
+	if d.maxBytes > 0 {
+		limit = d.maxBytes
+	}
+	value, name, err := s.Decode((*buffer)[:0], data, limit)
+	if errors.Is(err, schemas.ErrTooLarge) {
+		err = fmt.Errorf("%w: its %d bytes become more than the limit of %d: raise max.message.bytes of the internal topics or produce less", err, len(r.Value), limit)
+	}
+	if err != nil {
+		return "", nil, d.within(s, err)
+	}
+	*buffer = value
+	switch {
+	case d.topic.ManyTypes() && name == "":
+		err = errors.New("its type has no name, which a valueType with * needs: give the schema a name or a title, or the topic one valueType")
+	case d.topic.ManyTypes():
+		typename = strings.TrimSuffix(typename, "*") + name
+	case protocol.IsSimpleType(typename):
+		value, err = fromJSON(typename, bytes.TrimSpace(value))
+	}
+	if err != nil {
+		return "", nil, d.within(s, err)
+	}
+	return typename, value, nil
+}
+
+// undecodable makes an invalid record of an error, but for one that only says that the registry has not answered yet.
+func (d *Decoder) undecodable(r *kgo.Record, what string, err error) error {
+	reason := Undecodable
+	switch {
+	case errors.Is(err, schemas.ErrPending):
+		return err
+	case errors.Is(err, schemas.ErrUnknown):
+		reason = UnknownSchema
+	case errors.Is(err, schemas.ErrTooLarge):
+		reason = TooLarge
+	}
+	return d.invalid(reason, r, "%s: %w", what, err)
+}
