@@ -147,7 +147,7 @@ func (w *runningWorker) start(p *partition) error {
 	}
 	view := w.store.Partition(p.id)
 	t := task.New(task.Config{
-		Partition: p.id, Store: view, Registry: w.registry, Ready: w.ready, Held: w.readers.Budget.Add,
+		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
 		MessagesInMemory: w.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
 	})
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now

@@ -98,14 +98,17 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	for _, parcel := range a.Parcels {
 		p.outbox.Put(w.now, a.Target.ID, parcel.Target, parcel.Payload)
 	}
+	for _, m := range a.Mismatches {
+		w.failures.mismatched(a, m, w.now)
+	}
 }
 
 // resend registers the states that a function asks for and sends the same messages once more.
 func (w *runningWorker) resend(a *calls.Answer) {
 	c := a.Call
-	register := w.registry.Register
+	register := w.states.Register
 	if a.Renews {
-		register = w.registry.Renew
+		register = w.states.Renew
 	}
 	news, err := register(c.Target.Type, a.Missing)
 	if err == nil && c.Rounds >= rounds || news == 0 && c.Rounds >= roundsWithoutNews {

@@ -80,6 +80,7 @@ func (w *runningWorker) deadLetterBatch(b *reading.Batch) {
 		}
 	}
 	s.Pass(b.End)
+	w.readers.HoldForSchema(b)
 }
 
 var errOverflow = errors.New("the pending inputs of the partition have reached their limit on disk")

@@ -54,6 +54,8 @@ type Config struct {
 	LookEvery time.Duration
 	// TransactionTimeout is how long the broker leaves a silent transaction open; 0: 15 s.
 	TransactionTimeout time.Duration
+	// ReplicaLag is how long a record waits whose schema the registry does not have; 0: 30 s.
+	ReplicaLag time.Duration
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer

@@ -217,6 +217,15 @@ func mayTakeFewer(err error) bool {
 	return false
 }
 
+// mismatched makes a dead letter of an egress record that does not fit its schema, in the transaction of the rest of its answer.
+func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Time) {
+	if level, hidden := f.lines.level(a.Target.Type, m.Why, now); f.log.Enabled(a.Context, level) {
+		f.log.Log(a.Context, level, "output record does not fit its schema and is dead-lettered", "address", a.Target.String(), "egress", m.Egress,
+			"error", m.Why, "hidden_before", hidden)
+	}
+	f.deadLetters.addMessage(a.Task.Partition, a.Target.Type, f.deadLetters.OfMismatch(a.Target, m.Egress, m.Record, m.Why))
+}
+
 // giveUp ends the messages of a call by policy.
 func (f *callFailures) giveUp(c *dispatch.Call, policy string, err error, now time.Time) {
 	was := f.book.Ended(c.Target)

@@ -36,7 +36,7 @@ func (w *runningWorker) hindered() (why string, since time.Time) {
 	case w.owned.away != nil:
 		return awayText(w.owned.away, "the brokers cannot be reached") + ": " + w.owned.away.Error(), since
 	}
-	return w.separates.away(), since
+	return cmp.Or(w.separates.away(), w.schemaTrouble), since
 }
 
 // hindrances tells of each transaction once, whatever it hides of a topic.

@@ -37,6 +37,7 @@ type housekeeping struct {
 	effects    *nextTransaction
 	level      time.Duration // after which a quiet partition is committed once
 	measure    func()        // sets gauges
+	registries func()        // looks at what waits for schemas
 	trimming   trimming
 	letters    func()      // forgets what became of deleted dead letters
 	leaving    bool        // tasks have sources that the module has no longer
@@ -48,7 +49,7 @@ type housekeeping struct {
 func (w *runningWorker) newHousekeeping() housekeeping {
 	return housekeeping{
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, effects: &w.effects,
-		level: w.plan.TombstoneRetention / levelShare, measure: w.measure, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
+		level: w.plan.TombstoneRetention / levelShare, measure: w.measure, registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
 		trimming: trimming{cluster: w.peers.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources, log: w.log},
 	}
 }
@@ -90,6 +91,7 @@ func (h *housekeeping) keep(now time.Time, transaction *txContent) error {
 	h.dispatcher.CloseRetired()
 	h.dispatcher.HoldOutages(now, h.readers.MayFind)
 	h.readers.Release(now)
+	h.registries()
 	h.measure()
 	return nil
 }

@@ -26,7 +26,7 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	}
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.Module, Routes: w.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.names.mailbox, Partitions: w.plan.Partitions,
-		Log: w.log, Invalid: w.metrics.invalid, Traces: w.Tracer.Propagates(), Loop: seen,
+		Registries: w.registries, Log: w.log, Invalid: w.metrics.invalid, Traces: w.Tracer.Propagates(), Loop: seen,
 	})
 }
 

@@ -43,7 +43,7 @@ func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeN
 			s = view.Standing{Restoring: p != nil || w.owned.assigned[id]}
 			return
 		}
-		s = view.Standing{Ownership: p, States: w.registry.States(fn)} // a revoked partition is ours until its last commit
+		s = view.Standing{Ownership: p, States: w.states.States(fn)} // a revoked partition is ours until its last commit
 	})
 	if errors.Is(err, errNoLoop) {
 		err = view.ErrNotRunning

@@ -113,6 +113,7 @@ func TestEveryMetricIsDocumentedAndEveryDocumentedOneExists(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, setting{partitions: 1}, echo)
 	l.module.HTTPEgresses = []module.HTTPEgress{{ID: testBank, URL: "http://bank.invalid/"}} // nobody asks it
+	l.module.Registries = []module.Registry{{ID: "main", URLs: []string{"http://registry.invalid"}}}
 	book, to := &ledger{seen: map[string]described{}}, collector.Start(t)
 	l.change = func(c *Config) {
 		book.Registerer = c.Registerer

@@ -157,8 +157,8 @@ func (v *version) Apply() {
 	w.dispatcher.Replace(v.endpoints)
 	w.dispatcher.SetLimits(v.after.Application.Limits)
 	for i := range v.after.Endpoints {
-		if e := &v.after.Endpoints[i]; e.Generation == protocol.Generation2 && len(w.registry.States(protocol.TypeName(e.Functions))) == 0 {
-			w.registry.Declare(protocol.TypeName(e.Functions), e.States)
+		if e := &v.after.Endpoints[i]; e.Generation == protocol.Generation2 && len(w.states.States(protocol.TypeName(e.Functions))) == 0 {
+			w.states.Declare(protocol.TypeName(e.Functions), e.States)
 		}
 	}
 	w.calls.SetModule(v.after)

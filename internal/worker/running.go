@@ -54,13 +54,14 @@ type loop struct {
 	messages  *router.Sender // between partitions
 	epoch     epoch
 
-	effects      nextTransaction // of the next transaction
-	committing   *txContent      // the transaction that is on its way, nil: none
-	standstill   standstill
-	now          time.Time
-	housekeeping housekeeping
-	unblocked    time.Time // when messages of sources that leave were sent to disk last
-	end          ending
+	effects       nextTransaction // of the next transaction
+	committing    *txContent      // the transaction that is on its way, nil: none
+	standstill    standstill
+	schemaTrouble string // see awaitedSchema
+	now           time.Time
+	housekeeping  housekeeping
+	unblocked     time.Time // when messages of sources that leave were sent to disk last
+	end           ending
 }
 
 // epoch bounds the calls that rest on one state of the tasks: an abort ends it.
@@ -172,7 +173,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.ApplicationID, Partitions: w.plan.Partitions, Worker: w.names.worker, DeadLetter: w.names.deadLetter, Routes: w.Routes,
-		Router: w.router, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
+		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
 	}
 	if w.WipeOtherCluster && len(w.Brokers) > 0 {
 		a.DevelopmentBroker = w.Brokers[0]

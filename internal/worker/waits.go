@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
@@ -186,6 +187,7 @@ func (b *waitBook) tell(key waitKey, one *wait) {
 type culprit struct {
 	function string // empty: nobody knows one
 	egress   string
+	schema   *registry.Pending
 	calls    int // in flight
 	oldest   time.Time
 	waiting  int64 // bytes of its messages
@@ -198,6 +200,9 @@ func (c culprit) fields(now time.Time) (all []any) {
 	}
 	if c.egress != "" {
 		all = append(all, "egress", c.egress)
+	}
+	if c.schema != nil {
+		all = append(all, "error", c.schema.Error())
 	}
 	if !c.oldest.IsZero() {
 		all = append(all, "oldest_call", now.Sub(c.oldest).Round(time.Millisecond).String())
@@ -244,6 +249,8 @@ func (b *waitBook) blameForTopic(f *reading.Feed) (c culprit, wrong bool) {
 	switch f.Waits() {
 	case reading.WindowFull, reading.BudgetUsed:
 		return c, c.slow(b.now) || b.refuses(name)
+	case reading.SchemaMissing:
+		c.schema = f.Schema()
 	case reading.OutboxFull:
 		c.egress, c.waiting = b.fullest()
 	}
@@ -295,8 +302,9 @@ var waitTexts = map[string]waitText{
 		"let the function end its calls sooner, or raise limits.readBudget"},
 	reading.WindowFull.String(): {"too many records were read above the first one that is not done",
 		"let the function end its calls sooner, or raise limits.recordsPerSource"},
-	reading.BudgetUsed.String():   {"waiting inputs use up the memory for them", "let the function end its calls sooner, run more of it, or raise limits.readBudget"},
-	reading.OutboxFull.String():   {"too many records wait for another cluster", "see whether that cluster takes records, or raise limits.outbox and limits.outboxRows"},
-	reading.DiskFull.String():     {"too many inputs wait on disk", "see why the function does not keep up, or raise limits.pending"},
-	reading.FunctionDown.String(): {"all functions that it feeds are down, and enough waits for them", "see why they do not answer"},
+	reading.BudgetUsed.String():    {"waiting inputs use up the memory for them", "let the function end its calls sooner, run more of it, or raise limits.readBudget"},
+	reading.OutboxFull.String():    {"too many records wait for another cluster", "see whether that cluster takes records, or raise limits.outbox and limits.outboxRows"},
+	reading.DiskFull.String():      {"too many inputs wait on disk", "see why the function does not keep up, or raise limits.pending"},
+	reading.SchemaMissing.String(): {"its next record needs a schema that the registry has not given", "check the registry with statefun-kafka doctor"},
+	reading.FunctionDown.String():  {"all functions that it feeds are down, and enough waits for them", "see why they do not answer"},
 }

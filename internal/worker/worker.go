@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
@@ -31,9 +32,10 @@ type Worker struct {
 	control      *operate.Control // for operators
 	book         *failures.Book   // of the addresses that fail
 	events       *events.Log
-	callers      invoker.Shared                          // what all callers of functions share
-	destinations []destination                           // of the outbox
-	ingresses    []*separate                             // with readers of their own
+	callers      invoker.Shared // what all callers of functions share
+	destinations []destination  // of the outbox
+	ingresses    []*separate    // with readers of their own
+	registries   registry.Clients
 	web          *httpin.Service                         // for web clients
 	watcher      func(*runningWorker) membership.Watcher // the worker for the watch over others
 	posts        chan func()                             // for the loop
@@ -43,7 +45,7 @@ type Worker struct {
 	// The loop's alone from then on.
 	partitions partitions // none yet
 	dispatcher *dispatch.Dispatcher
-	registry   *task.Registry // of the states that functions have
+	states     *task.Registry // of the states that functions have
 }
 
 // New checks the configuration; nothing is opened before Run.
@@ -72,12 +74,15 @@ func New(c Config) (*Worker, error) {
 	if w.ingresses, err = w.findIngresses(); err != nil {
 		return nil, err
 	}
+	if w.registries, err = w.openRegistries(); err != nil {
+		return nil, err
+	}
 	bodies := invoker.NewBodies(c.Module.Application.Limits.AnswerBytes)
 	w.callers = invoker.Shared{Metrics: invoker.NewMetrics(c.Registerer), Bodies: bodies, Log: w.log, Failed: w.attemptFailed, Changed: w.circuitChanged}
 	if w.dispatcher, err = w.openEndpoints(); err != nil {
 		return nil, err
 	}
-	w.registry = declaredStates(w.dispatcher)
+	w.states = declaredStates(w.dispatcher)
 	w.web, err = w.newWeb()
 	return w, err
 }
@@ -138,6 +143,7 @@ func (w *Worker) Run(ctx context.Context) (err error) {
 func (w *Worker) close(f *found) {
 	w.clients.hangUp() // BEFORE the clients are closed, each of which would bid its brokers farewell, for a second if they are silent
 	w.dispatcher.Close()
+	w.registries.Close()
 	if r := w.running.Load(); r != nil {
 		r.services.close()
 		r.outbox.Close()

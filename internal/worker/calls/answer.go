@@ -28,9 +28,12 @@ type Answer struct {
 	Ended   time.Time
 	Size    int // bytes of the answer's body, which its effects share
 
+	Mismatches []Mismatch // for the dead-letter topic, in the transaction
+
 	Bulky bool // the function writes much while others write little, see Inbox
 
-	measured bool // see CheckLarge
+	measured bool      // see CheckLarge
+	written  time.Time // when the first record was written with a schema
 }
 
 // ErrRefused marks an answer that was refused as a whole.

@@ -8,6 +8,7 @@
 //	declared.go a function that declares other states than before
 //	answer.go   the effects of an answer, and what is refused; egress.go: those for egresses; large.go: those that fit only compressed
 //	identity.go the ids of what a function sends
+//	schemas.go  writes records with the schemas of a registry
 //	topics.go   looks up the topics that records go to
 //	trace.go    the trace that a call and what it sends belong to
 //	inbox.go    answers that wait for the loop
@@ -23,6 +24,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
@@ -44,6 +46,8 @@ type Config struct {
 	// Catalog knows the topics of egresses, and Learn looks up one that it does not know.
 	Catalog *egress.Catalog
 	Learn   func(ctx context.Context, topic string) error
+	// Registries have the schemas of egresses.
+	Registries registry.Clients
 	// Salt chooses the partition of egress records without a key, another for each transaction.
 	Salt *atomic.Uint32
 	Log  *slog.Logger

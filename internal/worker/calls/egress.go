@@ -24,6 +24,7 @@ type target struct {
 	into         string // a topic for all records; empty: each names its own
 	keys         module.KeyFormat
 	terms        *egress.Terms
+	schemas      *module.Egress // nil: it has no schema registry
 }
 
 // SetModule takes the egresses and sinks of another version of the module. Any goroutine may call it.
@@ -38,6 +39,9 @@ func targets(m *module.Module) map[protocol.TypeName]*target {
 	for i := range m.Egresses {
 		e := &m.Egresses[i]
 		all[e.ID] = &target{name: e.ID.String(), otherCluster: e.OtherCluster != nil, into: e.IntoTopic, keys: e.Format.Key, terms: egress.TermsOf(e.Properties)}
+		if e.Format.UsesRegistry() {
+			all[e.ID].schemas = e
+		}
 	}
 	for i := range m.HTTPEgresses {
 		e := &m.HTTPEgresses[i]
@@ -91,18 +95,28 @@ func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error 
 			}
 			continue
 		}
-		r, err := egress.Encode(*m, to.keys)
-		if err != nil {
-			return err
-		}
-		if to.into != "" {
-			r.Topic = to.into
-		}
-		if err := c.pack(a, to, r); err != nil {
+		if err := c.packRecord(a, to, m); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// packRecord makes a record of a message to a Kafka egress.
+func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage) error {
+	r, err := egress.Encode(*m, to.keys)
+	if err != nil {
+		return err
+	}
+	if to.schemas != nil {
+		if send, err := c.writeSchemas(a, to, r); !send {
+			return err
+		}
+	}
+	if to.into != "" {
+		r.Topic = to.into
+	}
+	return c.pack(a, to, r)
 }
 
 // pack puts an egress record into an answer: for the transaction, or as a parcel when its egress is on another cluster.

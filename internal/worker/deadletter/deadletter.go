@@ -1,7 +1,7 @@
 // Package deadletter builds the records of the dead-letter topic, reads them, and replays or drops them for operators.
 //
-// There is one for each ingress record that cannot become a message, for each message of a function that was given up, and
-// for each row of the outbox that its target refuses for good. It has the key, the value and the headers of what it is of,
+// There is one for each ingress record that cannot become a message, for each message of a function that was given up, for
+// each egress record that does not fit its schema, and for each row of the outbox that its target refuses for good. It has the key, the value and the headers of what it is of,
 // as far as there are any, and headers of the worker behind them that say why and from where.
 //
 // Letters are what operators see and change of them: list.go has the pages, treat.go replays or drops one, message.go says what a letter
@@ -101,6 +101,17 @@ func (t *Topic) OfFailed(d task.Dropped, was failures.Address, reason string, er
 			header(HeaderLastFailure, was.Last.At.UTC().Format(timeFormat)), header(HeaderLastError, was.Last.Error))
 	}
 	return letter
+}
+
+// OfMismatch returns the dead-letter record of an egress record that does not fit its schema, with the JSON that the function gave.
+func (t *Topic) OfMismatch(sender protocol.Address, egressName string, r *kgo.Record, why error) *kgo.Record {
+	headers := slices.DeleteFunc(slices.Clone(r.Headers), func(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, HeaderPrefix) })
+	if !r.Timestamp.IsZero() {
+		headers = append(headers, timestamp(r.Timestamp))
+	}
+	return &kgo.Record{Topic: t.Name, Key: r.Key, Value: r.Value, Headers: append(headers,
+		header(HeaderReason, egress.SchemaMismatch), header(HeaderDetail, brief(why)), header(HeaderEgress, egressName), header(HeaderTopic, r.Topic),
+		header(HeaderAddress, sender.String()), header(HeaderApplication, t.Application))}
 }
 
 // Target is where a row of the outbox was to go.

@@ -21,7 +21,7 @@ const (
 	HeaderDetail      = HeaderPrefix + "detail"      // the error
 	HeaderApplication = HeaderPrefix + "application" // the application's id
 
-	HeaderTopic     = HeaderPrefix + "topic"     // of the ingress record; of a record for another cluster: where it was to go
+	HeaderTopic     = HeaderPrefix + "topic"     // of the ingress record; of an egress record: where it was to go
 	HeaderPartition = HeaderPrefix + "partition" // of the ingress record
 	HeaderOffset    = HeaderPrefix + "offset"    // of the ingress record
 	HeaderTimestamp = HeaderPrefix + "timestamp" // of the record; see timeFormat
@@ -32,7 +32,7 @@ const (
 	HeaderLastFailure  = HeaderPrefix + "last-failure"  // when the last of them failed
 	HeaderLastError    = HeaderPrefix + "last-error"    // why
 
-	HeaderAddress       = HeaderPrefix + "address"        // of the function that a message was for
+	HeaderAddress       = HeaderPrefix + "address"        // of the function that a message was for, or that sent a record which does not fit its schema
 	HeaderEgress        = HeaderPrefix + "egress"         // the egress or sink that a record was for
 	HeaderEgressCluster = HeaderPrefix + "egress-cluster" // the address of the egress' cluster
 	HeaderType          = HeaderPrefix + "type"           // of the value, where it is what a function sent to a sink

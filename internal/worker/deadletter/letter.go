@@ -24,6 +24,7 @@ type Letter struct {
 
 	Target    *protocol.Address // of a message
 	Egress    string            // the egress or sink that a record was for
+	Sender    string            // the address that sent a record which does not fit its schema
 	Origin    *task.Origin      // of an ingress record; nil: not known
 	Timestamp time.Time         // of the record that it is of; zero: not known
 	LeftOut   int               // bytes of the value, if the topic did not take it
@@ -55,9 +56,12 @@ func Parse(r *kgo.Record) Letter {
 	l.Attempts, l.FirstError, l.LastError = int(number(HeaderAttempts)), texts[HeaderFirstError], texts[HeaderLastError]
 	l.FirstFailure, l.LastFailure = moment(HeaderFirstFailure), moment(HeaderLastFailure)
 	if name, is := strings.CutSuffix(texts[HeaderAddress], "/"+string(r.Key)); is { // a message has the id as its key
-		if strings.Contains(name, "/") {
+		if strings.Contains(name, "/") && l.Egress == "" {
 			l.Target = &protocol.Address{Type: protocol.SplitTypeName(name), ID: string(r.Key)}
 		}
+	}
+	if l.Egress != "" {
+		l.Sender = texts[HeaderAddress]
 	}
 	if texts[HeaderOffset] != "" && l.Egress == "" {
 		l.Origin = &task.Origin{Topic: texts[HeaderTopic], Partition: int32(number(HeaderPartition)), Offset: number(HeaderOffset)}

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -24,6 +25,7 @@ type Letters struct {
 	Module      *module.Module
 	Router      *router.Router
 	Routes      map[protocol.TypeName]ingress.Route // of the program that the worker is in
+	Registries  registry.Clients
 	Sizes       *recordsize.Limits
 	Cluster     *cluster.Client
 	Store       *state.Store

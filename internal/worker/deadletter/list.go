@@ -86,7 +86,7 @@ func (l *Letters) show(found *Letter) (control.DeadLetter, error) {
 	r := found.Record
 	at := control.LetterPosition{Partition: r.Partition, Offset: r.Offset}
 	d := control.DeadLetter{
-		LetterPosition: at, Time: r.Timestamp, Reason: found.Reason, Detail: found.Detail, Key: string(r.Key), Egress: found.Egress,
+		LetterPosition: at, Time: r.Timestamp, Reason: found.Reason, Detail: found.Detail, Key: string(r.Key), Egress: found.Egress, From: found.Sender,
 		Origin: (*control.Origin)(found.Origin), Headers: make([]control.Header, 0, len(found.Headers)),
 		Value: control.Value{Size: max(len(r.Value), found.LeftOut), Bytes: r.Value},
 	}

@@ -4,18 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
 
+// schemaPatience is how long an operator waits for a schema registry.
+const schemaPatience = 2 * time.Second
+
 // messagesOf are what a letter becomes when it is replayed.
 func (l *Letters) messagesOf(ctx context.Context, letter *Letter) (messages []protocol.Envelope, err error) {
 	switch {
+	case letter.Reason == egress.SchemaMismatch:
+		return nil, fmt.Errorf("%w: it is output for %s that did not fit its schema: correct it, write it with statefun-kafka send, then drop it",
+			control.ErrInvalid, letter.Egress)
 	case letter.Egress != "":
 		return nil, fmt.Errorf("%w: it was on its way to %s, which refused it for good: write its value there yourself, then drop it", control.ErrInvalid, letter.Egress)
 	case letter.LeftOut > 0 && letter.Origin != nil:
@@ -53,7 +62,7 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 		Partition: letter.Origin.Partition, Offset: letter.Origin.Offset, Timestamp: letter.Timestamp,
 		Key: letter.Record.Key, Value: letter.Record.Value, Headers: letter.Headers,
 	}
-	decoder := l.decoderOf(letter.Origin, r)
+	decoder := l.decoderOf(ctx, letter.Origin, r)
 	if decoder == nil {
 		return nil, fmt.Errorf("%w: it comes from topic %s, which is no ingress of the module any more: send the message again yourself, then drop it",
 			control.ErrInvalid, letter.Origin.Topic)
@@ -77,6 +86,9 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	if errors.Is(err, schemas.ErrPending) {
+		return nil, fmt.Errorf("%w: it cannot be decoded now, try again later: %w", control.ErrConflict, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: it still cannot become a message: %w", control.ErrInvalid, err)
 	}
@@ -87,7 +99,7 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 }
 
 // decoderOf is the decoder for a topic as the application names it, nil if it reads no such topic. The record gets the topic's own name.
-func (l *Letters) decoderOf(from *task.Origin, r *kgo.Record) *ingress.Decoder {
+func (l *Letters) decoderOf(ctx context.Context, from *task.Origin, r *kgo.Record) *ingress.Decoder {
 	for i := range l.Module.Ingresses {
 		in := &l.Module.Ingresses[i]
 		for j := range in.Topics {
@@ -98,6 +110,9 @@ func (l *Letters) decoderOf(from *task.Origin, r *kgo.Record) *ingress.Decoder {
 			d := ingress.NewDecoder(in, &in.Topics[j], l.Router.Known, l.Sizes.Largest())
 			if in.Routed {
 				d.RouteBy(l.Routes[in.ID])
+			}
+			if client := l.Registries[in.Topics[j].Registry]; client != nil {
+				d.UseSchemas(client.Waiting(ctx, schemaPatience))
 			}
 			return d
 		}

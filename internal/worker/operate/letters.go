@@ -12,7 +12,7 @@ func (c *Control) letters() *deadletter.Letters {
 	m, _ := c.loop.Module()
 	return &deadletter.Letters{
 		Topic: c.app.DeadLetter, Application: c.app.ID, Count: c.app.Partitions, Module: m, Router: c.app.Router, Routes: c.app.Routes,
-		Sizes: c.app.Sizes, Cluster: c.app.Cluster, Store: c.app.Store, Loop: letterLoop{c.loop, c},
+		Registries: c.app.Registries, Sizes: c.app.Sizes, Cluster: c.app.Cluster, Store: c.app.Store, Loop: letterLoop{c.loop, c},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -115,8 +116,9 @@ type Application struct {
 	DevelopmentBroker string
 	Routes            map[protocol.TypeName]ingress.Route // of the program that the worker is in
 
-	Router  *router.Router
-	Sizes   *recordsize.Limits
-	Cluster *cluster.Client
-	Store   *state.Store
+	Router     *router.Router
+	Registries registry.Clients
+	Sizes      *recordsize.Limits
+	Cluster    *cluster.Client
+	Store      *state.Store
 }

@@ -13,6 +13,9 @@ type Batch struct {
 	Envelopes []protocol.Envelope // of all records, in their order
 	End       int64               // the source was read up to here
 	Bytes     int                 // of keys and values
+
+	highWatermark int64       // of the source, as the fetch has told it
+	wait          *schemaWait // why the batch ends before a record; nil: it does not
 }
 
 // Record is one record of a batch: its envelopes are the next Messages of the batch.

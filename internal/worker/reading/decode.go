@@ -23,7 +23,7 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 		return nil
 	}
 	b := &Batch{
-		Feed: f, End: p.Records[len(p.Records)-1].Offset + 1,
+		Feed: f, End: p.Records[len(p.Records)-1].Offset + 1, highWatermark: p.HighWatermark,
 		Records: make([]Record, 0, len(p.Records)), Envelopes: make([]protocol.Envelope, 0, len(p.Records)),
 	}
 	for rest := p.Records; len(rest) > 0; {
@@ -34,7 +34,9 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 		}
 	}
 	for _, record := range p.Records {
-		b.Bytes += len(record.Key) + len(record.Value)
+		if record.Offset < b.End {
+			b.Bytes += len(record.Key) + len(record.Value)
+		}
 	}
 	f.next = b.End
 	return b
@@ -73,8 +75,7 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 			if records[next].Attrs.IsControl() {
 				continue
 			}
-			before := len(b.Envelopes)
-			if err := b.decodeRecord(records[next]); !r.accept(b, records[next], before, err) {
+			if !r.take(ctx, b, records[next]) {
 				break
 			}
 		}
@@ -98,6 +99,16 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 		return nil, false
 	}
 	return records[next+1:], false
+}
+
+// take puts a record into a batch. It reports false if the batch ends before it.
+func (r *reader) take(ctx context.Context, b *Batch, record *kgo.Record) bool {
+	before := len(b.Envelopes)
+	if b.Feed.schemas == nil {
+		return r.accept(b, record, before, b.decodeRecord(record))
+	}
+	decoded, err := r.decodeWithSchemas(ctx, b, record)
+	return decoded && r.accept(b, record, before, err)
 }
 
 // errRouteGoexit is what is wrong with a record whose route ended the goroutine on which it was called.

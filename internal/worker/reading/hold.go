@@ -14,17 +14,18 @@ type Reason uint8
 
 // The reasons, in the order in which they are looked at.
 const (
-	NoReason     Reason = iota // it is fetched
-	WindowFull                 // too many records lie between its position and what was read
-	BudgetUsed                 // waiting messages use up the read budget
-	OutboxFull                 // too many records wait for other clusters
-	DiskFull                   // too many messages of its partition wait on disk
-	FunctionDown               // all functions that it feeds are down, and enough waits for them
+	NoReason      Reason = iota // it is fetched
+	WindowFull                  // too many records lie between its position and what was read
+	BudgetUsed                  // waiting messages use up the read budget
+	OutboxFull                  // too many records wait for other clusters
+	DiskFull                    // too many messages of its partition wait on disk
+	FunctionDown                // all functions that it feeds are down, and enough waits for them
+	SchemaMissing               // its next record needs a schema that the registry has not given yet
 )
 
 // String is the reason as metrics and logs name it.
 func (r Reason) String() string {
-	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down"}[r]
+	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema"}[r]
 }
 
 const (
@@ -45,6 +46,7 @@ const (
 func (rs *Readers) Hold(b *Batch) {
 	f := b.Feed
 	f.brought += b.Bytes
+	rs.HoldForSchema(b)
 	if f.waits != NoReason {
 		return
 	}
@@ -81,6 +83,9 @@ func (rs *Readers) Release(now time.Time) {
 
 // stillWaits is why a source waits on. Now and then it is read although its functions refuse every call.
 func (rs *Readers) stillWaits(f *Feed, now time.Time) Reason {
+	if f.needsSchema() {
+		return SchemaMissing
+	}
 	why := rs.mustWait(f, continueBelow)
 	if why == FunctionDown && !now.Before(f.tryAt) && slices.ContainsFunc(f.targets, rs.RefusesAll) {
 		return NoReason
@@ -91,7 +96,7 @@ func (rs *Readers) stillWaits(f *Feed, now time.Time) Reason {
 // Busy reports whether sources wait, or messages are to be copied: then Relieve and Release are to be called soon.
 func (rs *Readers) Busy() bool { return rs.busy }
 
-// Waiting counts the sources that are not fetched because something is full.
+// Waiting counts the sources that are not fetched because something is full, or a schema is missing.
 func (rs *Readers) Waiting() (n int) {
 	for f := range rs.Feeds() {
 		if f.waits != NoReason {

@@ -60,6 +60,10 @@ type reader struct {
 	recordSize int64 // of the records that were polled last, see weigh
 	polled     int64 // bytes of the last poll
 	used       int64 // of the read budget after it, see rest
+
+	// Of the current poll, see schemas.go.
+	awaited time.Duration
+	rewinds map[string]map[int32]kgo.EpochOffset
 }
 
 // kind says what a reader reads.
@@ -163,7 +167,7 @@ func (r *reader) run(ctx context.Context) {
 		r.weigh(fetches)
 		fetches.EachError(func(topic string, partition int32, err error) { r.fault(ctx, topic, partition, err) })
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if len(p.Records) == 0 || r.changed {
+			if len(p.Records) == 0 || r.changed || r.stopped(p.Topic, p.Partition) {
 				return
 			}
 			b := r.decode(ctx, p)
@@ -178,6 +182,7 @@ func (r *reader) run(ctx context.Context) {
 		if ctx.Err() != nil || r.changed || r.failed { // in this order: a route that was left behind may still set the last
 			return
 		}
+		r.rewind()
 		if rest := r.rest(); rest > 0 {
 			kafka.Pause(ctx, rest)
 		}

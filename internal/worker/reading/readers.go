@@ -14,6 +14,7 @@
 //	a topic that brings much               is read by a client of its own, because topics with few records would wait for its fetches (aside.go)
 //	a topic whose targets are computed     may feed any function. It waits when the whole budget is used, or a function uses up limits.pending
 //	all topics feed the same functions     they wait together, when the whole budget is used
+//	a record whose schema is not known     stops its partition, and no other (schemas.go)
 package reading
 
 import (
@@ -30,6 +31,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -41,6 +43,7 @@ type Config struct {
 	Module     *module.Module
 	Routes     map[protocol.TypeName]ingress.Route // of the ingresses that the program routes
 	Router     *router.Router
+	Registries registry.Clients
 	Sizes      *recordsize.Limits
 	Mailbox    string // topic
 	Partitions int32  // of the application
@@ -208,13 +211,15 @@ type Feed struct {
 	targets []protocol.TypeName // that each record goes to, or to some of them; nil: the records say so
 	waits   Reason              // none: it is fetched
 	paused  bool                // the client was told so
+	wait    *schemaWait         // nil: it waits for no schema
 	moved   bool                // another reader goes on with it
 	brought int                 // bytes since the last look at the limits
 	tryAt   time.Time           // when it may be read although all its functions refuse every call
 
 	// The reader's goroutine's, from the first batch on.
-	next  int64 // offset behind what was read
-	epoch int32 // leader epoch that the source knows of
+	next    int64         // offset behind what was read
+	epoch   int32         // leader epoch that the source knows of
+	schemas *schemaFinder // nil: its topic has no registry
 }
 
 // IsMailbox tells the source of messages between functions from those of ingresses.
@@ -241,12 +246,18 @@ func (rs *Readers) ingressFeed(t *task.Task, s *task.Source) *Feed {
 		in := &rs.Module.Ingresses[i]
 		for j := range in.Topics {
 			if in.SourceName(in.Topics[j].Topic) == s.Topic {
-				return &Feed{
-					Task: t, Source: s, decoder: rs.decoder(in, &in.Topics[j]), routed: in.Routed,
-					targets: targets(in, &in.Topics[j]), invalid: in.Topics[j].Invalid,
-				}
+				return rs.feedOf(t, s, in, &in.Topics[j])
 			}
 		}
 	}
 	panic("reading: a source of a topic that is no ingress: " + s.Topic)
+}
+
+func (rs *Readers) feedOf(t *task.Task, s *task.Source, in *module.Ingress, topic *module.IngressTopic) *Feed {
+	f := &Feed{Task: t, Source: s, decoder: rs.decoder(in, topic), routed: in.Routed, targets: targets(in, topic), invalid: topic.Invalid}
+	if client := rs.Registries[topic.Registry]; client != nil && !in.Routed {
+		f.schemas = &schemaFinder{client: client}
+		f.decoder.UseSchemas(f.schemas)
+	}
+	return f
 }

@@ -1,0 +1,48 @@
+package calls
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// A Mismatch is an egress record that does not fit its schema. It becomes a dead letter, and the rest of its answer takes effect.
+type Mismatch struct {
+	Egress string
+	Record *kgo.Record // as the function gave it
+	Why    error
+}
+
+// writeSchemas writes a record of an egress that has a schema registry, and reports whether it is to be sent. Only this call waits for a
+// schema that is not known yet, until it is abandoned.
+func (c *Calls) writeSchemas(a *Answer, to *target, r *kgo.Record) (send bool, err error) {
+	client := c.Registries[to.schemas.Registry]
+	if client == nil {
+		return false, fmt.Errorf("egress %s: the worker was started without registry %s", to.name, to.schemas.Registry)
+	}
+	if a.written.IsZero() { // one time for all records, so that the registry is asked once however many do not fit
+		a.written = time.Now()
+	}
+	err = egress.WriteSchemas(a.Context, r, to.schemas, registry.Writer{Client: client, Since: a.written, Persist: true})
+	if err == nil && r.Value == nil && to.otherCluster { // its row in the outbox would come back with an empty value
+		return false, fmt.Errorf("egress %s: null is a tombstone, which cannot be written to another cluster", to.name)
+	}
+	if err == nil {
+		return true, nil
+	}
+	refusal := &egress.Refusal{Topic: r.Topic, Reason: egress.NoSchema, Detail: err}
+	if mismatch := (*registry.Mismatch)(nil); errors.As(err, &mismatch) {
+		refusal.Reason = egress.SchemaMismatch
+		if to.schemas.Invalid != module.InvalidRefuse {
+			a.Mismatches = append(a.Mismatches, Mismatch{Egress: to.name, Record: r, Why: refusal})
+			return false, nil
+		}
+	}
+	return false, refusal
+}
