@@ -70,6 +70,9 @@ func (o *fleetOptions) check() error {
 	return nil
 }
 
+// usualScenarios are those of make bench.
+const usualScenarios = "start,drain,distinct,hops,inside,latency-2000,latency-200,web-2000,web-200,waiting-all"
+
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
 	"failover-all", "failover-warm,failover-cold,failover-dead,failover-standby",
@@ -93,7 +96,7 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
 	flag.StringVar(&o.Systems, "systems", "floor,floor-10k,floor-100k,worker,embedded", "what to measure")
 	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate")
-	flag.StringVar(&o.Scenarios, "scenarios", "start,drain,distinct,hops,inside,latency-2000,latency-200,web-2000,web-200,waiting-all", "what to ask")
+	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
 	flag.IntVar(&o.Records, "records", 300_000, "records of a drain")

@@ -36,3 +36,20 @@ func TestCommandsOfTheManualWork(t *testing.T) {
 		t.Errorf("only %d commands were found", found)
 	}
 }
+
+// Who sets up KEDA without the chart must get the same trigger.
+func TestTheManualHasTheTriggerOfTheChart(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(root, "docs/admin-api.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	url := regexp.MustCompile("`(http://[^`]+/backlog[^`]*)`").FindSubmatch(page)
+	if url == nil {
+		t.Fatal("docs/admin-api.md has no URL for KEDA")
+	}
+	want := "url: " + strings.NewReplacer("SERVICE", "greeter-statefun-kafka", "NAMESPACE", "default").Replace(string(url[1])) + "\n"
+	objects := install(t, "autoscaling.enabled=true", "admin.tokensSecret=greeter-admin")
+	if text := objects["ScaledObject/greeter-statefun-kafka"].text; !strings.Contains(text, want) {
+		t.Errorf("the ScaledObject has no %s%s", want, text)
+	}
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// benchCommand finds runs of this program in a page. The scenarios are missing from its match if they are the usual ones.
+var benchCommand = regexp.MustCompile("make bench[ `\n]|go run \\./test/bench [^`\n]*-scenarios ([a-z0-9,-]+)")
+
+// TestTheCommandsOfTheManualMeasureWhatItSays keeps pages from citing make bench for scenarios that it does not run.
+func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
+	for page, claimed := range map[string]string{
+		"guarantees.md":  "ten-all,storm",
+		"performance.md": "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all",
+	} {
+		text, err := os.ReadFile("../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var run []string
+		for _, command := range benchCommand.FindAllStringSubmatch(string(text), -1) {
+			asked := command[1]
+			if asked == "" {
+				asked = usualScenarios
+			}
+			if _, err := choose(scenarios(options{}), func(s scenario) string { return s.Name }, "scenarios", families.Replace(asked)); err != nil {
+				t.Errorf("docs/%s: %s: %v", page, command[0], err)
+			}
+			run = append(run, split(families.Replace(asked))...)
+		}
+		for _, name := range split(families.Replace(claimed)) {
+			if !slices.Contains(run, name) {
+				t.Errorf("docs/%s relies on the scenario %s, which none of its commands runs", page, name)
+			}
+		}
+	}
+}
