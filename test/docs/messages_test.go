@@ -58,7 +58,7 @@ func written(message, source string) bool {
 
 // TestMessagesOfTheManualAreWritten keeps operators from searching a log for a line that was worded anew.
 func TestMessagesOfTheManualAreWritten(t *testing.T) {
-	const title = "## What each log line asks for"
+	const title = "## Log lines"
 	_, text, found := strings.Cut(find(t, "docs/troubleshooting.md").prose, title)
 	text, _, _ = strings.Cut(text, "\n## ")
 	if !found || strings.Count(text, "\n| `") < 20 {
