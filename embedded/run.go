@@ -99,7 +99,7 @@ func (a *App) work(ctx context.Context, d *draft, m *module.Module, metrics *reg
 	go func() { // waited for below, by appended
 		<-working.Done()
 		if !a.appender.stop() {
-			a.log.Error("a callback of an append does not return: it and the callbacks behind it are abandoned", "application", a.id)
+			a.log.Error("a callback of an append does not return: it and the callbacks after it are abandoned", "application", a.id)
 		}
 		close(appended)
 	}()

@@ -78,7 +78,7 @@ func decodeDelivery[T any](t statefun.Type[T], item outbox.Item) (d Delivery[T],
 		return d, err
 	}
 	if typename := statefun.TypeName(r.Key); typename != t.Name() {
-		return d, fmt.Errorf("the value is of type %q, and the sink takes %q", typename, t.Name())
+		return d, fmt.Errorf("the value is of type %q, and the sink expects %q", typename, t.Name())
 	}
 	d = Delivery[T]{ID: item.ID, Sender: item.Sender, Since: item.Since}
 	for _, h := range r.Headers {

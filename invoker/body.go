@@ -295,7 +295,7 @@ func (a *answer) decode() ([]byte, error) {
 	case b.failed != nil:
 		return nil, b.failed
 	case err == nil:
-		return nil, fmt.Errorf("%w: bytes behind the end of the encoded body", errMalformed)
+		return nil, fmt.Errorf("%w: bytes after the end of the encoded body", errMalformed)
 	default:
 		return nil, fmt.Errorf("%w: decode the body: %w", errMalformed, err)
 	}

@@ -10,7 +10,7 @@ import (
 // The causes of failures that the answer of a server shows, and does not name.
 
 var (
-	errHTTP2 = errors.New("the server speaks HTTP/2 only on this port: let it take HTTP/1.1 there too, or put a proxy before it")
+	errHTTP2 = errors.New("the server speaks HTTP/2 only on this port: enable HTTP/1.1 there too, or put a proxy in front of it")
 	errTLS   = errors.New("the server speaks TLS on this port: the URL has to begin with https://")
 	// errSilent is for a server that has not answered any call yet, and hangs up without a word.
 	errSilent = errors.New("it has answered no call yet: it may have failed, or speak another protocol on this port, such as HTTP/2 only")

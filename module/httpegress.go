@@ -90,7 +90,7 @@ func (o *object) headers(key, keyHeader string) []HTTPHeader {
 		case strings.EqualFold(h.Name, keyHeader):
 			given.blame(h.Name, "each request has a value of its own there", "remove it, or name another keyHeader")
 		case i > 0 && strings.EqualFold(h.Name, list[i-1].Name):
-			given.blame(h.Name, fmt.Sprintf("is %s in other letters, and headers have one name in all letters", list[i-1].Name), "keep one of them")
+			given.blame(h.Name, fmt.Sprintf("is %s in another case, and names of headers ignore case", list[i-1].Name), "keep one of them")
 		}
 	}
 	return list

@@ -166,7 +166,7 @@ func note(list []Problem, one Problem) []Problem {
 	case len(list) < mostProblems-1:
 		return append(list, one)
 	case len(list) == mostProblems-1:
-		one.Message, one.Hint = "and more: only so many are listed", ""
+		one.Message, one.Hint = "and more, which are not listed", ""
 		return append(list, one)
 	}
 	return list

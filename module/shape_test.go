@@ -76,7 +76,7 @@ func TestAFileOfAnotherShapeIsNoModule(t *testing.T) {
 func TestOfManyProblemsTheFirstAreListed(t *testing.T) {
 	_, err := loadText(t, strings.Repeat("---\na: 1\n", 5000), Options{Strict: true})
 	problems := err.(Errors)
-	if last := problems[len(problems)-1]; len(problems) > mostProblems+2 || !strings.Contains(err.Error(), "and more: only so many are listed") {
+	if last := problems[len(problems)-1]; len(problems) > mostProblems+2 || !strings.Contains(err.Error(), "and more, which are not listed") {
 		t.Errorf("%d problems, the last one is %v", len(problems), last)
 	}
 }

@@ -81,7 +81,7 @@ func TestFaultyFunctionsAreRefusedAtTheStart(t *testing.T) {
 		reason   string
 	}{
 		"no slash":                 {statefun.Function{Type: "f", Invoke: nothing}, "not of the form"},
-		"a wildcard as namespace":  {statefun.Function{Type: "*/f", Invoke: nothing}, "behind the last slash"},
+		"a wildcard as namespace":  {statefun.Function{Type: "*/f", Invoke: nothing}, "after the last slash"},
 		"no code":                  {statefun.Function{Type: "a/f"}, "Invoke is nil"},
 		"a nil state":              {statefun.Function{Type: "a/f", Invoke: nothing, States: []statefun.State{nil}}, "state 0 is nil"},
 		"a state twice":            {with(statefun.Value[bool]("s"), statefun.Value[int64]("s")), "declared twice"},

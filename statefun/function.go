@@ -27,7 +27,7 @@ func (f *Function) check() error {
 	if namespace, _, err := f.Type.Split(); err != nil {
 		faults = append(faults, err)
 	} else if strings.Contains(namespace, wildcard) {
-		faults = append(faults, errors.New("only the part behind the last slash may be *"))
+		faults = append(faults, errors.New("only the part after the last slash may be *"))
 	}
 	if f.Invoke == nil {
 		faults = append(faults, errors.New("Invoke is nil"))

@@ -131,7 +131,7 @@ func (s *session) printAddress(at protocol.Address, a *addressAnswer) error {
 		}
 	}
 	if calling {
-		fmt.Fprintf(s.out, "\na call has been going on for %s\n", since(a.CallBegan))
+		fmt.Fprintf(s.out, "\na call has been running for %s\n", since(a.CallBegan))
 	}
 	fmt.Fprintf(s.out, "\nstate: %s\n", orNone(len(a.State)))
 	if err := s.printState(a.State); err != nil {
@@ -164,7 +164,7 @@ func orNone(n int) string {
 func (s *session) adviseAddress(at protocol.Address, a *control.Address) {
 	switch a.Status {
 	case control.StatusFailing:
-		fmt.Fprintf(s.out, "\nWhen the cause is gone:          %s\nTo give up its first message:    %s\n",
+		fmt.Fprintf(s.out, "\nWhen the cause is gone:          %s\nTo skip its first message:       %s\n",
 			s.next("retry", wording.Address(at.String())), s.next("skip", wording.Address(at.String())))
 	case control.StatusPaused:
 		fmt.Fprintf(s.out, "\nTo end the pause:                   %s\nIf the whole function is paused:    %s\n",

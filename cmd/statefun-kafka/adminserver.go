@@ -30,7 +30,7 @@ func (a *adminServer) add(flags *pflag.FlagSet) {
 	flags.StringVar(&a.access.TLSKey, "admin-tls-key", "", "PEM file with its private key")
 	flags.StringVar(&a.access.ClientCA, "admin-client-ca", "", "PEM file with the authorities of client certificates for the admin API")
 	flags.StringSliceVar(&a.masked, "admin-mask", nil, "names of states whose values the admin API never shows, NAME,…; * stands for any text")
-	flags.StringSliceVar(&a.descriptors, "admin-descriptors", nil, "descriptor sets of protobuf messages, FILE,…: the admin API shows and takes their values as JSON")
+	flags.StringSliceVar(&a.descriptors, "admin-descriptors", nil, "descriptor sets of protobuf messages, FILE,…: the admin API shows and accepts their values as JSON")
 }
 
 // listen opens the admin address of a worker and tells the worker how others reach it.

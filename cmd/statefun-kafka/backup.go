@@ -165,10 +165,10 @@ func printBackup(p *program, out io.Writer, r *rescale.Report) error {
 	}
 	printRepaired(p, out, r)
 	for _, name := range r.Continued {
-		fmt.Fprintf(out, "\ntopic %s is read on from its position\n", shellWord(name))
+		fmt.Fprintf(out, "\ntopic %s resumes at its offsets in the backup\n", shellWord(name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Begun)) {
-		fmt.Fprintf(out, "\ntopic %s is another one than that of the backup, which was read up to offsets %s: it is read by the startupPosition of its ingress\n",
+		fmt.Fprintf(out, "\ntopic %s is not the topic of the backup, which was read up to offsets %s: it starts at the startupPosition of its ingress\n",
 			shellWord(name), strings.Trim(fmt.Sprint(r.Begun[name]), "[]"))
 	}
 	for _, q := range r.Requests {

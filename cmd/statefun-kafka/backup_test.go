@@ -162,9 +162,9 @@ func TestACopyReadsOnFromThePositions(t *testing.T) {
 	f.disks = t.TempDir()
 	other := writeModule(t, fmt.Sprintf(f.text, 3), f.addr)
 	out, _ := run(t, exitOK, []string{"restore", "--module", other, "--dry-run", path})
-	has(t, out, "application other: dry run, 4 partitions to 3", "topic in is read on from its position")
+	has(t, out, "application other: dry run, 4 partitions to 3", "topic in resumes at its offsets in the backup")
 	out, _ = run(t, exitOK, []string{"restore", "--module", other, path})
-	has(t, out, "application other: restored, 4 partitions to 3", "topic in is read on from its position")
+	has(t, out, "application other: restored, 4 partitions to 3", "topic in resumes at its offsets in the backup")
 	f.together(func() {
 		for i := range 20 {
 			f.send(fmt.Sprintf("id-%d", i), "send neighbour")

@@ -97,7 +97,7 @@ func TestManyAddressesAreChangedAndFailuresNamed(t *testing.T) {
 		t.Errorf("%d changes were made, not 150", n)
 	}
 	out, _ = app.run(exitOK, "retry", "shop/cart/user-0", "shop/cart/user-1", "--yes")
-	has(t, out, "retried 0 addresses, 0 failed", "2 addresses had no need of it any more")
+	has(t, out, "retried 0 addresses, 0 failed", "2 addresses skipped: already recovered or handled")
 	for _, id := range []string{"empty-1", "empty-2"} {
 		app.SetState(cart(id), "total", values.Int, nil)
 	}

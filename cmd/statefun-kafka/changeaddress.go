@@ -136,7 +136,7 @@ func (s *session) skipShown(ctx context.Context, c *changeFlags, at protocol.Add
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("give up the first message of %s; it goes to the dead-letter topic\n  %s", addressWord(at.String()), typedText(&seen.Value))
+	what := fmt.Sprintf("skip the first message of %s; it goes to the dead-letter topic\n  %s", addressWord(at.String()), typedText(&seen.Value))
 	skip := client.ChangeAddress(at, control.ActionSkip)
 	check := func() error {
 		_, err := s.api.Change(ctx, skip, client.How{DryRun: true})

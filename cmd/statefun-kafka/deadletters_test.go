@@ -36,7 +36,7 @@ func TestDeadLettersAreListedAndReplayedOnce(t *testing.T) {
 	has(t, out, "all is well")
 	app.GiveUp(control.DeadLetter{LetterPosition: control.LetterPosition{Partition: 2}, Time: time.Now().UTC(), Function: "shop/other", Detail: "too late"})
 	out, _ = app.run(exitOK, "status")
-	has(t, out, "1 message was given up in the last hour, and neither replayed nor dropped: too late", "statefun-kafka dead-letters --from 1h")
+	has(t, out, "1 message was dead-lettered in the last hour, and neither replayed nor dropped: too late", "statefun-kafka dead-letters --from 1h")
 	_, stderr := app.run(exitUsage, "replay", "1/0")
 	has(t, stderr, "--yes")
 	app.run(exitOK, "replay", "1/0", "--yes")

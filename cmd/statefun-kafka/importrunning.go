@@ -131,11 +131,11 @@ const largestSent = 3_000_000
 func unfit(v *statefile.Value) string {
 	for _, text := range []string{v.Address.Type.String(), v.Address.ID, v.State, v.Type} {
 		if !utf8.ValidString(text) {
-			return "its names are not UTF-8, which the admin API cannot take: stop the workers to import it"
+			return "its names are not UTF-8, which the admin API requires: stop the workers to import it"
 		}
 	}
 	if len(v.Bytes) > largestSent {
-		return fmt.Sprintf("it has %d bytes, the admin API takes %d: stop the workers to import it", len(v.Bytes), largestSent)
+		return fmt.Sprintf("it has %d bytes, the admin API allows %d: stop the workers to import it", len(v.Bytes), largestSent)
 	}
 	return ""
 }

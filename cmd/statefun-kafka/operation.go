@@ -40,7 +40,7 @@ func (s *session) operate(ctx context.Context, c *changeFlags, in adminapi.NewOp
 		return err
 	}
 	if n := max(len(in.Addresses), len(in.Letters)); n > maxNamed {
-		return usagef("these are %d, and one command takes %d by name: select them by a filter, or use xargs -n %d", n, maxNamed, maxNamed)
+		return usagef("these are %d, and one command accepts %d by name: select them by a filter, or use xargs -n %d", n, maxNamed, maxNamed)
 	}
 	in.Abandon, in.DryRun = c.abandon, !c.yes
 	result, err := s.carryOut(ctx, in)
@@ -270,13 +270,13 @@ func (s *session) printOperated(op *operated) error {
 		fmt.Fprintf(s.out, "%s %s, %d failed\n", past(op.Action), things(&op.Operation, op.Done), op.Failed)
 	}
 	if op.Settled > 0 {
-		fmt.Fprintf(s.out, "%s had no need of it any more\n", things(&op.Operation, op.Settled))
+		fmt.Fprintf(s.out, "%s skipped: already recovered or handled\n", things(&op.Operation, op.Settled))
 	}
 	switch op.State {
 	case operations.Cancelled:
 		fmt.Fprintf(s.out, "cancelled before the end: %s found and not tried, and there may be more\n", things(&op.Operation, op.NotTried))
 	case operations.Failed:
-		fmt.Fprintf(s.out, "it could not go on: %s\n", prose(op.Reason))
+		fmt.Fprintf(s.out, "it could not continue: %s\n", prose(op.Reason))
 	}
 	if len(op.Failures) == 0 {
 		return nil

@@ -23,7 +23,7 @@ func newRequests(p *program) *cobra.Command {
 		Long: `List the HTTP requests that functions have sent to HTTP egresses and that have no answer yet, the oldest first. With the id of one, show it with
 what the function has sent.
 
-With --retry, its next attempt is made at once. With --end, it is given up: the function gets an answer with the error "ended". The service may
+With --retry, its next attempt is made at once. With --end, it fails: the function gets an answer with the error "ended". The service may
 have carried it out all the same, if there was an attempt. The command shows the change and asks.`,
 		Example: `  statefun-kafka requests
   statefun-kafka requests --egress shop/bank --address shop/account/ada
@@ -136,7 +136,7 @@ func (s *session) showRequest(ctx context.Context, id string) error {
 		if r.Request != nil {
 			fmt.Fprintf(s.out, "\n%s\n", valueText(r.Request))
 		}
-		fmt.Fprintf(s.out, "\nTo make the next attempt now:    %s\nTo give it up:                   %s\n",
+		fmt.Fprintf(s.out, "\nTo make the next attempt now:    %s\nTo end it:                       %s\n",
 			s.next("requests", id, "--retry"), s.next("requests", id, "--end"))
 		return nil
 	})

@@ -64,6 +64,6 @@ func TestStatusNamesAServiceThatIsDown(t *testing.T) {
 		{Egress: "shop/bank", OpenRequests: 12, Down: &control.ServiceDown{Since: time.Now().Add(-5 * time.Minute), Why: "connection refused"}},
 	}
 	out, _ := app.run(exitFailure, "status", "--check")
-	has(t, out, "the service of HTTP egress shop/bank takes no requests, and 12 requests wait, since 5m: connection refused",
+	has(t, out, "the service of HTTP egress shop/bank accepts no requests, and 12 requests wait, since 5m: connection refused",
 		"next: Start the service", "statefun-kafka requests --egress shop/bank --admin "+app.url)
 }

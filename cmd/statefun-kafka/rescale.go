@@ -204,7 +204,7 @@ func printRescale(p *program, r *rescale.Report) error {
 		return err
 	}
 	if r.Unread > 0 {
-		fmt.Fprintf(out, "\n%d unread messages of the mailbox become pending inputs\n", r.Unread)
+		fmt.Fprintf(out, "\n%d unread messages of the mailbox become pending messages\n", r.Unread)
 	}
 	if r.LeftOut > 0 {
 		fmt.Fprintf(out, "\n%d cancellation tokens are not copied: their delayed messages no longer exist\n", r.LeftOut)

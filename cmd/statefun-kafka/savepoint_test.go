@@ -187,7 +187,7 @@ func TestAnApplicationGoesOnWhereFlinkStopped(t *testing.T) {
 	run(t, exitOK, []string{"state", "import", "--module", module(), "--savepoint", stopped, "--dry-run", "--accept-old-positions"})
 
 	out, _ := run(t, exitOK, []string{"state", "import", "--module", module(), "--savepoint", folder})
-	has(t, out, "shop/cart", "io.statefun.types/int", "waiting messages come with them", "delayed messages come with them", "topic orders is read on from offsets")
+	has(t, out, "shop/cart", "io.statefun.types/int", "waiting messages come with them", "delayed messages come with them", "topic orders resumes at offsets")
 	_, said = run(t, exitFailure, []string{"state", "import", "--module", module(), "--savepoint", folder})
 	has(t, said, "application shop has this savepoint already: start it")
 
@@ -254,7 +254,7 @@ spec:
 	_, said := run(t, exitFailure, arguments)
 	has(t, said, "the savepoint was taken by flink stop", "--accept-old-positions")
 	out, _ := run(t, exitOK, append(arguments, "--accept-old-positions"))
-	has(t, out, "topic orders is read on from offsets 109 106 0 0", "orders is read on from offsets 5155 5155 5000 5000")
+	has(t, out, "topic orders resumes at offsets 109 106 0 0", "orders is read on from offsets 5155 5155 5000 5000")
 	defer f.start(3)()
 	file := filepath.Join(t.TempDir(), "states.jsonl")
 	for function, want := range map[string]int64{ // 1,000 were counted, or wait

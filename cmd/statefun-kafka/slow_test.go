@@ -215,7 +215,7 @@ func TestAnEmptyJournalBesideNewTopicsIsRefused(t *testing.T) {
 	f.emptyJournal()
 	for _, args := range [][]string{{"--abort"}, {"--partitions", "3"}, {"--partitions", "4"}, {"--partitions", "4", "--dry-run"}} {
 		_, said := f.command(exitFailure, args...)
-		has(t, said, "topic app-rescale-journal has no entry", "delete these two and run it again. The application then goes on with app-changelog and app-mailbox")
+		has(t, said, "topic app-rescale-journal has no entry", "delete these two and run it again. The application then continues with app-changelog and app-mailbox")
 	}
 	if _, err := kadm.NewClient(f.client).DeleteTopics(t.Context(), "app-changelog-g2", "app-mailbox-g2"); err != nil {
 		t.Fatal(err)
@@ -276,5 +276,5 @@ func TestAKilledSavepointImportIsKnownOverASlowNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, said = run(t, exitFailure, append(again, other))
-	has(t, said, "topic shop-rescale-journal does not tell of which savepoint the states in shop-changelog are: delete both topics and run it again")
+	has(t, said, "topic shop-rescale-journal does not show which savepoint the states in shop-changelog are from: delete both topics and run it again")
 }

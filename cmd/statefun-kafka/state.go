@@ -131,7 +131,7 @@ For all other types, the text is the value's bytes; write other bytes as base64:
 		ValidArgsFunction: admin.completeState(p),
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w; a value that begins with - has to come last, behind --", flagFault(cmd, err))
+		return fmt.Errorf("%w; a value that begins with - has to come last, after --", flagFault(cmd, err))
 	})
 	change.add(cmd.Flags())
 	cmd.Flags().StringVar(&typename, "type", "", "type of the value, like io.statefun.types/int; default: the one it has")

@@ -75,7 +75,7 @@ func interrupted(ctx context.Context, err error) error {
 	if ctx.Err() == nil || !errors.Is(err, context.Canceled) {
 		return err
 	}
-	return errors.New("interrupted: to go on, run the same command again")
+	return errors.New("interrupted: to resume, run the same command again")
 }
 
 // findApplication gives the module the id and, if it is bare, the topics that its application has on the cluster.
@@ -133,7 +133,7 @@ func printStateFile(out io.Writer, r *statefile.Report) error {
 		fmt.Fprintf(out, "  %s\n", oneLine(problem))
 	}
 	for _, topic := range slices.Sorted(maps.Keys(r.Positions)) {
-		fmt.Fprintf(out, "\ntopic %s is read on from offsets %s\n", shellWord(topic), strings.Trim(fmt.Sprint(r.Positions[topic]), "[]"))
+		fmt.Fprintf(out, "\ntopic %s resumes at offsets %s\n", shellWord(topic), strings.Trim(fmt.Sprint(r.Positions[topic]), "[]"))
 	}
 	for _, fn := range r.Unserved {
 		fmt.Fprintf(out, "\nwarning: no endpoint of the module serves function %s\n", shellWord(fn))

@@ -82,7 +82,7 @@ The exit code is 1 if values were rejected.`,
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "write nothing: check the file, and show its content")
 	cmd.Flags().StringVar(&folder, "savepoint", "", "folder of a savepoint of Apache Flink StateFun 2.2 or 3.x in canonical format")
 	cmd.Flags().BoolVar(&oldPositions, "accept-old-positions", false,
-		"take a savepoint of flink stop although its topics go on: records that came just before it are processed twice")
+		"accept a savepoint of flink stop although its topics have later records: records that came just before it are processed twice")
 	printsJSON(cmd, byFlagOrVariable)
 	return cmd
 }

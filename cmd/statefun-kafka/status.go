@@ -72,7 +72,7 @@ func (s *session) nextFor(t *adminapi.Trouble) string {
 	case adminapi.TroubleFailing:
 		return s.next("addresses", "--function", t.Function, "--status", "failing")
 	case adminapi.TroubleServiceDown, adminapi.TroubleServicePaused:
-		return t.Advice + ". What waits: " + s.next("requests", "--egress", t.Egress)
+		return t.Advice + ". To list the requests: " + s.next("requests", "--egress", t.Egress)
 	case adminapi.TroubleFunctionPaused:
 		return s.next("resume", "--function", t.Function)
 	case adminapi.TroubleAddressPaused:

@@ -29,13 +29,13 @@ func TestStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
 	}
 }
 
-// One worker goes on with an older module, which only its log said.
+// One worker continues with an older module, which only its log said.
 func TestStatusTellsOfRefusedModuleFiles(t *testing.T) {
 	t.Parallel()
 	app := serveApplication(t, access.Config{})
 	app.worker.Refused = &control.ModuleRefusal{Problem: "module.yaml:3: unknown kind\nmodule.yaml:5: no id", Since: time.Now().Add(-2 * time.Hour)}
 	out, _ := app.run(exitFailure, "status", "--check")
-	has(t, out, "the worker worker-0 goes on with an older module than its files have, since 2h: module.yaml:3: unknown kind module.yaml:5: no id",
+	has(t, out, "the worker worker-0 continues with an older module than its files have, since 2h: module.yaml:3: unknown kind module.yaml:5: no id",
 		"next: correct the module files, then statefun-kafka reload --admin "+app.url)
 	if strings.Contains(out, "all is well") {
 		t.Errorf("status says %q", out)

@@ -30,7 +30,7 @@ With --output json the problems and warnings are one JSON document.
 With --print a valid module is written to standard output as one file, with all defaults and without secrets. Problems and
 warnings then go to standard error. Settings that only the old formats have are written as comments.
 
-With --against OLD the differences to another version of the module are listed, and which of them a running worker can take.`,
+With --against OLD the differences to another version of the module are listed, and which of them a running worker can apply.`,
 		Example: `  statefun-kafka validate module.yaml
   statefun-kafka validate --strict modules/
   statefun-kafka validate --output json module.yaml

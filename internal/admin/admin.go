@@ -316,7 +316,7 @@ func (s *Server) failures(ctx context.Context, lines *strings.Builder) {
 	limited, cancel := context.WithTimeout(ctx, failuresTimeout)
 	defer cancel()
 	if m, err := s.worker.Module(limited); err == nil && m.Refused != nil {
-		fmt.Fprintf(lines, "[!] the worker refuses its module files since %s, and goes on with the module before: see its log\n",
+		fmt.Fprintf(lines, "[!] the worker refuses its module files since %s, and continues with the old module: see its log\n",
 			m.Refused.Since.UTC().Format(time.RFC3339))
 	}
 	functions, _ := s.worker.Functions(limited) // a worker that does not run is told by its check

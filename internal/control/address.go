@@ -53,7 +53,7 @@ type Input struct {
 	From     string    `json:"from,omitempty" doc:"Address of the function that sent it; absent for a record of an ingress"`
 	Origin   *Origin   `json:"origin,omitempty" doc:"The ingress record, if it is still known"`
 	Value    Value     `json:"value"`
-	ETag     string    `json:"etag,omitempty" doc:"Tells the message from others; send it as If-Match to skip only what you have seen"`
+	ETag     string    `json:"etag,omitempty" doc:"Identifies the message; send it as If-Match to skip only what you have seen"`
 }
 
 // Origin is where an ingress record lies.

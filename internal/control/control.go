@@ -81,7 +81,7 @@ var (
 	// ErrNotOwned means that another worker owns the partition, or none does at the moment.
 	ErrNotOwned = errors.New("this worker does not own the partition")
 	// ErrNoGroup means that the brokers do not tell which workers there are.
-	ErrNoGroup = errors.New("the brokers do not tell which worker has what")
+	ErrNoGroup = errors.New("the brokers do not report which worker has which partitions")
 	// ErrNotWritten means that the transaction with the change was aborted. Nothing was changed.
 	ErrNotWritten = errors.New("the transaction was aborted, nothing was changed")
 	// ErrUnknown means that nobody knows how the transaction ended. The change may be made or not: look before it is repeated.

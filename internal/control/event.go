@@ -40,7 +40,7 @@ type Event struct {
 	Worker     string      `json:"worker" doc:"Worker that it happened to"`
 	Type       EventType   `json:"type" enum:"address-failing,address-recovered,address-given-up,dead-letter,endpoint-down,endpoint-returning,endpoint-up,partitions-taken-over,partitions-given-away,partitions-lost,worker-joined,worker-left,worker-unreachable,changed,events-missed"`
 	Text       string      `json:"text" doc:"What has happened, in one sentence"`
-	More       int         `json:"more,omitempty" doc:"Only in an event that stands for so many others: there were too many of the same type, function and kind to tell each"`
+	More       int         `json:"more,omitempty" doc:"Number of further events that this one stands for, because there were too many of the same type, function and kind"`
 	Function   string      `json:"function,omitempty" doc:"namespace/name"`
 	Address    string      `json:"address,omitempty" doc:"namespace/name/id"`
 	Endpoint   string      `json:"endpoint,omitempty" doc:"Pattern of the functions that it serves"`

@@ -43,7 +43,7 @@ func LetterAddress(partition int32) protocol.Address {
 // DeadLetter is a record or a message that was given up.
 type DeadLetter struct {
 	LetterPosition
-	Time      time.Time       `json:"time" doc:"When it was given up"`
+	Time      time.Time       `json:"time" doc:"When it was dead-lettered"`
 	Reason    string          `json:"reason" doc:"One word; the manual lists them"`
 	Detail    string          `json:"detail" doc:"The error"`
 	Function  string          `json:"function,omitempty" doc:"namespace/name of the function that an input was for"`
@@ -52,7 +52,7 @@ type DeadLetter struct {
 	From      string          `json:"from,omitempty" doc:"Address of the function that sent an input"`
 	Origin    *Origin         `json:"origin,omitempty" doc:"The ingress record that it was, if it was one"`
 	Timestamp *time.Time      `json:"timestamp,omitempty" doc:"Time of the ingress record, if it is known"`
-	Failures  *LetterFailures `json:"failures,omitempty" doc:"The attempts that failed before an input was given up"`
+	Failures  *LetterFailures `json:"failures,omitempty" doc:"The attempts that failed before a message was dead-lettered"`
 	Headers   []Header        `json:"headers" doc:"Those of the record, without the ones that say why it is here"`
 	Value     Value           `json:"value"`
 	Treated   *Treated        `json:"treated,omitempty" doc:"What has become of it; absent if nothing has"`

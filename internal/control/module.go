@@ -26,7 +26,7 @@ type Module struct {
 
 // ModuleRefusal tells why a worker has not taken the module that its files have now.
 type ModuleRefusal struct {
-	Problem string    `json:"problem" doc:"What is wrong with the files, or a change that a running worker cannot take"`
+	Problem string    `json:"problem" doc:"An error in the files, or a change that needs a restart"`
 	Since   time.Time `json:"since" doc:"When the worker refused the files first"`
 }
 
@@ -44,7 +44,7 @@ type Reloaded struct {
 	Changes []ModuleChange `json:"changes" doc:"Differences between the module that runs and the files"`
 	// Warnings do not keep the worker from taking the files.
 	Warnings []string `json:"warnings,omitempty" doc:"What is suspicious in the files, such as a key that nobody knows"`
-	Problem  string   `json:"problem,omitempty" doc:"Why nothing was changed: what is wrong with the files, or a change that a running worker cannot take"`
+	Problem  string   `json:"problem,omitempty" doc:"Why nothing was changed: an error in the files, or a change that needs a restart"`
 }
 
 // ModuleChange is one difference between two versions of a module.
@@ -53,9 +53,9 @@ type ModuleChange struct {
 	Key     string `json:"key,omitempty" doc:"Key in the module file; absent if the whole part was added or removed"`
 	Before  string `json:"before,omitempty" doc:"Value before, without secrets"`
 	After   string `json:"after,omitempty" doc:"Value now, without secrets"`
-	Refused string `json:"refused,omitempty" doc:"Why a running worker cannot take the change; absent if it can"`
+	Refused string `json:"refused,omitempty" doc:"Why a running worker cannot apply the change; absent if it can"`
 	// Condition is there only if nobody has asked the application.
-	Condition string `json:"condition,omitempty" doc:"What has to be so that a running worker can take the change"`
+	Condition string `json:"condition,omitempty" doc:"The condition under which a running worker can apply the change"`
 	// Ingress says that it changes what is read.
 	Ingress bool `json:"-"`
 }
@@ -82,7 +82,7 @@ func (c ModuleChange) String() string {
 		text += fmt.Sprintf("%s %s → %s", c.Key, c.Before, c.After)
 	}
 	if c.Condition != "" {
-		text += ": a running worker takes it if " + c.Condition
+		text += ": a running worker applies it if " + c.Condition
 	}
 	if c.Refused != "" {
 		text += ": not while the worker runs: " + c.Refused

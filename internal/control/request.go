@@ -33,7 +33,7 @@ type HTTPEgress struct {
 	URL          string       `json:"url" doc:"Where requests go, without secrets"`
 	OpenRequests int          `json:"openRequests" doc:"Requests that have no committed answer yet"`
 	Paused       bool         `json:"paused" doc:"The module says that no requests are made"`
-	Down         *ServiceDown `json:"down,omitempty" doc:"Since when the service answers nobody, or wants no requests; absent if it takes them"`
+	Down         *ServiceDown `json:"down,omitempty" doc:"Since when the service answers nobody, or rejects all requests; absent if it accepts them"`
 }
 
 // ServiceDown says why a service gets no requests.
@@ -60,7 +60,7 @@ type OpenRequest struct {
 	Address   string        `json:"address" doc:"Who has sent it, namespace/name/id"`
 	Partition int32         `json:"partition"`
 	Since     time.Time     `json:"since" doc:"When it was sent"`
-	Bytes     int           `json:"bytes" doc:"What it takes in the application's topics"`
+	Bytes     int           `json:"bytes" doc:"Its size in the application's topics"`
 	Status    RequestStatus `json:"status" enum:"waiting,calling,ended"`
 	Attempts  int           `json:"attempts" doc:"Attempts that have failed, as far as its worker knows"`
 	NextTry   *time.Time    `json:"nextTry,omitempty" doc:"When the next attempt is made; absent while it waits for something else"`

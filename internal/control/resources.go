@@ -16,7 +16,7 @@ type Application struct {
 type Member struct {
 	Name       string  `json:"name" doc:"Name of the worker"`
 	Host       string  `json:"host,omitempty" doc:"Where the brokers see it"`
-	Admin      string  `json:"admin,omitempty" doc:"Its admin address; absent if it owns no partition or runs a version that does not tell"`
+	Admin      string  `json:"admin,omitempty" doc:"Its admin address; absent if it owns no partition or runs a version that does not report it"`
 	Self       bool    `json:"self" doc:"Whether it is the worker that answered"`
 	Partitions []int32 `json:"partitions" doc:"Partitions that it owns"`
 	Version    string  `json:"version,omitempty" doc:"Its version; absent if it does not answer, and for a worker without partitions"`
@@ -36,7 +36,7 @@ type Partition struct {
 	// TopicPartitions is set where somebody has given the application's topics partitions that it has no use for.
 	TopicPartitions int32 `json:"topicPartitions,omitempty" doc:"How many partitions the mailbox topic has, if the worker found more than the application has"`
 	// HeldBack is what the worker keeps for a topic of the application that refuses it.
-	HeldBack []HeldBack `json:"heldBack,omitempty" doc:"What waits because a topic of the application refuses it; everything else goes on"`
+	HeldBack []HeldBack `json:"heldBack,omitempty" doc:"Records that wait because a topic of the application rejects them; everything else continues"`
 }
 
 // HeldBack are records that wait until their topic takes them.

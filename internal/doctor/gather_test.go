@@ -245,7 +245,7 @@ func TestARefusedLogInIsNamed(t *testing.T) {
 		return r.ResponseKind(), nil, true
 	})
 	got := lines(gather(t, loadModule(t, c.ListenAddrs()[0], login)), "brokers.reachable")
-	if !strings.Contains(got, "the brokers refuse the log-in by PLAIN with the username and the password of sasl.jaas.config: SASL_AUTHENTICATION_FAILED") {
+	if !strings.Contains(got, "the brokers reject authentication by PLAIN with the username and the password of sasl.jaas.config: SASL_AUTHENTICATION_FAILED") {
 		t.Error(got)
 	}
 }

@@ -181,7 +181,7 @@ func TestARefusedIdentityOfAmazonIsNamed(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "hush")
 	what, advice = s.Refusal(pingBy(t, s))
 	got := what + ": " + advice
-	for _, want := range []string{"refuse the log-in by AWS_MSK_IAM with the keys in the environment", "Access denied", "check that this identity may kafka-cluster:Connect"} {
+	for _, want := range []string{"reject authentication by AWS_MSK_IAM with the keys in the environment", "Access denied", "check that this identity may kafka-cluster:Connect"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q does not say %q", got, want)
 		}

@@ -86,7 +86,7 @@ func TestATokenThatBrokersRefuseIsFetchedAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, advice := s.Refusal(pingBy(t, s))
-	if want := "the brokers refuse the log-in by OAUTHBEARER with a token from " + server.URL + ": "; !strings.HasPrefix(got, want) || advice == "" {
+	if want := "the brokers reject authentication by OAUTHBEARER with a token from " + server.URL + ": "; !strings.HasPrefix(got, want) || advice == "" {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for began := time.Now(); pingBy(t, s) != nil; time.Sleep(50 * time.Millisecond) {

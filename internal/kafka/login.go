@@ -138,9 +138,9 @@ func (s Settings) Refusal(err error) (what, advice string) {
 	case errors.As(err, &source):
 		return fmt.Sprintf("there is nothing to log in with by %s: %v", w.Name(), source), w.missing
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return fmt.Sprintf("the brokers refuse the log-in by %s with %s: %v", w.Name(), w.source(), err), w.advice
+		return fmt.Sprintf("the brokers reject authentication by %s with %s: %v", w.Name(), w.source(), err), w.advice
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return fmt.Sprintf("the brokers do not take log-ins by %s: %v", w.Name(), err), "correct sasl.mechanism, or the port of the brokers"
+		return fmt.Sprintf("the brokers do not accept the mechanism %s: %v", w.Name(), err), "correct sasl.mechanism, or the port of the brokers"
 	}
 	return "", ""
 }

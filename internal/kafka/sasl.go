@@ -157,7 +157,7 @@ func (d *draft) password(name string, config module.Property, l login) *way {
 		return nil
 	}
 	w := &way{source: func() string { return "the username and the password of sasl.jaas.config" },
-		advice: "if the password was changed, change it where the module takes it from; the worker reads it again"}
+		advice: "if the password was changed, change it where the module reads it; the worker reads it again"}
 	auth := scram.Auth{User: user, Pass: pass, IsToken: strings.EqualFold(l.options["tokenauth"], "true")}
 	switch name {
 	case "PLAIN":

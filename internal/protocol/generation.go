@@ -56,7 +56,7 @@ func (g Generation) ParseAnswer(body []byte) (Answer, error) {
 }
 
 // errBase64 names what API gateways do that take every answer for text.
-var errBase64 = errors.New("it is in base64: a gateway before the function takes it for text; let it pass application/octet-stream as a binary media type")
+var errBase64 = errors.New("it is in base64: a gateway in front of the function treats it as text; let it pass application/octet-stream as a binary media type")
 
 // unbase64 decodes a body that is base64 as a whole.
 func unbase64(body []byte) (decoded []byte, is bool) {

@@ -57,7 +57,7 @@ func newExporter(c exporterConfig, r prometheus.Registerer) *exporter {
 		exporterConfig: c, spans: make(chan *span, c.queue), closing: make(chan struct{}), ended: make(chan struct{}),
 		sent: prometheus.NewCounter(prometheus.CounterOpts{Name: "statefun_traces_spans_sent_total", Help: "Spans that the collector accepted."}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "statefun_traces_spans_dropped_total", Help: "Spans that were dropped because the collector rejected them, was away or too slow.",
+			Name: "statefun_traces_spans_dropped_total", Help: "Spans that were dropped because the collector rejected them, was unreachable or too slow.",
 		}),
 	}
 	r.MustRegister(e.sent, e.dropped)
@@ -151,13 +151,13 @@ func (e *exporter) send(batch []*span) {
 			e.count(len(batch), refused)
 			if e.away {
 				e.away = false
-				e.log.Info("the collector takes traces again", "url", e.shown())
+				e.log.Info("the collector accepts traces again", "url", e.shown())
 			}
 			return
 		}
 		if !e.away {
 			e.away = true
-			e.log.Warn("the collector does not take traces: they are dropped until it does",
+			e.log.Warn("the collector does not accept traces: they are dropped until it does",
 				"url", e.shown(), "error", err, "metric", "statefun_traces_spans_dropped_total")
 		}
 		if again < 0 || time.Now().Add(max(pause, again)).After(until) || !e.sleep(max(pause, again)) {

@@ -38,7 +38,7 @@ func (a *auditTopic) prepare(ctx context.Context) error {
 	case err := <-ready:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("nothing was changed: the brokers did not tell in time whether topic %s takes a record: %w", a.name, ctx.Err())
+		return fmt.Errorf("nothing was changed: the brokers did not report in time whether topic %s accepts a record: %w", a.name, ctx.Err())
 	}
 }
 
@@ -49,7 +49,7 @@ func (a *auditTopic) makeReady(ctx context.Context) error {
 	case err == nil:
 		return nil
 	case !errors.As(err, &why) || why.Reason != egress.UnknownTopic:
-		return fmt.Errorf("nothing was changed: each change leaves a record in topic %s, which takes none: %w", a.name, err)
+		return fmt.Errorf("nothing was changed: each change leaves a record in topic %s, which accepts none: %w", a.name, err)
 	}
 	err = a.create(ctx)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {

@@ -166,7 +166,7 @@ func TestARecordOfAnotherClusterThatIsTooLargeIsADeadLetter(t *testing.T) {
 	a.put("in", 0, "large", string(value))
 	a.put("in", 0, "X", "r1")
 	l.up()
-	l.says("takes larger records than the application's topics", "test/away:in")
+	l.says("allows larger records than the application's topics", "test/away:in")
 	l.expect("X", "1:r1")
 	l.until("it is a dead letter", func() bool { return len(l.read("app-dead-letter")) == 1 })
 	for _, h := range l.read("app-dead-letter")[0].Headers {

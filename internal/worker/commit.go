@@ -157,7 +157,7 @@ func (c *committer) endTransaction(ctx context.Context, s *transaction.Sender, t
 		return unknown
 	}
 	c.metrics.unknown.Inc()
-	c.log.Info("the group's offsets tell whether the transaction was committed", "transaction", tx.id, "committed", committed)
+	c.log.Info("the group's offsets show whether the transaction was committed", "transaction", tx.id, "committed", committed)
 	if committed {
 		return nil
 	}

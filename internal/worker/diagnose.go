@@ -58,10 +58,10 @@ func (c *Config) renews(l *kafka.Login, whose string) *kafka.Login {
 		switch {
 		case err != nil && err.Error() != said:
 			said = err.Error()
-			c.Logger.Warn("the brokers refuse the log-in, and the module cannot be read for a new password", "cluster", whose, "error", err)
+			c.Logger.Warn("authentication failed, and the module cannot be read for a new password", "cluster", whose, "error", err)
 		case err == nil && l.Renew(m):
 			said = ""
-			c.Logger.Info("the brokers refused the log-in, and the module has another password by now, which is used from now on", "cluster", whose)
+			c.Logger.Info("authentication failed: using the module's new password from now on", "cluster", whose)
 		}
 	}
 	return l

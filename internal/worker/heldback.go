@@ -184,7 +184,7 @@ func (h *holding) refuse(err error) {
 // took lets the records go straight to their topic again, which has taken one.
 func (h *holding) took() {
 	if h.hindrance.Load() != nil && h.hindrance.Swap(nil) != nil {
-		h.log.Info("a topic takes again what was held back", "held_back", h.what, "topic", h.topic.Name)
+		h.log.Info("a topic accepts held-back records again", "held_back", h.what, "topic", h.topic.Name)
 	}
 }
 

@@ -57,7 +57,7 @@ spec:
 	}
 	defer open.Close()
 	for range 2 {
-		if why := w.hindrance(t.Context(), false); !strings.Contains(why, "refuse the log-in") || !strings.Contains(why, "SASL_AUTHENTICATION_FAILED") {
+		if why := w.hindrance(t.Context(), false); !strings.Contains(why, "reject authentication") || !strings.Contains(why, "SASL_AUTHENTICATION_FAILED") {
 			t.Errorf("with the old password: %q", why)
 		}
 	}
@@ -97,7 +97,7 @@ func TestWhoElseIsInTheGroupIsNamed(t *testing.T) {
 			if found := l.hindrances(); len(found) != 1 || found[0].Kind != control.HindranceNotReady || !strings.Contains(found[0].Why, want) || found[0].Since == nil {
 				t.Errorf("operators are told %+v", found)
 			}
-			l.says("the group does not take the worker")
+			l.says("the group does not admit the worker")
 			l.says(strings.ReplaceAll(want, `"`, `\"`))
 			other.Close()
 			l.until("the worker runs", func() bool { return l.worker.Ready() == nil })

@@ -18,7 +18,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 	if why, since := w.hindered(); why != "" && !w.end.stopping() {
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceNotReady, What: "worker " + w.names.worker + " is not ready", Why: why, Since: timeOrNil(since),
-			Advice: "Remove the cause; the worker goes on by itself",
+			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
 	return append(list, w.hidden.hindrances(w.now)...)

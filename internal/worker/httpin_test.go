@@ -195,7 +195,7 @@ func TestAWebClientHearsThatItsMessageWasGivenUp(t *testing.T) {
 		return replying(ctx, call, r)
 	})
 	l.up()
-	l.gets(l.asks("POST", "/test/f/a", `"x"`), 502, "given up")
+	l.gets(l.asks("POST", "/test/f/a", `"x"`), 502, "not retried")
 	broken.Store(false)
 	l.gets(l.asks("POST", "/test/f/a", `"y"`), 200, `1:"y"`)
 }
@@ -292,7 +292,7 @@ func TestAWebClientHearsThatAnOperatorHasSkippedItsMessage(t *testing.T) {
 	answer := l.asks("POST", "/test/f/a", `"x"`)
 	l.until("the address fails", func() bool { return l.metric("statefun_function_failing_addresses") == 1 })
 	l.operator("a", control.Change{Action: control.ActionSkip, Abandon: true})
-	l.gets(answer, 502, "given up")
+	l.gets(answer, 502, "not retried")
 }
 
 // Operators see functions, not the requests of web clients, of which there may be millions.

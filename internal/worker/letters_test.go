@@ -274,7 +274,7 @@ func TestALetterThatIsForNoFunctionIsRefusedWithAdvice(t *testing.T) {
 		{[]kgo.RecordHeader{ours, header(deadletter.HeaderAddress, "test/f/K"), header(deadletter.HeaderValueBytes, "9000000")}, "9000000 bytes", control.ErrInvalid},
 		{[]kgo.RecordHeader{ours, header(deadletter.HeaderTopic, "old"), header(deadletter.HeaderPartition, "0"), header(deadletter.HeaderOffset, "1")}, "topic old", control.ErrInvalid},
 		{[]kgo.RecordHeader{ours}, "which topic", control.ErrInvalid},
-		{[]kgo.RecordHeader{header(deadletter.HeaderApplication, "another")}, "no letter", control.ErrNotFound},
+		{[]kgo.RecordHeader{header(deadletter.HeaderApplication, "another")}, "no dead letter", control.ErrNotFound},
 	} {
 		r := &kgo.Record{Topic: "app-dead-letter", Key: []byte("K"), Value: []byte("v"), Headers: c.headers}
 		if err := l.manual.ProduceSync(t.Context(), r).FirstErr(); err != nil {

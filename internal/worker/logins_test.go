@@ -56,6 +56,6 @@ func TestTheNewPasswordOfAnotherClusterIsReadAgain(t *testing.T) {
 		ends.Each(func(o kadm.ListedOffset) { written += o.Offset })
 		return err == nil && written == 1
 	})
-	l.says("the module has another password by now", "cluster=test/away")
-	l.says("the module has another password by now", "cluster=test/far")
+	l.says("using the module's new password", "cluster=test/away")
+	l.says("using the module's new password", "cluster=test/far")
 }

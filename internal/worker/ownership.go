@@ -128,7 +128,7 @@ func (o *ownership) unreachable(err error) {
 // awayText says what an error means that keeps the worker from its group: the brokers answer that they refuse it, or something else.
 func awayText(err error, otherwise string) string {
 	if broker := (*kerr.Error)(nil); errors.As(err, &broker) && !broker.Retriable {
-		return "the group does not take the worker"
+		return "the group does not admit the worker"
 	}
 	return otherwise
 }

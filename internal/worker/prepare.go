@@ -60,7 +60,7 @@ func (f *found) open(ctx context.Context, w *Worker) (err error) {
 	}
 	f.plan = plan
 	for _, c := range plan.Concessions {
-		w.log.Warn("the cluster does not give a topic as wanted", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
+		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 	}
 	if f.store, err = f.openStore(clusterID, w.log); err != nil {
 		return err

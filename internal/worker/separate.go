@@ -117,7 +117,7 @@ func (ss *separates) warnOfLarge(s *separate) {
 	for _, t := range s.Topics() {
 		if needed := t.Largest + topics.EnvelopeBytes; t.Largest > 0 && needed > most && !s.warned[t.Name] {
 			s.warned[t.Name] = true
-			ss.log.Warn("topic of another cluster takes larger records than the application's topics: "+
+			ss.log.Warn("topic of another cluster allows larger records than the application's topics: "+
 				"one that does not fit there compressed is an invalid record: raise max.message.bytes of the application's topics and restart",
 				"topic", t.Name, "its_max_message_bytes", t.Largest, "changelog", ss.names.changelog,
 				"dead_letter_topic", ss.names.deadLetter, "max_message_bytes", most, "needed", needed)

@@ -34,7 +34,7 @@ func (c *committer) produce(ctx context.Context, s *transaction.Sender, tx *txCo
 	}
 	if r, alongside, err := results.Failed(); err != nil {
 		if errors.Is(err, kerr.TopicAuthorizationFailed) && results.Elsewhere() && c.topics.SendApart() {
-			return fmt.Errorf("produce to one of several topics, which the next transaction tells: %w", err)
+			return fmt.Errorf("produce to one of several topics, which the next transaction identifies: %w", err)
 		}
 		return c.refused(ctx, tx, asFunctionGave(r, began), alongside, err)
 	}

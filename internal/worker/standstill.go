@@ -141,7 +141,7 @@ func (s *standstill) found(unwritable []string, err error, idle bool) {
 		reason = s.fault.Error()
 	}
 	if reason == "" && err != nil {
-		reason = "the brokers do not tell why: " + err.Error()
+		reason = "the brokers do not report why: " + err.Error()
 	}
 	s.explain("no transaction is committed", cmp.Or(reason, "the brokers do not acknowledge it, though every partition has enough replicas in sync"))
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // errDropped ends the trace of a call whose answer nobody waits for any more.
-var errDropped = errors.New("the answer came after the partition was given up, or after an abort: its inputs are sent to the function again")
+var errDropped = errors.New("the answer came after the partition had moved, or after an abort: its messages are sent to the function again")
 
 // traceFailed ends the part of a trace that a failed call has.
 func traceFailed(a *calls.Answer, err error, now time.Time) {

@@ -38,7 +38,7 @@ func TestATakeOverWaitsWhereBrokersDoNotTellWhomToFence(t *testing.T) {
 	l.up()
 	l.put("in", 0, "X", "r1")
 	l.expect("X", "1:r0", "2:r1")
-	if n := l.said.count("do not tell who has transactions open"); n != 2 { // by each of the two processes
+	if n := l.said.count("do not report open transactions"); n != 2 { // by each of the two processes
 		t.Errorf("two processes said %d times that nobody is fenced", n)
 	}
 }

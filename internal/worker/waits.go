@@ -147,7 +147,7 @@ func (b *waitBook) follow(key waitKey, one *wait, passed time.Duration) {
 	}
 	lasted := one.seen.Sub(one.since).Round(time.Millisecond).String()
 	if key.topic {
-		b.log.Info("a topic is read on", "topic", key.what, "waited", lasted, "reason", key.why)
+		b.log.Info("reading of a topic has resumed", "topic", key.what, "waited", lasted, "reason", key.why)
 	} else {
 		b.log.Info("addresses of an endpoint are called again", "endpoint", key.what, "waited", lasted, "reason", key.why)
 	}
@@ -172,12 +172,12 @@ func (b *waitBook) tell(key waitKey, one *wait) {
 		return
 	}
 	if c.refused > 0 {
-		text.help = "see why the function refuses calls (status 429), or run more of it"
+		text.help = "see why the function refuses calls (status 429), or run more instances"
 	}
 	one.said = b.now
 	what, name := "addresses of an endpoint wait to be called", "endpoint"
 	if key.topic {
-		what, name = "a topic is not read on", "topic"
+		what, name = "reading of a topic is paused", "topic"
 	}
 	fields := []any{name, key.what, "since", one.since.Format(time.RFC3339), "reason", key.why, "why", text.why}
 	b.log.Warn(what, append(append(fields, c.fields(b.now)...), "help", text.help)...)
@@ -292,19 +292,19 @@ type waitText struct{ why, help string }
 // waitTexts are by the names of the reasons.
 var waitTexts = map[string]waitText{
 	dispatch.AnswersFull.String(): {"answers that were read and are not applied yet use up their limit",
-		"let the function answer less at once, or raise limits.answers"},
+		"make the function's answers smaller, or raise limits.answers"},
 	dispatch.SlotsUsed.String(): {"the worker makes as many calls as it may, or the rest is for other endpoints",
-		"let the function end its calls sooner, or raise limits.inFlight"},
-	dispatch.LimitReached.String(): {"as many calls are in flight as help the endpoint, and they take long", "let the function end its calls sooner, or run more of it"},
+		"make the function faster, or raise limits.inFlight"},
+	dispatch.LimitReached.String(): {"calls are slow, and more of them at once would not help", "make the function faster, or run more instances"},
 	dispatch.Paused.String():       {"an operator has paused the function", "resume it"},
 	dispatch.RequestsWait.String(): {"too many of its requests wait for an HTTP egress", "see whether that service answers, or raise maxWaiting"},
-	dispatch.MemoryUsed.String(): {"the inputs of calls in flight use up the share of their endpoint",
-		"let the function end its calls sooner, or raise limits.readBudget"},
+	dispatch.MemoryUsed.String(): {"the messages of calls in flight use up the share of their endpoint",
+		"make the function faster, or raise limits.readBudget"},
 	reading.WindowFull.String(): {"too many records were read above the first one that is not done",
-		"let the function end its calls sooner, or raise limits.recordsPerSource"},
-	reading.BudgetUsed.String():    {"waiting inputs use up the memory for them", "let the function end its calls sooner, run more of it, or raise limits.readBudget"},
-	reading.OutboxFull.String():    {"too many records wait for another cluster", "see whether that cluster takes records, or raise limits.outbox and limits.outboxRows"},
-	reading.DiskFull.String():      {"too many inputs wait on disk", "see why the function does not keep up, or raise limits.pending"},
+		"make the function faster, or raise limits.recordsPerSource"},
+	reading.BudgetUsed.String():    {"waiting messages use up their memory", "make the function faster, run more instances, or raise limits.readBudget"},
+	reading.OutboxFull.String():    {"too many records wait for another cluster", "check that cluster, or raise limits.outbox and limits.outboxRows"},
+	reading.DiskFull.String():      {"too many messages wait on disk", "see why the function does not keep up, or raise limits.pending"},
 	reading.SchemaMissing.String(): {"its next record needs a schema that the registry has not given", "check the registry with statefun-kafka doctor"},
-	reading.FunctionDown.String():  {"all functions that it feeds are down, and enough waits for them", "see why they do not answer"},
+	reading.FunctionDown.String():  {"all functions that it feeds are down, and their backlog is large enough", "see why they do not answer"},
 }

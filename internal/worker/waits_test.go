@@ -27,8 +27,8 @@ type waitCase struct {
 const (
 	addressesWait  = "addresses of an endpoint wait to be called"
 	addressesGoOn  = "addresses of an endpoint are called again"
-	topicWaits     = "a topic is not read on"
-	topicGoesOn    = "a topic is read on"
+	topicWaits     = "reading of a topic is paused"
+	topicGoesOn    = "reading of a topic has resumed"
 	endpointWaited = "statefun_endpoint_waiting_seconds_total"
 	topicWaited    = "statefun_source_waiting_seconds_total"
 )
@@ -37,7 +37,7 @@ func always(int) bool { return true }
 
 var waitCases = map[string]waitCase{
 	"as many calls as the worker may make": {"inFlight: 4", 10, 10, always, endpointWaited, "in-flight", []string{"raise limits.inFlight", "calls_in_flight=4"}, addressesGoOn},
-	"as many calls as help":                {"inFlight: 1024", 900, 10, always, endpointWaited, "endpoint-limit", []string{"run more of it"}, addressesGoOn},
+	"as many calls as help":                {"inFlight: 1024", 900, 10, always, endpointWaited, "endpoint-limit", []string{"run more instances"}, addressesGoOn},
 	"the inputs of calls in flight":        {"readBudget: 64 KB", 400, 2000, always, endpointWaited, "memory", []string{"raise limits.readBudget"}, addressesGoOn},
 	"a full window":                        {"recordsPerSource: 50", 200, 10, always, topicWaited, "window", []string{"raise limits.recordsPerSource", "waiting_bytes="}, topicGoesOn},
 	"a full read budget":                   {"readBudget: 64 KB", 400, 2000, always, topicWaited, "read-budget", []string{"raise limits.readBudget", "waiting_bytes="}, topicGoesOn},

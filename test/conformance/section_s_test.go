@@ -78,7 +78,7 @@ func largeValues(l *lab) {
 	l.written(1)
 	l.send("x", "too large")
 	letter := l.deadLetters(1)[0]
-	l.says(header(letter, "statefun.dead-letter/detail"), "state", "count", "it has 300", "compressed", "-changelog takes")
+	l.says(header(letter, "statefun.dead-letter/detail"), "state", "count", "it has 300", "compressed", "-changelog allows")
 	l.send("x", "look")
 	equal(l, "found", string(l.written(2)[1].Value), "["+large+"]")
 }

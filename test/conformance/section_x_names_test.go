@@ -116,7 +116,7 @@ func anyToken(l *lab) {
 	})
 	equal(l, "outputs", tell(l, "x", "send", "cancel", "send"), "send | cancel | send") // a token that was free is not in use
 	l.send("x", "too long")
-	l.says(header(l.deadLetters(1)[0], "statefun.dead-letter/detail"), "delayed message", "it has 300", "-changelog takes")
+	l.says(header(l.deadLetters(1)[0], "statefun.dead-letter/detail"), "delayed message", "it has 300", "-changelog allows")
 }
 
 func manyHang(l *lab) {

@@ -65,7 +65,7 @@ func TestDeadLettersAreReplayedTogether(t *testing.T) {
 	b := open(t, site)
 	b.visit("/dead-letters")
 	b.click("Replay…")
-	b.click("Do it for 1 letter")
+	b.click("Do it for 1 dead letter")
 	b.shows("Changed")
 	b.visit("/dead-letters")
 	b.shows("replayed by local")

@@ -181,7 +181,7 @@ func TestAUserWhoMayNotChangeTopicsRunsWithRetentionThatIsCapped(t *testing.T) {
 	if err := plan.Create(within(t), cl); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Join(plan.Warnings, "\n"); !strings.Contains(got, "where the cluster takes -1: kafka-configs.sh") {
+	if got := strings.Join(plan.Warnings, "\n"); !strings.Contains(got, "where the cluster accepts -1: kafka-configs.sh") {
 		t.Errorf("warnings %q", got)
 	}
 }

@@ -351,7 +351,7 @@ func TestACollectorThatTakesNothingKeepsNobodyWaiting(t *testing.T) {
 	w.produce(parent)
 	w.collector.Await(t, "a span after all", func(spans []collector.Span) bool { return len(spans) > 0 })
 	w.stop()
-	if away, back := w.log.count("the collector does not take traces"), w.log.count("the collector takes traces again"); away != 1 || back != 1 {
+	if away, back := w.log.count("the collector does not accept traces"), w.log.count("the collector accepts traces again"); away != 1 || back != 1 {
 		t.Errorf("the log says %d times that it is away, and %d times that it is back", away, back)
 	}
 }

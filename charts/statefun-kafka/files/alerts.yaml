@@ -87,7 +87,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.job }}: {{ $value | humanize }} records were given up'
+          summary: '{{ $labels.job }}: {{ $value | humanize }} records were dead-lettered'
           description: '{{ $labels.job }} wrote {{ $value | humanize }} records to its dead-letter topic in the last 10 minutes. They are not processed unless you replay them.'
           runbook_url: https://github.com/statefun-kafka/statefun-kafka/blob/main/docs/operations.md#statefundeadletters
       - alert: StatefunFunctionNotServed

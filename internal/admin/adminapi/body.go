@@ -37,7 +37,7 @@ func readBody(w http.ResponseWriter, r *http.Request) huma.StatusError {
 		return huma.Error400BadRequest(fmt.Sprintf("the body did not arrive within %s: %v", bodyTimeout, err))
 	}
 	if crowded(body) {
-		return huma.Error422UnprocessableEntity("the body has too many values: a request takes 2,000 states, or 1,000 addresses or dead letters")
+		return huma.Error422UnprocessableEntity("the body has too many values: a request may have 2,000 states, or 1,000 addresses or dead letters")
 	}
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	return nil

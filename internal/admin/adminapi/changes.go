@@ -17,7 +17,7 @@ import (
 type ChangeInput struct {
 	AddressInput
 	DryRun  bool `query:"dryRun" doc:"Check everything and change nothing"`
-	Abandon bool `query:"abandon" doc:"Give up a call that is in flight: its answer is dropped, and its inputs are called again. Otherwise the change waits for the call"`
+	Abandon bool `query:"abandon" doc:"Abandon a running call: its answer is dropped, and its messages are sent again. Otherwise the change waits for the call"`
 }
 
 // MatchInput makes the change of a state depend on what the caller has seen.
@@ -62,7 +62,7 @@ func (s *Server) addChanges() {
 			}
 			return s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionDeleteState, State: in.State, Match: match})
 		})
-	huma.Register(s.api, s.change("skip", http.MethodPost, "/skip", "Give up the first message that waits; it goes to the dead-letter topic"), s.skip)
+	huma.Register(s.api, s.change("skip", http.MethodPost, "/skip", "Skip the first waiting message; it goes to the dead-letter topic"), s.skip)
 	huma.Register(s.api, s.change("send", http.MethodPost, "/send", "Send a message to the address"), s.send)
 	huma.Register(s.api, s.change("cancelTimer", http.MethodDelete, "/timers/{token}", "Delete a delayed message"),
 		func(ctx context.Context, in *CancelInput) (*body[control.Committed], error) {

@@ -38,14 +38,14 @@ const (
 
 // EventsInput are the parameters of /events.
 type EventsInput struct {
-	Since  time.Time `query:"since" doc:"Begin with what has happened since then, as far as the workers remember. Without it a stream that goes on begins with what happens next"`
-	Follow bool      `query:"follow" doc:"false: only tell what has happened already, then end" default:"true"`
-	Last   string    `header:"Last-Event-ID" doc:"The last id that a stream had: go on behind it, whatever since says"`
+	Since  time.Time `query:"since" doc:"Start with the events since this time, as far as the workers still have them. Without it, a live stream starts with the next event"`
+	Follow bool      `query:"follow" doc:"false: send only past events, then end" default:"true"`
+	Last   string    `header:"Last-Event-ID" doc:"Resume after the event with this id; overrides since"`
 }
 
 func (s *Server) addEvents() {
 	op := s.read("watchEvents", eventsPath, "What happens, as server-sent events", access.View)
-	op.Description += " The data of each message is an event as JSON. The id tells where a stream goes on after an interruption, and is not the event's own." +
+	op.Description += " The data of each message is an event as JSON. The id says where a stream resumes after an interruption, and is not the event's own." +
 		" address-failing comes once, after the first failed attempt, but not for an endpoint between endpoint-down and endpoint-up." +
 		" endpoint-returning means that the endpoint gets more and more calls again." +
 		" Of more than ten similar events in ten seconds, the rest becomes one event, with their number in more." +

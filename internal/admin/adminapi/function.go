@@ -76,7 +76,7 @@ func (s *Server) changeFunction(ctx context.Context, in *FunctionInput, action c
 	var why string
 	switch {
 	case len(idle) > 0: // which can take minutes, or until somebody starts a worker
-		why = fmt.Sprintf("the partitions %v do not run yet, and do not know of it; the others do. Send it again when they run, which status tells", idle)
+		why = fmt.Sprintf("the partitions %v do not run yet, and do not know of it; the others do. Send it again when they run, which status shows", idle)
 	case len(moved) > 0:
 		why = fmt.Sprintf("the partitions %v have moved meanwhile, and may not know of it; send it again", moved)
 	default:

@@ -22,11 +22,11 @@ type LettersInput struct {
 	Function string    `query:"function" doc:"Only inputs of this function, namespace/name" pattern:"/" patternDescription:"namespace/name"`
 	Prefix   string    `query:"prefix" doc:"Only those whose key begins with this"`
 	Reason   string    `query:"reason" doc:"Only those with this reason"`
-	From     time.Time `query:"from" doc:"Only those that were given up at this time or later"`
-	To       time.Time `query:"to" doc:"Only those that were given up before this time"`
+	From     time.Time `query:"from" doc:"Only those dead-lettered at this time or later"`
+	To       time.Time `query:"to" doc:"Only those dead-lettered before this time"`
 	Cursor   string    `query:"cursor" doc:"The cursor of the answer before; empty for the first one"`
-	Order    string    `query:"order" doc:"Which letters of a partition come first" enum:"newest,oldest" default:"newest"`
-	Limit    int       `query:"limit" doc:"Most letters in the answer" minimum:"1" maximum:"1000" default:"100"`
+	Order    string    `query:"order" doc:"Which dead letters of a partition come first" enum:"newest,oldest" default:"newest"`
+	Limit    int       `query:"limit" doc:"Most dead letters in the answer" minimum:"1" maximum:"1000" default:"100"`
 }
 
 // LetterList is the answer of /dead-letters.
@@ -44,7 +44,7 @@ type LetterInput struct {
 }
 
 func (s *Server) addLetters() {
-	huma.Register(s.api, s.read("listDeadLetters", "/dead-letters", "What was given up, and why", access.View),
+	huma.Register(s.api, s.read("listDeadLetters", "/dead-letters", "The dead letters, with their reasons", access.View),
 		func(ctx context.Context, in *LettersInput) (*body[LetterList], error) {
 			answer, err := s.listLetters(ctx, in)
 			return &body[LetterList]{answer}, err

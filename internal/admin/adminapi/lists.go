@@ -92,7 +92,7 @@ func (s *Server) addLists() {
 	huma.Register(s.api, s.read("listWorkers", "/workers", "The application's workers", access.View), s.listWorkers)
 	huma.Register(s.api, s.read("listPartitions", "/partitions", "The application's partitions, as their owners see them", access.View), s.partitions)
 	huma.Register(s.api, s.read("listEndpoints", "/endpoints", "The endpoints of the functions, as each worker sees them", access.View), s.endpoints)
-	huma.Register(s.api, s.read("listFunctions", "/functions", "The functions: what waits for them, and what fails", access.View), s.functions)
+	huma.Register(s.api, s.read("listFunctions", "/functions", "The functions, with their backlog and failures", access.View), s.functions)
 	huma.Register(s.api, s.read("getBacklog", "/backlog", "How much waits to be processed", access.View), s.backlog)
 }
 

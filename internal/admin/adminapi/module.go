@@ -34,7 +34,7 @@ func (s *Server) addModule() {
 	huma.Register(s.api, s.read("getModule", modulePath, "Which version of the module each worker runs, and since when", access.View), s.modules)
 	op := s.read("reloadModule", modulePath, "Let all workers read their module files again and apply what has changed", access.Admin)
 	op.Method = http.MethodPost
-	op.Description += " A worker takes the whole module or nothing of it. What is wrong with its files is in the answer, whose status is 200 also then."
+	op.Description += " A worker applies the whole module or nothing. Problems of its files are in the answer, whose status is still 200."
 	huma.Register(s.api, op, s.reload)
 }
 

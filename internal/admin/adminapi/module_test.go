@@ -62,7 +62,7 @@ func TestTheStatusTellsWhichWorkersRefuseTheirModules(t *testing.T) {
 			t.Fatalf("%+v", found)
 		}
 		if one := found.Troubles[0]; one.Kind != adminapi.TroubleModuleRefused ||
-			!strings.Contains(one.What, "workers a, b go on") || one.Why != "no id" || !one.Since.Equal(time.Unix(1, 0)) {
+			!strings.Contains(one.What, "workers a, b continue") || one.Why != "no id" || !one.Since.Equal(time.Unix(1, 0)) {
 			t.Errorf("%+v", one)
 		}
 	})

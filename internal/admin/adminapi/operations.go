@@ -26,7 +26,7 @@ type NewOperation struct {
 	Addresses []AddressName            `json:"addresses,omitempty" nullable:"false" maxItems:"1000" doc:"Addresses by name"`
 	Letters   []control.LetterPosition `json:"letters,omitempty" nullable:"false" maxItems:"1000" doc:"Dead letters by their place"`
 	DryRun    bool                     `json:"dryRun,omitempty" nullable:"true" doc:"Check everything and change nothing"`
-	Abandon   bool                     `json:"abandon,omitempty" nullable:"true" doc:"Give up calls of the addresses that are in flight, instead of waiting for them"`
+	Abandon   bool                     `json:"abandon,omitempty" nullable:"true" doc:"Abandon running calls of the addresses, instead of waiting for them"`
 }
 
 // OperationFilter selects addresses as /addresses does, or dead letters as /dead-letters does.
@@ -35,8 +35,8 @@ type OperationFilter struct {
 	Prefix   string     `json:"prefix,omitempty" nullable:"true" doc:"Only those whose id, or key, begins with this"`
 	Status   string     `json:"status,omitempty" nullable:"true" doc:"Only addresses with this status. Without it, retry and skip select those that fail, and resume those that are paused" enum:"idle,waiting,calling,failing,paused"`
 	Reason   string     `json:"reason,omitempty" nullable:"true" doc:"Only dead letters with this reason"`
-	From     *time.Time `json:"from,omitempty" nullable:"true" doc:"Only dead letters that were given up at this time or later"`
-	To       *time.Time `json:"to,omitempty" nullable:"true" doc:"Only dead letters that were given up, and addresses that began to fail, before this time"`
+	From     *time.Time `json:"from,omitempty" nullable:"true" doc:"Only dead letters of this time or later"`
+	To       *time.Time `json:"to,omitempty" nullable:"true" doc:"Only dead letters from before this time, and addresses that began to fail before it"`
 }
 
 // AddressName names an address.
@@ -53,13 +53,13 @@ type Operation struct {
 	Filter  *OperationFilter `json:"filter,omitempty" doc:"What it selects; absent if its request has named everything"`
 	DryRun  bool             `json:"dryRun"`
 	By      string           `json:"by" doc:"Who asked for it"`
-	State   operations.State `json:"state" enum:"running,done,cancelled,failed" doc:"done: everything was tried; failed: it could not go on"`
-	Reason  string           `json:"reason,omitempty" doc:"Why it could not go on"`
+	State   operations.State `json:"state" enum:"running,done,cancelled,failed" doc:"done: everything was tried; failed: it could not continue"`
+	Reason  string           `json:"reason,omitempty" doc:"Why it could not continue"`
 	Began   time.Time        `json:"began"`
 	Ended   *time.Time       `json:"ended,omitempty" doc:"Absent while it runs"`
 	Found   int              `json:"found" doc:"How many addresses or dead letters it has found so far"`
 	Done    int              `json:"done" doc:"How many of them were changed, or would be in a dry run"`
-	Settled int              `json:"settled" doc:"How many had no need of it any more"`
+	Settled int              `json:"settled" doc:"How many were skipped because they had already recovered or been handled"`
 	Failed  int              `json:"failed" doc:"How many could not be changed"`
 	Missing []Missing        `json:"missing" nullable:"false" doc:"Where it could not look"`
 }
@@ -98,14 +98,14 @@ type FailuresInput struct {
 
 // operationBegun is the answer to a new operation.
 type operationBegun struct {
-	Location string `header:"Location" doc:"Where it tells how far it is"`
+	Location string `header:"Location" doc:"Where to read its progress"`
 	Body     Operation
 }
 
 func (s *Server) addOperations() {
 	op := s.read("beginOperation", "/operations", "Do the same to many addresses or dead letters", access.Operate)
 	op.Method, op.DefaultStatus, op.MaxBodyBytes, op.BodyReadTimeout = http.MethodPost, http.StatusAccepted, maxBody+1, -1
-	op.Description += " The answer comes at once, and the operation goes on." +
+	op.Description += " The answer comes at once, and the operation runs in the background." +
 		" Each change is committed and recorded separately, and stays if the operation ends early." +
 		" Addresses that have recovered count as settled, and none of their messages is skipped." +
 		" Dead letters of one key are replayed one by one, the oldest first. One that fails again is not replayed again." +

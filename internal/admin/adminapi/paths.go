@@ -72,7 +72,7 @@ func (p *paths) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(others) > 0 {
 		slices.Sort(others)
 		w.Header().Set("Allow", strings.Join(others, ", "))
-		writeProblem(w, huma.Error405MethodNotAllowed(fmt.Sprintf("%s is not possible here; this path takes %s", r.Method, strings.Join(others, ", "))))
+		writeProblem(w, huma.Error405MethodNotAllowed(fmt.Sprintf("%s is not possible here; this path accepts %s", r.Method, strings.Join(others, ", "))))
 		return
 	}
 	writeProblem(w, huma.Error404NotFound(fmt.Sprintf("there is no %s; %s/openapi.json lists all paths. A / in a name is written %%2F", r.URL.EscapedPath(), Prefix)))

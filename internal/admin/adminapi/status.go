@@ -15,7 +15,7 @@ import (
 // Status is the answer of /status.
 type Status struct {
 	Healthy     bool             `json:"healthy" doc:"Whether there is no trouble"`
-	Troubles    []Trouble        `json:"troubles" nullable:"false" doc:"What is wrong. What may be the cause of the rest comes first"`
+	Troubles    []Trouble        `json:"troubles" nullable:"false" doc:"The problems. Those that may cause others come first"`
 	Application string           `json:"application" doc:"Application id"`
 	Version     string           `json:"version" doc:"Version of the worker that answered"`
 	Partitions  int32            `json:"partitions"`
@@ -72,7 +72,7 @@ const (
 )
 
 func (s *Server) addStatus() {
-	huma.Register(s.api, s.read("getStatus", "/status", "What is wrong, and what to do about it", access.View), s.status)
+	huma.Register(s.api, s.read("getStatus", "/status", "The problems of the application, each with the next step", access.View), s.status)
 }
 
 // findings are what the status is made of.

@@ -46,8 +46,8 @@ func TestTheStatusFindsAnOpenDeadLetterBehindThoseThatWereDropped(t *testing.T) 
 			dropped int64
 			want    string
 		}{
-			{1200, "1 message was given up"},
-			{6000, "nobody knows"}, // more than the status looks at
+			{1200, "1 message was dead-lettered"},
+			{6000, "it is unknown whether"}, // more than the status looks at
 		} {
 			app := controltest.New(1)
 			api := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{})
@@ -106,7 +106,7 @@ func TestTheStatusNamesAServiceThatTakesNoRequests(t *testing.T) {
 			t.Fatalf("%+v", found)
 		}
 		if one := found.Troubles[0]; one.Kind != adminapi.TroubleServiceDown || one.Egress != "shop/bank" || one.Why != "connection refused" ||
-			!one.Since.Equal(since) || !strings.Contains(one.What, "shop/bank takes no requests, and 3 requests wait") {
+			!one.Since.Equal(since) || !strings.Contains(one.What, "shop/bank accepts no requests, and 3 requests wait") {
 			t.Errorf("%+v", one)
 		}
 	})

@@ -71,7 +71,7 @@ func addedPartitionTroubles(partitions []control.Partition) []Trouble {
 	}
 	return []Trouble{{
 		Kind:   TroubleGrown,
-		What:   fmt.Sprintf("somebody has given the mailbox topic %d partitions: the workers go on without the new ones, but none can start", most),
+		What:   fmt.Sprintf("somebody has given the mailbox topic %d partitions: the workers continue without the new ones, but none can start", most),
 		Advice: fmt.Sprintf("Stop all workers and run statefun-kafka rescale --partitions %d, which keeps the state", most),
 	}}
 }
@@ -87,7 +87,7 @@ func heldBackTroubles(partitions []control.Partition) (list []Trouble) {
 	for _, h := range all {
 		list = append(list, Trouble{
 			Kind:   TroubleHeldBack,
-			What:   fmt.Sprintf("%d %s wait until topic %s takes them", h.Records, h.What, h.Topic),
+			What:   fmt.Sprintf("%d %s wait until topic %s accepts them", h.Records, h.What, h.Topic),
 			Why:    h.Why,
 			Since:  h.Since,
 			Advice: cmp.Or(h.Advice, "Wait; they are written by themselves"),
@@ -127,7 +127,7 @@ func endpointTroubles(endpoints []WorkerEndpoint) (list []Trouble) {
 			t = openCircuitTrouble(e)
 		case e.RefusesAll && !serves[e.Functions]:
 			t.Kind, t.What = TroubleRefused, fmt.Sprintf("the endpoint of %s refuses every call because there are too many", e.Functions)
-			t.Advice = "See which limit it has, or run more of it; the worker tries again by itself"
+			t.Advice = "See which limit it has, or run more instances; the worker tries again by itself"
 		default:
 			continue
 		}
@@ -182,7 +182,7 @@ func serviceTroubles(egresses []WorkerHTTPEgress, now time.Time) (list []Trouble
 		down := first[name]
 		list = append(list, Trouble{
 			Kind: TroubleServiceDown, Egress: name, Since: &down.Since, Why: down.Why,
-			What:   fmt.Sprintf("the service of HTTP egress %s takes no requests, and %s", name, counted(waiting[name], "request waits", "requests wait")),
+			What:   fmt.Sprintf("the service of HTTP egress %s accepts no requests, and %s", name, counted(waiting[name], "request waits", "requests wait")),
 			Advice: "Start the service, or correct the URL in the module; the workers try it again by themselves. Requests fail when giveUpAfter is over",
 		})
 	}
@@ -215,9 +215,9 @@ func moduleTroubles(workers []control.Module) (list []Trouble) {
 	}
 	for _, why := range reasons {
 		since := first[why]
-		what := "the worker " + names[why][0] + " goes on with an older module than its files have"
+		what := "the worker " + names[why][0] + " continues with an older module than its files have"
 		if len(names[why]) > 1 {
-			what = "the workers " + strings.Join(names[why], ", ") + " go on with an older module than their files have"
+			what = "the workers " + strings.Join(names[why], ", ") + " continue with an older module than their files have"
 		}
 		list = append(list, Trouble{Kind: TroubleModuleRefused, What: what, Why: why, Since: &since,
 			Advice: "Correct the module files, then run statefun-kafka reload; a worker that restarts reads them too"})
@@ -272,7 +272,7 @@ func isOpen(l control.DeadLetter) bool { return l.Treated == nil && l.Reason != 
 func (f *findings) letterTroubles() []Trouble {
 	t := Trouble{Kind: TroubleGivenUp}
 	if f.unreadable != nil {
-		t.What = "the dead letters cannot be read, so nobody knows whether messages were given up"
+		t.What = "the dead letters cannot be read, so it is unknown whether there are any"
 		t.Why, t.Advice = f.unreadable.Error(), "Look at the dead-letter topic, and allow the workers to read it"
 		return []Trouble{t}
 	}
@@ -291,16 +291,16 @@ func (f *findings) letterTroubles() []Trouble {
 	case last == nil && !more:
 		return nil
 	case last == nil:
-		t.What = "there are too many dead letters of the last hour to look at all, so nobody knows whether one is neither replayed nor dropped"
+		t.What = "the last hour has too many dead letters to check, so it is unknown whether all were replayed or dropped"
 		t.Advice = "List them with statefun-kafka dead-letters"
 		return []Trouble{t}
 	}
-	t.What = counted(open, "message was given up in the last hour, and neither replayed nor dropped",
-		"messages were given up in the last hour, and neither replayed nor dropped")
+	t.What = counted(open, "message was dead-lettered in the last hour, and neither replayed nor dropped",
+		"messages were dead-lettered in the last hour, and neither replayed nor dropped")
 	if more {
 		t.What = "at least " + t.What
 	}
-	t.Why, t.Advice = last.Detail, "When the cause is gone, replay them; drop those that nobody needs"
+	t.Why, t.Advice = last.Detail, "Fix the cause and replay them; drop those that nobody needs"
 	return []Trouble{t}
 }
 

@@ -68,11 +68,11 @@ func TestAFunctionIsPausedOnItsPage(t *testing.T) {
 	_, w, _ := shop("")
 	v := serve(t, w, access.Config{})
 	asked := v.press(t, v.get(t, "/function?name=shop/cart"), "pause-function", nil)
-	if page := v.get(t, "/addresses?status=paused"); !strings.Contains(page, "No address is like that") {
+	if page := v.get(t, "/addresses?status=paused"); !strings.Contains(page, "No address matches") {
 		t.Errorf("it is paused before somebody was sure: %s", page)
 	}
 	v.press(t, asked.Body.String(), "fields", nil)
-	if page := v.get(t, "/addresses?status=paused"); strings.Contains(page, "No address is like that") {
+	if page := v.get(t, "/addresses?status=paused"); strings.Contains(page, "No address matches") {
 		t.Errorf("it is not paused: %s", page)
 	}
 }

@@ -58,7 +58,7 @@ func TestPagesShowWhatThereIsAndTextsOfUsersAsText(t *testing.T) {
 		"/address" + query(at):                  {"id" + tag, "state" + tag, "value" + tag, "message" + tag, "token" + tag, "type" + tag},
 		"/state" + query(at, "state", tag):      {"id" + tag, "state" + tag, "value" + tag},
 		"/message" + query(at):                  {"id" + tag},
-		"/function?name=shop/cart%3Cb%20id=%22": {`shop/cart&lt;b id=&#34;`, "Nothing waits for this function"},
+		"/function?name=shop/cart%3Cb%20id=%22": {`shop/cart&lt;b id=&#34;`, "This function has no backlog"},
 		"/dead-letters":                         {"reason" + tag, "detail" + tag, "last error" + tag, "letter" + tag, "0/7"},
 		"/requests":                             {"key" + tag, "egress" + tag, "id" + tag, "refused" + tag, "url" + tag, "down" + tag},
 		"/workers":                              {"worker" + tag},

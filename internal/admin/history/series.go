@@ -26,7 +26,7 @@ type Point struct {
 // Series is what a worker did, or several together.
 type Series struct {
 	Step   float64   `json:"step" doc:"Seconds between two points"`
-	Bounds []float64 `json:"bounds" nullable:"false" doc:"Durations of calls that are told apart, in seconds"`
+	Bounds []float64 `json:"bounds" nullable:"false" doc:"Bounds of the buckets for call durations, in seconds"`
 	Points []Point   `json:"points" nullable:"false" doc:"The oldest first"`
 }
 

@@ -20,7 +20,7 @@ func text(e *control.Event) string {
 	case control.EventRecovered:
 		return fmt.Sprintf("%s is answered after %s", e.Address, failures(e))
 	case control.EventGivenUp:
-		return fmt.Sprintf("gave up what %s was called with, after %s: %s", e.Address, failures(e), e.Error)
+		return fmt.Sprintf("stopped retrying the messages of %s after %s: %s", e.Address, failures(e), e.Error)
 	case control.EventDeadLetter:
 		return fmt.Sprintf("wrote dead letter %s%s: %s", e.DeadLetter, of(e.Address), e.Error)
 	case control.EventDown:
@@ -57,7 +57,7 @@ func textOfMany(e *control.Event) string {
 	case control.EventRecovered:
 		return fmt.Sprintf("%d more addresses%s are answered after failures", e.More, of)
 	case control.EventGivenUp:
-		return fmt.Sprintf("gave up %d more calls%s%s", e.More, of, kind)
+		return fmt.Sprintf("stopped retrying %d more calls%s%s", e.More, of, kind)
 	case control.EventDeadLetter:
 		return fmt.Sprintf("wrote %d more dead letters%s%s", e.More, of, kind)
 	case control.EventMissed:

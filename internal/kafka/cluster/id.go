@@ -34,7 +34,7 @@ func ID(ctx context.Context, client *kgo.Client, log *slog.Logger) (string, erro
 		case *answer.ClusterID != state.NoClusterYet:
 			return *answer.ClusterID, nil
 		case time.Since(began) > idWait:
-			log.Warn("the cluster does not tell its id: the state folder is not bound to it", "id", *answer.ClusterID, "waited", idWait)
+			log.Warn("the cluster does not report its id: the state folder is not bound to it", "id", *answer.ClusterID, "waited", idWait)
 			return "", nil
 		}
 		select {

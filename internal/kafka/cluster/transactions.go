@@ -15,8 +15,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
 
-// ErrHidden says that the brokers do not tell who has transactions open, as Kafka does from 3.0 on.
-var ErrHidden = errors.New("the brokers do not tell who has transactions open")
+// ErrHidden says that the brokers do not report open transactions, as Kafka does from 3.0 on.
+var ErrHidden = errors.New("the brokers do not report open transactions")
 
 // Writer is a transactional id that has written to partitions.
 type Writer struct {

@@ -177,12 +177,12 @@ func (l *Limits) Check(payload []byte, overhead int) error {
 	case size <= most:
 		return nil
 	case size > l.largest || overhead > most || !l.MayCompress():
-		return fmt.Errorf("it has %d bytes, %s takes %d a record", size, l.config.Changelog, most)
+		return fmt.Errorf("it has %d bytes, %s allows %d per record", size, l.config.Changelog, most)
 	}
 	compressed := l.Compressed(&kgo.Record{Value: payload}, l.LargeCodec())
 	compressed += compressed/64 + overhead // it is compressed again together with the overhead, which changes it a little
 	if compressed > most {
-		return fmt.Errorf("it has %d bytes, %d compressed, %s takes %d a record", size, compressed, l.config.Changelog, most)
+		return fmt.Errorf("it has %d bytes, %d compressed, %s allows %d per record", size, compressed, l.config.Changelog, most)
 	}
 	return nil
 }
@@ -225,11 +225,11 @@ func (l *Limits) Refused(ctx context.Context, r *kgo.Record, alongside int, err 
 			"topic", r.Topic, "max_message_bytes", l.RecordBytes())
 	case Size(r) > most():
 		l.distrustUntil.Store(time.Now().Add(distrustFor).UnixMilli())
-		l.config.Log.Warn("a topic of the application refuses a record that fits compressed: for a while none is taken that does not fit uncompressed",
+		l.config.Log.Warn("a topic of the application refuses a record that fits compressed: for a while, records must fit uncompressed",
 			"topic", r.Topic, "for", distrustFor.String(), "error", err)
 	case l.untold.Load():
 		l.lower(r, alongside, most())
-		l.config.Log.Warn("a topic of the application refuses a record for its size, and the cluster does not tell what it takes: a smaller limit is tried",
+		l.config.Log.Warn("a topic of the application refuses a record for its size, and the cluster does not report its limit: a smaller limit is tried",
 			"topic", r.Topic, "limit_bytes", most(), "error", err)
 	}
 }

@@ -39,7 +39,7 @@ func (p *Plan) concede(ctx context.Context, cl *kgo.Client, err error) error {
 		case no:
 			c.Found += ", and the cluster refuses -1"
 		case untold:
-			c.Effect += "; where the cluster takes -1: " + problem.Fix
+			c.Effect += "; where the cluster accepts -1: " + problem.Fix
 		}
 		p.Concessions, p.Warnings = append(p.Concessions, c), append(p.Warnings, c.String())
 	}

@@ -99,7 +99,7 @@ func TestABlockThatIsMissingOrTwiceIsFoundWhereItIs(t *testing.T) {
 	second := first + 1 + int(whole[first]) + checksumBytes
 	missing := append(bytes.Clone(whole[:first]), whole[second:]...)
 	twice := append(bytes.Clone(whole[:second]), whole[first:]...)
-	for file, rows := range map[string]string{string(missing): "behind 0 whole rows: the checksum is wrong", string(twice): "behind 1 whole rows: the checksum is wrong"} {
+	for file, rows := range map[string]string{string(missing): "after 0 whole rows: the checksum is wrong", string(twice): "after 1 whole rows: the checksum is wrong"} {
 		if _, _, err := readAll([]byte(file)); err == nil || !strings.Contains(err.Error(), rows) {
 			t.Error(err)
 		}

@@ -57,7 +57,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 
 // damaged is an error that says where the file breaks.
 func (r *Reader) damaged(at int64, err error) error {
-	return fmt.Errorf("the backup is damaged at byte %d, behind %d whole rows: %w: use another copy of the file, or another backup", at, r.blocks, err)
+	return fmt.Errorf("the backup is damaged at byte %d, after %d whole rows: %w: use another copy of the file, or another backup", at, r.blocks, err)
 }
 
 // Next gives the next row or record. It returns io.EOF only behind the last block of a whole file.
@@ -155,7 +155,7 @@ func (r *Reader) parse(content []byte) (item Item, err error) {
 		return item, nil
 	case blockEnd:
 		if blocks, n := binary.Uvarint(rest); n <= 0 || blocks != uint64(r.blocks) {
-			return item, fmt.Errorf("the end tells of %d rows", blocks)
+			return item, fmt.Errorf("the end counts %d rows", blocks)
 		}
 		switch _, err := r.in.ReadByte(); { // a compressed file has a checksum of its own at its end
 		case err == nil:

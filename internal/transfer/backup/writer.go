@@ -60,7 +60,7 @@ func (w *Writer) Message(m Message) error {
 
 func (w *Writer) add(content []byte) error {
 	if len(content) > longestBlock {
-		return fmt.Errorf("write the backup: a row has %d bytes, a backup takes %d", len(content), longestBlock)
+		return fmt.Errorf("write the backup: a row has %d bytes, a backup allows %d", len(content), longestBlock)
 	}
 	var length [binary.MaxVarintLen64]byte
 	if err := w.write(length[:binary.PutUvarint(length[:], uint64(len(content)))]); err != nil {

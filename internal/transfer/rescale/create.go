@@ -123,7 +123,7 @@ func (j *job) createTopic(ctx context.Context, name string, partitions int32, co
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 		for _, c := range conceded {
-			j.Logger.Warn("the cluster does not give a topic all its settings",
+			j.Logger.Warn("the cluster rejects a topic setting",
 				"topic", name, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 		}
 		g, look := topics.FindGenerations(ctx, j.Admin, j.ApplicationID)

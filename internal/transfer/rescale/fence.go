@@ -67,7 +67,7 @@ func (j *job) producers(ctx context.Context) (writers, open []string, err error)
 	}
 	found, err := cluster.New(j.Admin).Writers(ctx, partitions, j.from.changelog, j.from.mailbox)
 	if errors.Is(err, cluster.ErrHidden) { // a worker that wakes up is still refused by the group, and an open transaction is waited for
-		j.Logger.Warn("the brokers do not tell who has transactions open: one that a killed worker left is waited for",
+		j.Logger.Warn("the brokers do not report open transactions: waiting for any that a killed worker left",
 			"topics", []string{j.from.changelog, j.from.mailbox})
 		return nil, nil, nil
 	}

@@ -38,7 +38,7 @@ func (j *job) checkEntry(ctx context.Context, g topics.Generations, last offline
 	journal := topics.RescaleJournal(j.ApplicationID)
 	if older {
 		return refuse("topic %s has no entry, and nothing shows that application %s has gone over to the topics %s and %s, "+
-			"so a rescale may have written only a part of them: delete these two and run it again. The application then goes on with %s and %s",
+			"so a rescale may have written only a part of them: delete these two and run it again. The application then continues with %s and %s",
 			journal, j.ApplicationID, l.changelog, l.mailbox, before.changelog, before.mailbox)
 	}
 	return refuse("topic %s has no entry, and nothing shows that application %s has ever run on the topics %s and %s, so a restore may have written only a "+

@@ -112,7 +112,7 @@ func (e *envelope) message() (*Message, error) {
 	case strings.HasSuffix(e.class, ".protobuf.Any"): // of StateFun 2.x
 		invocation, err = protocol.TranslateInvocation(invocation)
 	case e.class != "" && !strings.HasSuffix(e.class, ".TypedValue"):
-		err = fmt.Errorf("a message to %s is a %s, which only functions inside Flink take", e.target, e.class)
+		err = fmt.Errorf("a message to %s is a %s, which only functions inside Flink accept", e.target, e.class)
 	}
 	return &Message{Target: *e.target, Invocation: invocation}, err
 }

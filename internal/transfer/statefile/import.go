@@ -181,7 +181,7 @@ func (i *importer) readLines(ctx context.Context, from io.Reader, take func(cont
 			case errors.Is(p.err, io.EOF):
 				return nil
 			case errors.Is(p.err, errLongLine):
-				i.refuse(p.line, fmt.Errorf("it is longer than %d bytes, which no state is that %s takes: "+
+				i.refuse(p.line, fmt.Errorf("it is longer than %d bytes, more than any state that fits into %s: "+
 					"if this is a file of state export, raise max.message.bytes of the topic", lines.longest, i.report.Changelog))
 				continue
 			case p.err != nil && !i.report.DryRun && i.report.Values > 0:
@@ -231,7 +231,7 @@ func (i *importer) check(v *Value) error {
 		}
 	}
 	if size := len(state.ValueKey(v.Address, v.State)) + len(v.Type) + len(v.Bytes); size > i.most {
-		return fmt.Errorf("state %s of %.100s has %d bytes, %s takes %d: raise its max.message.bytes", v.State, v.Address, size, i.report.Changelog, i.most)
+		return fmt.Errorf("state %s of %.100s has %d bytes, %s allows %d: raise its max.message.bytes", v.State, v.Address, size, i.report.Changelog, i.most)
 	}
 	return nil
 }

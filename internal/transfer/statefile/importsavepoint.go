@@ -54,7 +54,7 @@ const marked = "savepoint/"
 // doubts are why positions may be older than states.
 var doubts = map[savepoint.Taken]string{
 	savepoint.Stopped: "the savepoint was taken by flink stop, which writes the read positions of the checkpoint before (FLINK-28758)",
-	savepoint.Untold: "the savepoint does not tell whether it was taken by flink stop --drain, " +
+	savepoint.Untold: "the savepoint does not show whether it was taken by flink stop --drain, " +
 		"which writes the read positions of the checkpoint before in StateFun 3.2 (FLINK-28758)",
 }
 
@@ -186,7 +186,7 @@ func (m *move) checkNew() error {
 	case !found:
 		return nil
 	case !imported:
-		return fmt.Errorf("%w: application %s has run here, and a savepoint is for one that has not: start it, and it goes on; "+
+		return fmt.Errorf("%w: application %s has run here, and a savepoint is for one that has not: start it, and it resumes; "+
 			"to begin anew from the savepoint, give another id with --application-id", ErrRefused, m.report.Application)
 	case by != m.mark:
 		return fmt.Errorf("%w: application %s has savepoint %s: start it, or give another id with --application-id", ErrRefused, m.report.Application, other)
@@ -195,7 +195,7 @@ func (m *move) checkNew() error {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: application %s has this savepoint already: start it, and it goes on; to begin anew from the savepoint, give another id with --application-id",
+	return fmt.Errorf("%w: application %s has this savepoint already: start it, and it resumes; to begin anew from the savepoint, give another id with --application-id",
 		ErrRefused, m.report.Application)
 }
 
@@ -355,7 +355,7 @@ func (m *move) checkEnds() error {
 				ErrRefused, p.Topic, p.Partition, p.Offset)
 		}
 		if m.doubt != "" && end.Offset > p.Offset {
-			return fmt.Errorf("%w: %s. Topic %s partition %d goes on after position %d, so records may be processed twice: "+
+			return fmt.Errorf("%w: %s. Topic %s partition %d has records after position %d, so records may be processed twice: "+
 				"give --accept-old-positions if they came after the job had ended, or if it was cancelled, or see docs/flink.md#move-an-application",
 				ErrRefused, m.doubt, p.Topic, p.Partition, p.Offset)
 		}

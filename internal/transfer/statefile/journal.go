@@ -68,7 +68,7 @@ func (m *move) checkEmpty(journal string) error {
 	}
 	for _, s := range spans {
 		if s.Last >= s.From {
-			return fmt.Errorf("%w: topic %s does not tell of which savepoint the states in %s are: delete both topics and run it again",
+			return fmt.Errorf("%w: topic %s does not show which savepoint the states in %s are from: delete both topics and run it again",
 				ErrRefused, journal, m.report.Changelog)
 		}
 	}

@@ -127,7 +127,7 @@ func cause(text []byte, err error) error {
 	case text[0] != '{':
 		return fmt.Errorf("it begins with %.12q, but a file has an object of JSON on each line, or is a Parquet file", text)
 	case len(text) == 1:
-		return errors.New("the object goes on in the next line, but each value has to be on one line, as jq -c . writes them")
+		return errors.New("the object continues in the next line, but each value has to be on one line, as jq -c . writes them")
 	case bytes.IndexByte(text, '\r') > 0:
 		return errors.New("it has the line ends of old Macs (CR): save the file with those of Unix or Windows")
 	}

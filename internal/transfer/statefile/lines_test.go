@@ -55,7 +55,7 @@ func TestALineThatIsTooLongIsRefusedAlone(t *testing.T) {
 	if err != nil || report.Values != 2 || report.Refused != 1 || len(w.has) != 2 {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	if want := "line 2: it is longer than 9437184 bytes, which no state is that"; !strings.Contains(report.Problems[0], want) || took > 64<<20 {
+	if want := "line 2: it is longer than 9437184 bytes, more than any state that"; !strings.Contains(report.Problems[0], want) || took > 64<<20 {
 		t.Errorf("%q in %d MiB of memory, want %q", report.Problems[0], took>>20, want)
 	}
 }
@@ -80,7 +80,7 @@ func TestWhatIsNoLineOfJSONIsNamed(t *testing.T) {
 	for text, want := range map[string]string{
 		"[" + line + "]":                 "line 1: it is a JSON array",
 		"[\n" + line + "\n]":             "line 1: it is a JSON array",
-		"{\n  \"function\": \"t/f\"\n}":  "line 1: the object goes on in the next line",
+		"{\n  \"function\": \"t/f\"\n}":  "line 1: the object continues in the next line",
 		line + "\r" + line:               "line 1: it has the line ends of old Macs",
 		"```json\n" + line:               "line 1: it begins with \"```json\"",
 		"function,id,state\nt/f,ada,a\n": "line 1: it begins with \"function,id,\", but a file has an object of JSON on each line",

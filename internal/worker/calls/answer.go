@@ -46,7 +46,7 @@ func (c *Calls) check(a *Answer, parsed *protocol.Answer) error {
 	for i := range parsed.Mutations {
 		m := &parsed.Mutations[i]
 		if 2*len(m.Name)+len(m.Type)+len(m.Value)+len(a.Target.ID)+recordsize.RowOverhead > c.Sizes.Largest() {
-			return fmt.Errorf("state %q has %d bytes, the changelog takes %d a record", m.Name, len(m.Value), c.Sizes.Largest())
+			return fmt.Errorf("state %q has %d bytes, the changelog allows %d per record", m.Name, len(m.Value), c.Sizes.Largest())
 		}
 	}
 	var memory slab
@@ -93,7 +93,7 @@ func (c *Calls) envelope(a *Answer, target protocol.Address, m sent, memory *sla
 	}
 	e = protocol.Envelope{Target: target, Invocation: protocol.AppendInvocation(trace.AppendTo(memory.take(trace.Size()+size)), sender, argument, metadata...)}
 	if len(e.Invocation)+recordsize.EnvelopeOverhead(e.Target) > c.Sizes.Largest() {
-		return e, fmt.Errorf("message to %s has %d bytes, mailbox and changelog take %d a record", target, len(e.Invocation), c.Sizes.Largest())
+		return e, fmt.Errorf("message to %s has %d bytes, mailbox and changelog allow %d per record", target, len(e.Invocation), c.Sizes.Largest())
 	}
 	return e, nil
 }
@@ -110,7 +110,7 @@ func (c *Calls) checkDelayed(a *Answer, delayed []protocol.DelayedMessage, ids *
 			out.Envelope = protocol.AppendEnvelope(nil, e)
 		}
 		if n := len(out.Token) + len(a.Target.ID) + len(out.Envelope); n+recordsize.RowOverhead > c.Sizes.Largest() {
-			return fmt.Errorf("delayed message with its cancellation token has %d bytes, the changelog takes %d a record", n, c.Sizes.Largest())
+			return fmt.Errorf("delayed message with its cancellation token has %d bytes, the changelog allows %d per record", n, c.Sizes.Largest())
 		}
 		a.Effects.Delayed = append(a.Effects.Delayed, out)
 	}

@@ -40,7 +40,7 @@ func requestIn(argument []byte) ([]byte, error) {
 		r, err := protocol.ParseKafkaProducerRecord(value)
 		return r.Value, err
 	case typename != httpout.RequestType:
-		return nil, fmt.Errorf("it takes values of type %s, not %q", httpout.RequestType, typename)
+		return nil, fmt.Errorf("it accepts values of type %s, not %q", httpout.RequestType, typename)
 	case !hasValue:
 		return nil, errors.New("the request has no value")
 	}

@@ -42,7 +42,7 @@ func (l *Letters) Treat(ctx context.Context, at control.LetterPosition, by contr
 
 // find reads a letter, and tells the id of its topic.
 func (l *Letters) find(ctx context.Context, at control.LetterPosition) (letter *Letter, topic string, err error) {
-	none := fmt.Errorf("%w: the dead-letter topic has no letter %s of this application", control.ErrNotFound, at)
+	none := fmt.Errorf("%w: the dead-letter topic has no dead letter %s of this application", control.ErrNotFound, at)
 	if at.Partition < 0 || at.Offset < 0 {
 		return nil, "", none
 	}

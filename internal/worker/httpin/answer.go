@@ -35,7 +35,7 @@ func (e *exchange) answerOf(r *task.WebRequest) *reply {
 	case task.WebTaken:
 		return &reply{outcome: outcomeTaken, status: http.StatusNoContent}
 	case task.WebGivenUp:
-		return fault(outcomeGivenUp, http.StatusBadGateway, fmt.Sprintf("function %s could not process the message, which was given up", e.to.Type))
+		return fault(outcomeGivenUp, http.StatusBadGateway, fmt.Sprintf("function %s could not process the message, which is not retried", e.to.Type))
 	case task.WebAnswered:
 	default:
 		return fault(outcomeInvalidAnswer, http.StatusBadGateway, "the answer was written by a newer version of the worker: ask a worker of that version")
@@ -47,7 +47,7 @@ func (e *exchange) answerOf(r *task.WebRequest) *reply {
 	if err != nil {
 		log := e.server.service.log.With("function", e.to.Type.String(), "request", e.number)
 		log.Warn("a function has answered a web client with something that is no answer", "error", err)
-		return fault(outcomeInvalidAnswer, http.StatusBadGateway, fmt.Sprintf("function %s has answered with a %s that is none: %v", e.to.Type, httpout.AnswerType, err))
+		return fault(outcomeInvalidAnswer, http.StatusBadGateway, fmt.Sprintf("function %s has answered with a malformed %s: %v", e.to.Type, httpout.AnswerType, err))
 	}
 	return answer
 }

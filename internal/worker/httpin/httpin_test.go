@@ -193,7 +193,7 @@ func TestAMessageThatIsGivenUpEndsItsRequest(t *testing.T) {
 			skipped, _ := w.task.Skip(protocol.Address{Type: account, ID: "c-7"}, w.Now())
 			w.task.GiveUpWeb(&skipped[0].Envelope, w.Now())
 		})
-		c.gets(502, "given up")
+		c.gets(502, "not retried")
 	})
 }
 

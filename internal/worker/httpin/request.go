@@ -44,7 +44,7 @@ func (s *server) read(w http.ResponseWriter, r *http.Request, caller string, to 
 		e.number = r.URL.Query().Get("request")
 		if !isNumber(e.number) {
 			return e, fault(outcomeNotFound, http.StatusNotFound,
-				"there is no such request: send a message with POST, and fetch its answer with GET from the Location that you were told")
+				"there is no such request: send a message with POST, and fetch its answer with GET from the Location that you got")
 		}
 		e.repeated = true
 		return e, nil

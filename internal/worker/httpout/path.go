@@ -23,10 +23,10 @@ func cleanPath(path string) (string, error) {
 	lower := strings.ToLower(path)
 	scheme, _, absolute := strings.Cut(lower, "://")
 	if absolute && isScheme(scheme) || strings.HasPrefix(lower, "http:") || strings.HasPrefix(lower, "https:") {
-		return "", errors.New("it is a whole URL: give only what comes behind the url of the egress, which says where requests go")
+		return "", errors.New("it is a whole URL: give only what comes after the url of the egress, which says where requests go")
 	}
 	if strings.HasPrefix(path, "//") || strings.HasPrefix(path, `\`) || strings.HasPrefix(path, `/\`) {
-		return "", errors.New("it begins with two slashes or a backslash, which would name another server: give only what comes behind the url of the egress")
+		return "", errors.New("it begins with two slashes or a backslash, which would name another server: give only what comes after the url of the egress")
 	}
 	place, query, asks := strings.Cut(strings.TrimPrefix(path, "/"), "?")
 	if err := staysBelow(place); err != nil {
@@ -79,9 +79,9 @@ func encoded(text string) (string, error) {
 		case isControl(rune(c)):
 			return "", errors.New("it has a control character, such as a line feed: leave it out")
 		case c == '#':
-			return "", errors.New("it has a #, and what is behind it would not be sent: write %23 if it belongs to a value")
+			return "", errors.New("it has a #, and what follows it would not be sent: write %23 if it belongs to a value")
 		case c == '%' && (i+2 >= len(text) || !isHex(text[i+1]) || !isHex(text[i+2])):
-			return "", errors.New("it has a % without two hexadecimal digits behind it: write %25 for the character itself")
+			return "", errors.New("it has a % without two hexadecimal digits after it: write %25 for the character itself")
 		case c >= 0x80 || strings.IndexByte(" \"<>\\^`{|}", c) >= 0:
 			fmt.Fprintf(&b, "%%%02X", c)
 		default:

@@ -118,7 +118,7 @@ func (r *Request) readKey(given map[string]json.RawMessage) error {
 	case there && r.Key == "":
 		return errors.New("key: it is empty: leave it out, and the worker chooses one")
 	case len(r.Key) > longestKey:
-		return fmt.Errorf("key: it has %d characters, and services take %d at most", len(r.Key), longestKey)
+		return fmt.Errorf("key: it has %d characters, and services accept %d at most", len(r.Key), longestKey)
 	case strings.ContainsFunc(r.Key, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		return errors.New("key: it becomes a header, so it may have letters of ASCII, digits and signs only, and no spaces")
 	}

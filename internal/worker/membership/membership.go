@@ -113,8 +113,8 @@ func (s *suspicion) judge(now time.Time, copied error) (over bool, err error) {
 	}
 }
 
-// errUntold says that the group has a member of this worker's name and does not tell which process it is.
-var errUntold = errors.New("the group rebalances and does not tell which process has this worker's name")
+// errUntold says that the group has a member of this worker's name and does not report which process it is.
+var errUntold = errors.New("the group rebalances and does not report which process has this worker's name")
 
 // namesake is an error for a live member of this worker's name that never ran on its folder.
 func (w *Worker) namesake(identity state.Identity, folder string, members []cluster.Member) error {
@@ -153,7 +153,7 @@ func (w *Worker) FenceDead(ctx context.Context, changelog string, partitions []i
 	defer cancel()
 	open, err := w.Group.Cluster.OpenTransactions(ctx, changelog, partitions)
 	if errors.Is(err, cluster.ErrHidden) {
-		w.Log.Warn("the brokers do not tell who has transactions open, as Kafka does from 3.0 on: "+
+		w.Log.Warn("the brokers do not report open transactions, as Kafka does from 3.0 on: "+
 			"after a worker was killed, its partitions wait until its open transaction has timed out",
 			"transaction_timeout", w.TransactionTimeout.String())
 		return nil

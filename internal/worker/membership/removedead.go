@@ -291,7 +291,7 @@ func (w *Watch) isGone(ctx context.Context, p Peer, ended time.Time) (line io.Re
 			return line, false
 		}
 		if !errors.Is(err, syscall.ECONNREFUSED) {
-			w.Log.Debug("the connection to another worker has ended, which may live", "worker", p.Name, "error", err)
+			w.Log.Debug("the connection to another worker has ended; it may still be alive", "worker", p.Name, "error", err)
 			return nil, false
 		}
 	}
@@ -301,7 +301,7 @@ func (w *Watch) isGone(ctx context.Context, p Peer, ended time.Time) (line io.Re
 // remove takes a worker out of the group whose process is gone. All who watch it do so; one of them is the first.
 func (w *Watch) remove(ctx context.Context, p Peer, ended time.Time) {
 	if until := w.takeForGone(p); !until.IsZero() {
-		w.Log.Warn("the address of another worker refuses connections, as it did before while that worker lived: the session time-out decides",
+		w.Log.Warn("the address of another worker refuses connections, as it did before while that worker was alive: the session time-out decides",
 			"worker", p.Name, "not_believed_until", until)
 		return
 	}
@@ -351,6 +351,6 @@ func (w *Watch) lives(p Peer) {
 	doubt := min(doubtTime<<min(t.wrong, 20), mostDoubt)
 	t.process, t.wrong, t.until = "", t.wrong+1, time.Now().Add(doubt)
 	w.trials[p.Name] = t
-	w.Log.Warn("a worker lives whose address refused connections: check for a firewall or proxy between the two",
+	w.Log.Warn("worker is alive, but its admin address refuses connections: check for a firewall or proxy",
 		"worker", p.Name, "admin", p.Admin, "not_believed_for", doubt)
 }

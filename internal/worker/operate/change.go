@@ -101,7 +101,7 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	case after.Type == "":
 		return "", fmt.Errorf("%w: %s has no state %q yet, so the value needs a type", control.ErrInvalid, a, o.State)
 	case 2*len(o.State)+len(after.Type)+len(after.Bytes)+len(a.ID) > c.app.Sizes.Largest():
-		return "", fmt.Errorf("%w: a value of %d bytes is larger than what the changelog topic takes, %d", control.ErrInvalid, len(after.Bytes), c.app.Sizes.Largest())
+		return "", fmt.Errorf("%w: a value of %d bytes is larger than the changelog topic's limit of %d", control.ErrInvalid, len(after.Bytes), c.app.Sizes.Largest())
 	}
 	if err := t.CheckValue(a, o.State, after.Type); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)

@@ -136,7 +136,7 @@ func (c *Control) takes(v *control.NewState, dryRun bool) error {
 	case v.Name == "" || v.Type == "":
 		return fmt.Errorf("%w: the value needs a name and a type", control.ErrInvalid)
 	case size > most:
-		return fmt.Errorf("%w: a value of %d bytes is larger than what the changelog topic takes, %d", control.ErrInvalid, len(v.Value), most)
+		return fmt.Errorf("%w: a value of %d bytes is larger than the changelog topic's limit of %d", control.ErrInvalid, len(v.Value), most)
 	case !dryRun && c.isBusy(v.Address):
 		return control.ErrBusy
 	}

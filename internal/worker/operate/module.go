@@ -87,7 +87,7 @@ func (c *Control) reload(ctx context.Context, r control.Reload) (done control.Re
 	if err != nil {
 		done.Problem = err.Error()
 		if ctx.Err() != nil {
-			done.Problem = "the brokers did not tell in time where the new topics begin: " + done.Problem
+			done.Problem = "the brokers did not report in time where the new topics begin: " + done.Problem
 		}
 		return done, nil
 	}

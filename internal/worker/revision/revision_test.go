@@ -108,7 +108,7 @@ func TestAnOpenNumberOfPartitionsFitsTheApplication(t *testing.T) {
 		want          string
 	}{
 		{open, named, 4, "application: partitions 0 → 4"},
-		{open, named, 0, "application: partitions 0 → 4: a running worker takes it if the application has 4 partitions"},
+		{open, named, 0, "application: partitions 0 → 4: a running worker applies it if the application has 4 partitions"},
 		{open, named, 6, "application: partitions 0 → 4: not while the worker runs: the application has 6, and only statefun-kafka rescale changes it, while the application is stopped"},
 		{named, open, 4, "application: partitions 4 → 0"},
 		{named, open, 0, "application: partitions 4 → 0"},

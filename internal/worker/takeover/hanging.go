@@ -53,7 +53,7 @@ func (r *restore) endHanging() error {
 	return err
 }
 
-var errUntold = errors.New("nothing tells whether it was committed")
+var errUntold = errors.New("nothing shows whether it was committed")
 
 // isLater tells whether a transaction is a later one of the same process than another.
 func isLater(id, other string) bool {

@@ -31,7 +31,7 @@ func (f *startFinder) fetchOffsets() (done bool, err error) {
 		return false, err
 	}
 	f.Log.Warn("the group has offsets of a transaction that has ended, as after a broker was killed: "+
-		"going on by the positions in the changelog. A change of the group's offsets by hand is not seen this time",
+		"continuing from the positions in the changelog. A change of the group's offsets by hand is not seen this time",
 		"group", f.Group.Name, "partitions", f.partitions)
 	f.offsets, err = f.Group.Offsets(f.ctx, all)
 	f.outdated = err == nil

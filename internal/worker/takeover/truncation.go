@@ -193,7 +193,7 @@ func (t *Takeover) checkChangelog() error {
 func (e *Env) errChangelogLost(partition int32, end, had int64) error {
 	return wording.Errorf("changelog %s partition %d ends at offset %d, the state in folder %s goes up to %d: Kafka has lost committed state, "+
 		"as by an unclean leader election, and this folder may have its last copy: keep a copy of the folder, and bring back the broker that has the rest "+
-		"of the log if there is one; or start with %s to go on with the state that the changelog has, which deletes what the folder has of this partition",
+		"of the log if there is one; or start with %s to continue with the state that the changelog has, which deletes what the folder has of this partition",
 		e.changelog(), partition, end, e.StateFolder, had, wording.AcceptOffsetReset)
 }
 
@@ -209,10 +209,10 @@ func (f *startFinder) verifyLost(r readSource, offset int64) error {
 	if !f.AcceptOffsetReset {
 		return wording.Errorf("changelog %s partition %d has lost committed state, as by an unclean leader election: "+
 			"it says that topic %s partition %d was read up to offset %d, the group's offset, which was committed together with the state, says %d: "+
-			"start a worker whose folder has the state, or start with %s to go on with the state that the changelog has: inputs from offset %d on are processed again",
+			"start a worker whose folder has the state, or start with %s to continue with the state that the changelog has: inputs from offset %d on are processed again",
 			f.changelog(), r.Owner, r.Topic, r.Partition, position, offset, wording.AcceptOffsetReset, position)
 	}
-	f.Log.Warn("the changelog has lost committed state; what it has is taken, and inputs since then are processed again",
+	f.Log.Warn("the changelog has lost committed state; continuing with the rest, and messages since then are processed again",
 		"changelog", f.changelog(), "partition", r.Owner, "topic", r.Topic, "topic_partition", r.Partition, "from", position, "group_offset", offset)
 	return nil
 }

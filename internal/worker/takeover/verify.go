@@ -72,7 +72,7 @@ func (f *startFinder) verifySource(r readSource, epochEnds map[sources.Source]in
 	}
 	if !f.AcceptOffsetReset {
 		return wording.Errorf("topic %s partition %d begins at offset %d, the application has read up to %d: %d offsets were deleted before they were read, "+
-			"as by the topic's retention: restore them, or start with %s to go on with what is left",
+			"as by the topic's retention: restore them, or start with %s to continue with what is left",
 			r.Topic, r.Partition, first, position, first-position, wording.AcceptOffsetReset)
 	}
 	f.Log.Warn("records were deleted before they were read", "topic", r.Topic, "partition", r.Partition, "offsets", first-position)
