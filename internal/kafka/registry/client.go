@@ -11,6 +11,7 @@
 //	cache.go    what is known of each id and subject, and when to ask again
 //	reading.go  schemas by id, for records that are read
 //	writing.go  schemas by subject, for records that are written
+//	showing.go  keys and values for people
 package registry
 
 import (

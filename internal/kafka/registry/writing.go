@@ -16,6 +16,9 @@ const latestFor = time.Minute
 // ErrNoSchema is wrapped by the error for a subject that has no schema to write with.
 var ErrNoSchema = errors.New("no schema to write with")
 
+// ErrNoSubject is wrapped too if the reason is that the registry does not have the subject.
+var ErrNoSubject = errors.New("no subject")
+
 // A Mismatch says that a key or a value does not fit the latest schema of its subject.
 type Mismatch struct {
 	Subject string
@@ -87,7 +90,7 @@ func (w Writer) write(ctx context.Context, subject string, size int, encode func
 func (w Writer) noSchema(subject string, got answer) error {
 	switch {
 	case got.missing:
-		return fmt.Errorf("%w: %s has no subject %s: register a schema for it, because workers register none", ErrNoSchema, w.Client, subject)
+		return fmt.Errorf("%w: %s has %w %s: register a schema for it, because workers register none", ErrNoSchema, w.Client, ErrNoSubject, subject)
 	case got.unusable != nil:
 		return fmt.Errorf("%w: the latest one of subject %s cannot be used: %w", ErrNoSchema, subject, got.unusable)
 	}
