@@ -18,6 +18,8 @@ type Registry struct {
 	URLs []string
 	// Properties have the names of Confluent's clients.
 	Properties []Property
+	// Development says that the registry of "statefun-kafka dev" has replaced it. No module file can set it.
+	Development bool
 	Position
 }
 

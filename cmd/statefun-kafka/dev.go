@@ -18,6 +18,7 @@ type devFlags struct {
 	module            moduleFlags
 	worker            workerFlags
 	broker            brokerFlags
+	registry          devRegistryFlags
 	addr              string
 	ingressPartitions int32
 }
@@ -32,6 +33,9 @@ func newDev(p *program) *cobra.Command {
 The broker replaces every Kafka address in the module. It creates the ingress topics of the module, and an egress topic
 when a function first writes to it. Other programs can use it too: the log shows its address as broker=HOST:PORT.
 
+If the module has schema registries, an embedded one replaces them. It has the schemas of --schema, and those that other programs
+register at the printed address.
+
 HTTP requests of functions are made as by "run", so they reach the services that the module names. Web clients can send requests
 to the addresses of its HTTP ingresses.
 
@@ -41,14 +45,19 @@ The broker keeps its records in memory. They are lost when it stops, and the nex
 Changes of the module files are applied while it runs. If functions do not answer, run statefun-kafka doctor: under "endpoints" it says whether they can be reached.`,
 		Example: `  statefun-kafka dev --module module.yaml
   statefun-kafka dev --module module.yaml --topic greetings:4
+  statefun-kafka dev --module module.yaml --schema orders-value=order.avsc
   statefun-kafka dev --module module.yaml --broker-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0   # free ports, the log shows them`,
 		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runDev(cmd.Context(), p, flags) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			flags.registry.asked = cmd.Flags().Changed(registryAddrFlag)
+			return runDev(cmd.Context(), p, flags)
+		},
 	}
 	flags.module.addWithoutBrokers(cmd.Flags())
 	flags.module.addStrict(cmd.Flags())
 	flags.worker.add(cmd.Flags(), "", "folder of the worker's state; default: ./statefun-data-dev/APPLICATION", true)
 	flags.broker.add(cmd.Flags())
+	flags.registry.add(cmd.Flags())
 	addHostPort(cmd.Flags(), &flags.addr, "broker-addr", "127.0.0.1:9092", "address of the broker; port 0 picks a free port")
 	cmd.Flags().Int32Var(&flags.ingressPartitions, "ingress-partitions", 0,
 		"partitions of the ingress topics; default: as many as the module gives the application, else 4")
@@ -61,6 +70,10 @@ func runDev(ctx context.Context, p *program, flags devFlags) error {
 	if err != nil {
 		return err
 	}
+	files, err := flags.registry.read()
+	if err != nil {
+		return err
+	}
 	c := flags.broker.config(p, flags.addr)
 	c.AutoCreate = true
 	b, err := broker.Start(c)
@@ -68,10 +81,15 @@ func runDev(ctx context.Context, p *program, flags devFlags) error {
 		return nameFlag(err, "broker-addr")
 	}
 	defer b.Close()
+	registry, stopRegistry, err := flags.registry.start(p, m, files, c.DataDir) // AFTER the broker, which locks that folder
+	if err != nil {
+		return err
+	}
+	defer stopRegistry()
 	atBroker := func(m *module.Module) *module.Module {
 		m = kafka.WithoutSecurity(m) // the embedded broker asks for none
 		m.Brokers = []string{b.Addr()}
-		return m
+		return atRegistry(m, registry)
 	}
 	m = atBroker(m)
 	if flags.worker.stateDir == "" {

@@ -119,15 +119,15 @@ func (m *moduleFlags) inUse(ctx context.Context, p *program) (*module.Module, er
 	return mod, err
 }
 
-// atDevelopment leads to the embedded broker of a "dev" that runs the same application on this machine: who tries a module out means
-// that one, and not the cluster whose address stands in the module.
+// atDevelopment leads to the embedded broker and registry of a "dev" that runs the same application on this machine: who tries a module
+// out means that one, and not the cluster whose address stands in the module.
 func atDevelopment(ctx context.Context, p *program, m *module.Module) *module.Module {
 	for _, running := range runningDevelopments(ctx, p) { // the usual one first, if there are several
 		if running.ID == m.Application.ID {
 			p.useDevelopment(running)
 			m = kafka.WithoutSecurity(m)
 			m.Brokers = []string{running.DevelopmentBroker}
-			return m
+			return atRegistry(m, running.DevelopmentRegistry)
 		}
 	}
 	return m
@@ -169,7 +169,7 @@ func moduleOf(running control.Application) (m *module.Module, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the module of the running dev, instead of which --module can be given: %w", err)
 	}
-	return kafka.WithoutSecurity(m), nil
+	return atRegistry(kafka.WithoutSecurity(m), running.DevelopmentRegistry), nil
 }
 
 func (p *program) useDevelopment(running control.Application) {

@@ -10,6 +10,8 @@ type Application struct {
 	Module     string `json:"module" doc:"The module as YAML, secrets masked"`
 	// DevelopmentBroker lets commands find the records of a running "statefun-kafka dev".
 	DevelopmentBroker string `json:"developmentBroker,omitempty" doc:"Address of the embedded broker, if the worker runs for development"`
+	// DevelopmentRegistry has the schemas of those records.
+	DevelopmentRegistry string `json:"developmentRegistry,omitempty" doc:"URL of the embedded schema registry, if the worker has one"`
 }
 
 // Member is one process of the application.

@@ -144,8 +144,10 @@ var owners = []owner{
 	{"net/http", []string{
 		"invoker", "internal/kafka", "internal/admin/access", "internal/admin/adminapi", "internal/admin", "internal/admin/console",
 		"internal/admin/client", "internal/traces", "statefun", "embedded", "internal/worker/httpout", "internal/worker/httpin", "internal/kafka/registry",
+		"internal/kafka/devregistry",
 	}, "HTTP is called by invoker, by httpout for functions, by kafka for the tokens of its log-in, by registry for schemas, " +
-		"by traces for a collector and by the client of the admin API, and served by admin and httpin; adminapi asks other workers, and console asks adminapi"},
+		"by traces for a collector and by the client of the admin API, and served by admin, httpin and devregistry; " +
+		"adminapi asks other workers, and console asks adminapi"},
 }
 
 // outside checks who imports what from outside the module.

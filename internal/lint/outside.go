@@ -84,6 +84,7 @@ var starts = map[string]int{
 	"internal/admin":              2, // the HTTP server, and the samples for its charts
 	"internal/admin/adminapi":     5, // questions to all workers, followers of their events, and whether the request is still allowed: it waits for them; a timer
 	"internal/kafka/broker":       1, // the retention timer
+	"internal/kafka/devregistry":  1, // the HTTP server, which Close waits for
 	"internal/control/events":     1, // the timer that sums up events that are alike
 	"invoker":                     4, // the pool; one for each address of a name, until a connection is made; the carrier of a bundle, whose calls it answers
 	"internal/state":              1, // the background flush

@@ -163,7 +163,11 @@ func (c *Control) Application(context.Context) (a control.Application, err error
 	}
 	m, _ := c.loop.Module()
 	text, err := m.YAML()
-	return control.Application{ID: c.app.ID, Partitions: c.app.Partitions, Module: string(text), DevelopmentBroker: c.app.DevelopmentBroker}, err
+	a = control.Application{ID: c.app.ID, Partitions: c.app.Partitions, Module: string(text), DevelopmentBroker: c.app.DevelopmentBroker}
+	if len(m.Registries) > 0 && m.Registries[0].Development {
+		a.DevelopmentRegistry = m.Registries[0].URLs[0]
+	}
+	return a, err
 }
 
 // Addresses is control.Worker's.
