@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,6 +55,7 @@ and so on. Or copy records of the ingress topic with --sample.`,
 	f.StringVar(&flags.send.ingress, "ingress", "", "ingress NAMESPACE/NAME whose functions are measured, if the module has several")
 	f.StringVarP(&flags.send.topic, "topic", "t", "", "ingress topic whose functions are measured, if the module has several")
 	f.StringArrayVar(&flags.send.json, "json", nil, `record as JSON, {"key":"…","value":…}; can be repeated`)
+	flags.send.schemas.addSubjects(f)
 	f.IntVar(&flags.sample, "sample", 0, "number of recent records to copy from the topic, with their keys")
 	f.IntVar(&flags.ids, "ids", 10_000, "number of ids for the given records; 0: keep their keys")
 	f.IntVar(&flags.backlog, "records", 100_000, "size of the backlog for measuring throughput")
@@ -86,20 +88,11 @@ func runBench(ctx context.Context, p *program, flags benchFlags, args []string) 
 	if flags.clean {
 		return cleanBench(ctx, p, &flags.send.module)
 	}
-	to, err := flags.send.target(ctx, p)
+	to, err := flags.target(ctx, p)
 	if err != nil {
 		return err
 	}
-	if to.module == nil {
-		return usagef("no module: give --module FILE")
-	}
-	known := ingressTopics(to.module)
-	switch {
-	case len(known) == 0:
-		return usagef("no ingress of the module reads a topic, which a benchmark fills")
-	case !slices.Contains(known, to.topic):
-		return usagef("no ingress of the module reads topic %s: choose one of %s", to.topic, strings.Join(known, ", "))
-	}
+	defer to.schemas.close()
 	if err := flags.reachable(ctx, p, to); err != nil {
 		return err
 	}
@@ -117,8 +110,12 @@ func runBench(ctx context.Context, p *program, flags benchFlags, args []string) 
 	if flags.sample > 0 {
 		flags.ids = 0
 	}
+	keys, err := flags.keys(ctx, to)
+	if err != nil {
+		return err
+	}
 	report, err := benchmark.Run(ctx, benchmark.Config{
-		Module: to.module, Topic: to.topic, Records: records, IDs: flags.ids, Backlog: flags.backlog, Rate: flags.rate, For: flags.bound,
+		Module: to.module, Topic: to.topic, Records: records, IDs: flags.ids, Keys: keys, Backlog: flags.backlog, Rate: flags.rate, For: flags.bound,
 		Tell: func(what string) { fmt.Fprintln(p.err, what) }, Log: quieter(p.log),
 	})
 	if err != nil && ctx.Err() != nil {
@@ -143,6 +140,40 @@ func runBench(ctx context.Context, p *program, flags benchFlags, args []string) 
 		return errors.Join(failed, err)
 	}
 	return told{err}
+}
+
+// target is the ingress topic that is measured, with its schemas, which the caller closes.
+func (f *benchFlags) target(ctx context.Context, p *program) (target, error) {
+	to, err := f.send.target(ctx, p)
+	if err != nil {
+		return to, err
+	}
+	if to.module == nil {
+		return to, usagef("no module: give --module FILE")
+	}
+	known := ingressTopics(to.module)
+	switch {
+	case len(known) == 0:
+		return to, usagef("no ingress of the module reads a topic, which a benchmark fills")
+	case !slices.Contains(known, to.topic):
+		return to, usagef("no ingress of the module reads topic %s: choose one of %s", to.topic, strings.Join(known, ", "))
+	}
+	return f.send.withSchemas(ctx, p, to)
+}
+
+// keys are those of the ids if they have a schema. They are written now, so that it costs the measurement nothing.
+func (f *benchFlags) keys(ctx context.Context, to target) (keys [][]byte, err error) {
+	if to.format.Key != module.KeyRegistry {
+		return nil, nil
+	}
+	for id := range f.ids {
+		r, err := typed{key: strconv.Itoa(id), tombstone: true}.record(ctx, to)
+		if err != nil {
+			return nil, fmt.Errorf("give the records the ids 0, 1, 2 and so on, which --ids 0 turns off: %w", err)
+		}
+		keys = append(keys, r.Key)
+	}
+	return keys, nil
 }
 
 func ingressTopics(m *module.Module) (names []string) {
@@ -188,7 +219,7 @@ func (f *benchFlags) records(ctx context.Context, p *program, to target, args []
 	if f.sample > 0 {
 		return benchmark.Sample(ctx, to.module, to.topic, f.sample)
 	}
-	given, err := f.send.records(args, to)
+	given, err := f.send.records(ctx, args, to)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +237,7 @@ func (f *benchFlags) records(ctx context.Context, p *program, to target, args []
 	}
 	var records []*kgo.Record
 	for _, t := range given {
-		r, err := t.record(to.topic, to.valueType, to.keyFormat)
+		r, err := t.record(ctx, to)
 		if err != nil {
 			return nil, err
 		}

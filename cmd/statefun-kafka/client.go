@@ -20,7 +20,22 @@ type target struct {
 	properties []module.Property // that are used where there is no module
 	topic      string
 	valueType  string
-	keyFormat  module.KeyFormat
+	ingress    bool // the module reads the topic
+	format     module.Format
+	registry   string        // id of the one that the format uses
+	schemas    *schemaWriter // nil: records are written without
+}
+
+// readBy is the target with what an ingress says of its topic.
+func (t target) readBy(it *module.IngressTopic) target {
+	t.topic, t.ingress, t.format, t.registry = it.Topic, true, it.Format, it.Registry
+	switch it.Format.Value {
+	case module.ValueText, module.ValueJSON, module.ValueConnectJSON, module.ValueRegistry:
+		t.valueType = "" // the worker makes the type from the text
+	default:
+		t.valueType = it.ValueType
+	}
+	return t
 }
 
 // reader opens a client with the settings of the module's ingresses.

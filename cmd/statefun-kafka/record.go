@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -32,31 +34,62 @@ type typed struct {
 	headers          []kgo.RecordHeader
 	// keyBytes and valueBytes are sent as they are, in place of key and value.
 	keyBytes, valueBytes []byte
+	// printed is set for a line of tail.
+	printed bool
 }
 
 // record encodes the key and the value as the topic has them.
-func (t typed) record(topic, valueType string, format module.KeyFormat) (*kgo.Record, error) {
-	r := &kgo.Record{Topic: topic}
-	r.Headers = t.headers
-	if t.keyBytes != nil {
-		r.Key = t.keyBytes
-	} else if !t.noKey {
-		key, err := format.Key(t.key)
-		if err != nil {
+func (t typed) record(ctx context.Context, to target) (r *kgo.Record, err error) {
+	if to.schemas != nil && t.printed {
+		t = t.withPrefixes()
+	}
+	r = &kgo.Record{Topic: to.topic, Headers: t.headers, Key: t.keyBytes, Value: t.valueBytes}
+	if t.keyBytes == nil && !t.noKey {
+		if r.Key, err = keyOf(t.key, to.format.Key); err != nil {
 			return nil, err
 		}
-		r.Key = key
 	}
-	if t.valueBytes != nil {
-		r.Value = t.valueBytes
-	} else if !t.tombstone {
-		value, err := values.Encode(valueType, t.value)
-		if err != nil {
+	if t.valueBytes == nil && !t.tombstone {
+		if r.Value, err = values.Encode(to.valueType, t.value); err != nil {
 			return nil, err
 		}
-		r.Value = value
 	}
-	return r, nil
+	if to.schemas != nil {
+		err = to.schemas.write(ctx, r, t)
+	}
+	return r, err
+}
+
+// withPrefixes takes for bytes what has a schema already. A tail without a registry prints it as text if it happens to be UTF-8.
+func (t typed) withPrefixes() typed {
+	if _, _, err := schemas.Split([]byte(t.key), nil); err == nil && t.keyBytes == nil {
+		t.keyBytes = []byte(t.key)
+	}
+	if _, _, err := schemas.Split([]byte(t.value), nil); err == nil && t.valueBytes == nil {
+		t.valueBytes = []byte(t.value)
+	}
+	return t
+}
+
+// keyOf is the key for an id, without a schema so far.
+func keyOf(id string, format module.KeyFormat) ([]byte, error) {
+	switch format {
+	case module.KeyRegistry:
+		return []byte(id), nil
+	case module.KeyConnectJSON:
+		return orJSONString(id), nil
+	}
+	return format.Key(id)
+}
+
+// orJSONString makes a JSON string of plain words, so that nobody has to get quotes through a shell. What begins like JSON stays as it is,
+// and gets an error if it is none.
+func orJSONString(text string) []byte {
+	if json.Valid([]byte(text)) || strings.IndexAny(strings.TrimSpace(text), `{["`) == 0 {
+		return []byte(text)
+	}
+	quoted, _ := json.Marshal(text) // a string always becomes JSON
+	return quoted
 }
 
 // parsePair reads key=value; the value may hold further equals signs.
@@ -124,7 +157,7 @@ func parsePrinted(s string) (t typed, err error) {
 	if err := json.Unmarshal([]byte(s), &in); err != nil {
 		return t, fmt.Errorf("record %s: %w", s, err)
 	}
-	t = typed{noKey: in.Key == nil, tombstone: in.Value == nil}
+	t = typed{noKey: in.Key == nil, tombstone: in.Value == nil, printed: true}
 	if in.Key != nil {
 		t.key = *in.Key
 	}

@@ -26,6 +26,7 @@ type sendFlags struct {
 	ingress   string
 	topic     string
 	valueType string
+	schemas   schemaFlags
 	json      []string
 	timeout   time.Duration
 }
@@ -44,6 +45,10 @@ without a value. An object without a key makes a record without a key.
 If the topic's valueType is io.statefun.types/string, int, long, bool, float or double, the value is encoded as the SDKs
 expect it. Values of every other type are sent as text.
 
+If the topic has the format registry, give JSON: it is written with the latest schema of the subject TOPIC-value, as by an egress,
+and the key with that of TOPIC-key. The same holds for an egress topic that has such a subject. Without a module, give --registry:
+then keys have a schema if their subject exists. No schema is registered.
+
 The records go to the brokers of --brokers. Without it they go to the "dev" that runs the module on this machine, if there is
 one, else to the brokers in the module. Without --module too, they go to the only "dev" on this machine. The output names the
 brokers. The lines of "tail --output json" can be sent as they are.`,
@@ -51,13 +56,15 @@ brokers. The lines of "tail --output json" can be sent as they are.`,
   statefun-kafka send --module module.yaml ada=hello bob=hi
   statefun-kafka send --module module.yaml --ingress greeter/names < names.txt
   statefun-kafka send --module module.yaml --topic orders --json '{"key":"o-1","value":{"amount":3}}'
-  statefun-kafka send --brokers 127.0.0.1:9092 --topic counts --type io.statefun.types/int ada=3`,
+  statefun-kafka send --brokers 127.0.0.1:9092 --topic counts --type io.statefun.types/int ada=3
+  statefun-kafka send --brokers kafka:9092 --registry http://registry:8081 --topic orders 'o-1={"amount":3}'`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runSend(cmd.Context(), p, flags, args) },
 	}
 	flags.module.addForCluster(cmd.Flags())
 	cmd.Flags().StringVar(&flags.ingress, "ingress", "", "ingress NAMESPACE/NAME to write to, if the module has several")
 	cmd.Flags().StringVarP(&flags.topic, "topic", "t", "", "topic to write to; default: the ingress topic, if there is only one")
 	cmd.Flags().StringVar(&flags.valueType, "type", "", "type of the values; default: the topic's valueType in the module")
+	flags.schemas.add(cmd.Flags())
 	cmd.Flags().StringArrayVar(&flags.json, "json", nil, `record as JSON, {"key":"…","value":…}; can be repeated`)
 	cmd.Flags().DurationVar(&flags.timeout, "timeout", 30*time.Second, "how long to wait until a record is acknowledged")
 	return cmd
@@ -68,11 +75,18 @@ func runSend(ctx context.Context, p *program, flags sendFlags, args []string) er
 		return err
 	}
 	to, err := flags.target(ctx, p)
+	if err == nil {
+		to, err = flags.withSchemas(ctx, p, to)
+	}
 	if err != nil {
 		return err
 	}
+	defer to.schemas.close()
 	// All are read before the first is sent: a slip in the last one leaves nothing half done.
-	records, err := flags.records(args, to)
+	records, err := flags.records(ctx, args, to)
+	if ofRegistry(err) {
+		return err
+	}
 	if err != nil {
 		return usageError{err}
 	}
@@ -149,7 +163,7 @@ func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
 			}
 			known = append(known, t.Topic)
 			if topic == "" || topic == t.Topic {
-				matches = append(matches, target{brokers: m.Brokers, module: m, topic: t.Topic, valueType: writtenType(&t), keyFormat: t.Format.Key})
+				matches = append(matches, target{brokers: m.Brokers, module: m}.readBy(&t))
 			}
 		}
 	}
@@ -169,12 +183,21 @@ func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
 	return target{}, usagef("the module has several ingress topics: choose one of %s with --topic", strings.Join(known, ", "))
 }
 
-// writtenType is the type by which the values of a topic are encoded; empty: the worker makes them from the text.
-func writtenType(t *module.IngressTopic) string {
-	if t.Format.Value == module.ValueText || t.Format.Value == module.ValueJSON {
-		return ""
+// withSchemas gives a target its schemas, which the caller closes.
+func (f *sendFlags) withSchemas(ctx context.Context, p *program, to target) (_ target, err error) {
+	if to.schemas, err = f.schemas.open(ctx, p, to); to.schemas == nil {
+		return to, err
 	}
-	return t.ValueType
+	to.format = to.schemas.as.Format
+	if to.format.Value != module.ValueRegistry {
+		return to, nil
+	}
+	if f.valueType != "" {
+		to.schemas.close()
+		return to, usagef("--type cannot be used for values with a schema, which says what they are")
+	}
+	to.valueType = ""
+	return to, nil
 }
 
 // errRefused stops the sending; the sender keeps the reason.
@@ -211,12 +234,12 @@ func checkPairs(args []string) error {
 }
 
 // records are those of the command line; none: they come from standard input.
-func (f *sendFlags) records(pairs []string, to target) (records []typed, err error) {
+func (f *sendFlags) records(ctx context.Context, pairs []string, to target) (records []typed, err error) {
 	parse := func(list []string, one func(string) (typed, error)) {
 		for _, text := range list {
 			t, failure := one(text)
-			if failure == nil {
-				_, failure = t.record(to.topic, to.valueType, to.keyFormat)
+			if failure == nil && !ofRegistry(err) { // which would be the same for each
+				_, failure = t.record(ctx, to)
 			}
 			err = errors.Join(err, failure)
 			records = append(records, t)
@@ -270,7 +293,7 @@ func (s *sender) sendLines(ctx context.Context, p *program) error {
 
 // send hands a record over, and stops at the first one that the broker refused.
 func (s *sender) send(ctx context.Context, t typed) error {
-	r, err := t.record(s.to.topic, s.to.valueType, s.to.keyFormat)
+	r, err := t.record(ctx, s.to)
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type tailFlags struct {
 	output    outputFlag
 	topic     string
 	valueType string
+	registry  registryFlag
 	fromStart bool
 	max       int
 	timeout   time.Duration
@@ -46,11 +47,15 @@ Each record is a line, key=value, or with --output json an object that also has 
 headers. It shows new records, and with --from-start existing ones too. If the topic does not exist, the command waits for it for a minute, or for
 the --timeout. It ends with --max, --timeout or Ctrl-C. Only records of the same partition are in order.
 
-The brokers are chosen as by "send".`,
+Values with a schema are shown as JSON, with the id of the schema, and keys as the ids that functions get. If the registry does not
+answer within 2 s, their bytes are shown. With --output json, keyBase64 and valueBase64 have the bytes too.
+
+The brokers and the registry are chosen as by "send".`,
 		Example: `  statefun-kafka tail --topic greetings     # of the dev that runs
   statefun-kafka tail --module module.yaml --topic greetings
   statefun-kafka tail --brokers 127.0.0.1:9092 --topic greetings --from-start --max 10 --output json
-  statefun-kafka tail --module module.yaml --topic counts --type io.statefun.types/int`,
+  statefun-kafka tail --module module.yaml --topic counts --type io.statefun.types/int
+  statefun-kafka tail --brokers kafka:9092 --registry http://registry:8081 --topic orders`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runTail(cmd.Context(), p, flags) },
 	}
@@ -58,6 +63,7 @@ The brokers are chosen as by "send".`,
 	flags.output.add(cmd.Flags())
 	cmd.Flags().StringVarP(&flags.topic, "topic", "t", "", "topic to read")
 	cmd.Flags().StringVar(&flags.valueType, "type", "", "type of the values, like io.statefun.types/int; default: for an ingress topic its valueType, else text")
+	flags.registry.add(cmd.Flags())
 	cmd.Flags().BoolVar(&flags.fromStart, "from-start", false, "start with the first record of the topic")
 	cmd.Flags().IntVar(&flags.max, "max", 0, "end after this many records")
 	cmd.Flags().DurationVar(&flags.timeout, "timeout", 0, "end after this time; fewer records than --max are an error then")
@@ -73,6 +79,11 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	if err != nil {
 		return err
 	}
+	decoder, done, err := flags.registry.reader(ctx, p, from)
+	if err != nil {
+		return err
+	}
+	defer done()
 	cl, err := from.reader(p, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // one may be the last of a partition
 	if err != nil {
 		return err
@@ -91,11 +102,11 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	if flags.timeout > 0 {
 		wait = flags.timeout
 	}
-	t := &tailer{cl: cl, topic: from.topic, max: flags.max, wait: wait, print: printText(p.out, from.valueType)}
+	print := printText(p.out, from.valueType)
 	if asJSON {
-		t.print = printJSON(p.out, from.valueType)
+		print = printJSON(p.out, from.valueType)
 	}
-	t.print = withID(from.keyFormat, t.print)
+	t := &tailer{cl: cl, topic: from.topic, max: flags.max, wait: wait, print: func(r *kgo.Record) error { return print(decoder.show(r)) }}
 	err = t.run(bounded, p, flags.fromStart)
 	switch {
 	case ctx.Err() != nil:
@@ -139,7 +150,7 @@ func (f *tailFlags) source(ctx context.Context, p *program) (target, error) {
 	for _, in := range m.Ingresses {
 		for _, it := range in.Topics {
 			if it.Topic == f.topic {
-				t.valueType, t.keyFormat = writtenType(&it), it.Format.Key
+				t = t.readBy(&it)
 			}
 		}
 	}

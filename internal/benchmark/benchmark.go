@@ -35,6 +35,8 @@ type Config struct {
 	// Records are sent again and again: with their keys, or with the keys of IDs function instances if that is not 0.
 	Records []*kgo.Record
 	IDs     int
+	// Keys are those of the ids, for a topic whose keys have a schema.
+	Keys [][]byte
 	// Backlog is how many records wait when throughput is measured.
 	Backlog int
 	// Rate is how many records come each second while latency is measured; 0: half of the throughput, up to 1,000.

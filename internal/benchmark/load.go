@@ -5,12 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -28,19 +30,24 @@ type source struct {
 	topic   string
 	given   []*kgo.Record
 	ids     int
+	keys    [][]byte // of the ids; nil: the format makes them
 	format  module.KeyFormat
 	counter int
 }
 
 func (t *trial) source() *source {
-	return &source{topic: t.input, given: t.Records, ids: t.IDs, format: t.module.Ingresses[0].Topics[0].Format.Key}
+	return &source{topic: t.input, given: t.Records, ids: t.IDs, keys: t.Keys, format: t.module.Ingresses[0].Topics[0].Format.Key}
 }
 
 // next is the next record. With ids, record n goes to id n modulo ids.
 func (s *source) next() *kgo.Record {
 	from := s.given[s.counter%len(s.given)]
 	r := &kgo.Record{Topic: s.topic, Key: from.Key, Value: from.Value, Headers: from.Headers}
-	if s.ids > 0 {
+	switch {
+	case s.keys != nil:
+		r.Key = s.keys[s.counter%s.ids]
+		r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h kgo.RecordHeader) bool { return h.Key == schemas.KeyHeader }) // of the old key
+	case s.ids > 0:
 		r.Key = keyOf(s.format, s.counter%s.ids)
 	}
 	s.counter++
