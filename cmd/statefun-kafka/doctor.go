@@ -31,9 +31,9 @@ func newDoctor(p *program) *cobra.Command {
 		Short: "Check that Kafka and the module are set up correctly",
 		Long: `Check that Kafka and the module are set up correctly, and print what to change.
 
-It checks brokers, features, replication, limits, topics, access rights, clocks, open transactions and the consumer group, and
-connects once to each endpoint. It changes nothing and calls no function. Run it as the Kafka user of the workers, to check
-their rights.
+It checks brokers, features, replication, limits, topics, access rights, clocks, open transactions and the consumer group. It asks
+each schema registry for the subjects of the module, and connects once to each endpoint. It changes nothing and calls no function.
+Run it as the Kafka user of the workers, to check their rights.
 
 The exit code is 1 if a check is broken, and 0 if there are only warnings or unknown results. With --strict it is also 1 for
 warnings. It is 2 for wrong usage or an invalid module.

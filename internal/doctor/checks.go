@@ -30,7 +30,7 @@ var (
 	information = []Status{OK, Unknown}
 )
 
-// endpointsCheck is the one check that is not about Kafka.
+// endpointsCheck is the one check that is about the functions.
 const endpointsCheck = "endpoints.reachable"
 
 // checks are all preconditions, in the order in which people read of them.
@@ -69,6 +69,9 @@ var checks = []check{
 	{id: "egress.topics", area: "egress", promise: silent, can: noBroken, rule: egressTopics},
 
 	{id: "clusters.elsewhere", area: "clusters", promise: silent, can: noBroken, rule: otherClusters},
+
+	{id: "registry.reachable", area: "registry", promise: hostage, can: noUnknown, rule: registriesReachable, withoutCluster: true},
+	{id: "registry.subjects", area: "registry", promise: silent, can: all, rule: registrySubjects, withoutCluster: true},
 
 	{id: "access.topics", area: "access", promise: silent, can: all, rule: topicAccess},
 	{id: "access.group", area: "access", promise: silent, can: noWarning, rule: groupAccess},

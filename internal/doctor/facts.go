@@ -21,7 +21,7 @@ type Facts struct {
 	// MaxStop is how long the application may stand still.
 	MaxStop time.Duration
 
-	// Unreachable is why no broker could be asked; all but the endpoints and the seeds is empty then.
+	// Unreachable is why no broker could be asked; all but the endpoints, the registries and the seeds is empty then.
 	Unreachable string
 	// Refused says that it is for the log-in, and LoginAdvice what to do about that.
 	Refused, LoginAdvice string
@@ -50,6 +50,8 @@ type Facts struct {
 	IngressesError string
 	// OtherCluster is what the module has on other clusters.
 	OtherCluster []OtherCluster
+
+	Registries []Registry
 
 	Group        Group
 	Transactions Transactions

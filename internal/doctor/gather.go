@@ -44,7 +44,7 @@ type gathering struct {
 	facts    *Facts
 }
 
-// Gather asks the brokers and the endpoints. What cannot be read is noted in the facts; the error is for settings that no
+// Gather asks the brokers, the schema registries and the endpoints. What cannot be read is noted in the facts; the error is for settings that no
 // client can be made of.
 func Gather(ctx context.Context, clients kafka.Settings, s Settings) (*Facts, error) {
 	client, err := clients.Open(append(patience(), readOnly(asking...))...)
@@ -57,6 +57,7 @@ func Gather(ctx context.Context, clients kafka.Settings, s Settings) (*Facts, er
 		func() { g.seeds(ctx) },
 		func() { g.cluster(ctx) },
 		func() { g.elsewhere(ctx) },
+		func() { g.facts.Registries = registries(ctx, s) },
 		func() {
 			if s.Endpoints {
 				g.facts.Endpoints = probe(ctx, s.Module)

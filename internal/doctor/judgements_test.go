@@ -215,6 +215,18 @@ var judgements = []judgement{
 	{"group.members", "the name is taken by another kind", func(f *Facts) { f.Group.Kind = "share" }, Broken, "type share"},
 	{"group.members", "it runs under the other protocol", func(f *Facts) { f.Group.Kind = module.GroupConsumer }, Warning, "uses protocol consumer, the module uses classic"},
 	{"group.members", "nobody runs", members(), OK, "no worker is running"},
+	{"registry.reachable", "its trust store is missing", func(f *Facts) { f.Registries[0] = Registry{ID: "main", Error: "no file"} }, Broken, "no file"},
+	{"registry.reachable", "it is away", func(f *Facts) { f.Registries[0].URLs[0].Error = "refused" }, Broken, "registry main: http://r: refused"},
+	{"registry.reachable", "one URL is away", func(f *Facts) {
+		f.Registries[0].URLs = append(f.Registries[0].URLs, RegistryURL{"http://s", "refused"})
+	}, Warning, "http://s: refused"},
+	{"registry.subjects", "no topic is given", func(f *Facts) { f.Registries[0].Unnamed = []string{"egress a/b"} }, Unknown, "--topic"},
+	{"registry.subjects", "an ingress has none", subject(Subject{Use: Read, Missing: true}), Unknown, "may use other subjects"},
+	{"registry.subjects", "an ingress may not read it", subject(Subject{Use: Read, Error: "status 403"}), Unknown, "status 403"},
+	{"registry.subjects", "that of an ingress is not valid", subject(Subject{Use: Read, Unusable: "too deep"}), Warning, "too deep"},
+	{"registry.subjects", "one of several egresses has none", subject(Subject{Use: MaybeWritten, Missing: true}), Warning, "register a schema"},
+	{"registry.subjects", "an egress has none", subject(Subject{Use: Written, Missing: true}), Broken, "not in registry main"},
+	{"registry.subjects", "an egress may not read it", subject(Subject{Use: Written, Error: "status 403"}), Broken, "status 403"},
 	{"endpoints.reachable", "there is no module", func(f *Facts) { f.Bare, f.Endpoints = true, []Endpoint{} }, Unknown, "not known"},
 	{"endpoints.reachable", "they were not tried", func(f *Facts) { f.Endpoints = nil }, Unknown, "not checked"},
 	{"endpoints.reachable", "one is away", func(f *Facts) { f.Endpoints[0].Error = "refused" }, Warning, "a/*: http://a: refused"},

@@ -30,6 +30,9 @@ func good() *Facts {
 		Clock:        Clock{Measured: true, Margin: time.Millisecond},
 		Transactions: Transactions{DescribeRight: "yes"},
 		Endpoints:    []Endpoint{{Functions: "a/*", URL: "http://a"}},
+		Registries: []Registry{{
+			ID: "main", URLs: []RegistryURL{{URL: "http://r"}}, Subjects: []Subject{{Name: "invoices-value", Use: Written, Part: "egress a/b", Schema: 3}},
+		}},
 	}
 	for id := range int32(3) {
 		b := Broker{ID: id, Address: "kafka:9092", Release: "v4.2", Requests: map[int16]int16{}, Features: map[string]int16{"transaction.version": 2, "group.version": 1, metadataVersion: 29}}
@@ -243,4 +246,8 @@ func TestAUserWhoMayNotLookIsNotToldThatThereIsNothing(t *testing.T) {
 			t.Errorf("%+v: %q, want %q", c.topic, got, c.want)
 		}
 	}
+}
+
+func subject(s Subject) func(*Facts) {
+	return func(f *Facts) { f.Registries[0].Subjects[0] = s }
 }
