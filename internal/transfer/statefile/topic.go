@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -23,13 +27,49 @@ type Topic struct {
 	State    string
 	Type     string // of the state
 	Format   module.Format
+
+	registry string         // id of the one that Format uses
+	schemas  schemas.Source // nil: it uses none
 }
 
 // ImportTopic is Import with the committed records of a topic, up to those that it has now: the newest value of a key counts, and a record without a
 // value deletes it. In a partition the newest record is the last one. A topic that was given more partitions has some keys in two of them;
 // then the newest is the one with the latest timestamp.
 func ImportTopic(ctx context.Context, c Config, t Topic, dryRun bool) (*Report, error) {
+	if t.Format.UsesRegistry() {
+		r, err := t.findRegistry(c.Module)
+		if err != nil {
+			return nil, err
+		}
+		client, err := registry.Open(r, registry.Options{})
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		t.registry, t.schemas = r.ID, client.Waiting(ctx, schemaPatience)
+	}
 	return c.importFrom(ctx, dryRun, func(i *importer, ctx context.Context) error { return i.copyTopic(ctx, t) })
+}
+
+// schemaPatience is longer than one attempt to get a schema takes, also with several URLs and references.
+const schemaPatience = time.Minute
+
+// findRegistry gives the module's only registry, or that of the ingress which reads the topic.
+func (t *Topic) findRegistry(m *module.Module) (*module.Registry, error) {
+	switch len(m.Registries) {
+	case 0:
+		return nil, fmt.Errorf("%w: the module has no schema registry, which the format registry needs: add a document of kind statefun-kafka.v1/registry", ErrRefused)
+	case 1:
+		return &m.Registries[0], nil
+	}
+	for _, in := range m.Ingresses {
+		for _, it := range in.Topics {
+			if it.Topic == t.Name && it.Registry != "" && in.OtherCluster == nil {
+				return m.Registry(it.Registry), nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("%w: the module has several schema registries, and no ingress says which one topic %s uses: give a module with only that one", ErrRefused, t.Name)
 }
 
 func (i *importer) copyTopic(ctx context.Context, t Topic) error {
@@ -82,8 +122,10 @@ func (i *importer) copyTopic(ctx context.Context, t Topic) error {
 }
 
 func (t *Topic) decoder(f module.Format) *ingress.Decoder {
-	topic := &module.IngressTopic{Topic: t.Name, ValueType: t.Type, Targets: []protocol.TypeName{t.Function}, Format: f}
-	return ingress.NewDecoder(&module.Ingress{ID: t.Function}, topic, func(protocol.TypeName) bool { return true }, 0)
+	topic := &module.IngressTopic{Topic: t.Name, ValueType: t.Type, Targets: []protocol.TypeName{t.Function}, Format: f, Registry: t.registry}
+	d := ingress.NewDecoder(&module.Ingress{ID: t.Function}, topic, func(protocol.TypeName) bool { return true }, 0)
+	d.UseSchemas(t.schemas)
+	return d
 }
 
 // latest has the last value that each key has in each partition of a topic on the local disk. So only these are written, and counted.
@@ -116,6 +158,9 @@ func (l *latest) records(p int32, records []*kgo.Record) error {
 	size := 0
 	for n, r := range records {
 		row, err := l.row(r)
+		if errors.Is(err, schemas.ErrPending) { // nothing is wrong with the record
+			return fmt.Errorf("nothing was imported: %w", err)
+		}
 		if err != nil {
 			l.report.refuse(err)
 		}
@@ -139,15 +184,15 @@ func (l *latest) records(p int32, records []*kgo.Record) error {
 func (l *latest) row(r *kgo.Record) (row state.Row, err error) {
 	deletes := r.Value == nil && r.Key != nil
 	if !deletes {
-		if row, err = l.value(r); err == nil {
-			return row, nil
+		if row, err = l.value(r); err == nil || errors.Is(err, schemas.ErrPending) {
+			return row, err
 		}
 	}
 	empty := *r
 	empty.Value = []byte{}
 	envelopes, problem := l.keys.Decode(&empty)
 	switch {
-	case problem != nil && deletes:
+	case problem != nil && deletes, errors.Is(problem, schemas.ErrPending):
 		return row, problem
 	case problem != nil:
 		return state.Row{}, err
