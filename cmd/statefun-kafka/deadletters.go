@@ -121,6 +121,9 @@ The newest of each partition come first.`,
 const messageCells = 40
 
 func messageText(l *control.DeadLetter) string {
+	if l.Decoded != nil && l.Decoded.Value != "" {
+		return cut(oneLine(l.Decoded.Value), messageCells) + " (schema " + oneLine(l.Decoded.ValueSchema) + ")"
+	}
 	if l.Value.Bytes == nil && l.Value.Size > 0 {
 		return fmt.Sprintf("(%d bytes)", l.Value.Size) // which may not be shown
 	}
@@ -135,7 +138,7 @@ func (s *session) printDeadLetters(answer *client.DeadLetters) error {
 	t := newTable("LETTER", "GIVEN UP", "FOR", "REASON", "ATTEMPTS", "SINCE THEN", "MESSAGE", "WHY")
 	for i := range answer.DeadLetters {
 		l := &answer.DeadLetters[i]
-		to, attempts, since, why := shellWord(l.Key), "", "", cause(l.Detail)
+		to, attempts, since, why := shellWord(l.ShownKey()), "", "", cause(l.Detail)
 		switch {
 		case l.Function != "":
 			to = addressWord(l.Function + "/" + l.Key)
@@ -158,6 +161,12 @@ func (s *session) printDeadLetters(answer *client.DeadLetters) error {
 	}
 	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
 		return err
+	}
+	for i := range answer.DeadLetters {
+		if d := answer.DeadLetters[i].Decoded; d != nil && d.Unavailable != "" {
+			fmt.Fprintf(s.out, "\nSome are shown as bytes: %s\n", prose(d.Unavailable))
+			break
+		}
 	}
 	if answer.More {
 		fmt.Fprintf(s.out, "\nThere are more: --limit 0 lists all, --function and --from select.\n")

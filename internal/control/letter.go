@@ -55,7 +55,25 @@ type DeadLetter struct {
 	Failures  *LetterFailures `json:"failures,omitempty" doc:"The attempts that failed before a message was dead-lettered"`
 	Headers   []Header        `json:"headers" doc:"Those of the record, without the ones that say why it is here"`
 	Value     Value           `json:"value"`
+	Decoded   *Decoded        `json:"decoded,omitempty" doc:"Key and value of an ingress record that has a schema"`
 	Treated   *Treated        `json:"treated,omitempty" doc:"What has become of it; absent if nothing has"`
+}
+
+// Decoded is what the key and the value of a record are by their schemas.
+type Decoded struct {
+	Key         string `json:"key,omitempty" doc:"The id that the key stands for; absent if it has no schema or cannot be decoded"`
+	KeySchema   string `json:"keySchema,omitempty" doc:"Id of the key's schema"`
+	Value       string `json:"value,omitempty" doc:"The value as JSON text; absent if it has no schema, cannot be decoded or may not be shown"`
+	ValueSchema string `json:"valueSchema,omitempty" doc:"Id of the value's schema"`
+	Unavailable string `json:"unavailable,omitempty" doc:"Why the registry has not given a schema in time"`
+}
+
+// ShownKey is the key for people: decoded, if it has a schema.
+func (l *DeadLetter) ShownKey() string {
+	if l.Decoded != nil && l.Decoded.Key != "" {
+		return l.Decoded.Key
+	}
+	return l.Key
 }
 
 // LetterFailures are the attempts that failed before a message was given up.

@@ -106,6 +106,7 @@ func (s *Server) listLetters(ctx context.Context, in *LettersInput) (LetterList,
 		own := LetterList{DeadLetters: append([]control.DeadLetter{}, page.Letters...), Cursor: letterCursor(page.Next)}
 		for i := range own.DeadLetters {
 			shown.add(&own.DeadLetters[i].Value)
+			own.DeadLetters[i].Decoded = shown.decoded(own.DeadLetters[i].Decoded)
 			own.DeadLetters[i].Headers = shown.headers(own.DeadLetters[i].Headers)
 		}
 		return own, err

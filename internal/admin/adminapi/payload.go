@@ -53,6 +53,19 @@ func (s *Server) text(v *control.Value) (text string) {
 	return text
 }
 
+// decoded returns a record's key and value as the caller may see them.
+func (s *shown) decoded(all *control.Decoded) *control.Decoded {
+	if all == nil {
+		return nil
+	}
+	d := *all
+	if !s.allowed || len(d.Value) > s.left {
+		d.Value = ""
+	}
+	s.left -= len(d.Value)
+	return &d
+}
+
 // headers returns a record's headers as the caller may see them.
 func (s *shown) headers(all []control.Header) []control.Header {
 	all = append([]control.Header{}, all...)

@@ -35,6 +35,8 @@ func shop(text string) (*controltest.Application, *controltest.Worker, protocol.
 		Reason: "reason" + text, Detail: "detail" + text, Function: at.Type.String(), Key: at.ID,
 		Failures: &control.LetterFailures{Attempts: 2, LastError: "last error" + text},
 		Value:    control.Value{Type: "type" + text, Size: 6, Bytes: []byte("letter" + text)}})
+	app.GiveUp(control.DeadLetter{LetterPosition: control.LetterPosition{Offset: 8}, Time: time.Now(), Detail: "detail" + text,
+		Decoded: &control.Decoded{Key: "decoded key" + text, Value: "decoded" + text, ValueSchema: "3", Unavailable: "no registry" + text}})
 	app.Ask(control.OpenRequest{ID: "17", Key: "key" + text, Egress: "egress" + text, Address: at.String(), Attempts: 1, LastError: "refused" + text,
 		Request: &control.Value{Size: 5, Bytes: []byte("value" + text)}})
 	w.Services = []control.HTTPEgress{{Egress: "egress" + text, URL: "url" + text, Down: &control.ServiceDown{Since: time.Now(), Why: "down" + text}}}
@@ -59,7 +61,7 @@ func TestPagesShowWhatThereIsAndTextsOfUsersAsText(t *testing.T) {
 		"/state" + query(at, "state", tag):      {"id" + tag, "state" + tag, "value" + tag},
 		"/message" + query(at):                  {"id" + tag},
 		"/function?name=shop/cart%3Cb%20id=%22": {`shop/cart&lt;b id=&#34;`, "This function has no backlog"},
-		"/dead-letters":                         {"reason" + tag, "detail" + tag, "last error" + tag, "letter" + tag, "0/7"},
+		"/dead-letters":                         {"reason" + tag, "detail" + tag, "last error" + tag, "letter" + tag, "0/7", "decoded key" + tag, "decoded" + tag, "no registry" + tag},
 		"/requests":                             {"key" + tag, "egress" + tag, "id" + tag, "refused" + tag, "url" + tag, "down" + tag},
 		"/workers":                              {"worker" + tag},
 		"/changes":                              {"local retried shop/cart" + tag},
@@ -101,7 +103,7 @@ func TestEachRoleSeesWhatItMay(t *testing.T) {
 		v.send(t, http.MethodPost, "/login", url.Values{"token": {tt.role}})
 		for _, path := range []string{"/", "/addresses", "/address" + query(at), "/dead-letters", "/requests", "/function?name=shop/cart"} {
 			page := v.get(t, path)
-			if secret := regexp.MustCompile(">(value|message|letter)<").FindString(page); secret != "" && !tt.values {
+			if secret := regexp.MustCompile(">(value|message|letter|decoded)<").FindString(page); secret != "" && !tt.values {
 				t.Errorf("%s is shown %s on %s", tt.role, secret, path)
 			}
 			if offers := strings.Contains(page, `action="/change"`) || strings.Contains(page, `action="/operation"`); offers != (tt.operates && path != "/") {

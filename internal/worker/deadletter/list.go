@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +31,21 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 	if err != nil {
 		return page, err
 	}
+	decoding, cancel := untilPageIsDue(ctx, &q)
+	defer cancel()
 	bytes := 0
 	for _, partition := range slices.Sorted(maps.Keys(before)) {
 		if q.After != nil && partition < q.After.Partition {
 			continue
 		}
+		var undecided error // the list would look complete without that letter
+		selects := func(r *kgo.Record) bool {
+			is, err := l.selects(decoding, r, &q)
+			undecided = cmp.Or(undecided, err)
+			return is
+		}
 		search := cluster.Search{
-			Topic: l.Topic, Partition: partition, Selects: func(r *kgo.Record) bool { return l.selects(r, &q) },
+			Topic: l.Topic, Partition: partition, Selects: selects,
 			From: q.From, To: q.To, Oldest: q.Oldest, Until: q.Until, Limit: q.Limit - len(page.Letters), Bytes: pageBytes - bytes,
 		}
 		if q.After != nil && q.After.Partition == partition {
@@ -46,7 +55,7 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 			search.Limit = 0 // which tells whether there are more
 		}
 		found, err := l.Cluster.Search(ctx, search)
-		if err != nil {
+		if err = cmp.Or(err, undecided); err != nil {
 			return page, err
 		}
 		for _, r := range found.Records {
@@ -55,8 +64,9 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 			if err != nil {
 				return page, err
 			}
+			shown.Decoded = l.decode(decoding, &letter, bytes < pageBytes)
 			page.Letters = append(page.Letters, shown)
-			bytes += letter.Size()
+			bytes += letter.Size() + decodedSize(shown.Decoded)
 		}
 		if found.Next != nil {
 			page.Next = &control.LetterPosition{Partition: partition, Offset: *found.Next}
@@ -71,14 +81,18 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 }
 
 // selects reports whether the query asks for a letter. Applications may share a dead-letter topic.
-func (l *Letters) selects(r *kgo.Record, q *control.LetterQuery) bool {
-	if !strings.HasPrefix(string(r.Key), q.Prefix) {
-		return false
+func (l *Letters) selects(ctx context.Context, r *kgo.Record, q *control.LetterQuery) (bool, error) {
+	if len(l.Registries) == 0 && !strings.HasPrefix(string(r.Key), q.Prefix) { // which spares most letters their parsing
+		return false, nil
 	}
 	letter := Parse(r)
-	return letter.Application == l.Application &&
+	selected := letter.Application == l.Application &&
 		(q.Function == protocol.TypeName{} || letter.Target != nil && letter.Target.Type == q.Function) &&
 		(q.Reason == "" || letter.Reason == q.Reason)
+	if !selected {
+		return false, nil
+	}
+	return l.hasPrefix(ctx, &letter, q.Prefix)
 }
 
 // show describes a letter, with what has become of it as far as that is committed.
