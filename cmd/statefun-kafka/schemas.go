@@ -99,7 +99,8 @@ func (f *schemaFlags) open(ctx context.Context, p *program, to target) (*schemaW
 	case r == nil && *f == schemaFlags{}:
 		return likeEgress(ctx, p, to)
 	}
-	if r = cmp.Or(r, onlyRegistry(to.module)); r == nil {
+	r = cmp.Or(r, onlyRegistry(to.module))
+	if r == nil {
 		return nil, usagef("subjects and messages are those of a schema registry: give --registry")
 	}
 	w, err := newSchemaWriter(r, module.Egress{

@@ -185,7 +185,8 @@ func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
 
 // withSchemas gives a target its schemas, which the caller closes.
 func (f *sendFlags) withSchemas(ctx context.Context, p *program, to target) (_ target, err error) {
-	if to.schemas, err = f.schemas.open(ctx, p, to); to.schemas == nil {
+	to.schemas, err = f.schemas.open(ctx, p, to)
+	if to.schemas == nil {
 		return to, err
 	}
 	to.format = to.schemas.as.Format

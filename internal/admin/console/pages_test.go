@@ -35,7 +35,7 @@ func shop(text string) (*controltest.Application, *controltest.Worker, protocol.
 		Reason: "reason" + text, Detail: "detail" + text, Function: at.Type.String(), Key: at.ID,
 		Failures: &control.LetterFailures{Attempts: 2, LastError: "last error" + text},
 		Value:    control.Value{Type: "type" + text, Size: 6, Bytes: []byte("letter" + text)}})
-	app.GiveUp(control.DeadLetter{LetterPosition: control.LetterPosition{Offset: 8}, Time: time.Now(), Detail: "detail" + text,
+	app.GiveUp(control.DeadLetter{LetterPosition: control.LetterPosition{Offset: 6}, Time: time.Now(), Detail: "detail" + text,
 		Decoded: &control.Decoded{Key: "decoded key" + text, Value: "decoded" + text, ValueSchema: "3", Unavailable: "no registry" + text}})
 	app.Ask(control.OpenRequest{ID: "17", Key: "key" + text, Egress: "egress" + text, Address: at.String(), Attempts: 1, LastError: "refused" + text,
 		Request: &control.Value{Size: 5, Bytes: []byte("value" + text)}})

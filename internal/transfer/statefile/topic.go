@@ -69,7 +69,8 @@ func (t *Topic) findRegistry(m *module.Module) (*module.Registry, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("%w: the module has several schema registries, and no ingress says which one topic %s uses: give a module with only that one", ErrRefused, t.Name)
+	return nil, fmt.Errorf("%w: the module has several schema registries, and no ingress says which one topic %s uses: give a module with only that one",
+		ErrRefused, t.Name)
 }
 
 func (i *importer) copyTopic(ctx context.Context, t Topic) error {
@@ -184,7 +185,8 @@ func (l *latest) records(p int32, records []*kgo.Record) error {
 func (l *latest) row(r *kgo.Record) (row state.Row, err error) {
 	deletes := r.Value == nil && r.Key != nil
 	if !deletes {
-		if row, err = l.value(r); err == nil || errors.Is(err, schemas.ErrPending) {
+		row, err = l.value(r)
+		if err == nil || errors.Is(err, schemas.ErrPending) {
 			return row, err
 		}
 	}
