@@ -47,7 +47,7 @@ type awsLogin struct {
 	load    []func(*config.LoadOptions) error // tests name their mocks
 
 	mu     sync.Mutex
-	found  aws.CredentialsProvider // nil: files and environment are read at the next log-in
+	found  aws.CredentialsProvider // nil: files and environment are read at the next login
 	source string                  // of the last credentials; empty: there were none yet
 }
 
@@ -145,7 +145,7 @@ func regionOf(host string) string {
 	return ""
 }
 
-// forget lets the next log-in read files and environment again, and fetch new keys.
+// forget lets the next login read files and environment again, and fetch new keys.
 func (a *awsLogin) forget() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,31 +16,31 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// renewAfter is how long a log-in is refused before its secret is looked for again, and the pause between two looks.
+// renewAfter is how long a login is refused before its secret is looked for again, and the pause between two looks.
 const renewAfter = time.Second
 
-// A way is how clients log in, as the properties say, with what it keeps from one log-in to the next. It holds secrets: never print it.
+// A way is how clients log in, as the properties say, with what it keeps from one login to the next. It holds secrets: never print it.
 type way struct {
 	sasl.Mechanism
-	properties map[string]string  // of the log-in, to see whether they have changed
+	properties map[string]string  // of the login, to see whether they have changed
 	open       func() *storeError // reads the files that it needs; nil: none
-	forget     func()             // the next log-in asks the source of the secret again; nil: nothing is kept
+	forget     func()             // the next login asks the source of the secret again; nil: nothing is kept
 	source     func() string      // where the secret comes from, and never the secret
-	advice     string             // for a log-in that the brokers refuse
+	advice     string             // for a login that the brokers refuse
 	missing    string             // advice if the source has nothing
 }
 
 // A Login is how the clients of one cluster log in. They ask for it with each new connection, so those that are open can go on with another
 // password. Any goroutine may use it.
 type Login struct {
-	// Refused is called while the brokers refuse the log-in, by whoever logs in again. It may call Renew. Set it before a client is opened.
+	// Refused is called while the brokers refuse the login, by whoever logs in again. It may call Renew. Set it before a client is opened.
 	Refused func()
 
 	properties func(*module.Module) []module.Property
 	now        atomic.Pointer[way]
 
 	mu    sync.Mutex
-	tried time.Time // when the first log-in began that nobody has taken, or another secret was looked for last; zero: the last one was taken
+	tried time.Time // when the first login began that nobody has taken, or another secret was looked for last; zero: the last one was taken
 }
 
 // LoginOf returns how the clients of a module's own cluster log in, nil if they do not.
@@ -105,7 +105,7 @@ func (s Settings) LogIn(l *Login) Settings {
 	return s
 }
 
-// Renew takes over the log-in of a module that was read again. It reports whether it is another one than before.
+// Renew takes over the login of a module that was read again. It reports whether it is another one than before.
 func (l *Login) Renew(m *module.Module) (changed bool) {
 	if l == nil || l.properties == nil {
 		return false
@@ -127,7 +127,7 @@ type sourceError struct{ error }
 
 func (e *sourceError) Unwrap() error { return e.error }
 
-// Refusal says what is wrong with the log-in and what to do, if the error of a client is about that; else both are empty.
+// Refusal says what is wrong with the login and what to do, if the error of a client is about that; else both are empty.
 func (s Settings) Refusal(err error) (what, advice string) {
 	if s.login == nil || err == nil {
 		return "", ""
@@ -145,7 +145,7 @@ func (s Settings) Refusal(err error) (what, advice string) {
 	return "", ""
 }
 
-// begins notes that a client logs in. Brokers that refuse it tell the client only, which tries again without a word: so a log-in that comes
+// begins notes that a client logs in. Brokers that refuse it tell the client only, which tries again without a word: so a login that comes
 // after one that nobody has taken shows it.
 func (l *Login) begins() {
 	l.mu.Lock()
@@ -202,7 +202,7 @@ func (s session) Challenge(answer []byte) (done bool, next []byte, err error) {
 	return done, next, err
 }
 
-// loginProperties are those that a log-in is made of.
+// loginProperties are those that a login is made of.
 func (d *draft) loginProperties() map[string]string {
 	all := map[string]string{}
 	for key, p := range d.values {

@@ -25,7 +25,7 @@ const (
 	// tokenBytes bounds the answer of a token endpoint, and a token in a file.
 	tokenBytes = 64 << 10
 
-	// tokenPatience is how long one log-in asks an endpoint that is down; the client tries the log-in again by its own rules.
+	// tokenPatience is how long one login asks an endpoint that is down; the client tries the login again by its own rules.
 	tokenPatience = 10 * time.Second
 
 	// Java's defaults of sasl.login.connect.timeout.ms and sasl.login.read.timeout.ms together.
@@ -93,7 +93,7 @@ func (d *draft) tokens(config module.Property, l login) *way {
 	}
 }
 
-// tokenSource reads the properties of OAUTHBEARER. The newer names beat the options of the log-in, as in Java.
+// tokenSource reads the properties of OAUTHBEARER. The newer names beat the options of the login, as in Java.
 func (d *draft) tokenSource(config module.Property, l login) *tokenSource {
 	option := func(property, name string) string {
 		if v := d.value(property); v != "" {
@@ -185,7 +185,7 @@ func (s *tokenSource) from() string {
 	return s.endpoint.Redacted()
 }
 
-// endpointStores reads the ssl.* options of the log-in, which are for the endpoint alone.
+// endpointStores reads the ssl.* options of the login, which are for the endpoint alone.
 func (d *draft) endpointStores(config module.Property, l login) *stores {
 	of := newDraft(nil)
 	for name, value := range l.options {
@@ -226,7 +226,7 @@ func (s *tokenSource) Authenticate(ctx context.Context, host string) (sasl.Sessi
 	return oauth.Oauth(s.auth).Authenticate(ctx, host)
 }
 
-// auth is called by the client at each log-in and before each end of a session. One token serves all its connections.
+// auth is called by the client at each login and before each end of a session. One token serves all its connections.
 func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
 	select {
 	case s.gate <- struct{}{}:

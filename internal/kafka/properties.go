@@ -31,7 +31,7 @@ func join(tables ...map[string]rule) map[string]rule {
 	return all
 }
 
-// clientProperties are all but those of log-in and encryption, which sasl.go and tls.go have.
+// clientProperties are all but those of login and encryption, which sasl.go and tls.go have.
 var clientProperties = map[string]rule{
 	// Connection.
 	"bootstrap.servers":                        {side: both, use: servers},

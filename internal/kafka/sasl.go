@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// Reasons why properties of the log-in have no effect.
+// Reasons why properties of the login have no effect.
 const (
 	kerberos     = "Kerberos is not supported; " + mechanisms
 	ownTokens    = "a new token is fetched after four fifths of the time that it is valid"
@@ -19,7 +19,7 @@ const (
 	noAssertions = "assertions are not made here, but read from sasl.oauthbearer.assertion.file"
 )
 
-// saslProperties are those of the log-in. Those without a reason are read together, by draft.logIn.
+// saslProperties are those of the login. Those without a reason are read together, by draft.logIn.
 var saslProperties = map[string]rule{
 	"sasl.mechanism":                                      {side: security},
 	"sasl.jaas.config":                                    {side: security},

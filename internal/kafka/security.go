@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// securityProperties choose whether there is a log-in (sasl.go) and encryption (tls.go).
+// securityProperties choose whether there is a login (sasl.go) and encryption (tls.go).
 var securityProperties = map[string]rule{
 	"security.protocol":  {side: security},
 	"security.providers": ignored(security, javaClass),

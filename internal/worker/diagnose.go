@@ -9,7 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 )
 
-// loginTimeout bounds the log-in that finds out whether the brokers take the worker's password.
+// loginTimeout bounds the login that finds out whether the brokers take the worker's password.
 const loginTimeout = 2 * time.Second
 
 // hindrance finds out what keeps the worker from its group or from committing and is no fault of a topic; empty: nothing of the kind.
@@ -46,7 +46,7 @@ func (k *clients) login(ctx context.Context) error {
 	return client.Ping(ctx)
 }
 
-// renews lets a log-in, which may be nil, take over another password from the module once it is refused. Nothing else of the module is
+// renews lets a login, which may be nil, take over another password from the module once it is refused. Nothing else of the module is
 // taken over. Whose says which cluster it is for.
 func (c *Config) renews(l *kafka.Login, whose string) *kafka.Login {
 	if l == nil || c.Reload == nil {

@@ -141,7 +141,7 @@ func (s *Server) page(show func(*request) error) http.HandlerFunc {
 	}
 }
 
-// refuse says why a page cannot be shown, or leads to the log-in.
+// refuse says why a page cannot be shown, or leads to the login.
 func (r *request) refuse(err error) {
 	var f *failure
 	if !errors.As(err, &f) {

@@ -44,7 +44,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	back, token := ownPath(r.PostForm.Get("back")), strings.TrimSpace(r.PostForm.Get("token"))
-	r.Header.Del("Cookie") // of an earlier log-in
+	r.Header.Del("Cookie") // of an earlier login
 	r.AddCookie(&http.Cookie{Name: tokenCookie, Value: url.QueryEscape(token)})
 	if err := q.get("/caller", nil, &access.Caller{}); err != nil || token == "" {
 		q.render("login", http.StatusUnauthorized, "Log in", login{Back: back, Error: "This token is not known here. The worker's token file has one line for each."})

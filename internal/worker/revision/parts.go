@@ -62,7 +62,7 @@ func (c *comparison) clients() {
 	seen := map[string]bool{}
 	for _, pair := range [][2][]module.Property{{readsBefore, reads}, {writesBefore, writes}} {
 		compareProperties(pair[0], pair[1], func(key, before, after string) {
-			if !seen[key] { // a log-in is for both
+			if !seen[key] { // a login is for both
 				c.add(Change{Part: "clients of the application's cluster", Key: key, Before: before, After: after, Refused: atStart})
 			}
 			seen[key] = true
