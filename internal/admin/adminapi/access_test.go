@@ -111,6 +111,7 @@ func refill(app *controltest.Application) {
 	given := letter(0, 1, "example/greeter")
 	given.Reason, given.Detail = "undecodable", "Ada is not a whole number"
 	given.Failures = &control.LetterFailures{Attempts: 2, FirstError: `answer refused: header timestamp is "Ada"`, LastError: "it met Ada"}
+	given.Decoded = &control.Decoded{Value: `{"name":"Ada"}`, ValueSchema: "3"}
 	app.GiveUp(given)
 	app.Ask(control.OpenRequest{ID: "17", Address: "example/greeter/ada", Request: &control.Value{Size: 14, Bytes: []byte(`{"path":"Ada"}`)}})
 }
