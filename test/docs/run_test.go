@@ -34,12 +34,13 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	t.Helper()
-	broker, functions, bank, clients := freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)
+	broker, functions, bank, clients, registry := freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)
 	_, port, _ := net.SplitHostPort(functions)
 	_, bankPort, _ := net.SplitHostPort(bank)
 	r := &reader{t: t, folder: t.TempDir(), functions: functions}
 	r.ports = strings.NewReplacer("127.0.0.1:9092", broker, "kafka:9092", broker, "127.0.0.1:8000", functions, "port=8000", "port="+port,
-		"127.0.0.1:8001", bank, "127.0.0.1:8080", clients, `"127.0.0.1", 8001`, `"127.0.0.1", `+bankPort, "/var/lib", filepath.Join(r.folder, "var"))
+		"127.0.0.1:8001", bank, "127.0.0.1:8080", clients, "127.0.0.1:8081", registry,
+		`"127.0.0.1", 8001`, `"127.0.0.1", `+bankPort, "/var/lib", filepath.Join(r.folder, "var"))
 	r.environment = append(os.Environ(), "STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADDR="+broker, "STATEFUN_ADMIN_ADDR=127.0.0.1:0", "PYTHONDONTWRITEBYTECODE=1")
 	for _, file := range tracked(t, "examples/greeter", "examples/cart-python", "examples/own-requests", "examples/payments", "examples/payments-python", "examples/accounts-python", "examples/shoppingcart/module.yaml") {
 		r.copy(file, file)

@@ -4,7 +4,7 @@ import "testing"
 
 func TestTheAvroQuickstartRunsAsWritten(t *testing.T) {
 	r := newReader(t)
-	r.environment = append(r.environment, "STATEFUN_REGISTRY_ADDR=127.0.0.1:0")
+	r.environment = append(r.environment, r.ports.Replace("STATEFUN_REGISTRY_ADDR=127.0.0.1:8081"))
 	for _, name := range []string{"module.yaml", "order.avsc", "total.avsc"} {
 		r.copy("examples/orders-avro/"+name, "examples/orders-avro/"+name)
 	}
