@@ -55,7 +55,8 @@ func ForRegistry(r *module.Registry) (*RegistryLogin, error) {
 	l, stores := d.registryLogin()
 	if len(d.problems) == 0 && stores != nil {
 		var failed *storeError
-		if l.TLS, failed = stores.load(); failed != nil {
+		l.TLS, failed = stores.load()
+		if failed != nil {
 			d.problem(failed.property, fmt.Sprintf("property %s: %v", failed.property.Key, failed.cause), "")
 		}
 	}

@@ -19,7 +19,9 @@ var openers = []opener{
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"NewClient", "NewGroupTransactSession"}, []string{"internal/kafka", "internal/kafka/broker"},
 		"clients are opened by kafka.Settings, which knows security and time-outs"},
 	{"net/http", []string{"Client", "Transport", "DefaultClient", "DefaultTransport", "Get", "Head", "Post", "PostForm"},
-		[]string{"invoker", "internal/kafka", "internal/kafka/registry", "internal/admin/adminapi", "internal/admin/client", "internal/traces", "internal/worker/httpout"},
+		[]string{
+			"invoker", "internal/kafka", "internal/kafka/registry", "internal/admin/adminapi", "internal/admin/client", "internal/traces", "internal/worker/httpout",
+		},
 		"only invoker calls out over HTTP, httpout for functions, kafka for the tokens of its log-in, adminapi to other workers, " +
 			"client to adminapi, registry to a schema registry, and traces to a collector"},
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
@@ -106,6 +108,8 @@ var starts = map[string]int{
 	"internal/admin/operations": 2,
 	// The wait for a client's metadata, which ends with the client at the latest.
 	"internal/kafka/transaction": 1,
+	// An attempt to get a schema, which Close waits for.
+	"internal/kafka/registry": 1,
 	// The worker that is measured.
 	"internal/benchmark": 1,
 	// The timer that takes a silent stream of events for broken.

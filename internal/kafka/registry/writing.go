@@ -130,7 +130,8 @@ func (c *Client) awaitLocked(ctx context.Context, e *entry) bool {
 	changed := p.awaitChange(ctx)
 	gauge.Dec()
 	c.mu.Lock()
-	if c.awaited[e]--; c.awaited[e] == 0 {
+	c.awaited[e]--
+	if c.awaited[e] == 0 {
 		delete(c.awaited, e)
 	}
 	return changed

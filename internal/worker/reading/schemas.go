@@ -105,10 +105,12 @@ func (rs *Readers) HoldForSchema(b *Batch) {
 
 // needsSchema asks for the schema again that a source waits for.
 func (f *Feed) needsSchema() bool {
-	if f.wait != nil {
-		if f.wait.Pending = f.wait.Again(f.wait.existed); f.wait.Pending == nil {
-			f.wait = nil
-		}
+	if f.wait == nil {
+		return false
+	}
+	f.wait.Pending = f.wait.Again(f.wait.existed)
+	if f.wait.Pending == nil {
+		f.wait = nil
 	}
 	return f.wait != nil
 }
