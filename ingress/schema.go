@@ -149,6 +149,9 @@ func (d *Decoder) schemaValue(r *kgo.Record, buffer *[]byte) (typename string, v
 		typename = strings.TrimSuffix(typename, "*") + name
 	case protocol.IsSimpleType(typename):
 		value, err = fromJSON(typename, bytes.TrimSpace(value))
+		if errors.As(err, new(otherJSON)) {
+			err = fmt.Errorf("%w: give the topic a valueType of your own, such as shop/Order", err)
+		}
 	}
 	if err != nil {
 		return "", nil, d.within(s, err)

@@ -69,6 +69,7 @@ func TestRecordsWithASchemaBecomeJSON(t *testing.T) {
 		"a simple type":    {protocol.TypeLong, seven, seven, nil, []string{"7 io.statefun.types/long \x09\x07\x00"}},
 		"ids in headers": {"shop/Order", "\x0e", "\x0e", []kgo.RecordHeader{{Key: "__key_schema_id", Value: guid}, {Key: "__value_schema_id", Value: guid}},
 			[]string{`7 shop/Order {"id":7}`}},
+		"no string":      {protocol.TypeString, seven, paid, nil, []string{"!undecodable", "with an object: give the topic a valueType of your own"}},
 		"no name":        {"shop/*", seven, seven, nil, []string{"!undecodable", "has no name"}},
 		"cut off":        {"shop/Order", seven, prefixed(2, ""), nil, []string{"!undecodable", "its value cannot become a shop/Order: schema 2 of registry main: field id"}},
 		"a key of text":  {"shop/Order", "seven", paid, nil, []string{"!undecodable", "its key cannot become an id", "another format than registry"}},

@@ -39,7 +39,11 @@ func valueFormat(typename string, format module.ValueFormat) func(value []byte) 
 			if err != nil || !simple {
 				return text, err
 			}
-			return fromJSON(typename, bytes.TrimSpace(text))
+			value, err = fromJSON(typename, bytes.TrimSpace(text))
+			if typename == protocol.TypeString && errors.As(err, new(otherJSON)) {
+				err = fmt.Errorf("%w: with valueFormat: text the function gets the JSON text as its string", err)
+			}
+			return value, err
 		}
 	case module.ValueProtobuf:
 		if simple {
@@ -178,12 +182,13 @@ func fromJSON(typename string, text []byte) ([]byte, error) {
 			return fromText(typename, text)
 		}
 	}
-	hint := ""
-	if typename == protocol.TypeString {
-		hint = ": with valueFormat: text the function gets the JSON text as its string"
-	}
-	return nil, fmt.Errorf("it is JSON with %s%s", found, hint)
+	return nil, otherJSON(found)
 }
+
+// otherJSON is the error for JSON that is not of the simple type. It says what is there instead.
+type otherJSON string
+
+func (found otherJSON) Error() string { return "it is JSON with " + string(found) }
 
 // looksLike says what bytes are that are no value of a simple type, and what to set.
 func looksLike(value []byte) string {

@@ -49,7 +49,8 @@ type housekeeping struct {
 func (w *runningWorker) newHousekeeping() housekeeping {
 	return housekeeping{
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, effects: &w.effects,
-		level: w.plan.TombstoneRetention / levelShare, measure: w.measure, registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
+		level: w.plan.TombstoneRetention / levelShare, measure: w.measure,
+		registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
 		trimming: trimming{cluster: w.peers.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources, log: w.log},
 	}
 }

@@ -1,8 +1,8 @@
 // Package deadletter builds the records of the dead-letter topic, reads them, and replays or drops them for operators.
 //
-// There is one for each ingress record that cannot become a message, for each message of a function that was given up, for
-// each egress record that does not fit its schema, and for each row of the outbox that its target refuses for good. It has the key, the value and the headers of what it is of,
-// as far as there are any, and headers of the worker behind them that say why and from where.
+// There is one for each ingress record that cannot become a message, for each message of a function that was given up, for each egress
+// record that does not fit its schema, and for each row of the outbox that its target refuses for good. It has the key, the value and the
+// headers of what it is of, as far as there are any, and headers of the worker behind them that say why and from where.
 //
 // Letters are what operators see and change of them: list.go has the pages, treat.go replays or drops one, message.go says what a letter
 // becomes when it is replayed, and marks.go has the rows that say what has become of each.
