@@ -8,6 +8,7 @@ import shop
 from shop import Charge, Item, Paid, cart, everything, order, stock
 
 import statefun_kafka as sf
+from statefun_kafka import official
 from statefun_kafka.testing import Record, TestKit
 
 
@@ -152,3 +153,29 @@ def test_the_kit_works_within_an_async_test():
         return kit.state(cart, "c-7").names
 
     assert asyncio.run(run()) == ["tea"]
+
+
+def test_the_kit_runs_functions_of_the_official_api():
+    functions = official.StatefulFunctions()
+    item = official.make_json_type("shop/Item")
+
+    @functions.bind("shop/cart", specs=[official.ValueSpec("count", official.IntType, expire_after_write=timedelta(days=1))])
+    async def count(context: official.Context, message: official.Message) -> None:
+        if message.is_string():
+            context.send_egress(official.kafka_egress_message("shop/out", "mails", message.as_string(), key=context.address.id))
+            context.send_egress(official.egress_message_builder("shop/sink", {"sent": True}, item))
+            return
+        context.storage.count = (context.storage.count or 0) + 1
+        context.send(official.message_builder("bank/card", "card", int_value=7))
+        later = official.message_builder("shop/cart", context.address.id, str_value=message.as_type(item)["name"])
+        context.send_after(timedelta(seconds=5), later)
+
+    kit = TestKit(functions, repeat=True)
+    kit.send("shop/cart", "c-7", official.message_builder("shop/cart", "c-7", value={"name": "tea"}, value_type=item))
+    assert kit.state("shop/cart", "c-7").count == 1
+    assert [sent.message.as_int() for sent in kit.sent("bank/card")] == [7]
+    assert kit.published("mails") == []
+    kit.advance(timedelta(days=1))
+    assert kit.published("mails") == [Record("c-7", "tea")]
+    assert [record.json() for record in kit.published("shop/sink")] == [{"sent": True}]
+    assert kit.state("shop/cart", "c-7").count is None

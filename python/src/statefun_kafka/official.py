@@ -1,6 +1,6 @@
 """The API of the official SDK, apache-flink-statefun 3.3, on this one.
 
-A program for it runs with one changed line, six times as fast, and with any version of protobuf or none::
+A program for it runs with one changed line, and with any version of protobuf or none::
 
     from statefun_kafka.official import Context, Message, StatefulFunctions
 

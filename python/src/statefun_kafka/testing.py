@@ -19,10 +19,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import msgspec
 
+from . import official
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._app import App, Function, Target
@@ -99,12 +101,20 @@ class TestKit:
     __test__ = False  # it is no test of pytest's
 
     def __init__(
-        self, app: App, *, seed: int | None = None, repeat: bool = False, now: datetime = datetime(2000, 1, 1, tzinfo=UTC)
+        self,
+        app: App | official.StatefulFunctions,
+        *,
+        seed: int | None = None,
+        repeat: bool = False,
+        now: datetime = datetime(2000, 1, 1, tzinfo=UTC),
     ) -> None:
         """A seed chooses by chance what is delivered next, and how many messages are in a call: a test with a hundred seeds finds what
-        depends on the order. Repeat makes each call twice, and fails if the answers differ."""
+        depends on the order. Repeat makes each call twice, and fails if the answers differ.
+
+        Functions of statefun_kafka.official are named by texts. Their messages are those of message_builder, in both directions."""
         self.now = now
-        self._app = app
+        self._handler = app
+        self._app = app if isinstance(app, App) else App("test")  # encodes names and messages
         self._own = {function_head(name) for name in app.names()}
         self._random = None if seed is None else random.Random(seed)
         self._repeat = repeat
@@ -165,7 +175,9 @@ class TestKit:
         self._deliver()
 
     def published(self, topic: str) -> list[Record]:
-        """The records that functions have written to a topic since the last look."""
+        """The records that functions have written to a topic since the last look.
+
+        Values for an egress that is not Kafka's are under the name of the egress."""
         return self._records.pop(topic, [])
 
     def sent(self, to: Function[Any] | str) -> list[SentMessage]:
@@ -187,11 +199,21 @@ class TestKit:
     def state(self, function: Function[Any] | str, id: str) -> Any:
         """The state of an address: that of a new one if it has none."""
         head = self._app._head(function)
+        if not isinstance(self._handler, App):
+            return self._storage(self._handler, head, id)
         bound = next((bound for bound in self._app.functions() if function_head(bound.name) == head), None)
         if bound is None or bound.layout is None:
             raise LookupError(f"{function} has no state here")
         target = address(head, id)
         return bound.layout.load({cell.name: self._stored(target, cell.name) for cell in bound.layout.cells})
+
+    def _storage(self, functions: official.StatefulFunctions, head: bytes, id: str) -> SimpleNamespace:
+        """The states as context.storage has them: None for one without a value."""
+        target, values = address(head, id), {}
+        for spec in functions.for_typename(read_address(target)[0]).specs:
+            stored = self._stored(target, spec.name.encode())
+            values[spec.name] = None if stored is None else spec.type.serializer().deserialize(stored[1])
+        return SimpleNamespace(**values)
 
     def _put(self, to: Target[Any] | str, id: str, message: Any, headers: Headers | None, sender: Address | None) -> None:
         head = self._app._head(to)
@@ -199,6 +221,8 @@ class TestKit:
             raise LookupError(f"the test does not run {to!r}")
         if not id:
             raise ValueError("a message needs an id to go to")
+        if isinstance(message, official.Message):
+            message = Value(message.typed_value.typename, message.typed_value.value)
         value = self._app._encode(message) + (encode_headers(headers) if headers else b"")
         self._count += 1
         moment = str(milliseconds(self.now))
@@ -220,11 +244,13 @@ class TestKit:
         if head in self._own:
             self._queue(target, sender, value)
         else:
-            self._outside.append((head, SentMessage(id, self._decode(value), Address(*read_address(sender)))))
+            self._outside.append((head, SentMessage(id, self._decode(function, id, value), Address(*read_address(sender)))))
 
-    def _decode(self, value: bytes) -> Any:
+    def _decode(self, function: str, id: str, value: bytes) -> Any:
         """The object that a function has sent."""
         typename, data = read_value(value)
+        if not isinstance(self._handler, App):
+            return official.Message(function, id, official.TypedValue(typename.decode(), True, data))
         kind: Type
         for kind in self._app._types.values():
             if kind.name.encode() == typename:
@@ -272,7 +298,7 @@ class TestKit:
         self._apply(target, specs, answer)
 
     def _run(self, body: bytes) -> bytes:
-        result = self._app.call(body)
+        result = self._handler.call(body)
         if isinstance(result, bytes):
             return result
 
@@ -334,21 +360,26 @@ class TestKit:
             request = msgspec.json.decode(value, type=Request)
             self._requests.setdefault(egress, []).append(SentRequest(request, Address(*read_address(sender))))
             return
+        if not typename.endswith(b".KafkaProducerRecord"):
+            self._records.setdefault(egress, []).append(Record("", _text_or_bytes(value)))
+            return
         parts = {key: data for key, data in fields(value) if isinstance(data, bytes)}
         headers = read_headers(value)
         moment = next((data for name, data in headers if name == TIMESTAMP and data), None)
-        data = parts.get(0x12, b"")
-        try:
-            content: str | bytes = data.decode()
-        except UnicodeDecodeError:
-            content = data
         record = Record(
             parts.get(0x0A, b"").decode(),
-            content,
+            _text_or_bytes(parts.get(0x12, b"")),
             [each for each in headers if not each[0].startswith(RESERVED)],
             datetime.fromtimestamp(int(moment) / 1000, UTC) if moment else None,
         )
         self._records.setdefault(parts.get(0x1A, b"").decode(), []).append(record)
+
+
+def _text_or_bytes(data: bytes) -> str | bytes:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data
 
 
 def _complete(work: Callable[[], Awaitable[bytes]]) -> bytes:
