@@ -70,7 +70,7 @@ class RuntimeHook(BuildHookInterface[Any]):
             return ""
         self._folder = tempfile.mkdtemp()
         command = ["go", "build", "-trimpath", "-ldflags", f"-s -w -X main.version=v{self.metadata.version}", "-o", self._folder]
-        environment = {**os.environ, "CGO_ENABLED": "0"}
+        environment = {"CGO_ENABLED": "0", **os.environ}  # static, and without a C compiler, unless the user says otherwise
         subprocess.run([*command, "./cmd/statefun-kafka"], cwd=REPOSITORY, env=environment, stdout=sys.stderr, check=True)
         return self._folder
 

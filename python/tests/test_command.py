@@ -130,6 +130,31 @@ def test_all_other_commands_are_those_of_the_runtime(folder):
     assert run("topics", "--module", "module.yaml") == (7, "runtime topics --module module.yaml\n", "")
 
 
+def test_the_help_has_the_commands_for_python_and_those_of_the_runtime(folder):
+    _, out, _ = run("--help")
+    assert re.search(r"(?s)dev FILE.*serve FILE.*module FILE.*runtime --help", out)
+
+
+def test_a_program_in_path_that_leads_back_is_not_taken_for_the_runtime(folder, monkeypatch):
+    shim = folder / "shims" / "statefun-kafka"
+    shim.parent.mkdir()
+    shim.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m statefun_kafka "$@"\n')
+    shim.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{shim.parent}{os.pathsep}{folder / 'bin'}")
+    assert run("version") == (7, "runtime version\n", "")
+    monkeypatch.setenv("PATH", str(shim.parent))
+    code, _, error = run("version")
+    assert code == 1
+    assert "installed without the runtime" in error
+
+
+def test_an_error_of_the_file_is_shown_with_its_line(folder):
+    (folder / "wrong.py").write_text("\nint('seven')\n")
+    code, _, error = run("serve", "wrong.py")
+    assert code == 1
+    assert 'wrong.py", line 2' in error
+
+
 @pytest.mark.parametrize("processes", ["1", "2"])
 def test_functions_are_served_until_the_command_is_stopped(folder, processes):
     port = free_port()
@@ -166,6 +191,28 @@ def test_dev_loads_functions_again_when_they_are_saved(folder):
     assert "shop/basket\n" in ask(url)
     assert command.stop() == 0
     assert command.output.endswith("stopped\n")
+
+
+def test_dev_watches_a_file_outside_the_current_folder(folder, monkeypatch):
+    monkeypatch.chdir(folder / "bin")
+    command = Command("dev", "../cart.py")
+    command.wait_for("urlPathTemplate")
+    (folder / "cart.py").write_text(FUNCTIONS + "\n# changed")
+    command.wait_for("cart.py was saved: the new functions are in use")
+    assert command.stop() == 0
+
+
+def test_dev_serves_the_official_api_at_the_port_that_its_module_names(folder):
+    (folder / "old.py").write_text(
+        "from statefun_kafka.official import StatefulFunctions\n\n"
+        "functions = StatefulFunctions()\nfunctions.register('shop/old', lambda context, message: None)\n"
+    )
+    (folder / "module.yaml").write_text("written by hand\n")
+    port = free_port()
+    command = Command("dev", "old.py", "--port", str(port), "--module", "module.yaml")
+    command.wait_for("runtime dev --module module.yaml\nwritten by hand")
+    assert "shop/old\n" in ask(f"http://127.0.0.1:{port}/")
+    assert command.stop() == 0
 
 
 def test_no_connection_is_refused_while_functions_are_replaced(folder):

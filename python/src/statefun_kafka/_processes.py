@@ -66,10 +66,8 @@ async def start(target: str, url: str) -> Worker | None:
 class Pool:
     """Processes that share the connections of a socket."""
 
-    def __init__(self, listener: socket.socket, target: str, url: str, started: Callable[[Worker], None] = lambda worker: None) -> None:
+    def __init__(self, target: str, url: str, started: Callable[[Worker], None] = lambda worker: None) -> None:
         """Started is told of each process that begins to serve."""
-        listener.setblocking(False)
-        self._listener = listener
         self._target = target
         self._url = url
         self._started = started
@@ -97,12 +95,13 @@ class Pool:
             self._keep(worker.end())
         return True
 
-    async def accept(self) -> None:
+    async def accept(self, listener: socket.socket) -> None:
         """Hands out connections for ever."""
+        listener.setblocking(False)
         loop = asyncio.get_running_loop()
         while True:
             try:
-                connection, _ = await loop.sock_accept(self._listener)
+                connection, _ = await loop.sock_accept(listener)
             except OSError as error:  # such as too many open files
                 log.error("cannot accept a connection: %s", error)
                 await asyncio.sleep(_RESTART)
@@ -141,10 +140,11 @@ class Pool:
 
 def about(target: str, url: str) -> tuple[Any, dict[str, Any]]:
     """Loads functions, and says what the parent wants to know of them."""
+    before = set(sys.path)
     handler = load(target)
-    folder = Path.cwd().resolve()
+    folders = [Path(folder).resolve() for folder in {"."} | (set(sys.path) - before)]  # with that of the file, which may lie elsewhere
     files = {Path(file).resolve() for module in list(sys.modules.values()) if (file := getattr(module, "__file__", None))}
-    own = [str(file) for file in files if file.is_relative_to(folder) and "site-packages" not in file.parts]
+    own = [str(file) for file in files if any(map(file.is_relative_to, folders)) and "site-packages" not in file.parts]
     module = write(handler, url, "127.0.0.1:9092") if isinstance(handler, App) else None
     return handler, {"names": handler.names(), "files": own, "module": module}  # type: ignore[attr-defined]
 

@@ -12,11 +12,12 @@ import signal
 import subprocess
 import sys
 import tempfile
+import traceback
 from pathlib import Path
 from typing import NoReturn
 
 from ._app import App
-from ._calls import log
+from ._calls import Handler, log, shortened
 from ._load import NotFound, load
 from ._module import write
 from ._processes import Pool, Worker, log_to_terminal
@@ -24,6 +25,16 @@ from ._server import listen, serve
 
 _FILE = re.compile(r".+\.py(:\w+)?|[A-Za-z_][\w.]*:[A-Za-z_]\w*")
 _EXECUTABLE = "statefun-kafka.exe" if os.name == "nt" else "statefun-kafka"
+_PORT = 8000
+
+# Programs of PATH that were taken for the runtime. One that leads back here, such as a shim of pyenv, is not started again.
+_TRIED = "_STATEFUN_KAFKA_TRIED"
+
+_HELP = """Commands for functions in Python, each with --help:
+  dev FILE      Run the functions of a file with a worker and a development broker, and reload them when it is saved
+  serve FILE    Serve the functions of a file to workers
+  module FILE   Print the module for the functions of a file
+"""
 
 
 def main() -> None:
@@ -36,7 +47,20 @@ def main() -> None:
         except (NotFound, OSError, TypeError, ValueError) as error:
             sys.exit(f"statefun-kafka: {error}")
         return
+    if arguments in ([], ["-h"], ["--help"], ["help"], ["dev", "-h"], ["dev", "--help"]):
+        print(_HELP, flush=True)  # the runtime does not know them
     _run(arguments)
+
+
+def _load(target: str) -> Handler:
+    """The functions of a file. If the file itself raises, the stack shows where."""
+    try:
+        return load(target)
+    except NotFound:
+        raise
+    except Exception as error:
+        traceback.print_exception(shortened(error))
+        sys.exit(1)
 
 
 def _run(arguments: list[str]) -> NoReturn:
@@ -54,12 +78,15 @@ def _binary() -> str:
         return str(own)
     scripts = {Path(sys.argv[0]).resolve().parent, Path(sys.executable).parent}
     folders = [folder for folder in os.get_exec_path() if Path(folder).resolve() not in scripts]
-    found = shutil.which(_EXECUTABLE, path=os.pathsep.join(folders))
+    tried = os.environ.get(_TRIED, "").split(os.pathsep)
+    programs = (shutil.which(_EXECUTABLE, path=folder) for folder in folders)
+    found = next((program for program in programs if program and program not in tried), None)
     if found is None:
         sys.exit(
-            "statefun-kafka: this package has no runtime for your platform, so it can serve functions, but not run a worker. "
-            "Put the program statefun-kafka of a release into a folder of PATH"
+            "statefun-kafka: this package was installed without the runtime, so it can serve functions, but not run a worker. "
+            "Install a release's wheel for your platform, install again with Go in PATH, or put the binary statefun-kafka into PATH"
         )
+    os.environ[_TRIED] = os.pathsep.join([*tried, found])
     return found
 
 
@@ -74,14 +101,14 @@ def _parser(command: str, text: str) -> argparse.ArgumentParser:
 def _serve(arguments: list[str]) -> None:
     parser = _parser("serve", "Serve functions to workers.")
     parser.add_argument("--host", default="127.0.0.1", help="address to listen at, 0.0.0.0 for all (default %(default)s)")
-    parser.add_argument("--port", type=int, default=8000, help="port to listen at (default %(default)s)")
+    parser.add_argument("--port", type=int, default=_PORT, help="port to listen at (default %(default)s)")
     parser.add_argument("--processes", type=int, default=1, help="processes that share the calls: one uses one core (default %(default)s)")
     given = parser.parse_args(arguments)
     log_to_terminal()
     if given.processes < 1:
         parser.error("--processes is below 1")
     if given.processes == 1:
-        serve(load(given.file), given.host, given.port)
+        serve(_load(given.file), given.host, given.port)
         return
     if os.name == "nt":
         parser.error("--processes does not work on Windows: start several servers, each with its own --port, behind a load balancer")
@@ -91,13 +118,13 @@ def _serve(arguments: list[str]) -> None:
 async def _serve_many(target: str, host: str, port: int, processes: int) -> int:
     stop = _stop()
     with listen(host, port) as listener:
-        pool = Pool(listener, target, "")
+        pool = Pool(target, "")
         for _ in range(processes):
             if not await pool.grow():
                 await pool.close()
                 return 1
         log.info("%d processes serve at http://%s:%d", processes, host, port)
-        accepting = asyncio.create_task(pool.accept())
+        accepting = asyncio.create_task(pool.accept(listener))
         await stop.wait()
         accepting.cancel()
         await pool.close()
@@ -117,7 +144,7 @@ def _module(arguments: list[str]) -> None:
     parser.add_argument("--url", default="http://127.0.0.1:8000/", help="URL of the functions (default %(default)s)")
     parser.add_argument("--brokers", default="127.0.0.1:9092", help="addresses of the Kafka cluster (default %(default)s)")
     given = parser.parse_args(arguments)
-    app = load(given.file)
+    app = _load(given.file)
     if not isinstance(app, App):
         raise NotFound("only a statefun_kafka.App knows its topics: write the module by hand for functions of the official SDK")
     sys.stdout.write(f"# Made by: statefun-kafka module {given.file}\n" + write(app, given.url, given.brokers))
@@ -129,16 +156,23 @@ def _dev(arguments: list[str]) -> None:
         "Run functions, a worker and a Kafka in memory, with a console. Functions are loaded again when their files are saved. "
         "All other flags are those of 'statefun-kafka dev --help'.",
     )
+    parser.add_argument(
+        "--port",
+        type=int,
+        help=f"port of the functions (default: a free one, or {_PORT} for statefun_kafka.official, which needs --module)",
+    )
     given, rest = parser.parse_known_args(arguments)
     if os.name == "nt":
         parser.error("this needs Linux or macOS: on Windows, use 'serve' and 'dev --module' in two terminals")
     log_to_terminal()
-    sys.exit(asyncio.run(_develop(given.file, rest)))
+    sys.exit(asyncio.run(_develop(given.file, given.port, rest)))
 
 
-async def _develop(target: str, flags: list[str]) -> int:
-    stop = _stop()
-    with listen("127.0.0.1", 0) as listener, tempfile.TemporaryDirectory(prefix="statefun-kafka-") as folder:
+async def _develop(target: str, port: int | None, flags: list[str]) -> int:
+    stop, binary = _stop(), _binary()
+    async with contextlib.AsyncExitStack() as stack:
+        listener = stack.enter_context(listen("127.0.0.1", port or 0))
+        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="statefun-kafka-"))
         module = Path(folder) / "module.yaml"
         files: dict[str, int] = {}
 
@@ -149,13 +183,16 @@ async def _develop(target: str, flags: list[str]) -> int:
             if text and (not module.exists() or module.read_text() != text):
                 module.write_text(text)  # the runtime applies it while it runs
 
-        pool = Pool(listener, target, f"http://127.0.0.1:{listener.getsockname()[1]}/", started)
+        pool = Pool(target, f"http://127.0.0.1:{listener.getsockname()[1]}/", started)
         if not await pool.grow():
             return 1
-        accepting = asyncio.create_task(pool.accept())
+        stack.push_async_callback(pool.close)
+        if port is None and not module.exists():  # the module is the user's, who could not name a free port in it
+            listener = stack.enter_context(listen("127.0.0.1", _PORT))
+        stack.callback(asyncio.create_task(pool.accept(listener)).cancel)
         modules = ["--module", str(module)] if module.exists() else []
         # In a group of its own, it does not get the interrupt of the terminal beside the word of this process to end.
-        runtime = await asyncio.create_subprocess_exec(_binary(), "dev", *modules, *flags, process_group=0)
+        runtime = await asyncio.create_subprocess_exec(binary, "dev", *modules, *flags, process_group=0)
         reloading = asyncio.create_task(_reload(pool, files))
         ending = asyncio.create_task(runtime.wait())
         await asyncio.wait([ending, asyncio.create_task(stop.wait())], return_when=asyncio.FIRST_COMPLETED)
@@ -163,10 +200,7 @@ async def _develop(target: str, flags: list[str]) -> int:
         if not ending.done():
             with contextlib.suppress(ProcessLookupError):
                 runtime.terminate()
-        code = await ending
-        accepting.cancel()
-        await pool.close()
-    return code
+        return await ending
 
 
 async def _reload(pool: Pool, files: dict[str, int]) -> None:
