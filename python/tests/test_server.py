@@ -9,6 +9,7 @@ import pytest
 
 import statefun_kafka as sf
 from statefun_kafka._answer import write_call
+from statefun_kafka._calls import Failures
 from statefun_kafka._server import Server
 from statefun_kafka._wire import address, function_head, length
 from statefun_kafka.asgi import asgi
@@ -279,3 +280,10 @@ def test_a_server_for_asgi_serves_the_functions():
     status, body = asyncio.run(run("POST", many("wait", "a").partition(b"\r\n\r\n")[2], b"application/x-statefun-calls"))
     assert (status, sorted(answers(body))) == (200, [0, 1])
     assert asyncio.run(run("GET", b"", b""))[0] == 405
+
+
+def test_the_stack_of_a_repeated_failure_is_logged_once_a_minute():
+    failures = Failures()
+    assert [failures.is_new("shop/cart", "KeyError: 'a'", now) for now in (0, 1, 59, 60)] == [True, False, False, True]
+    assert sum(failures.is_new("shop/cart", f"KeyError: {id}", 61) for id in range(100)) == 9
+    assert failures.is_new("shop/order", "KeyError: 'a'", 61)

@@ -98,7 +98,7 @@ class Bound:
             try:
                 return kind.decode(value)
             except ValueError as error:
-                raise ValueError(f"a message of the type {kind.name} cannot be read: {error}") from error
+                raise ValueError(f"a message of the type {kind.name} cannot be read: {error}") from None
         if self.takes_values:
             return Value(typename.decode(), value)
         names = ", ".join(sorted({name.decode() for name in self.takes}))

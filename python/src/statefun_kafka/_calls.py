@@ -94,8 +94,34 @@ def _failed(error: BaseException, body: bytes) -> Outcome:
     if isinstance(cause, RequestError):
         return 400, text.encode(errors="replace"), 0
     function, id, _, _ = read_call(body)
-    log.error("a call of %s for %r failed", read_address(function)[0], id, exc_info=shortened(error))
-    return 500, f"{type(cause).__name__}: {text}".encode(errors="replace"), 0
+    name, text = read_address(function)[0], f"{type(cause).__name__}: {text}"
+    if failures.is_new(name, text, time.monotonic()):
+        log.error("a call of %s for %r failed (repeats are hidden for up to a minute)", name, id, exc_info=shortened(error))
+    return 500, text.encode(errors="replace"), 0
+
+
+class Failures:
+    """Chooses the failures whose stack is logged. The worker retries a call many times a second, which would bury the rest of the log."""
+
+    _WINDOW = 60.0  # seconds
+    _MOST = 10  # for each function in a window, because texts may differ for each id
+
+    def __init__(self) -> None:
+        self._seen: dict[str, set[str]] = {}
+        self._end = -math.inf
+
+    def is_new(self, function: str, text: str, now: float) -> bool:
+        """Whether the failure is to be logged."""
+        if now >= self._end:
+            self._seen, self._end = {}, now + self._WINDOW
+        seen = self._seen.setdefault(function, set())
+        if text in seen or len(seen) >= self._MOST:
+            return False
+        seen.add(text)
+        return True
+
+
+failures = Failures()
 
 
 _OTHERS = (str(Path(__file__).parent), importlib.__file__, "<frozen")

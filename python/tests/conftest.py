@@ -1,0 +1,9 @@
+import pytest
+
+from statefun_kafka import _calls
+
+
+@pytest.fixture(autouse=True)
+def _no_earlier_failures(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The failure of an earlier test would hide the same one of this test."""
+    monkeypatch.setattr(_calls, "failures", _calls.Failures())
