@@ -68,6 +68,19 @@ func TestAShortRunWithoutTopicIDsIsGood(t *testing.T) {
 	}
 }
 
+// pythonSeed draws one fault of each of three kinds, a service and web clients.
+const pythonSeed = 2
+
+func TestAShortRunWithPythonFunctionsIsGood(t *testing.T) {
+	r := playShort(t, 1, pythonSeed, "--fleet", fleetCommand, "--functions", functionsPython, "--brokers", realkafka.Version4, "--faults", "kill,fn-kill,fn-slow")
+	if r.Faults["kill"] == 0 || r.Faults["fn-kill"] == 0 || r.Faults["fn-slow"] == 0 {
+		t.Errorf("the faults were %v, want all three kinds", r.Faults)
+	}
+	if r.Totals.Shared == 0 {
+		t.Error("no request to the functions had many calls")
+	}
+}
+
 // shortLoad is how long the load of a short run lasts.
 const shortLoad = 6 * time.Second
 
@@ -218,6 +231,7 @@ func TestTheReportCountsFaultsThatFellAndNamesBadRuns(t *testing.T) {
 func TestWrongUsageIsRefused(t *testing.T) {
 	for _, arguments := range [][]string{
 		{"--brokers", "2.0"}, {"--faults", "flood"}, {"--brokers", "4.1.0", "--faults", "leader-kill"}, {"--runs", "0"}, {"--output", "xml"}, {"--fleet", "ships"}, {"more"}, {"--load", "1ms"},
+		{"--functions", "cobol"}, {"--functions", "python", "--fleet", "embedded"},
 	} {
 		if code := chaos(arguments); code != exitUsage {
 			t.Errorf("%v ended with %d", arguments, code)

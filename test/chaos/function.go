@@ -158,17 +158,27 @@ type functions struct {
 	log     string
 	moods   string // file that tells the mood to functions in other processes
 	process *child
+
+	readsMoods bool // from that file, so it need not be told
+}
+
+// newFunctions chooses the port of a function process.
+func newFunctions(program, dir string) (*functions, error) {
+	port, err := realkafka.FreePort()
+	if err != nil {
+		return nil, err
+	}
+	return &functions{
+		program: program, addr: fmt.Sprintf("127.0.0.1:%d", port), log: filepath.Join(dir, "functions.log"), moods: filepath.Join(dir, moodFile),
+	}, nil
 }
 
 // startFunctions starts the function process on a port that it keeps over its restarts; with a sink or a service its functions send there
 // too. With shared it takes many calls in one request.
 func startFunctions(program, dir, topic, sink, service string, shared bool) (*functions, error) {
-	port, err := realkafka.FreePort()
+	f, err := newFunctions(program, dir)
 	if err != nil {
 		return nil, err
-	}
-	f := &functions{
-		program: program, addr: fmt.Sprintf("127.0.0.1:%d", port), log: filepath.Join(dir, "functions.log"), moods: filepath.Join(dir, moodFile),
 	}
 	f.args = []string{modeFunctions, "--addr", f.addr, "--egress", egressName, "--topic", topic, "--sink", sink, "--service", service, "--dir", dir, fmt.Sprintf("--shared=%v", shared)}
 	return f, f.start()
@@ -194,6 +204,9 @@ func (f *functions) url() string { return "http://" + f.addr + "/functions" }
 func (f *functions) feel(ctx context.Context, mood string) error {
 	if err := os.WriteFile(f.moods, []byte(mood), 0o644); err != nil {
 		return fmt.Errorf("tell all functions to be %s: %w", mood, err)
+	}
+	if f.readsMoods {
+		return nil
 	}
 	for {
 		err := f.tell(ctx, mood)

@@ -29,7 +29,7 @@ import (
 // options are the command's flags.
 type options struct {
 	Seed                uint64
-	Fleet               string
+	Fleet, Functions    string
 	Runs, Rate          int
 	Load                time.Duration
 	Faults, Brokers     string
@@ -59,12 +59,31 @@ answer. Where web clients ask functions, that each request had one effect and th
   go run ./test/chaos --runs 2 --brokers 4.4.0x3 --faults log-cut       unclean elections of ingress topics
   go run ./test/chaos --runs 4 --faults stall,net-cut
   go run ./test/chaos --fleet embedded                       programs on package embedded as workers
+  go run ./test/chaos --fleet command --functions python     functions on this project's Python SDK
   go run ./test/chaos --list                                 the kinds of faults
 
 It needs Go, Java and Maven, and gets Kafka by itself. Exit codes: 0 all runs are good, 1 one is not, 2 wrong usage.
 
 Flags:
 `
+
+func (o *options) check() error {
+	switch {
+	case o.Runs < 1 || o.Rate < 1 || o.Load < time.Second:
+		return errors.New("--runs and --rate must be at least 1, --load at least 1s")
+	case !slices.Contains([]string{fleetCommand, fleetEmbedded, fleetBoth}, o.Fleet):
+		return fmt.Errorf("--fleet is %q, want %s, %s or %s", o.Fleet, fleetCommand, fleetEmbedded, fleetBoth)
+	case o.Output != "text" && o.Output != "json":
+		return fmt.Errorf("--output is %q, want text or json", o.Output)
+	case o.Earlier != "" && o.Fleet != fleetCommand:
+		return fmt.Errorf("--earlier needs --fleet %s", fleetCommand)
+	case o.Functions != functionsGo && o.Functions != functionsPython:
+		return fmt.Errorf("--functions is %q, want %s or %s", o.Functions, functionsGo, functionsPython)
+	case o.Functions == functionsPython && o.Fleet != fleetCommand: // functions of embedded programs write to a sink, which the SDK cannot
+		return fmt.Errorf("--functions %s needs --fleet %s", functionsPython, fleetCommand)
+	}
+	return nil
+}
 
 func parseFlags(arguments []string) (o options, err error) {
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
@@ -79,6 +98,7 @@ func parseFlags(arguments []string) (o options, err error) {
 	flags.StringVar(&o.Faults, "faults", "", "only these kinds of faults, as a list with commas")
 	flags.StringVar(&o.Brokers, "brokers", strings.Join(kindNames(), ","), "brokers to run on; tv1 means transaction.version 1, x3 a cluster of three, noids one that tells no topic ids, limits one that refuses settings of topics")
 	flags.StringVar(&o.Fleet, "fleet", fleetBoth, "what workers are: command, embedded (programs with Go functions, an ingress from Go and a sink), or both, run by run")
+	flags.StringVar(&o.Functions, "functions", functionsGo, "SDK of the function process: go, the official one, or python, this project's")
 	flags.StringVar(&o.Worker, "worker", "", "the worker's program; default: built from this repository")
 	flags.StringVar(&o.Earlier, "earlier", "", "program of an earlier version, which every second worker runs; no operator then, because it may lack the admin API")
 	flags.StringVar(&o.Dir, "dir", "", "where to make the folder of logs and data; default: the system's")
@@ -96,17 +116,8 @@ func parseFlags(arguments []string) (o options, err error) {
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("unknown argument %q; see --help", flags.Arg(0))
 	}
-	if o.Runs < 1 || o.Rate < 1 || o.Load < time.Second {
-		return o, errors.New("--runs and --rate must be at least 1, --load at least 1s")
-	}
-	if !slices.Contains([]string{fleetCommand, fleetEmbedded, fleetBoth}, o.Fleet) {
-		return o, fmt.Errorf("--fleet is %q, want %s, %s or %s", o.Fleet, fleetCommand, fleetEmbedded, fleetBoth)
-	}
-	if o.Output != "text" && o.Output != "json" {
-		return o, fmt.Errorf("--output is %q, want text or json", o.Output)
-	}
-	if o.Earlier != "" && o.Fleet != fleetCommand {
-		return o, fmt.Errorf("--earlier needs --fleet %s", fleetCommand)
+	if err := o.check(); err != nil {
+		return o, err
 	}
 	for _, name := range strings.Split(o.Brokers, ",") {
 		k, err := findKind(strings.TrimSpace(name))
@@ -119,7 +130,7 @@ func parseFlags(arguments []string) (o options, err error) {
 		o.Seed = uint64(time.Now().UnixMilli())
 	}
 	flags.Visit(func(f *flag.Flag) {
-		if slices.Contains([]string{"load", "rate", "faults", "fleet", "earlier"}, f.Name) {
+		if slices.Contains([]string{"load", "rate", "faults", "fleet", "functions", "earlier"}, f.Name) {
 			o.given += fmt.Sprintf(" --%s %s", f.Name, f.Value)
 		}
 	})

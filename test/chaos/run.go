@@ -112,7 +112,7 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 			return nil, err
 		}
 	}
-	if r.functions, err = startFunctions(program, dir, r.out, sink, r.service.name(), p.Seed%2 == 0); err != nil {
+	if err := r.startFunctions(ctx, program, sink); err != nil {
 		return nil, err
 	}
 	module := filepath.Join(dir, "module.yaml")
@@ -128,6 +128,16 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 	r.operator = newOperator(r)
 	r.web = newWebClients(r)
 	return r, nil
+}
+
+// startFunctions starts the function process on the SDK that the options name.
+func (r *run) startFunctions(ctx context.Context, program, sink string) (err error) {
+	if r.options.Functions == functionsPython {
+		r.functions, err = startPython(ctx, r.dir, r.out, r.service.name())
+	} else {
+		r.functions, err = startFunctions(program, r.dir, r.out, sink, r.service.name(), r.plan.Seed%2 == 0)
+	}
+	return err
 }
 
 func (r *run) topic(suffix string) string { return r.id + "-" + suffix }

@@ -19,13 +19,16 @@ const (
 	ruff   = "ruff==0.17.8"
 )
 
+// pythonTools are installed beside the newest Python.
+var pythonTools = []string{ownNeeds, pytest, mypy, ruff, "hatchling==1.33.0"}
+
 // adapterTools run the tests and the linters of the adapters.
 type adapterTools struct {
 	python  string // the interpreter
 	fork    string // that with the fork of the Python SDK
 	modules string // the folder node_modules
 	oldest  string // the interpreter of the oldest Python that this project's own SDK is for, with its tests' packages
-	newest  string // that of the newest one, with the linter and the type checker too
+	newest  string // that of the newest one
 	beside  string // that with the official SDK beside what the own one needs
 }
 
@@ -42,7 +45,7 @@ func Adapters(ctx context.Context, sources string) (tools adapterTools, err erro
 		if tools.oldest, err = i.interpreterOf(oldestPython, []string{ownNeeds, pytest, "pydantic==2.14.4"}); err != nil {
 			return err
 		}
-		if tools.newest, err = i.interpreterOf(newestPython, []string{ownNeeds, pytest, mypy, ruff, "hatchling==1.33.0"}); err != nil {
+		if tools.newest, err = i.interpreterOf(newestPython, pythonTools); err != nil {
 			return err
 		}
 		if tools.beside, err = i.interpreter(append(officialPython[:len(officialPython):len(officialPython)], ownNeeds, pytest)); err != nil {

@@ -48,8 +48,22 @@ func Python(ctx context.Context) (interpreter string, err error) {
 
 // NewestPython is an interpreter of the newest Python that this project's SDK is for, with what that needs.
 func NewestPython(ctx context.Context) (interpreter string, err error) {
+	return PythonOf(ctx, newestPython)
+}
+
+// PythonOf is an interpreter of a version of Python, such as 3.14, with what this project's SDK needs.
+func PythonOf(ctx context.Context, version string) (interpreter string, err error) {
+	return interpreterOfWith(ctx, version, []string{ownNeeds})
+}
+
+// PythonTools is an interpreter of the newest Python with what this project's SDK needs, and with pytest, mypy and ruff.
+func PythonTools(ctx context.Context) (interpreter string, err error) {
+	return interpreterOfWith(ctx, newestPython, pythonTools)
+}
+
+func interpreterOfWith(ctx context.Context, version string, packages []string) (interpreter string, err error) {
 	err = withInstaller(ctx, "", func(i *installer) error {
-		interpreter, err = i.interpreterOf(newestPython, []string{ownNeeds})
+		interpreter, err = i.interpreterOf(version, packages)
 		return err
 	})
 	return interpreter, err

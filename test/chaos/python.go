@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+)
+
+// The SDKs that the function process can be written with.
+const (
+	functionsGo     = "go"     // the official one
+	functionsPython = "python" // this project's
+)
+
+//go:embed function.py
+var pythonFunctions []byte
+
+// startPython starts the function process on this project's Python SDK, as it is in this checkout. It reads its mood from the file.
+func startPython(ctx context.Context, dir, topic, service string) (*functions, error) {
+	python, err := sdks.NewestPython(ctx)
+	if err != nil {
+		return nil, err
+	}
+	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	if err != nil {
+		return nil, fmt.Errorf("find the checkout: %w", err)
+	}
+	source := filepath.Join(dir, "function.py")
+	if err := os.WriteFile(source, pythonFunctions, 0o644); err != nil {
+		return nil, fmt.Errorf("write the Python functions: %w", err)
+	}
+	settings, err := json.Marshal(map[string]any{
+		"failureRate": failureRate, "lostOf": lostOf, "atOnce": atOnce, "answerPerInput": answerPerInput, "moodFile": moodFile, "tookShared": tookShared,
+		"slowest": slowest.Seconds(), "callBudget": callBudget.Seconds(), "inputTime": inputTime.Seconds(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("encode the settings of the Python functions: %w", err)
+	}
+	f, err := newFunctions("env", dir)
+	if err != nil {
+		return nil, err
+	}
+	f.readsMoods = true
+	f.args = []string{
+		"PYTHONPATH=" + filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "python", "src"), python, source,
+		"--addr", f.addr, "--egress", egressName, "--topic", topic, "--service", service, "--dir", dir, "--settings", string(settings),
+	}
+	return f, f.start()
+}
