@@ -33,7 +33,7 @@ func pythons(o options) []scenario {
 const (
 	officialSDK = "official Python SDK"
 	withAdapter = "official Python SDK with the adapter"
-	ownSDK      = "this project's Python SDK"
+	ownSDK      = "this project's Python SDK on Python " + ownPython
 )
 
 // drain measures how fast a worker gets records through the function of the cell.

@@ -71,7 +71,7 @@ func (o *fleetOptions) check() error {
 }
 
 // usualScenarios are those of make bench.
-const usualScenarios = "start,drain,distinct,hops,inside,latency-2000,latency-200,web-2000,web-200,waiting-all"
+const usualScenarios = "start,drain,distinct,hops,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python"
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
@@ -80,6 +80,7 @@ var families = strings.NewReplacer(
 	"rolling-all", "rolling,rolling-standby",
 	"pressure-all", "slow,outage,hang,poison-none,poison-retry,poison-dead-letter,poison-skip",
 	"waiting-all", waitingNames(),
+	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
 	"ten-all", tenNames(),
 	"scaling-all", "scaling-1,scaling-2,scaling-4")
 

@@ -21,7 +21,7 @@ import (
 type waitingOptions struct{ CellFor time.Duration }
 
 func (o *waitingOptions) add() {
-	flag.DurationVar(&o.CellFor, "cell-for", 20*time.Second, "how long each scenario waiting-* has work for, at its best speed; it ends after three times that")
+	flag.DurationVar(&o.CellFor, "cell-for", 20*time.Second, "how long each scenario waiting-* and distinct-python* has work for, at its best speed; it ends after three times that")
 }
 
 func (o *waitingOptions) check() error {
@@ -113,6 +113,9 @@ var pythonToil []byte
 //go:embed function/toil_own.py
 var ownPythonToil []byte
 
+// ownPython is the version of Python on which this project's SDK is measured. The official SDK does not run on it, and gets python3.
+const ownPython = "3.14"
+
 // program is how the function of a cell is started; missing says why it cannot be.
 func (c cell) program(ctx context.Context, l *lab) (program []string, missing string, err error) {
 	if !c.python {
@@ -120,7 +123,8 @@ func (c cell) program(ctx context.Context, l *lab) (program []string, missing st
 	}
 	interpreter, toil := sdks.Python, pythonToil
 	if c.own {
-		interpreter, toil = sdks.NewestPython, ownPythonToil
+		toil = ownPythonToil
+		interpreter = func(ctx context.Context) (string, error) { return sdks.PythonOf(ctx, ownPython) }
 	}
 	python, err := interpreter(ctx)
 	if err != nil {

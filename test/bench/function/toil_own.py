@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass
 
 import statefun_kafka as sf
-from statefun_kafka._server import Connection, Server
+from statefun_kafka._server import Connection, Server, _Head
 
 arguments = argparse.ArgumentParser()
 arguments.add_argument("--egress-topic", required=True)
@@ -36,7 +36,7 @@ async def toil(ctx: sf.Context[Toil], message: sf.Value) -> None:
 class Metered(Connection):
     """Counts requests, and tells the counts to whoever asks with GET."""
 
-    def _answer(self, head, body):
+    def _answer(self, head: _Head, body: bytes) -> None:
         global calls
         if head.method == "GET":
             self._busy = True
@@ -46,7 +46,7 @@ class Metered(Connection):
         super()._answer(head, body)
 
 
-async def main():
+async def main() -> None:
     server = Server(app)
     listening = await server.loop.create_server(lambda: Metered(server), "127.0.0.1", 0, backlog=4096)
     print("{}:{}".format(*listening.sockets[0].getsockname()), flush=True)
