@@ -1,5 +1,7 @@
 """Accounts to which web clients send payments. Each answer has the new balance."""
 
+import logging
+
 from aiohttp import web
 from statefun import Context, IntType, Message, RequestReplyHandler, StatefulFunctions, ValueSpec, make_json_type, message_builder
 
@@ -19,7 +21,11 @@ async def account(context: Context, message: Message) -> None:
 
 
 async def call(request: web.Request) -> web.Response:
-    answer = await RequestReplyHandler(functions).handle_async(await request.read())
+    try:
+        answer = await RequestReplyHandler(functions).handle_async(await request.read())
+    except Exception as error:  # the worker logs the text, which aiohttp would leave out
+        logging.exception("a call failed")
+        return web.Response(status=500, text=f"{type(error).__name__}: {error}")
     return web.Response(body=answer, content_type="application/octet-stream")
 
 

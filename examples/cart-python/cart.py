@@ -1,49 +1,34 @@
 """A shopping cart that sends a reminder when nothing was added to it for five seconds."""
 
+from dataclasses import dataclass, field
 from datetime import timedelta
 
-from aiohttp import web
-from statefun import (
-    Context,
-    Message,
-    RequestReplyHandler,
-    StatefulFunctions,
-    ValueSpec,
-    kafka_egress_message,
-    make_json_type,
-    message_builder,
-)
+import statefun_kafka as sf
 
-ITEM = make_json_type("example/Item")  # {"name": "tea"}
-REMINDER = make_json_type("example/Reminder")  # {}
-NAMES = make_json_type("example/Names")  # ["tea", "milk"]
-
-functions = StatefulFunctions()
+app = sf.App("example")
 
 
-@functions.bind("example/cart", specs=[ValueSpec("names", NAMES)])
-async def cart(context: Context, message: Message) -> None:
-    """Each cart is an address, whose id is the key of its records."""
-    names: list[str] = context.storage.names or []
-    if message.is_type(ITEM):
-        context.storage.names = names + [message.as_type(ITEM)["name"]]
-        # The reminder is a delayed message of the cart to itself. A new item replaces the one that waits.
-        context.cancel_delayed_message("reminder")
-        reminder = message_builder("example/cart", context.address.id, value={}, value_type=REMINDER)
-        context.send_after(timedelta(seconds=5), reminder, "reminder")
-    elif message.is_type(REMINDER):
-        text = "In your cart: " + ", ".join(names)
-        context.send_egress(kafka_egress_message("example/mails", topic="mails", key=context.address.id, value=text))
-    else:  # else the record would be lost without a word
-        raise TypeError(f"a cart takes no message of type {message.value_typename()}")
+@dataclass
+class Item:
+    name: str
 
 
-async def call(request: web.Request) -> web.Response:
-    answer = await RequestReplyHandler(functions).handle_async(await request.read())
-    return web.Response(body=answer, content_type="application/octet-stream")
+@dataclass
+class Reminder:
+    pass
 
 
-if __name__ == "__main__":
-    app = web.Application()
-    app.router.add_post("/statefun", call)
-    web.run_app(app, host="127.0.0.1", port=8000)
+@dataclass
+class Cart:
+    names: list[str] = field(default_factory=list)
+
+
+@app.function(topic="items")
+async def cart(ctx: sf.Context[Cart], message: Item | Reminder) -> None:
+    match message:
+        case Item(name):
+            ctx.state.names.append(name)
+            ctx.cancel("reminder")  # a new item replaces the reminder that waits
+            ctx.send(cart, ctx.id, Reminder(), after=timedelta(seconds=5), token="reminder")
+        case Reminder():
+            ctx.publish("mails", "In your cart: " + ", ".join(ctx.state.names))

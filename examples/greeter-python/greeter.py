@@ -2,6 +2,7 @@
 greeting with the count to a Kafka topic. The same as examples/greeter-go, served by aiohttp."""
 
 import argparse
+import logging
 
 from aiohttp import web
 from statefun import (
@@ -43,7 +44,11 @@ def application() -> web.Application:
     handler = RequestReplyHandler(functions)
 
     async def statefun(request: web.Request) -> web.Response:
-        answer = await handler.handle_async(await request.read())
+        try:
+            answer = await handler.handle_async(await request.read())
+        except Exception as error:  # the worker logs the text, which aiohttp would leave out
+            logging.exception("a call failed")
+            return web.Response(status=500, text=f"{type(error).__name__}: {error}")
         return web.Response(body=answer, content_type="application/octet-stream")
 
     async def health(_: web.Request) -> web.Response:

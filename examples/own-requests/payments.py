@@ -1,5 +1,6 @@
 """Charges each payment once, at a bank that fails, is busy, or takes its time."""
 
+import logging
 from datetime import timedelta
 from typing import AsyncIterator
 
@@ -60,6 +61,9 @@ async def call(request: web.Request) -> web.Response:
         answer = await RequestReplyHandler(functions).handle_async(await request.read())
     except Busy as busy:
         return web.Response(status=429, headers={"Retry-After": str(busy)})
+    except Exception as error:  # the worker logs the text, which aiohttp would leave out
+        logging.exception("a call failed")
+        return web.Response(status=500, text=f"{type(error).__name__}: {error}")
     return web.Response(body=answer, content_type="application/octet-stream")
 
 

@@ -1,5 +1,6 @@
 """Charges each payment once, at a bank that fails, is busy, or takes its time."""
 
+import logging
 from datetime import timedelta
 
 from aiohttp import web
@@ -43,7 +44,11 @@ async def customer(context: Context, message: Message) -> None:
 
 
 async def call(request: web.Request) -> web.Response:
-    answer = await RequestReplyHandler(functions).handle_async(await request.read())
+    try:
+        answer = await RequestReplyHandler(functions).handle_async(await request.read())
+    except Exception as error:  # the worker logs the text, which aiohttp would leave out
+        logging.exception("a call failed")
+        return web.Response(status=500, text=f"{type(error).__name__}: {error}")
     return web.Response(body=answer, content_type="application/octet-stream")
 
 
