@@ -74,18 +74,20 @@ sdks: ## install the SDKs of all languages that are missing, and run the suite w
 	$(GO) run ./test/sdks/setup
 	$(GO) test ./test/sdks -v -timeout 15m | grep -v '^=== RUN'
 
-chaos: ## the fault suite: 30 seeded runs of workers and embedded programs on one and three brokers (35 minutes), then 200 in one process
+chaos: ## the fault suite: 30 seeded runs of workers and embedded programs on one and three brokers (35 minutes), 3 with Python functions, then 200 in one process
 	$(GO) run ./test/chaos $(if $(SEED),--seed $(SEED)) $(if $(RUNS),--runs $(RUNS))
+	$(GO) run ./test/chaos --functions python --fleet command --runs 3 --brokers 4.4.0 $(if $(SEED),--seed $(SEED))
 	$(GO) test ./internal/worker -run TestSimulation -sim.runs 200 -timeout 60m -v | grep -v '^    --- PASS'
 	$(GO) test ./test/planted
 
 fuzz: ## every fuzz target for FUZZTIME (default 20s)
 	scripts/fuzz $(or $(FUZZTIME),20s)
 
-lint: check ## check, golangci-lint (built on first use: 2 minutes), the schemas of docker-compose.yml and of the dashboards
+lint: check ## check, golangci-lint (built on first use: 2 minutes), ruff and mypy, the schemas of docker-compose.yml and of the dashboards
 	$(GO) run $(GOLANGCI) run ./...
 	cd release && $(GO) run $(GOLANGCI) run ./...
 	cd test/chart && $(GO) run $(GOLANGCI) run ./...
+	$(GO) run ./test/sdks/lint
 	scripts/check-compose
 	scripts/check-dashboards
 

@@ -64,8 +64,8 @@ func TestAdapters(t *testing.T) {
 	}
 }
 
-// TestOwnPythonSDK runs the tests of this project's Python SDK with the oldest and the newest Python, and its linter and type checker. The tests of the
-// official API also compare it with the official SDK.
+// TestOwnPythonSDK runs the tests of this project's Python SDK with the oldest and the newest Python; make lint checks its style and types.
+// The tests of the official API also compare it with the official SDK.
 func TestOwnPythonSDK(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -75,21 +75,14 @@ func TestOwnPythonSDK(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, command := range map[string][]string{
 		"oldest Python": {tools.oldest, "-m", "pytest", "--ignore", "tests/official"},
 		"newest Python": {tools.newest, "-m", "pytest", "--ignore", "tests/official"},
 		"official API":  {tools.beside, "-m", "pytest", "tests/official"},
-		"types":         {tools.newest, "-m", "mypy", "--cache-dir", filepath.Join(cache, "statefun-kafka", "mypy-own")},
-		"lint":          {tools.newest, "-m", "ruff", "check", "--no-cache"},
-		"format":        {tools.newest, "-m", "ruff", "format", "--check", "--no-cache"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), command[0], append(command[1:len(command):len(command)], pytestFlags(command, t.TempDir())...)...)
+			cmd := exec.CommandContext(t.Context(), command[0], append(command[1:len(command):len(command)], pytestFlags(t.TempDir())...)...)
 			cmd.Dir = filepath.Join("..", "..", "python")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", strings.Join(command, " "), err, out)
@@ -99,10 +92,7 @@ func TestOwnPythonSDK(t *testing.T) {
 }
 
 // pytestFlags keep pytest from writing beside the tests, and into the folder that all its runs share: each removes those of others.
-func pytestFlags(command []string, folder string) []string {
-	if command[2] != "pytest" {
-		return nil
-	}
+func pytestFlags(folder string) []string {
 	return []string{"-q", "-p", "no:cacheprovider", "--basetemp", folder}
 }
 

@@ -56,9 +56,7 @@ def get(context, name):
 
 
 def egress(context, value, value_type=None, typename=OUT):
-    context.send_egress(
-        kafka_egress_message(typename=typename, topic=TOPIC, key=context.address.id, value=value, value_type=value_type)
-    )
+    context.send_egress(kafka_egress_message(typename=typename, topic=TOPIC, key=context.address.id, value=value, value_type=value_type))
 
 
 def message(context, target, target_id, script):
