@@ -39,6 +39,8 @@ func statefunKafka(t *testing.T) string {
 func (p *programs) wrong(c *command) string {
 	words := c.words
 	switch name := words[0]; {
+	case len(words) > 1 && name == "statefun-kafka" && (words[1] == "serve" || words[1] == "module"):
+		return wrongForPython(p.t, words[1], words[2:])
 	case len(words) > 1 && (name == "statefun-kafka" || name == "bin/statefun-kafka"):
 		// All flags are parsed before the help is shown, and nothing runs.
 		return p.ask(statefunKafka(p.t), append([]string{words[1], "--help"}, words[2:]...)...)

@@ -20,3 +20,13 @@ func TestTheIndexHasEveryExample(t *testing.T) {
 func TestTheShoppingCartRunsAsWritten(t *testing.T) {
 	newReader(t).follow(find(t, examplesPage), section(t, find(t, examplesPage), "## shoppingcart"))
 }
+
+func TestTheGreeterRunsAsWritten(t *testing.T) {
+	newReader(t).follow(find(t, examplesPage), section(t, find(t, examplesPage), "## greeter"))
+}
+
+func TestTheCartOnTheOfficialSDKRunsAsWritten(t *testing.T) {
+	r := newReader(t)
+	r.linkPython("bin/venv")
+	r.follow(find(t, examplesPage), section(t, find(t, examplesPage), "## cart-official"))
+}

@@ -68,6 +68,7 @@ func manual(t *testing.T) []*page {
 	add("README.md")
 	add("CHANGELOG.md")
 	add("examples/README.md")
+	add("test/bench/README.md")
 	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && filepath.Ext(path) == ".md" {
 			relative, _ := filepath.Rel(root, path)

@@ -26,6 +26,7 @@ type reader struct {
 	t           *testing.T
 	folder      string
 	functions   string // where functions listen
+	scripts     string // the folder with the commands of a virtual environment that is active, if one is
 	ports       *strings.Replacer
 	environment []string
 	printed     string // by the last command that ended
@@ -42,7 +43,7 @@ func newReader(t *testing.T) *reader {
 		"127.0.0.1:8001", bank, "127.0.0.1:8080", clients, "127.0.0.1:8081", registry,
 		`"127.0.0.1", 8001`, `"127.0.0.1", `+bankPort, "/var/lib", filepath.Join(r.folder, "var"))
 	r.environment = append(os.Environ(), "STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADDR="+broker, "STATEFUN_ADMIN_ADDR=127.0.0.1:0", "PYTHONDONTWRITEBYTECODE=1")
-	for _, file := range tracked(t, "examples/greeter", "examples/cart-python", "examples/own-requests", "examples/payments", "examples/payments-python", "examples/accounts-python", "examples/shoppingcart/module.yaml") {
+	for _, file := range tracked(t, "examples/greeter", "examples/cart-official", "examples/order-python", "examples/own-requests", "examples/payments", "examples/payments-python", "examples/accounts-python", "examples/shoppingcart/module.yaml") {
 		r.copy(file, file)
 	}
 	r.copy("examples/greeter/module.yaml", "module.yaml")
@@ -120,6 +121,9 @@ func (r *reader) do(c *command) {
 	if says(); p.Err() != nil {
 		r.t.Errorf("%s:%d: %s ends with %v:\n%s\n%s", c.page, c.line, c, p.Err(), r.printed, p.Tail(20))
 	}
+	if c.into != "" {
+		r.must(os.WriteFile(filepath.Join(r.folder, c.into), []byte(r.printed), 0o644))
+	}
 	r.t.Logf("$ %s\n%s", c, r.printed)
 }
 
@@ -128,6 +132,9 @@ func (r *reader) command(c *command) *exec.Cmd {
 	var words []string
 	for _, word := range c.words {
 		words = append(words, r.ports.Replace(word))
+	}
+	if _, err := os.Stat(filepath.Join(r.scripts, words[0])); r.scripts != "" && err == nil {
+		words[0] = filepath.Join(r.scripts, words[0])
 	}
 	if words[0] == "statefun-kafka" {
 		words[0] = "bin/statefun-kafka"
@@ -147,7 +154,7 @@ func (r *reader) command(c *command) *exec.Cmd {
 
 // stays tells whether a command runs until it is stopped.
 func stays(c *command) bool {
-	return slices.ContainsFunc([]string{"-kafka dev ", "-kafka run ", "-kafka broker ", "go run ./examples/", "python examples/", "python cart.py"},
+	return slices.ContainsFunc([]string{"-kafka dev ", "-kafka run ", "-kafka broker ", "go run ./examples/", "python examples/", "-kafka serve "},
 		func(s string) bool { return strings.Contains(c.String()+" ", s) })
 }
 
@@ -156,6 +163,8 @@ func ready(c *command) string {
 	switch text := c.String(); {
 	case strings.Contains(text, "-kafka broker"):
 		return "broker started"
+	case strings.Contains(text, "-kafka serve "):
+		return " at http://"
 	case strings.Contains(text, "-kafka "):
 		return "partitions run"
 	case strings.Contains(text, "python "):

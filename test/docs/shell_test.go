@@ -13,6 +13,7 @@ type command struct {
 	words   []string
 	alone   bool   // it reads and writes no file or pipe
 	comment string // behind it, on its line
+	into    string // the file that it writes with >
 }
 
 func (c *command) String() string { return strings.Join(c.words, " ") }
@@ -32,7 +33,7 @@ type scanner struct {
 	current  command
 	word     *strings.Builder // nil between words
 	quote    byte             // the quote that is open
-	file     bool             // the next word is the file of a redirection
+	file     byte             // < or >: the next word is the file of this redirection
 	piped    bool             // the current command reads from a pipe
 	line     int
 }
@@ -69,7 +70,7 @@ func (s *scanner) step(rest string) int {
 		s.end()
 	case c == '<' || c == '>':
 		s.endWord()
-		s.current.alone, s.file = false, true
+		s.current.alone, s.file = false, c
 	default:
 		s.add(c)
 	}
@@ -92,12 +93,16 @@ func (s *scanner) add(c byte) {
 }
 
 func (s *scanner) endWord() {
-	if s.word != nil && !s.file {
+	if s.word == nil {
+		return
+	}
+	switch s.file {
+	case 0:
 		s.current.words = append(s.current.words, s.word.String())
+	case '>':
+		s.current.into = s.word.String()
 	}
-	if s.word != nil {
-		s.word, s.file = nil, false
-	}
+	s.word, s.file = nil, 0
 }
 
 func (s *scanner) end() {
@@ -157,10 +162,10 @@ func TestShellIsReadAsShellsReadIt(t *testing.T) {
 	want := []command{
 		{line: 1, words: []string{"a", "b c=d", "e"}, alone: true, comment: "why"},
 		{line: 4, words: []string{"f"}},
-		{line: 4, words: []string{"h", "\n"}},
+		{line: 4, words: []string{"h", "\n"}, into: "i"},
 	}
 	same := func(a, b command) bool {
-		return a.line == b.line && slices.Equal(a.words, b.words) && a.alone == b.alone && a.comment == b.comment
+		return a.line == b.line && slices.Equal(a.words, b.words) && a.alone == b.alone && a.comment == b.comment && a.into == b.into
 	}
 	if !slices.EqualFunc(got, want, same) {
 		t.Errorf("read as %+v", got)

@@ -22,7 +22,7 @@ func find(t *testing.T, path string) *page {
 }
 
 // follow types the commands of shell blocks, but those that begin in one of the ways that are left out, and compares what they print with
-// what the page shows: a comment with a record, or the text block behind them.
+// what the page shows: a comment with a record, or the text block behind them. It saves blocks that begin with the name of their file.
 func (r *reader) follow(p *page, blocks []block, left ...string) {
 	r.t.Helper()
 	shown := 0
@@ -35,6 +35,7 @@ func (r *reader) follow(p *page, blocks []block, left ...string) {
 			show(b.text)
 		}
 		if b.language != "sh" {
+			r.save(b)
 			continue
 		}
 		for _, c := range p.commandsAt(b.line, b.text) {
@@ -75,11 +76,6 @@ func (r *reader) compareLines(shown string) (compared int) {
 	return compared
 }
 
-func TestTheReadmeRunsAsWritten(t *testing.T) {
-	p := find(t, "README.md")
-	newReader(t).follow(p, section(t, p, "# statefun-kafka"), "make ") // make test would run this test
-}
-
 // TestAProductionWorkerRunsAndIsRescaledAsWritten has one broker, so its topics have one replica.
 func TestAProductionWorkerRunsAndIsRescaledAsWritten(t *testing.T) {
 	p := find(t, "docs/operations.md")
@@ -108,16 +104,6 @@ func TestAProductionWorkerRunsAndIsRescaledAsWritten(t *testing.T) {
 	if compared < 5 {
 		t.Errorf("only %d lines were compared with what rescale prints", compared)
 	}
-}
-
-func TestThePythonQuickstartRunsAsWritten(t *testing.T) {
-	r := newReader(t)
-	r.linkPython("venv")
-	for _, name := range []string{"cart.py", "test_cart.py", "module.yaml"} { // the page shows them as they are in examples/
-		r.copy("examples/cart-python/"+name, name)
-	}
-	p := find(t, "docs/quickstart.md")
-	r.follow(p, p.blocks, "mkdir ", "python3 -m venv ", "venv/bin/pip ")
 }
 
 // TestProgramsShownAreTheExamples compares the blocks that a page calls a file of examples/ with that file.

@@ -1,0 +1,249 @@
+package docs
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+)
+
+const (
+	pythonPage = "docs/python.md"
+	repository = "https://github.com/statefun-kafka/statefun-kafka"
+	install    = `pip install "git+` + repository + `#subdirectory=python"`
+)
+
+// fileName is the first line of a block that is a whole file.
+var fileName = regexp.MustCompile(`^# (\w+\.(?:py|yaml))\n`)
+
+// save writes a block that begins with the name of its file.
+func (r *reader) save(b block) {
+	r.t.Helper()
+	if name := fileName.FindStringSubmatch(b.text); name != nil {
+		r.must(os.WriteFile(filepath.Join(r.folder, name[1]), []byte(r.ports.Replace(b.text)), 0o644))
+	}
+}
+
+// pythonOfCheckout is an interpreter with pytest, and the variable with which it finds the Python package in this checkout.
+func pythonOfCheckout(t *testing.T) (interpreter, variable string) {
+	t.Helper()
+	interpreter, err := sdks.PythonTools(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := filepath.Abs(filepath.Join(root, "python", "src"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return interpreter, "PYTHONPATH=" + source
+}
+
+// activate gives the reader the commands of an environment with the Python package and pytest, without the time that pip takes.
+func (r *reader) activate() {
+	r.t.Helper()
+	interpreter, variable := pythonOfCheckout(r.t)
+	r.scripts = r.t.TempDir()
+	r.environment = append(r.environment, variable, "PATH="+filepath.Join(r.folder, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+	for name, arguments := range map[string]string{"statefun-kafka": "-m statefun_kafka", "pytest": "-m pytest", "python": ""} {
+		r.must(os.WriteFile(filepath.Join(r.scripts, name), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' %s \"$@\"\n", interpreter, arguments), 0o755))
+	}
+}
+
+// installFromGit does what the pages say, with the last commit of this checkout in place of the public repository.
+func (r *reader) installFromGit() {
+	r.t.Helper()
+	checkout, err := filepath.Abs(root)
+	r.must(err)
+	// With cgo as in the other tests, Go has compiled everything already, and only links.
+	script := "python3 -m venv venv && . venv/bin/activate && CGO_ENABLED=$(go env CGO_ENABLED) " + strings.Replace(install, repository, "file://"+checkout, 1)
+	cmd := exec.CommandContext(r.t.Context(), "sh", "-c", script)
+	cmd.Dir = r.folder
+	if out, err := cmd.CombinedOutput(); err != nil {
+		r.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	r.scripts = filepath.Join(r.folder, "venv", "bin")
+	r.environment = append(r.environment, "PATH="+r.scripts) // so the runtime can only be that of the package
+}
+
+// wrongForPython says why a command of the Python package would not understand its flags; empty if it would.
+func wrongForPython(t *testing.T, name string, arguments []string) string {
+	t.Helper()
+	interpreter, variable := pythonOfCheckout(t)
+	cmd := exec.CommandContext(t.Context(), interpreter, "-m", "statefun_kafka", name, "--help")
+	cmd.Env = append(os.Environ(), variable)
+	help, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Sprintf("%v: %s", err, help)
+	}
+	for _, argument := range arguments {
+		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(string(help), "["+flag+" ") {
+			return "unknown flag " + argument
+		}
+	}
+	return ""
+}
+
+// TestPagesInstallAsTheTestDoes is what lets the other tests leave the commands of pip out.
+func TestPagesInstallAsTheTestDoes(t *testing.T) {
+	for _, path := range []string{"README.md", "docs/quickstart.md"} {
+		if first := find(t, path).blocks; !strings.Contains(first[0].text+first[1].text, install+"\n") {
+			t.Errorf("%s does not begin with %s", path, install)
+		}
+	}
+}
+
+func TestTheReadmeRunsAsWritten(t *testing.T) {
+	p, r := find(t, "README.md"), newReader(t)
+	r.installFromGit()
+	r.follow(p, p.blocks, "pip install ")
+}
+
+func TestThePythonQuickstartRunsAsWritten(t *testing.T) {
+	p, r := find(t, "docs/quickstart.md"), newReader(t)
+	r.activate()
+	r.must(os.RemoveAll(filepath.Join(r.folder, "examples"))) // pytest would collect their tests too
+	// The page shows the files as they are in examples/.
+	for _, name := range []string{"cart.py", "test_cart.py"} {
+		r.copy("examples/cart-python/"+name, name)
+	}
+	r.follow(p, p.blocks, "mkdir ", "python3 -m venv ", ". venv/bin/activate", "pip install ")
+}
+
+// enter types one command that no page has.
+func (r *reader) enter(text string) {
+	r.t.Helper()
+	r.do(&shell(text)[0])
+}
+
+// enterAll types the commands of a section that shows no output.
+func (r *reader) enterAll(p *page, title string) {
+	r.t.Helper()
+	for _, b := range section(r.t, p, title) {
+		if b.language != "sh" {
+			continue
+		}
+		for _, c := range p.commandsAt(b.line, b.text) {
+			r.do(&c)
+		}
+	}
+}
+
+// pythonReader has saved all files of the page on Python.
+func pythonReader(t *testing.T) (*page, *reader) {
+	t.Helper()
+	p, r := find(t, pythonPage), newReader(t)
+	r.activate()
+	for _, b := range p.blocks {
+		if b.language == "python" && !fileName.MatchString(b.text) {
+			t.Errorf("%s:%d has no name of a file, so nothing runs it", p.path, b.line)
+		}
+		r.save(b)
+	}
+	return p, r
+}
+
+func TestTheFirstStepsInPythonRunAsWritten(t *testing.T) {
+	p, r := pythonReader(t)
+	r.follow(p, section(t, p, "## First steps"))
+}
+
+func TestPythonAsksAServiceAsWritten(t *testing.T) {
+	p, r := pythonReader(t)
+	listener, err := net.Listen("tcp", r.ports.Replace("127.0.0.1:8001"))
+	r.must(err)
+	bank := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if request.URL.Path == "/charges" && request.Header.Get("Idempotency-Key") == "p-1" {
+			w.WriteHeader(http.StatusCreated)
+		}
+	})}
+	go func() { _ = bank.Serve(listener) }()
+	defer bank.Close()
+	r.enterAll(p, "## HTTP requests")
+	r.enter(`statefun-kafka send 'c-7={"id":"p-1","cents":500}'`)
+	r.enter("statefun-kafka tail --topic receipts --from-start --max 1")
+	r.compare("c-7=p-1 201")
+	r.enterAll(p, "## Test kit")
+	r.compare("1 passed")
+}
+
+func TestPythonRunsInProductionAsWritten(t *testing.T) {
+	p, r := pythonReader(t)
+	r.enter("statefun-kafka broker")
+	r.enterAll(p, "## Production")
+	r.enter(`statefun-kafka send --module module.yaml 'ada={"page":"home"}'`)
+	r.enter("statefun-kafka tail --module module.yaml --topic steps --from-start --max 1")
+	r.compare(`ada={"number":1,"from":null,"to":"home"}`)
+}
+
+func TestTheOtherPythonProgramsWorkAsWritten(t *testing.T) {
+	_, r := pythonReader(t)
+	r.enter(`python -c 'import old, server
+from statefun_kafka.testing import TestKit
+TestKit(old.functions).send("example/printer", "ada", "hello")
+print(callable(server.application))'`)
+	r.compare("example/printer/test/0/0 b'\\n\\x05hello'\nTrue")
+}
+
+// TestTheSagaIsBrokenAndRepairedUnderLoad follows the index of examples, and then saves a mistake and its repair while orders arrive. Each order
+// must have one result, and each article must be sold as often as it was in stock.
+func TestTheSagaIsBrokenAndRepairedUnderLoad(t *testing.T) {
+	const (
+		file                     = "examples/order-python/order.py"
+		articles, inStock, round = 40, 5, 100
+	)
+	p, r := find(t, examplesPage), newReader(t)
+	r.activate()
+	r.follow(p, section(t, p, "## order-python"))
+	dev, sent := r.background[0], 0
+	order := func() {
+		text := "statefun-kafka send"
+		for range round {
+			text += fmt.Sprintf(` 'load-%d={"article":"a-%d","cents":500}'`, sent, sent%articles)
+			sent++
+		}
+		r.enter(text)
+	}
+	await := func(text string, times int) {
+		r.await(dev, &command{words: []string{"dev, which should say", text}}, func() bool { return dev.Count(text) >= times })
+	}
+	good, err := os.ReadFile(filepath.Join(r.folder, file))
+	r.must(err)
+
+	order()
+	r.must(os.WriteFile(filepath.Join(r.folder, file), []byte(strings.Replace(string(good), "cents <= CARD_LIMIT", "cents <= CARD_LIMT", 1)), 0o644))
+	await("the new functions are in use", 1)
+	order()
+	await("status 500: NameError: name 'CARD_LIMT' is not defined", 1)
+	r.must(os.WriteFile(filepath.Join(r.folder, file), good, 0o644))
+	order()
+	await("the new functions are in use", 2)
+
+	r.enter(fmt.Sprintf("statefun-kafka tail --topic results --from-start --max %d", 1+sent))
+	results, sold := map[int]int{}, map[int]int{}
+	for line := range strings.Lines(r.printed) {
+		var number int
+		var result string
+		if _, err := fmt.Sscanf(line, "load-%d=%s", &number, &result); err != nil {
+			continue // the order of the page
+		}
+		results[number]++
+		if result == "paid" {
+			sold[number%articles]++
+		}
+	}
+	if len(results) != sent {
+		t.Errorf("%d of %d orders have a result", len(results), sent)
+	}
+	for article := range articles {
+		if sold[article] != inStock {
+			t.Errorf("article %d was sold %d times, want %d", article, sold[article], inStock)
+		}
+	}
+}
