@@ -39,9 +39,10 @@ type options struct {
 	Settings            []string
 	Keep, List          bool
 
-	kinds []kind
-	given string // the flags that a repetition of a run needs
-	noBox error  // why this machine has no small disks
+	kinds  []kind
+	given  string   // the flags that a repetition of a run needs
+	python []string // see findPython
+	noBox  error    // why this machine has no small disks
 }
 
 const usage = `Usage: go run ./test/chaos [flags]

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
@@ -22,8 +23,9 @@ const (
 //go:embed function.py
 var pythonFunctions []byte
 
-// startPython starts the function process on this project's Python SDK, as it is in this checkout. It reads its mood from the file.
-func startPython(ctx context.Context, dir, topic, service string) (*functions, error) {
+// findPython gives the arguments of env for a Python with this project's SDK, as it is in this checkout. It may have to install one, which is why
+// no run calls it: a run has a time limit.
+func findPython(ctx context.Context) ([]string, error) {
 	python, err := sdks.NewestPython(ctx)
 	if err != nil {
 		return nil, err
@@ -32,6 +34,11 @@ func startPython(ctx context.Context, dir, topic, service string) (*functions, e
 	if err != nil {
 		return nil, fmt.Errorf("find the checkout: %w", err)
 	}
+	return []string{"PYTHONPATH=" + filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "python", "src"), python}, nil
+}
+
+// startPython starts the function process on that Python. It reads its mood from the file.
+func startPython(python []string, dir, topic, service string) (*functions, error) {
 	source := filepath.Join(dir, "function.py")
 	if err := os.WriteFile(source, pythonFunctions, 0o644); err != nil {
 		return nil, fmt.Errorf("write the Python functions: %w", err)
@@ -48,9 +55,8 @@ func startPython(ctx context.Context, dir, topic, service string) (*functions, e
 		return nil, err
 	}
 	f.readsMoods = true
-	f.args = []string{
-		"PYTHONPATH=" + filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "python", "src"), python, source,
-		"--addr", f.addr, "--egress", egressName, "--topic", topic, "--service", service, "--dir", dir, "--settings", string(settings),
-	}
+	f.args = slices.Concat(python, []string{
+		source, "--addr", f.addr, "--egress", egressName, "--topic", topic, "--service", service, "--dir", dir, "--settings", string(settings),
+	})
 	return f, f.start()
 }

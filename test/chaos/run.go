@@ -112,7 +112,7 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 			return nil, err
 		}
 	}
-	if err := r.startFunctions(ctx, program, sink); err != nil {
+	if err := r.startFunctions(program, sink); err != nil {
 		return nil, err
 	}
 	module := filepath.Join(dir, "module.yaml")
@@ -131,9 +131,9 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 }
 
 // startFunctions starts the function process on the SDK that the options name.
-func (r *run) startFunctions(ctx context.Context, program, sink string) (err error) {
+func (r *run) startFunctions(program, sink string) (err error) {
 	if r.options.Functions == functionsPython {
-		r.functions, err = startPython(ctx, r.dir, r.out, r.service.name())
+		r.functions, err = startPython(r.options.python, r.dir, r.out, r.service.name())
 	} else {
 		r.functions, err = startFunctions(program, r.dir, r.out, sink, r.service.name(), r.plan.Seed%2 == 0)
 	}

@@ -42,6 +42,11 @@ func (s *suite) play(ctx context.Context) (all []outcome, err error) {
 			return nil, err
 		}
 	}
+	if s.options.Functions == functionsPython {
+		if s.options.python, err = findPython(ctx); err != nil {
+			return nil, err
+		}
+	}
 	for i, k := range s.options.kinds {
 		from, to := share(s.options.Runs, len(s.options.kinds), i)
 		if from == to {
