@@ -8,8 +8,8 @@ from datetime import timedelta
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka import _calls
 from statefun_kafka._answer import write_call
-from statefun_kafka._calls import Failures
 from statefun_kafka._server import Server
 from statefun_kafka._wire import address, function_head, length
 from statefun_kafka.asgi import asgi
@@ -283,7 +283,26 @@ def test_a_server_for_asgi_serves_the_functions():
 
 
 def test_the_stack_of_a_repeated_failure_is_logged_once_a_minute():
-    failures = Failures()
+    failures = _calls.Failures()
     assert [failures.is_new("shop/cart", "KeyError: 'a'", now) for now in (0, 1, 59, 60)] == [True, False, False, True]
     assert sum(failures.is_new("shop/cart", f"KeyError: {id}", 61) for id in range(100)) == 9
     assert failures.is_new("shop/order", "KeyError: 'a'", 61)
+
+
+@pytest.mark.parametrize("calls", [1, 2])
+def test_a_request_ends_once_if_its_last_call_uses_up_the_turn(calls, monkeypatch):
+    """A second end would be taken for the answer to the connection's next request, and each later answer would go to another address."""
+    monkeypatch.setattr(_calls, "_TURN", -1.0)
+
+    class Echo:
+        def call(self, body):
+            return body
+
+    async def run():
+        ends = []
+        _calls.ManyCalls(Echo(), [(number, b"x") for number in range(calls)], lambda _, last: ends.append(last))
+        for _ in range(10):
+            await asyncio.sleep(0)
+        return ends
+
+    assert asyncio.run(run()) == [*[False] * (calls - 1), True]

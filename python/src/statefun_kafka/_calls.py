@@ -146,6 +146,7 @@ class ManyCalls:
         self._ready: list[bytes] = []
         self._open = len(calls)  # calls without an answer
         self._awaited = False  # answers will be written soon
+        self._ended = False  # the last piece is written: one more would be taken for the answer to the next request
         self.go_on()
 
     def go_on(self) -> None:
@@ -180,6 +181,6 @@ class ManyCalls:
 
     def _flush(self) -> None:
         self._awaited = False
-        if self._ready or not self._open:
-            ready, self._ready = self._ready, []
-            self._write(b"".join(ready), not self._open)
+        if not self._ended and (self._ready or not self._open):
+            ready, self._ready, self._ended = self._ready, [], not self._open
+            self._write(b"".join(ready), self._ended)
