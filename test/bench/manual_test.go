@@ -13,10 +13,10 @@ var benchCommand = regexp.MustCompile("make bench[ `\n]|go run \\./test/bench [^
 // TestTheCommandsOfTheManualMeasureWhatItSays keeps pages from citing make bench for scenarios that it does not run.
 func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 	for page, claimed := range map[string]string{
-		"guarantees.md":  "ten-all,storm",
-		"performance.md": "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all",
+		"docs/guarantees.md":   "ten-all,storm",
+		"test/bench/README.md": "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python",
 	} {
-		text, err := os.ReadFile("../../docs/" + page)
+		text, err := os.ReadFile("../../" + page)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -27,13 +27,13 @@ func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 				asked = usualScenarios
 			}
 			if _, err := choose(scenarios(options{}), func(s scenario) string { return s.Name }, "scenarios", families.Replace(asked)); err != nil {
-				t.Errorf("docs/%s: %s: %v", page, command[0], err)
+				t.Errorf("%s: %s: %v", page, command[0], err)
 			}
 			run = append(run, split(families.Replace(asked))...)
 		}
 		for _, name := range split(families.Replace(claimed)) {
 			if !slices.Contains(run, name) {
-				t.Errorf("docs/%s relies on the scenario %s, which none of its commands runs", page, name)
+				t.Errorf("%s relies on the scenario %s, which none of its commands runs", page, name)
 			}
 		}
 	}
