@@ -86,6 +86,7 @@ func (t table) goals() []goal {
 		add("start", "start to first committed record", "s", 1.5, r.FirstOutput, false)
 	}
 	t.inProcessGoals(add)
+	t.formatGoals(add)
 	t.webGoals(add)
 	t.fleetGoals(add)
 	t.troubleGoals(add)

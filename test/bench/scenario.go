@@ -43,7 +43,7 @@ func scenarios(o options) []scenario {
 		{"latency-2000", "record in to committed record out at 2,000/s", false, latencyView, latency("latency-2000", 2000, o)},
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 	}
-	return slices.Concat(one, webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)}, pressures(o), waitings(o), pythons(o), tens(o))
+	return slices.Concat(one, formats(o), webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)}, pressures(o), waitings(o), pythons(o), tens(o))
 }
 
 // startUp is what a system costs before its first output.
@@ -120,39 +120,43 @@ func drain(name, target string, inputs, ids int) func(context.Context, *lab, sys
 		if s.most > 0 {
 			inputs = min(inputs, s.most)
 		}
-		w := newWorkload(inputs, ids)
-		in, err := l.backlog(ctx, fmt.Sprintf("%s-%d", name, inputs), w)
-		if err != nil {
-			return res, err
-		}
-		r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: target, work: w, partitions: partitions})
-		if err != nil {
-			return res, err
-		}
-		defer func() { err = errors.Join(err, r.end()) }()
-		before, err := r.ledger()
-		if err != nil {
-			return res, err
-		}
-		if err := r.start(); err != nil {
-			return res, err
-		}
-		if err := r.await(ctx, inputs, s.patience); err != nil {
-			return res, err
-		}
-		if res, err = r.costs(before, inputs, up.used.CPU); err != nil {
-			return res, err
-		}
-		r.reader.finish()
-		res.Problems = r.reader.problems()
-		first, span := r.reader.first().Sub(r.started), r.reader.last().Sub(r.started)
-		res.FirstOutput = first.Seconds()
-		res.FromStart = float64(inputs) / span.Seconds()
-		// A start may be quicker than the median of its scenario: up at the first output at the latest.
-		res.PerSecond = float64(inputs) / (span - min(up.first, first)).Seconds()
-		res.FirstToLast = r.reader.rate()
-		return res, nil
+		return l.drain(ctx, s, up, name, target, newWorkload(inputs, ids))
 	}
+}
+
+func (l *lab) drain(ctx context.Context, s system, up startUp, name, target string, w *workload) (res result, err error) {
+	inputs := len(w.ids)
+	in, err := l.backlog(ctx, fmt.Sprintf("%s-%d", name, inputs), w)
+	if err != nil {
+		return res, err
+	}
+	r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: target, work: w, partitions: partitions})
+	if err != nil {
+		return res, err
+	}
+	defer func() { err = errors.Join(err, r.end()) }()
+	before, err := r.ledger()
+	if err != nil {
+		return res, err
+	}
+	if err := r.start(); err != nil {
+		return res, err
+	}
+	if err := r.await(ctx, inputs, s.patience); err != nil {
+		return res, err
+	}
+	if res, err = r.costs(before, inputs, up.used.CPU); err != nil {
+		return res, err
+	}
+	r.reader.finish()
+	res.Problems = r.reader.problems()
+	first, span := r.reader.first().Sub(r.started), r.reader.last().Sub(r.started)
+	res.FirstOutput = first.Seconds()
+	res.FromStart = float64(inputs) / span.Seconds()
+	// A start may be quicker than the median of its scenario: up at the first output at the latest.
+	res.PerSecond = float64(inputs) / (span - min(up.first, first)).Seconds()
+	res.FirstToLast = r.reader.rate()
+	return res, nil
 }
 
 // latency measures how long one record takes when records come at a steady pace.

@@ -85,8 +85,11 @@ func floorCommand(batch, readAhead int) func(*run) (*exec.Cmd, error) {
 	}
 }
 
-func workerCommand(r *run) (*exec.Cmd, error) {
-	module, err := r.writeModule(manyInputs, "", r.documents)
+func workerCommand(r *run) (*exec.Cmd, error) { return r.worker("", r.documents) }
+
+// worker is the command of a worker whose module has more lines of the ingress, and more documents.
+func (r *run) worker(properties, documents string) (*exec.Cmd, error) {
+	module, err := r.writeModule(manyInputs, properties, documents)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,8 @@ type workload struct {
 	topics int
 	// linger is how long a paced producer collects inputs, as that of Java does; the wait counts as latency.
 	linger time.Duration
+	// value makes the values of a backlog; nil: they are those of record.New.
+	value func(seq uint64) ([]byte, error)
 }
 
 // topicOf is the name of one of several topics.
@@ -70,7 +72,14 @@ func (w *workload) produceAll(ctx context.Context, cl *kgo.Client, topic string,
 	var first firstError
 	now := time.Now()
 	for seq := range n {
-		cl.Produce(ctx, w.record(topic, seq, now), first.promise)
+		input := w.record(topic, seq, now)
+		if w.value != nil {
+			var err error
+			if input.Value, err = w.value(uint64(seq)); err != nil {
+				return fmt.Errorf("make input %d for %s: %w", seq, topic, err)
+			}
+		}
+		cl.Produce(ctx, input, first.promise)
 	}
 	if err := cl.Flush(ctx); err != nil {
 		return fmt.Errorf("write the backlog to %s: %w", topic, err)

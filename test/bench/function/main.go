@@ -4,7 +4,8 @@
 // egress topic. bench/hop0 … bench/hop3 do the same, but the first three pass the value on to the next hop.
 // bench/sleeper counts too and sleeps before it answers, bench/toil works on each input as its number says, and
 // bench/neighbour0 to 8 count like bench/counter. bench/storm0 sends one message to each of many bench/storm1,
-// each of which does so to bench/storm2, which counts. bench/web counts and answers its caller.
+// each of which does so to bench/storm2, which counts. bench/web counts and answers its caller. bench/order counts
+// orders in JSON.
 package main
 
 import (
@@ -78,13 +79,21 @@ func (m *meter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 // counting returns the function that counts and hands the value to next.
 func (m *meter) counting(next func(statefun.Context, []byte) error) statefun.StatefulFunctionPointer {
+	return m.countingAs(func(value []byte) ([]byte, error) { return value, nil }, next)
+}
+
+// countingAs is counting for inputs that read makes a value of.
+func (m *meter) countingAs(read func([]byte) ([]byte, error), next func(statefun.Context, []byte) error) statefun.StatefulFunctionPointer {
 	return func(ctx statefun.Context, message statefun.Message) error {
 		m.invocations.Add(1)
 		var n int64
 		ctx.Storage().Get(count, &n)
 		n++
 		ctx.Storage().Set(count, n)
-		value := message.RawValue()
+		value, err := read(message.RawValue())
+		if err != nil {
+			return err
+		}
 		record.SetCount(value, n)
 		return next(ctx, value)
 	}
@@ -174,6 +183,7 @@ func functions(m *meter, o options) map[string]statefun.StatefulFunctionPointer 
 	out := toEgress(o.topic)
 	all := map[string]statefun.StatefulFunctionPointer{
 		"bench/counter": m.counting(out),
+		"bench/order":   m.countingAs(record.OfOrder, out),
 		"bench/sleeper": m.counting(sleepy(o.sleep, out)),
 		"bench/toil":    m.counting(toiling(o.work, out)),
 		"bench/web":     m.counting(toCaller),

@@ -1,6 +1,6 @@
 // Command own serves the benchmark's functions on this project's Go SDK, which takes many calls in one request.
 //
-// bench/counter, bench/web and bench/hop0 … bench/hop3 do what those of test/bench/function do.
+// bench/counter, bench/order, bench/web and bench/hop0 … bench/hop3 do what those of test/bench/function do.
 package main
 
 import (
@@ -34,8 +34,8 @@ func (m *meter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]int64{"calls": m.requests.Load(), "invocations": m.invocations.Load()})
 }
 
-// counting returns the function that counts and hands the value to next.
-func (m *meter) counting(next func(*statefun.Context, []byte)) func(*statefun.Context, statefun.Message) error {
+// counting returns the function that counts, and hands the value that read makes of its input to next.
+func (m *meter) counting(read func([]byte) ([]byte, error), next func(*statefun.Context, []byte)) func(*statefun.Context, statefun.Message) error {
 	return func(ctx *statefun.Context, message statefun.Message) error {
 		m.invocations.Add(1)
 		n, err := count.Get(ctx)
@@ -44,6 +44,9 @@ func (m *meter) counting(next func(*statefun.Context, []byte)) func(*statefun.Co
 		}
 		count.Set(ctx, n+1)
 		value, err := values.From(message)
+		if err == nil {
+			value, err = read(value)
+		}
 		if err != nil {
 			return err
 		}
@@ -59,10 +62,12 @@ func functions(m *meter, topic string) []statefun.Function {
 		ctx.Egress(egress, statefun.KafkaRecord{Topic: topic, Key: ctx.Self().ID, Value: value})
 	}
 	function := func(name string, next func(*statefun.Context, []byte)) statefun.Function {
-		return statefun.Function{Type: statefun.TypeName(name), States: []statefun.State{count}, Invoke: m.counting(next)}
+		asItIs := func(value []byte) ([]byte, error) { return value, nil }
+		return statefun.Function{Type: statefun.TypeName(name), States: []statefun.State{count}, Invoke: m.counting(asItIs, next)}
 	}
 	answer := func(ctx *statefun.Context, value []byte) { ctx.Reply(values.Of(value)) }
 	all := []statefun.Function{function("bench/counter", out), function("bench/web", answer), function(hopName(lastHop), out)}
+	all = append(all, statefun.Function{Type: "bench/order", States: []statefun.State{count}, Invoke: m.counting(record.OfOrder, out)})
 	for n := range lastHop {
 		next := statefun.TypeName(hopName(n + 1))
 		all = append(all, function(hopName(n), func(ctx *statefun.Context, value []byte) {
