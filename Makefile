@@ -27,11 +27,12 @@ release: ## build archives, packages, image and checksums into dist/: VERSION=v1
 
 test: setup check unit outer ## all set-up and all tests (25 minutes on 2 cores)
 
-setup: ## download the modules, the jars of all Kafka versions, the SDKs, a browser, and Prometheus
+setup: ## download the modules, the jars of all Kafka versions, a schema registry, the SDKs, a browser, and Prometheus
 	@test "$$(git rev-parse --is-shallow-repository)" != true || git fetch --unshallow # a test runs an older version
 	$(GO) mod download
 	$(GO) -C test/chart mod download
 	$(GO) run ./test/realkafka/kafka --download
+	$(GO) run ./test/realregistry/registry --download
 	$(GO) run ./test/sdks/setup
 	scripts/get-chromium
 	scripts/get-prometheus

@@ -11,7 +11,7 @@ import json
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from decimal import Decimal
 from typing import Any
 
@@ -67,7 +67,7 @@ def avro(registry: SchemaRegistryClient, version: int) -> Format:
         **({"note": ["null", "string"]} if version > 1 else {}),
     )
     key = record("Key", id="long" if version > 1 else "int")
-    fields = {"total": Decimal("12.30"), "at": datetime(2026, 2, 1, 4, 15, tzinfo=timezone.utc)}
+    fields = {"total": Decimal("12.30"), "at": datetime(2026, 2, 1, 4, 15, tzinfo=UTC)}
     return Format(codec(Schema(key, "AVRO")), codec(Schema(order, "AVRO", [address])), fields)
 
 
