@@ -58,8 +58,8 @@ type documents map[string]any
 
 // find gives the reference for an address. Its name is what a $ref says, and the address has the $id around that $ref before it.
 func (d documents) find(address string) (document any, found bool) {
-	if document, found = d[address]; found {
-		return document, true
+	if exact, is := d[address]; is {
+		return exact, true
 	}
 	longest := 0
 	for _, name := range slices.Sorted(maps.Keys(d)) {
