@@ -165,6 +165,7 @@ func TestDecimals(t *testing.T) {
 		{`1.234`, "more than 2 digits after the point"}, {`"100000000000000000000"`, "more digits"}, {`1e999999999`, "more digits"},
 		{`""`, "is not a decimal"}, {`"1.2.3"`, "is not a decimal"}, {`"x"`, "is not a decimal"}, {`true`, "true is not a decimal"},
 		{`0.001`, "after the point"}, {`1e-999999999`, "after the point"},
+		{`1e9223372036854775805`, "more digits"}, {`0.001e-9223372036854775808`, "after the point"},
 	} {
 		s := parsed(t, Avro, `{"type":"bytes","logicalType":"decimal","precision":22,"scale":2}`)
 		value, err := s.Encode(nil, []byte(c.json), "")

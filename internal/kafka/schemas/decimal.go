@@ -65,6 +65,8 @@ func parseDecimal(text string, precision, scale, size int) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%.40q is no decimal", text)
 		}
+		const far = 1 << 30 // beyond every precision, and sums with it do not overflow
+		shift = min(max(shift, -far), far)
 	}
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	digits := strings.TrimPrefix(whole, "-") + fraction
