@@ -140,6 +140,9 @@ func TestAvroWrites(t *testing.T) {
 		{`{"type":"long","logicalType":"timestamp-nanos"}`, `"9999-01-01T00:00:00Z"`, `too far away`},
 		{`{"type":"int","logicalType":"date"}`, `2147483647`, `2147483647`},
 		{`{"type":"int","logicalType":"time-millis"}`, `-1`, `-1`},
+		{`{"type":"fixed","name":"F","size":5000,"logicalType":"decimal","precision":4}`, `1`, `a decimal of 5000 bytes, 4096 are allowed`},
+		{`["null"]`, `1`, `1 is not null`},
+		{`[]`, `1`, `it fits none of the types`},
 		{`"string"`, `"a" "b"`, `more follows its end`},
 		{`"string"`, strings.Repeat("[", 20000), `it is not JSON`},
 	} {

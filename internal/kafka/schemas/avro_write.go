@@ -284,13 +284,13 @@ func (w *avroWriter) union(t *avroType, v any) error {
 			if err == nil || w.steps < 0 {
 				return err
 			}
-			if branch.kind != avroNull {
+			if branch.kind != avroNull || len(t.types) == 1 {
 				failed = err
 				tried++
 			}
 		}
 		if w.quoted == quoted {
-			if tried > 1 {
+			if tried != 1 {
 				failed = errors.New("it fits none of the types " + some(t.branchNames()))
 			}
 			return failed

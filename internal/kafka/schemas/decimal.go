@@ -107,6 +107,9 @@ func complement(n *big.Int, size int) ([]byte, error) {
 	if size < 0 {
 		size = need
 	}
+	if size > maxDecimal {
+		return nil, fmt.Errorf("a decimal of %d bytes, %d are allowed", size, maxDecimal)
+	}
 	if need > size {
 		return nil, errors.New("the decimal is too large for its type")
 	}
