@@ -1,8 +1,8 @@
 package schemas
 
 import (
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -90,9 +90,14 @@ func parseAvro(text string, references []Reference) (*avroSchema, error) {
 	if err != nil {
 		return nil, err
 	}
-	root := avroTypes{}.compile(schema.Root(), "")
-	if root == nil {
-		return nil, errors.New("it has no type")
+	named := &avroTypes{defined: map[string]*avroType{}}
+	root := named.compile(schema.Root(), "")
+	for _, use := range named.early {
+		t := named.find(use.name, use.namespace)
+		if t == nil {
+			return nil, fmt.Errorf("it has no type %s", use.name)
+		}
+		*use.t = *t
 	}
 	return &avroSchema{root: root}, nil
 }
@@ -134,17 +139,45 @@ func dropDefaults(schema any) {
 	}
 }
 
-// avroTypes are the named types that were met, by full name. Each is defined before it is used, or around its use.
-type avroTypes map[string]*avroType
+// avroTypes are the named types that were met.
+type avroTypes struct {
+	defined map[string]*avroType // by full name
+	early   []earlyUse
+}
 
-func (named avroTypes) compile(node *avro.SchemaNode, namespace string) *avroType {
-	kind, defined := avroKinds[node.Type]
-	if !defined {
-		if t := named[namespace+"."+node.Type]; t != nil {
-			return t
-		}
-		return named[node.Type]
+// An earlyUse is that of a name before its definition. Its type is filled in at the end.
+type earlyUse struct {
+	name, namespace string
+	t               *avroType
+}
+
+func (named *avroTypes) find(name, namespace string) *avroType {
+	return cmp.Or(named.defined[namespace+"."+name], named.defined[strings.TrimPrefix(name, ".")])
+}
+
+// isName reports whether a node stands for a named type, which may be called map or array, too.
+func (named *avroTypes) isName(node *avro.SchemaNode, namespace string) bool {
+	switch node.Type {
+	case "array", "map":
+		return node.Items == nil && node.Values == nil
+	case "record", "error", "enum", "fixed":
+		return node.Name == ""
+	case "union":
+		return len(node.Branches) == 0 && named.find(node.Type, namespace) != nil
 	}
+	return avroKinds[node.Type] == 0
+}
+
+func (named *avroTypes) compile(node *avro.SchemaNode, namespace string) *avroType {
+	if named.isName(node, namespace) {
+		t := named.find(node.Type, namespace)
+		if t == nil {
+			t = &avroType{}
+			named.early = append(named.early, earlyUse{node.Type, namespace, t})
+		}
+		return t
+	}
+	kind := avroKinds[node.Type]
 	t := &avroType{kind: kind, size: -1, symbols: node.Symbols}
 	if node.Type == "fixed" {
 		t.size = node.Size
@@ -154,7 +187,7 @@ func (named avroTypes) compile(node *avro.SchemaNode, namespace string) *avroTyp
 		if !strings.Contains(t.name, ".") && node.Namespace != "" {
 			t.name = node.Namespace + "." + t.name
 		}
-		named[t.name] = t
+		named.defined[t.name] = t
 		namespace = t.name[:max(strings.LastIndexByte(t.name, '.'), 0)]
 	}
 	if node.OkLogicalType() {
@@ -175,7 +208,7 @@ func (named avroTypes) compile(node *avro.SchemaNode, namespace string) *avroTyp
 	return t
 }
 
-func (named avroTypes) field(node *avro.SchemaField, namespace string) avroField {
+func (named *avroTypes) field(node *avro.SchemaField, namespace string) avroField {
 	json := string(appendString([]byte(","), node.Name)) + ":"
 	f := avroField{name: node.Name, json: json, kind: named.compile(&node.Type, namespace)}
 	if node.HasDefault {

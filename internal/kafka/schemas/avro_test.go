@@ -226,6 +226,23 @@ func TestAvroReferencesAndNames(t *testing.T) {
 	}
 }
 
+// The library takes all these, so none may leave a field without its type.
+func TestAvroFindsEveryTypeThatIsNamed(t *testing.T) {
+	enum := func(name string) string { return `{"type":"enum","symbols":["A"],"name":` + name + `}` }
+	cases := [][2]string{{`"E"`, enum(`"E"`)}, {enum(`"E","namespace":""`), `".E"`}, {`["R","E"]`, enum(`"E"`)}}
+	for _, word := range []string{`"map"`, `"array"`, `"error"`, `"union"`} {
+		cases = append(cases, [2]string{enum(word), word})
+	}
+	for _, c := range cases {
+		s := parsed(t, Avro, `{"type":"record","name":"a.R","fields":[{"name":"x","type":`+c[0]+`},{"name":"y","type":`+c[1]+`}]}`)
+		const want = `{"x":"A","y":"A"}`
+		value, err := s.Encode(nil, []byte(want), "")
+		if text, _, readErr := s.Decode(nil, value, 1000); err != nil || string(text) != want {
+			t.Errorf("%s: %s, %v, %v", c, text, err, readErr)
+		}
+	}
+}
+
 // TestAvroBounds has small values that become large, and unions with many ways through them.
 func TestAvroBounds(t *testing.T) {
 	start := time.Now()
