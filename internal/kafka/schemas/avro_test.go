@@ -118,6 +118,9 @@ func TestAvroWrites(t *testing.T) {
 		{`["null","long","string"]`, `"7"`, `"7"`}, // text stays text if there is a branch for it
 		{`["null","long"]`, `"7"`, `7`},
 		{`["null","int","double"]`, `1.5`, `1.5`},
+		{`["double","long"]`, `9007199254740993`, `9007199254740993`}, // no rounding if another branch needs none
+		{`["null","float","double"]`, `0.123456789012`, `0.123456789012`},
+		{`["null","float"]`, `0.123456789012`, `0.12345679`},
 		{`["null","int"]`, `"x"`, `"x" is not a whole number`},
 		{`["string","int"]`, `[]`, `it fits none of the types string, int`},
 		{`["null","string"]`, `{"string":"x"}`, `"x"`},

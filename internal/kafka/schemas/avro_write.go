@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -273,6 +274,9 @@ func (w *avroWriter) union(t *avroType, v any) error {
 			}
 		}
 	}
+	if n, is := v.(json.Number); is && len(t.types) > 1 && w.exact(t, n) {
+		return nil
+	}
 	quoted := w.quoted
 	defer func() { w.quoted = quoted }()
 	w.quoted = false
@@ -297,6 +301,34 @@ func (w *avroWriter) union(t *avroType, v any) error {
 		}
 		w.quoted = quoted
 	}
+}
+
+// exact writes a number as the first branch of a union that keeps all its digits, and reports whether there is one.
+func (w *avroWriter) exact(t *avroType, n json.Number) bool {
+	for i, branch := range t.types {
+		if branch.kind != avroNull && !branch.rounds(string(n)) && w.branch(i, branch, n) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// rounds reports whether a floating-point type would change a long or a double.
+func (t *avroType) rounds(number string) bool {
+	if t.kind != avroFloat && t.kind != avroDouble {
+		return false
+	}
+	bits := 64
+	if t.kind == avroFloat {
+		bits = 32
+	}
+	kept, _ := strconv.ParseFloat(number, bits) // what is too large does not fit anyway
+	text := strconv.FormatFloat(kept, 'f', -1, bits)
+	if _, err := strconv.ParseInt(number, 10, 64); err == nil {
+		return text != number
+	}
+	given, _ := strconv.ParseFloat(number, 64)
+	return text != strconv.FormatFloat(given, 'f', -1, 64)
 }
 
 // branch leaves the output as it was if the value does not fit.
