@@ -65,6 +65,7 @@ var avroKinds = map[string]avroKind{
 }
 
 func parseAvro(text string, references []Reference) (*avroSchema, error) {
+	text, references = boundDefaults(text, references)
 	cache := &avro.SchemaCache{}
 	done := map[string]bool{} // several references may lead to one schema
 	// A schema can be parsed once those that it uses are: each round parses some, or none will ever be.

@@ -246,6 +246,21 @@ func TestAvroFindsEveryTypeThatIsNamed(t *testing.T) {
 	}
 }
 
+// A default {} stands for the defaults of its record, so each level doubles them.
+func TestAvroDefaultsThatMultiplyAreLeftOut(t *testing.T) {
+	text := `{"type":"record","name":"L0","fields":[{"name":"a","type":"int","default":1}]}`
+	for i := 1; i <= 20; i++ {
+		text = fmt.Sprintf(`{"type":"record","name":"L%d","fields":[{"name":"a","type":%s,"default":{}},{"name":"b","type":"L%d","default":{}}]}`, i, text, i-1)
+		if i != 4 && i != 20 {
+			continue
+		}
+		value, err := parsed(t, Avro, text).Encode(nil, []byte("{}"), "")
+		if i == 4 && len(value) != 16 || i == 20 && !strings.Contains(fmt.Sprint(err), "has no default") {
+			t.Errorf("%d levels: %d bytes, %v", i, len(value), err)
+		}
+	}
+}
+
 // TestAvroBounds has small values that become large, and unions with many ways through them.
 func TestAvroBounds(t *testing.T) {
 	start := time.Now()
