@@ -28,10 +28,11 @@ type protoReader struct {
 	max   int // the length that out may have
 	depth int
 	anys  int
+	quote string // around numbers of 64 bits. Keys have none: a field that grows from 32 bits must not change their ids
 }
 
 func (s *protoSchema) decode(dst, value []byte, limit int) (json []byte, name string, err error) {
-	r := protoReader{types: s.types, out: dst, max: len(dst) + limit}
+	r := protoReader{types: s.types, out: dst, max: len(dst) + limit, quote: `"`}
 	m, err := s.unmarshal(value)
 	if err == nil {
 		err = r.message(m)
@@ -266,9 +267,9 @@ func (r *protoReader) value(f protoreflect.FieldDescriptor, v protoreflect.Value
 	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
 		r.out = strconv.AppendUint(r.out, v.Uint(), 10)
 	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind:
-		r.out = append(strconv.AppendInt(append(r.out, '"'), v.Int(), 10), '"')
+		r.out = append(strconv.AppendInt(append(r.out, r.quote...), v.Int(), 10), r.quote...)
 	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
-		r.out = append(strconv.AppendUint(append(r.out, '"'), v.Uint(), 10), '"')
+		r.out = append(strconv.AppendUint(append(r.out, r.quote...), v.Uint(), 10), r.quote...)
 	case protoreflect.EnumKind:
 		r.symbol(f.Enum(), v.Enum())
 	}

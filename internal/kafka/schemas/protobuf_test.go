@@ -155,6 +155,7 @@ func TestProtobufKeys(t *testing.T) {
 		{key(`string id = 1;`), `a "b"`}, {key(`string id = 1;`), "7"}, {key(`string id = 1;`), "null"}, {key(`int64 id = 1;`), "7"},
 		{key(`int32 order_id = 2;`), "7"}, {key(`int32 id = 1;`), "0"}, {key(`bool id = 1;`), "true"},
 		{key(`int32 b = 2; string a = 1;`), `{"b":1,"a":""}`},
+		{key(`int64 b = 2; uint64 a = 1;`), `{"b":-9007199254740993,"a":18446744073709551615}`}, // as with 32 bits, and as in Avro
 		{`syntax = "proto3"; package google.protobuf; message StringValue { string value = 1; }`, "x"},
 	} {
 		s := parsed(t, Protobuf, c.schema)
