@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 )
@@ -56,6 +57,16 @@ func simpleText(text []byte) (string, error) {
 // encodeKey writes what decodeKey reads as that id. A key with several fields is JSON.
 func (s *avroSchema) encodeKey(dst []byte, key string) ([]byte, error) {
 	t := s.root
+	out, err := writeAvroKey(dst, key, t)
+	for i := 0; err != nil && t.kind == avroUnion && i < len(t.types); i++ { // the id may be the only field of a branch
+		if found, other := writeAvroKey(binary.AppendVarint(dst, int64(i)), key, t.types[i]); other == nil {
+			return found, nil
+		}
+	}
+	return out, err
+}
+
+func writeAvroKey(dst []byte, key string, t *avroType) ([]byte, error) {
 	if t.kind == avroRecord && len(t.fields) == 1 {
 		t = t.fields[0].kind
 	}

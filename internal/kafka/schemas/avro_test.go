@@ -190,6 +190,7 @@ func TestAvroKeys(t *testing.T) {
 	for _, c := range []struct{ schema, id string }{
 		{`"string"`, `a "b"`}, {`"long"`, "7"}, {id(`"int"`), "7"}, {id(`"string"`), "7"}, {id(`["null","string"]`), "null"}, {id(`["null","long"]`), "7"},
 		{id(`{"type":"record","name":"Inner","fields":[{"name":"x","type":"boolean"}]}`), `{"x":true}`}, {two, `{"b":1,"a":null}`}, {id(`"string"`), ""},
+		{two, `{"b":1,"a":"é & <a>"}`}, {`["null",` + id(`"int"`) + `]`, "7"},
 		{id(`{"type":"long","logicalType":"timestamp-millis"}`), "2026-02-01T04:15:00.000Z"},
 	} {
 		s := parsed(t, Avro, c.schema)

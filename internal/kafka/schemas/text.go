@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"bytes"
 	"encoding/json"
 	"math"
 	"strconv"
@@ -11,13 +12,21 @@ import (
 func appendString[T string | []byte](dst []byte, text T) []byte {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
-			quoted, _ := json.Marshal(string(text)) // a string always becomes JSON
-			return append(dst, quoted...)
+			return appendEscaped(dst, string(text))
 		}
 	}
 	dst = append(dst, '"')
 	dst = append(dst, text...)
 	return append(dst, '"')
+}
+
+// appendEscaped leaves <, > and & as they are, as other writers of JSON do: the text of a key with several fields is its id.
+func appendEscaped(dst []byte, text string) []byte {
+	out := bytes.NewBuffer(dst)
+	e := json.NewEncoder(out)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(text) // a string always becomes JSON
+	return out.Bytes()[:out.Len()-len("\n")]
 }
 
 // appendFloat appends a number, or the name of what is none, in quotes.
