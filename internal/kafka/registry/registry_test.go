@@ -214,6 +214,32 @@ func TestARotatedPasswordIsReadAgain(t *testing.T) {
 	}
 }
 
+func TestRotatedCredentialsAreReadAgainWhoeverRejectsThem(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t, srfake.WithAuth("Bearer new"))
+	down := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
+	issuer := serve(t, func(w http.ResponseWriter, request *http.Request) {
+		if _, secret, _ := request.BasicAuth(); secret != "new" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		fmt.Fprint(w, `{"access_token": "new"}`)
+	})
+	for name, with := range map[string]func(secret string) *module.Module{
+		"the last URL is down": func(secret string) *module.Module { return declared(r.URL()+","+down, "bearer.auth.token="+secret) },
+		"the issuer of tokens": func(secret string) *module.Module {
+			return declared(r.URL(), "bearer.auth.issuer.endpoint.url="+issuer, "bearer.auth.client.id=shop", "bearer.auth.client.secret="+secret)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := open(t, with("old"), Options{Reread: func() (*module.Module, error) { return with("new"), nil }})
+			if err := settled(t, c, 1, time.Now()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
 func TestARejectedTokenIsReplacedOverTLS(t *testing.T) {
 	t.Parallel()
 	r, _ := fake(t, srfake.WithAuth("Bearer token-2"))

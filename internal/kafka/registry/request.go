@@ -87,7 +87,7 @@ var errTooLarge = fmt.Errorf("the registry's answer has more than %d bytes, and 
 // get asks the URLs in turn until one answers with a result, or says that there is none.
 func (c *Client) get(ctx context.Context, path string, into any) (err error) {
 	a := c.access.Load()
-	first := int(c.first.Load())
+	first, renew := int(c.first.Load()), false
 	for i := range a.urls {
 		at := (first + i) % len(a.urls)
 		err = a.get(ctx, a.urls[at]+path, into)
@@ -95,12 +95,27 @@ func (c *Client) get(ctx context.Context, path string, into any) (err error) {
 			c.first.Store(int32(at))
 			return err
 		}
+		renew = renew || ofCredentials(err)
 	}
-	var status *StatusError
-	if errors.As(err, &status) && (status.Status == http.StatusUnauthorized || status.Status == http.StatusForbidden) {
+	if renew {
 		c.renew(a)
 	}
 	return err
+}
+
+// A tokenError says why there is no token for a request.
+type tokenError struct{ error }
+
+func (e tokenError) Unwrap() error { return e.error }
+
+// ofCredentials reports whether other credentials may help.
+func ofCredentials(err error) bool {
+	return errors.As(err, new(tokenError)) || hasStatus(err, http.StatusUnauthorized) || hasStatus(err, http.StatusForbidden)
+}
+
+func hasStatus(err error, want int) bool {
+	var status *StatusError
+	return errors.As(err, &status) && status.Status == want
 }
 
 func (a *access) get(ctx context.Context, address string, into any) error {
@@ -112,7 +127,7 @@ func (a *access) get(ctx context.Context, address string, into any) error {
 	}
 	request.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
 	if err := a.login.Authorize(ctx, request.Header); err != nil {
-		return err
+		return tokenError{err}
 	}
 	response, err := a.client.Do(request)
 	if err != nil {
