@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
@@ -97,7 +98,7 @@ func (c *Client) askLocked(e *entry, now time.Time) {
 // attempt gets and parses the schema of a key. The error says why there is no answer.
 func (c *Client) attempt(k key, before answer) (answer, error) {
 	r, err := c.describe(k.path())
-	if k.subject == "" && hasCode(err, noSchema) || k.subject != "" && hasCode(err, noSubject, noVersion) {
+	if k.subject == "" && hasCode(err, noSchema) || k.subject != "" && hasCode(err, noSubject, noVersion) || c.lacksGUIDs(k, err) {
 		return answer{missing: true}, nil
 	}
 	if err == nil && k.subject != "" && r.ID == 0 {
@@ -119,6 +120,12 @@ func (c *Client) attempt(k key, before answer) (answer, error) {
 	got := answer{number: r.ID}
 	got.schema, got.unusable = schemas.Parse(r.Format, *r.Text, references)
 	return got, nil
+}
+
+// lacksGUIDs reports whether the request for a GUID has failed because the registry works and has no such path, as most have not.
+func (c *Client) lacksGUIDs(k key, err error) bool {
+	var formats []string
+	return k.subject == "" && k.id.Number == 0 && hasStatus(err, http.StatusNotFound) && c.get(c.ctx, "/schemas/types", &formats) == nil && len(formats) > 0
 }
 
 // noteLocked ends an attempt.

@@ -4,7 +4,8 @@
 // runs in the background but single requests: whoever needs a schema asks again, and that starts the next attempt.
 //
 // Only the registry's own error code proves that a schema does not exist. Rejected credentials, an overloaded registry or a proxy's
-// status 404 mean "not known yet", or a wrong password would turn a whole topic into dead letters.
+// status 404 mean "not known yet", or a wrong password would turn a whole topic into dead letters. The one exception is the
+// status 404 for a GUID from a registry that answers other requests.
 //
 //	client.go   the clients of a module
 //	request.go  HTTP: one request, and a schema with its references

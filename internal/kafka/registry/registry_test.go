@@ -121,6 +121,22 @@ func TestASchemaIsFoundByItsGUID(t *testing.T) {
 	}
 }
 
+// Any bytes that begin with a 1 look like a GUID. Such a record must not stop its partition for ever.
+func TestARegistryWithoutGUIDsHasNoSchemaForOne(t *testing.T) {
+	t.Parallel()
+	url := serve(t, func(w http.ResponseWriter, request *http.Request) {
+		if request.URL.Path != "/schemas/types" {
+			w.WriteHeader(http.StatusNotFound)
+		}
+		fmt.Fprint(w, `["AVRO"]`)
+	})
+	for url, want := range map[string]error{url: schemas.ErrUnknown, url + "/wrong": schemas.ErrPending} {
+		if _, err := open(t, declared(url), Options{}).Waiting(t.Context(), patience).Schema(schemas.ID{GUID: [16]byte{7}}); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", url, err, want)
+		}
+	}
+}
+
 func TestOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
