@@ -91,6 +91,9 @@ func parseRegistryURLs(text string) (urls []string, err error) {
 		switch {
 		case errors.Is(err, errNoScheme) || err == nil && u.Scheme == "":
 			return nil, errors.New("a URL has no scheme: begin it with https:// or http://")
+		case err != nil && strings.Contains(text, "@"), err == nil && strings.Contains(u.EscapedPath(), "@"): // a password may count as port or path
+			return nil, errors.New("a URL with credentials cannot be read: in a password, write %2F for a slash, %2C for a comma and so on, " +
+				"or give it in the property basic.auth.user.info")
 		case err != nil:
 			return nil, err
 		case u.Scheme != "http" && u.Scheme != "https":

@@ -52,6 +52,16 @@ func TestProblemsWithRegistries(t *testing.T) {
 	}
 }
 
+// The secrets of hosted registries are base64, so many have a slash.
+func TestAPasswordThatBreaksTheURLOfARegistryIsNotShown(t *testing.T) {
+	for _, password := range []string{"s3same/x", "12/s3same", "/s3same", "s3same,x", "s3same#x", "s3same?x"} {
+		text := formatted("a/b", "", "") + "---\nkind: statefun-kafka.v1/registry\nspec: {url: \"https://ann:" + password + "@one.invalid\"}\n"
+		if _, err := loadText(t, text, Options{}); err == nil || strings.Contains(err.Error(), "s3same") || !strings.Contains(err.Error(), "%2F") {
+			t.Errorf("%s: %v", password, err)
+		}
+	}
+}
+
 func TestEgressesWithoutARegistryLoadAsBefore(t *testing.T) {
 	m := mustLoad(t, egressText("  valueFormat: json\n  invalidRecordHandling: skip\n  keySubject: x\n")+tail)
 	if e := m.Egresses[0]; e.Format != (Format{}) || e.Registry != "" {

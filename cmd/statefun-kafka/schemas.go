@@ -43,6 +43,9 @@ func (f *registryFlag) find(t target) (*module.Registry, error) {
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" { // the text may have a password
 			return nil, usagef("--registry: want a URL like https://registry.example.com, or the id of a registry in the module")
 		}
+		if strings.Contains(u.EscapedPath(), "@") { // errors would show it
+			return nil, usagef("--registry: write %%2F for a slash in a password")
+		}
 		r.URLs = append(r.URLs, strings.TrimRight(one, "/"))
 	}
 	for _, p := range t.properties {

@@ -119,6 +119,7 @@ func TestRecordsThatDoNotFitTheirSchemasAreNotSent(t *testing.T) {
 		{exitUsage, "schema 2 of subject names-value: field cents", []string{`7={"cents":5}`, `8={"cents":"many"}`}},
 		{exitUsage, "schema 1 of subject names-key", []string{`ada={"cents":5}`}},
 		{exitUsage, "--type cannot be used", []string{"--type", "io.statefun.types/int", "7=5"}},
+		{exitUsage, "write %2F for a slash", []string{"--registry", startRegistry(t) + "/secret@one.invalid", "7=5"}},
 		{exitUsage, "--registry: want a URL", []string{"--registry", "other", "7=5"}},
 		{exitFailure, "has no subject other", []string{"--value-subject", "other", "7=5"}},
 	} {
