@@ -56,6 +56,7 @@ type entry struct {
 	key key
 	answer
 	missingSince time.Time // when the first of the answers in a row came that say so
+	afterOutage  bool      // an attempt has failed before them: a registry that has just started may still be loading its schemas
 
 	failure error // of the last attempt, if it got no answer
 	pause   time.Duration
@@ -131,6 +132,7 @@ func (c *Client) lacksGUIDs(k key, err error) bool {
 // noteLocked ends an attempt.
 func (c *Client) noteLocked(e *entry, got answer, err error) {
 	now, outcome := time.Now(), outcomeFound
+	failed := e.failure != nil
 	close(e.running)
 	e.running, e.failure = nil, err
 	e.pause = min(max(2*e.pause, shortestPause), longestPause)
@@ -139,7 +141,7 @@ func (c *Client) noteLocked(e *entry, got answer, err error) {
 		outcome = outcomeFailed
 	case got.missing:
 		if !e.missing {
-			e.missingSince = now
+			e.missingSince, e.afterOutage = now, failed
 		}
 		outcome, e.answer = outcomeMissing, got
 	default:

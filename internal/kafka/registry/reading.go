@@ -33,7 +33,7 @@ func (c *Client) lookup(id schemas.ID, existed time.Time, lag time.Duration) (*s
 	}
 	c.askLocked(e, time.Now())
 	since := existed
-	if e.missingSince.Before(since) {
+	if e.afterOutage || e.missingSince.Before(since) {
 		since = e.missingSince
 	}
 	if e.missing && existed.Sub(e.asked) < missingHolds && (lag == 0 || e.asked.Sub(since) >= lag) {

@@ -189,6 +189,31 @@ func TestReplicasGetTimeToLearnOfASchema(t *testing.T) {
 	}
 }
 
+func TestARegistryThatIsBackGetsTimeToLoadItsSchemas(t *testing.T) {
+	t.Parallel()
+	r, _ := fake(t)
+	var down atomic.Bool
+	r.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
+		if down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		return down.Load()
+	})
+	c, read := open(t, declared(r.URL()), Options{ReplicaLag: time.Hour}), time.Now().Add(-2*time.Hour)
+	down.Store(true)
+	once(t, c, 2)
+	down.Store(false)
+	for answered := false; !answered; {
+		_, err := c.Lookup(schemas.ID{Number: 2}, read)
+		var p *Pending
+		if !errors.As(err, &p) {
+			t.Fatalf("the first answer after the outage: %v", err)
+		}
+		answered = p.missing
+		p.awaitChange(t.Context())
+	}
+}
+
 func TestURLsAreTriedInTurn(t *testing.T) {
 	t.Parallel()
 	r, _ := fake(t)
