@@ -1,6 +1,7 @@
 """The test kit, and through it what functions can do."""
 
 import asyncio
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -179,3 +180,19 @@ def test_the_kit_runs_functions_of_the_official_api():
     assert kit.published("mails") == [Record("c-7", "tea")]
     assert [record.json() for record in kit.published("shop/sink")] == [{"sent": True}]
     assert kit.state("shop/cart", "c-7").count is None
+
+
+def test_a_state_of_the_type_object_holds_any_json():
+    app = sf.App("shop")
+
+    @dataclass
+    class Anything:
+        value: object = None
+
+    @app.function
+    def keep(ctx: sf.Context[Anything], message: str) -> None:
+        ctx.state.value = {"before": ctx.state.value}
+
+    kit = TestKit(app)
+    kit.send_all(keep, "x", "", "")
+    assert kit.state(keep, "x").value == {"before": {"before": None}}

@@ -133,7 +133,7 @@ def _model_to_json(value: Any) -> msgspec.Raw:
 
 def _model_from_json(cls: Any, value: Any) -> Any:
     if not hasattr(cls, "model_validate_json"):
-        raise NotImplementedError
+        return value  # msgspec also asks about object, and checks the class of what it gets
     return cls.model_validate_json(to_json(value))
 
 
