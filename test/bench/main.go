@@ -71,7 +71,7 @@ func (o *fleetOptions) check() error {
 }
 
 // usualScenarios are those of make bench.
-const usualScenarios = "start,drain,distinct,hops,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python"
+const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python"
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
