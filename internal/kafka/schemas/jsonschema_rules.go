@@ -21,7 +21,7 @@ const (
 	// rootAddress is where the validator takes a schema to be. It needs an absolute address to resolve references against.
 	rootAddress = "schema:///"
 	// maxParts bounds the objects and booleans of a schema with its references: the validator compares each with all others.
-	maxParts = 20_000
+	maxParts = 5000
 	// maxDigits bounds the length and the exponent of a number: the validator works out all its digits.
 	maxDigits = 1000
 )

@@ -91,7 +91,7 @@ func TestJSONSchemaThatCannotCheck(t *testing.T) {
 		{fmt.Sprintf(`{"$ref":%q}`, file), "register the schema with a reference of that name"},
 		{`{"properties":{"a":{"pattern":"^(?!x)"}}}`, "field properties.a.pattern: "},
 		{`{"minimum":1e999999999}`, "more than 1000 digits"},
-		{`{"anyOf":[` + strings.Repeat(`{},`, maxParts) + `{}]}`, "more than 20000 objects"},
+		{`{"anyOf":[` + strings.Repeat(`{},`, maxParts) + `{}]}`, "more than 5000 objects"},
 	} {
 		s := parsed(t, JSON, c.schema)
 		if got := again(s, `1`, ""); !strings.HasPrefix(got, "no value can be checked") || !strings.Contains(got, c.want) {
