@@ -219,6 +219,11 @@ func (r *avroReader) item(t *avroType) error {
 
 // number reads an int or a long.
 func (r *avroReader) number(long bool) (int64, error) {
+	if len(r.in) > 0 && r.in[0] < 0x80 { // most lengths and indexes
+		b := int64(r.in[0])
+		r.in = r.in[1:]
+		return b>>1 ^ -(b & 1), nil
+	}
 	n, size := binary.Varint(r.in)
 	if size == 0 {
 		return 0, errShort

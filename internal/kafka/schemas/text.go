@@ -8,10 +8,18 @@ import (
 	"unicode/utf8"
 )
 
+// special are the bytes that cannot just be copied into a JSON string.
+var special = func() (is [256]bool) {
+	for c := range is {
+		is[c] = c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf
+	}
+	return is
+}()
+
 // appendString appends text as a JSON string. Bytes that are no UTF-8 become U+FFFD, as Java reads them.
 func appendString[T string | []byte](dst []byte, text T) []byte {
 	for i := range len(text) {
-		if c := text[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
+		if special[text[i]] {
 			return appendEscaped(dst, string(text))
 		}
 	}

@@ -29,7 +29,7 @@ func (t *avroType) appendTime(dst []byte, n int64) []byte {
 	if t.kind != avroTime {
 		year, month, date := time.Unix(seconds, 0).UTC().Date()
 		dst = append(appendDigits(dst, int64(year), 4), '-')
-		dst = append(appendDigits(dst, int64(month), 2), '-')
+		dst = appendPair(dst, uint8(month), '-')
 		dst = appendDigits(dst, int64(date), 2)
 	}
 	if t.kind == avroDate {
@@ -39,9 +39,9 @@ func (t *avroType) appendTime(dst []byte, n int64) []byte {
 		dst = append(dst, 'T')
 	}
 	_, seconds = floor(seconds, day)
-	dst = append(appendDigits(dst, seconds/3600, 2), ':')
-	dst = append(appendDigits(dst, seconds/60%60, 2), ':')
-	dst = append(appendDigits(dst, seconds%60, 2), '.')
+	dst = appendPair(dst, uint8(seconds/3600), ':')
+	dst = appendPair(dst, uint8(seconds/60%60), ':')
+	dst = appendPair(dst, uint8(seconds%60), '.')
 	dst = appendDigits(dst, fraction, t.scale)
 	if t.kind == avroTimestamp {
 		dst = append(dst, 'Z')
@@ -96,10 +96,16 @@ func power(digits int) int64 {
 	return n
 }
 
-// appendDigits appends a number that has no more than so many digits.
+// appendPair appends two digits and what follows them.
+func appendPair(dst []byte, n uint8, next byte) []byte { return append(dst, '0'+n/10, '0'+n%10, next) }
+
+// appendDigits appends a number that has no more than so many digits, nine at most. It begins with the last, as dividing by a constant is
+// much faster.
 func appendDigits(dst []byte, n int64, digits int) []byte {
-	for unit := power(digits - 1); unit > 0; unit /= 10 {
-		dst = append(dst, byte('0'+n/unit%10))
+	start := len(dst)
+	dst = append(dst, "000000000"[:digits]...)
+	for i, rest := len(dst)-1, uint32(n); i >= start; i, rest = i-1, rest/10 {
+		dst[i] = byte('0' + rest%10)
 	}
 	return dst
 }
