@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import socket
 import struct
 from datetime import timedelta
 
@@ -10,7 +11,7 @@ import pytest
 import statefun_kafka as sf
 from statefun_kafka import _calls
 from statefun_kafka._answer import write_call
-from statefun_kafka._server import Server
+from statefun_kafka._server import Server, listen
 from statefun_kafka._wire import address, function_head, length
 from statefun_kafka.asgi import asgi
 
@@ -306,3 +307,55 @@ def test_a_request_ends_once_if_its_last_call_uses_up_the_turn(calls, monkeypatc
         return ends
 
     assert asyncio.run(run()) == [*[False] * (calls - 1), True]
+
+
+class Wire(asyncio.Transport):
+    """The side of a connection that the server sees."""
+
+    def __init__(self, connection):
+        super().__init__()
+        self.written, self.reading, self.closed, self.grown = b"", True, False, asyncio.Event()
+        connection.connection_made(self)
+
+    def get_extra_info(self, name, default=None):
+        return default
+
+    def write(self, data):
+        self.written += data
+        self.grown.set()
+
+    async def wait_for(self, data, count=1):
+        while self.written.count(data) < count:
+            self.grown.clear()
+            await asyncio.wait_for(self.grown.wait(), 20)
+
+    def pause_reading(self):
+        self.reading = False
+
+    def resume_reading(self):
+        self.reading = True
+
+    def close(self):
+        self.closed = True
+
+    def is_closing(self):
+        return self.closed
+
+
+def test_no_part_of_an_answer_is_held_back():
+    """With Nagle's algorithm, a part waits until the client acknowledges the one before, which it puts off for 40 ms."""
+
+    async def run():
+        server, listener = Server(app), listen("127.0.0.1", 0)
+        listening = await server.loop.create_server(server.connection, sock=listener)
+        reader, writer = await asyncio.open_connection(*listener.getsockname())
+        writer.write(post(call("a")))
+        await read(reader)
+        (connection,) = server.connections
+        at_once = connection._transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
+        writer.close()
+        listening.close()
+        await server.close()
+        return at_once
+
+    assert asyncio.run(asyncio.wait_for(run(), 20))

@@ -99,6 +99,10 @@ class Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self._server.connections.add(self)
+        # asyncio does this only for sockets that name their protocol. Without it, a part of an answer waits up to 40 ms for the one before.
+        if (connection := transport.get_extra_info("socket")) is not None:
+            with contextlib.suppress(OSError):  # the client has gone already
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def connection_lost(self, exc: Exception | None) -> None:
         # Calls that run go on to their end: a function may be in the middle of something.
