@@ -359,3 +359,21 @@ def test_no_part_of_an_answer_is_held_back():
         return at_once
 
     assert asyncio.run(asyncio.wait_for(run(), 20))
+
+
+def test_a_server_that_stops_within_an_answer_takes_one_more_request():
+    """The head of that answer did not say that the connection ends, so the worker uses it again."""
+
+    async def run():
+        connection = Server(app).connection()
+        wire = Wire(connection)
+        connection.data_received(many("a", "wait"))
+        await wire.wait_for(b"chunked")
+        connection.end()
+        await wire.wait_for(b"\r\n0\r\n\r\n")
+        assert not wire.closed
+        connection.data_received(post(call("b")))
+        await wire.wait_for(b"Connection: close")
+        assert wire.closed
+
+    asyncio.run(run())

@@ -94,6 +94,7 @@ class Connection(asyncio.Protocol):
         self._full = False  # the client does not read its answers
         self._begun = False  # and its answer has begun
         self._closing = False
+        self._told = False  # the head of the answer has said that the connection ends
         self.last = 0.0  # when half a request has last grown
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -243,6 +244,7 @@ class Connection(asyncio.Protocol):
             self._done()
 
     def _common(self) -> bytes:
+        self._told = self._closing
         return _OFFER + b"Connection: close\r\n" if self._closing else _OFFER
 
     def _write(self, data: bytes) -> None:
@@ -251,10 +253,12 @@ class Connection(asyncio.Protocol):
 
     def _done(self) -> None:
         self._busy = False
-        if self._closing:
+        if self._told:
             self._transport.close()
-        else:
-            self._go_on()
+            return
+        if self._closing:
+            self.end()
+        self._go_on()
 
     def _go_on(self) -> None:
         """Answers what has come meanwhile. It does so in another turn of the loop, since calls that never wait would pile up."""
