@@ -377,3 +377,18 @@ def test_a_server_that_stops_within_an_answer_takes_one_more_request():
         assert wire.closed
 
     asyncio.run(run())
+
+
+def test_requests_that_come_faster_than_their_answers_stay_with_the_client():
+    async def run():
+        connection = Server(app).connection()
+        wire = Wire(connection)
+        connection.data_received(post(call("wait")))
+        connection.data_received(post(call("wait")) + post(b"x" * 100_000)[:-1])
+        await wire.wait_for(b"200 OK")
+        assert not wire.reading
+        await wire.wait_for(b"200 OK", 2)
+        await asyncio.sleep(0)
+        assert wire.reading
+
+    asyncio.run(run())

@@ -93,6 +93,7 @@ class Connection(asyncio.Protocol):
         self._busy = False  # a request is being answered
         self._full = False  # the client does not read its answers
         self._begun = False  # and its answer has begun
+        self._paused = False  # nothing is read until the requests in the buffer are answered
         self._closing = False
         self._told = False  # the head of the answer has said that the connection ends
         self.last = 0.0  # when half a request has last grown
@@ -114,6 +115,7 @@ class Connection(asyncio.Protocol):
         self._buffer += data
         if self._busy or self._full:
             if len(self._buffer) > _MAX_HEAD:
+                self._paused = True
                 self._transport.pause_reading()
             return
         self._next()
@@ -147,6 +149,9 @@ class Connection(asyncio.Protocol):
                 body = self._take()
                 if body is None:
                     self.last = self._server.loop.time()
+                    if self._paused:
+                        self._paused = False
+                        self._transport.resume_reading()
                     return
                 head, self._head = cast(_Head, self._head), None
                 self._answer(head, body)
@@ -263,7 +268,6 @@ class Connection(asyncio.Protocol):
     def _go_on(self) -> None:
         """Answers what has come meanwhile. It does so in another turn of the loop, since calls that never wait would pile up."""
         if self._buffer and not self._full:
-            self._transport.resume_reading()
             self._server.loop.call_soon(self._next)
 
     def _refuse(self, refused: _Refused) -> None:
@@ -273,6 +277,7 @@ class Connection(asyncio.Protocol):
         self._write(_begin(refused.status) + _TEXT + b"Connection: close\r\nContent-Length: %d\r\n\r\n" % len(text) + text)
         self._transport.write_eof()
         self._transport.set_protocol(asyncio.Protocol())
+        self._transport.resume_reading()
         self._server.loop.call_later(_LAST, self._transport.close)
         self._server.lost(self)
 
