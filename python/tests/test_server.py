@@ -392,3 +392,18 @@ def test_requests_that_come_faster_than_their_answers_stay_with_the_client():
         assert wire.reading
 
     asyncio.run(run())
+
+
+def test_a_client_of_http_1_0_gets_no_chunks():
+    """Proxies such as nginx may speak it, and it has none."""
+
+    async def run():
+        connection = Server(app).connection()
+        wire = Wire(connection)
+        connection.data_received(many("a", "wait").replace(b"HTTP/1.1", b"HTTP/1.0\r\nConnection: keep-alive"))
+        await wire.wait_for(b"wait")
+        head, _, body = wire.written.partition(b"\r\n\r\n")
+        assert b"chunked" not in head
+        assert (list(answers(body)), wire.closed) == ([0, 1], True)
+
+    asyncio.run(run())

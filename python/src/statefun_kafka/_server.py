@@ -40,6 +40,7 @@ class _Head(NamedTuple):
     length: int  # -1: the body comes in chunks
     many: bool
     keep: bool  # the connection stays open
+    chunks: bool  # the client can read an answer in chunks
     expects: bool  # the client waits for a word before it sends the body
 
 
@@ -76,7 +77,8 @@ def _read_head(head: bytes) -> _Head:
         method=parts[0],
         length=-1 if coding else int(length),
         many=headers.get("content-type", "").partition(";")[0].strip().lower() == CONTENT_TYPE,
-        keep="close" not in connection and (parts[2] != "HTTP/1.0" or "keep-alive" in connection),
+        keep="close" not in connection and parts[2] != "HTTP/1.0",
+        chunks=parts[2] != "HTTP/1.0",
         expects=headers.get("expect", "").lower() == "100-continue",
     )
 
@@ -94,6 +96,7 @@ class Connection(asyncio.Protocol):
         self._full = False  # the client does not read its answers
         self._begun = False  # and its answer has begun
         self._paused = False  # nothing is read until the requests in the buffer are answered
+        self._chunks = True  # False: the end of the connection is that of an answer in parts
         self._closing = False
         self._told = False  # the head of the answer has said that the connection ends
         self.last = 0.0  # when half a request has last grown
@@ -208,7 +211,7 @@ class Connection(asyncio.Protocol):
         return None
 
     def _answer(self, head: _Head, body: bytes) -> None:
-        self._busy, self._begun = True, False
+        self._busy, self._begun, self._chunks = True, False, head.chunks
         self._closing = self._closing or not head.keep
         if head.method != "POST":
             text = f"The worker calls these functions with POST: {', '.join(self._server.names)}\n".encode()
@@ -241,10 +244,13 @@ class Connection(asyncio.Protocol):
         if not self._begun and last:
             self._respond((200, answers, 0), _MANY)
             return
-        begin = b"" if self._begun else _begin(200) + _MANY + self._common() + b"Transfer-Encoding: chunked\r\n\r\n"
+        coding = b""
+        if self._chunks:
+            coding = b"Transfer-Encoding: chunked\r\n"
+            answers = (b"%x\r\n%b\r\n" % (len(answers), answers) if answers else b"") + (b"0\r\n\r\n" if last else b"")
+        begin = b"" if self._begun else _begin(200) + _MANY + self._common() + coding + b"\r\n"
         self._begun = True
-        part = b"%x\r\n%b\r\n" % (len(answers), answers) if answers else b""
-        self._write(begin + part + (b"0\r\n\r\n" if last else b""))
+        self._write(begin + answers)
         if last:
             self._done()
 
