@@ -407,3 +407,15 @@ def test_a_client_of_http_1_0_gets_no_chunks():
         assert (list(answers(body)), wire.closed) == ([0, 1], True)
 
     asyncio.run(run())
+
+
+def test_a_number_for_the_time_of_busy_fails_the_call():
+    """Found only when the answer is written, it would leave all calls of the request without one."""
+    with pytest.raises(TypeError, match="timedelta"):
+        sf.Busy(after=2)
+
+    class Limited(sf.Busy):
+        def __init__(self):
+            pass
+
+    assert _calls._failed(Limited(), call("a")) == (429, b"", 0)

@@ -148,8 +148,12 @@ class Busy(Exception):
     Nothing of the call takes effect. The worker calls other addresses meanwhile, and counts no failed attempt.
     """
 
+    after: timedelta | None = None  # also of a subclass that does not call __init__
+
     def __init__(self, reason: str = "too many calls", *, after: timedelta | None = None) -> None:
         """The address waits for so long at least, up to a minute. Without a time, the worker tries again soon, then less and less often."""
+        if after is not None and not isinstance(after, timedelta):
+            raise TypeError(f"after={after!r} is no timedelta")
         super().__init__(reason)
         self.after = after
 
