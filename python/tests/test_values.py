@@ -200,3 +200,9 @@ def test_only_functions_of_applications_get_messages():
 
     with pytest.raises(TypeError, match=r"it needs the decorator @app\.function"):
         TestKit(app).send(send, "x", "")
+
+
+@pytest.mark.parametrize("value", ["lost", ""])
+def test_a_state_in_an_older_encoding_is_saved_only_if_it_can_be_read(value):
+    with pytest.raises(ValueError, match="the state old cannot be saved, because it could not be read again"):
+        played(lambda state, message: setattr(state, "old", value))

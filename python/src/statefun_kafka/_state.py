@@ -127,7 +127,7 @@ class Layout:
             data = self._encode(cell, getattr(value, cell.attribute))
             stored = states[cell.name]
             if data != (cell.default if stored is None else stored[1]):
-                if data and cell.type.loose:
+                if data is not None and cell.type.loose:
                     self._check(cell, data)
                 changes.append(cell.change(data))
         return changes

@@ -178,7 +178,10 @@ def state_type(annotation: Any, namespace: str, name: str | None) -> Type:
 def _like(kind: Type, annotation: Any) -> Type:
     """Another Python type in the encoding of a simple one, such as an enum that was a text before."""
     return Type(
-        kind.name, lambda value: kind.encode(msgspec.to_builtins(value)), lambda data: msgspec.convert(kind.decode(data), annotation)
+        kind.name,
+        lambda value: kind.encode(msgspec.to_builtins(value)),
+        lambda data: msgspec.convert(kind.decode(data), annotation),
+        loose=True,
     )
 
 
