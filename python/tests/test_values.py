@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 from dataclasses import dataclass, field
+from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, Any, Literal, NewType
 
@@ -12,6 +13,8 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._state import Layout
+from statefun_kafka._wire import state_spec
 from statefun_kafka.testing import TestKit
 
 
@@ -206,3 +209,13 @@ def test_only_functions_of_applications_get_messages():
 def test_a_state_in_an_older_encoding_is_saved_only_if_it_can_be_read(value):
     with pytest.raises(ValueError, match="the state old cannot be saved, because it could not be read again"):
         played(lambda state, message: setattr(state, "old", value))
+
+
+@dataclass
+class Renamed:
+    new: Annotated[str, sf.State(name="old", expire_after_write=timedelta(seconds=1))] | None = None
+
+
+def test_how_a_state_is_stored_may_stand_within_a_union():
+    (cell,) = Layout(Renamed, "test").cells
+    assert cell.spec == state_spec("old", "io.statefun.types/string", 1, 1000)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Annotated, Any, get_args, get_origin, get_type_hints
+from types import UnionType
+from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
@@ -30,16 +31,25 @@ class State:
 _DEFAULT = State()
 
 
+def _how(annotation: Any) -> State | None:
+    """What the annotation of a field says, also within a union or behind the name of a type."""
+    if isinstance(annotation, State):
+        return annotation
+    parts = get_args(annotation) if get_origin(annotation) in (Annotated, Union, UnionType) else ()
+    if hasattr(annotation, "__value__"):  # type Name = …
+        parts = (*parts[1:], annotation.__value__)
+    return next(filter(None, map(_how, parts)), None)
+
+
 class Cell:
     """One field."""
 
     __slots__ = ("_delete", "_empty", "_nest", "attribute", "default", "name", "optional", "spec", "type", "typename")
 
     def __init__(self, attribute: str, annotation: Any, namespace: str) -> None:
-        how = _DEFAULT
+        how = _how(annotation) or _DEFAULT
         if get_origin(annotation) is Annotated:
-            annotation, *notes = get_args(annotation)
-            how = next((note for note in notes if isinstance(note, State)), how)
+            annotation = get_args(annotation)[0]
         mode, after = 0, how.expire_after_write
         if how.expire_after_write is not None:
             mode = 1
