@@ -196,3 +196,19 @@ def test_a_state_of_the_type_object_holds_any_json():
     kit = TestKit(app)
     kit.send_all(keep, "x", "", "")
     assert kit.state(keep, "x").value == {"before": {"before": None}}
+
+
+def test_the_answer_of_a_service_has_no_caller():
+    app = sf.App("shop")
+
+    @app.function
+    def pay(ctx: sf.Context, message: str | sf.Answer) -> None:
+        if isinstance(message, str):
+            ctx.request("bank", sf.Request())
+        else:
+            ctx.publish("out", f"{ctx.caller} {ctx.message.topic} {bool(ctx.message.id)}")
+
+    kit = TestKit(app)
+    kit.send(pay, "c", "")
+    kit.answer(kit.requests("bank")[0], sf.Answer(status=201))
+    assert kit.published("out") == [Record("c", "None None True")]

@@ -194,7 +194,8 @@ class TestKit:
     def answer(self, request: SentRequest, answer: Answer) -> None:
         """Answers a request, as the worker does: with its tag."""
         answer = msgspec.structs.replace(answer, tag=request.request.tag)
-        self.send(request.sender.function, request.sender.id, answer, sender=request.sender)
+        self._put(request.sender.function, request.sender.id, answer, None, None, record=False)
+        self._deliver()
 
     def state(self, function: Function[Any] | str, id: str) -> Any:
         """The state of an address: that of a new one if it has none."""
@@ -215,7 +216,9 @@ class TestKit:
             values[spec.name] = None if stored is None else spec.type.serializer().deserialize(stored[1])
         return SimpleNamespace(**values)
 
-    def _put(self, to: Target[Any] | str, id: str, message: Any, headers: Headers | None, sender: Address | None) -> None:
+    def _put(
+        self, to: Target[Any] | str, id: str, message: Any, headers: Headers | None, sender: Address | None, record: bool = True
+    ) -> None:
         head = self._app._head(to)
         if head not in self._own:
             raise LookupError(f"the test does not run {to!r}")
@@ -227,7 +230,7 @@ class TestKit:
         self._count += 1
         moment = str(milliseconds(self.now))
         place = {TOPIC: "test", PARTITION: "0", OFFSET: str(self._count - 1), TIMESTAMP: moment}
-        if sender:
+        if sender or not record:
             place = {ID: f"test/{self._count}", SENT: moment}
         value += b"".join(header(name, text.encode()) for name, text in place.items())
         caller = address(function_head(sender.function), sender.id) if sender else b""
