@@ -212,3 +212,12 @@ def test_the_answer_of_a_service_has_no_caller():
     kit.send(pay, "c", "")
     kit.answer(kit.requests("bank")[0], sf.Answer(status=201))
     assert kit.published("out") == [Record("c", "None None True")]
+
+
+def test_a_value_that_is_passed_on_by_the_official_api_keeps_its_headers():
+    """In the official SDK they are fields that protobuf does not know, and copies."""
+    functions, seen = official.StatefulFunctions(), []
+    functions.register("shop/first", lambda context, message: context.send(official.Message("shop/last", "x", message.typed_value)))
+    functions.register("shop/last", lambda context, message: seen.append(message.info.headers))
+    TestKit(functions).send("shop/first", "x", "", headers={"tenant": "a"})
+    assert seen == [[("tenant", b"a")]]

@@ -192,10 +192,11 @@ class TypedValue:
     typename: str = ""
     has_value: bool = False
     value: bytes = b""
+    _headers: bytes = b""  # go with a value that is passed on, as fields do that protobuf does not know
 
-    def _encoded(self, headers: bytes = b"") -> bytes:
+    def _encoded(self) -> bytes:
         value = field(b"\x1a", self.value) if self.value else b""
-        return text(b"\x0a", self.typename) + (b"\x10\x01" if self.has_value else b"") + value + headers
+        return text(b"\x0a", self.typename) + (b"\x10\x01" if self.has_value else b"") + value + self._headers
 
 
 def _typed(kind: Type, value: Any) -> TypedValue:
@@ -205,7 +206,7 @@ def _typed(kind: Type, value: Any) -> TypedValue:
 class Message:
     """A message, received or to be sent."""
 
-    __slots__ = ("_headers", "target_id", "target_typename", "typed_value")
+    __slots__ = ("target_id", "target_typename", "typed_value")
 
     def __init__(self, target_typename: str, target_id: str, typed_value: TypedValue) -> None:
         if not target_typename:
@@ -217,12 +218,11 @@ class Message:
         self.target_typename = target_typename
         self.target_id = target_id
         self.typed_value = typed_value
-        self._headers = b""
 
     @property
     def info(self) -> MessageInfo:
         """Its id, headers, topic and timestamp, which the official SDK does not have."""
-        return MessageInfo(self.target_typename, self._headers)
+        return MessageInfo(self.target_typename, self.typed_value._headers)
 
     def is_type(self, tpe: Type) -> bool:
         """Whether the value has the type."""
@@ -631,9 +631,7 @@ class StatefulFunctions:
 
 def _receive(context: _CallContext, message: WireMessage) -> Message:
     context._caller, typename, value, headers, present = message
-    received = Message(context.address.typename, context.address.id, TypedValue(typename.decode(), present, value))
-    received._headers = headers
-    return received
+    return Message(context.address.typename, context.address.id, TypedValue(typename.decode(), present, value, headers))
 
 
 async def _run(function: _Registered, context: _CallContext, messages: list[WireMessage]) -> bytes:
