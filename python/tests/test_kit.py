@@ -221,3 +221,19 @@ def test_a_value_that_is_passed_on_by_the_official_api_keeps_its_headers():
     functions.register("shop/last", lambda context, message: seen.append(message.info.headers))
     TestKit(functions).send("shop/first", "x", "", headers={"tenant": "a"})
     assert seen == [[("tenant", b"a")]]
+
+
+def test_messages_of_the_official_api_have_ids_and_times_as_with_a_worker():
+    functions, seen = official.StatefulFunctions(), []
+
+    @functions.bind("shop/first")
+    def first(context: official.Context, message: official.Message) -> None:
+        context.send(official.Message("shop/second", "x", message.typed_value))
+        context.send_after(timedelta(seconds=1), official.message_builder("shop/last", "x", int_value=1))
+
+    functions.register("shop/second", lambda context, message: context.send(official.Message("shop/last", "x", message.typed_value)))
+    functions.register("shop/last", lambda context, message: seen.append((message.info.id, message.info.timestamp.second)))
+    kit = TestKit(functions)
+    kit.send("shop/first", "x", "")
+    kit.advance(timedelta(seconds=1))
+    assert seen == [("shop/first/test/0/0.0.0", 0), ("shop/first/test/0/0.1", 1)]

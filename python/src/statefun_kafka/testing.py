@@ -29,9 +29,9 @@ from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._app import App, Function, Target
 from ._context import encode_headers
-from ._messages import ID, OFFSET, PARTITION, RESERVED, SENT, TIMESTAMP, TOPIC, Address, Answer, Headers, Request, milliseconds
+from ._messages import ID, OFFSET, PARTITION, RESERVED, SENT, TIMESTAMP, TOPIC, Address, Answer, Headers, MessageInfo, Request, milliseconds
 from ._types import Type, Value
-from ._wire import Stored, address, fields, function_head, header, read_address, read_headers
+from ._wire import Stored, address, fields, function_head, header, read_address, read_headers, typed_value
 
 M = TypeVar("M")
 
@@ -298,6 +298,8 @@ class TestKit:
             if not answer.missing:
                 break
             specs.update(answer.missing)
+        if not isinstance(self._handler, App):
+            answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
         self._apply(target, specs, answer)
 
     def _run(self, body: bytes) -> bytes:
@@ -376,6 +378,19 @@ class TestKit:
             datetime.fromtimestamp(int(moment) / 1000, UTC) if moment else None,
         )
         self._records.setdefault(parts.get(0x1A, b"").decode(), []).append(record)
+
+
+def _identified(answer: CallAnswer, first: MessageInfo) -> CallAnswer:
+    """The answer of an SDK that gives no ids, with those of a worker, which come of the call's first message."""
+
+    def identified(value: bytes, delay: int) -> bytes:
+        kept = b"".join(header(*each) for each in read_headers(value) if each[0] != ID)
+        return typed_value(*read_value(value)) + kept + first.next_message(delay)
+
+    return answer._replace(
+        messages=[each._replace(value=identified(each.value, 0)) for each in answer.messages],
+        delayed=[each._replace(value=identified(each.value, each.milliseconds)) if each.target else each for each in answer.delayed],
+    )
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:
