@@ -1,5 +1,6 @@
 """The command, as a user starts it. A script plays the runtime."""
 
+import asyncio
 import os
 import re
 import signal
@@ -12,6 +13,8 @@ import urllib.request
 from pathlib import Path
 
 import pytest
+
+from statefun_kafka import _processes
 
 SOURCE = str(Path(__file__).parent.parent / "src")
 
@@ -270,3 +273,19 @@ def test_functions_end_their_calls_before_the_server_stops(folder):
     client.join()
     assert b"done" in answers[0]
     assert time.monotonic() - began < 5
+
+
+def test_a_process_whose_function_never_returns_is_ended(folder, monkeypatch):
+    """Also one that was replaced: it would use a core for ever, and outlive the command."""
+    (folder / "cart.py").write_text(FUNCTIONS + "import threading\nthreading.Thread(target=threading.Event().wait).start()\n")
+    monkeypatch.setattr(_processes, "_END", 0.0)
+    workers = []
+
+    async def run():
+        pool = _processes.Pool("cart.py", "", workers.append)
+        assert await pool.grow()
+        assert await pool.replace()
+        await pool.close()
+        return [worker.process.returncode for worker in workers]
+
+    assert asyncio.run(asyncio.wait_for(run(), 20)) == [-signal.SIGKILL] * 2

@@ -24,6 +24,7 @@ from ._module import write
 from ._server import Server
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
+_END = 12.0  # seconds after which a process that is to end is killed: its calls get ten
 
 
 class Worker:
@@ -39,9 +40,15 @@ class Worker:
         socket.send_fds(self._channel, [b"c"], [connection.fileno()])
 
     async def end(self) -> None:
-        """Lets the process end the calls that run."""
+        """Lets the process end the calls that run. It takes no signals, and never ends if a function blocks it, so then it is killed."""
         self._channel.close()
-        await self.process.wait()
+        try:
+            await asyncio.wait_for(self.process.wait(), _END)
+        except TimeoutError:
+            log.warning("a process with functions has not ended after %g seconds and is killed: the worker repeats its calls", _END)
+            with contextlib.suppress(ProcessLookupError):
+                self.process.kill()
+            await self.process.wait()
 
 
 async def start(target: str, url: str) -> Worker | None:
@@ -73,6 +80,7 @@ class Pool:
         self._started = started
         self._workers: list[Worker] = []
         self._watches: set[asyncio.Task[None]] = set()
+        self._replaced: set[Worker] = set()  # that still end their calls
         self._next = 0
 
     async def grow(self) -> bool:
@@ -91,8 +99,10 @@ class Pool:
         for worker in old:
             if not await self.grow():
                 return False
-            self._workers.remove(worker)
-            self._keep(worker.end())
+            if worker in self._workers:  # it may have ended meanwhile
+                self._workers.remove(worker)
+                self._replaced.add(worker)
+                self._keep(worker.end())
         return True
 
     async def accept(self, listener: socket.socket) -> None:
@@ -117,7 +127,7 @@ class Pool:
 
     async def close(self) -> None:
         """Ends all processes."""
-        workers, self._workers = self._workers, []
+        workers, self._workers = [*self._workers, *self._replaced], []
         await asyncio.gather(*(worker.end() for worker in workers))
         for task in self._watches:
             task.cancel()
@@ -130,6 +140,7 @@ class Pool:
     async def _watch(self, worker: Worker) -> None:
         """Starts a process again that ended by itself."""
         code = await worker.process.wait()
+        self._replaced.discard(worker)
         if worker not in self._workers:
             return
         self._workers.remove(worker)
