@@ -289,3 +289,15 @@ def test_a_process_whose_function_never_returns_is_ended(folder, monkeypatch):
         return [worker.process.returncode for worker in workers]
 
     assert asyncio.run(asyncio.wait_for(run(), 20)) == [-signal.SIGKILL] * 2
+
+
+def test_dev_notices_a_file_that_is_saved_while_it_is_loaded(folder):
+    command = Command("dev", "cart.py")
+    try:
+        url = command.wait_for(r"urlPathTemplate: (\S+)")[1]
+        later = FUNCTIONS.replace("def cart", "def basket")
+        (folder / "cart.py").write_text(f"{FUNCTIONS}\nimport pathlib\npathlib.Path(__file__).write_text({later!r})\n")
+        command.wait_for("(?s)(new functions are in use.*){2}")
+        assert "shop/basket\n" in ask(url)
+    finally:
+        command.stop()

@@ -177,8 +177,10 @@ async def _develop(target: str, port: int | None, flags: list[str]) -> int:
         files: dict[str, int] = {}
 
         def started(worker: Worker) -> None:
+            # The times from before the process started stay: a file may have been saved again after it was read.
+            saved = {name: files.get(name) or _saved(name) for name in worker.about["files"]}
             files.clear()
-            files.update({name: _saved(name) for name in worker.about["files"]})
+            files.update(saved)
             text = worker.about["module"]
             if text and (not module.exists() or module.read_text() != text):
                 module.write_text(text)  # the runtime applies it while it runs
