@@ -301,3 +301,15 @@ def test_dev_notices_a_file_that_is_saved_while_it_is_loaded(folder):
         assert "shop/basket\n" in ask(url)
     finally:
         command.stop()
+
+
+def test_dev_stops_the_runtime_when_its_terminal_is_closed(folder):
+    """The runtime is in another process group, and would keep its ports."""
+    runtime = folder / "bin" / "statefun-kafka"
+    runtime.write_text("#!/bin/sh\ntrap 'echo stopped; exit 0' TERM\necho ready\nwhile kill -0 $PPID; do sleep 0.05; done\n")
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
+    command = Command("dev", "cart.py")
+    signal.signal(signal.SIGHUP, before)
+    command.wait_for("ready")
+    assert command.stop(signal.SIGHUP) == 0
+    assert command.output.endswith("stopped\n")

@@ -132,8 +132,10 @@ async def _serve_many(target: str, host: str, port: int, processes: int) -> int:
 
 
 def _stop() -> asyncio.Event:
-    """Is set when the program is interrupted or told to end."""
+    """Is set when the program is interrupted or told to end, or loses its terminal."""
     stop = asyncio.Event()
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
+        asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, stop.set)
     for number in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
     return stop
