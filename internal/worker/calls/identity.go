@@ -8,17 +8,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// identity gives the messages that an answer sends an id and a time, which come of those of the call's first message. So a message that is
-// sent again, because a crash has undone it, has the same id: functions are called with messages that are not committed yet, and may ask a
-// service with the id as a key. That holds as long as the call has the same first message.
+// identity gives the messages that an answer sends an id and a time, which come of those of the call's first message with an id. So a message
+// that is sent again, because a crash has undone it, has the same id: functions are called with messages that are not committed yet, and may
+// ask a service with the id as a key. That holds as long as the call has the same first message.
 //
 // An SDK that knows which message a function was handling gives better ones, and they stay.
 type identity struct {
-	call *Answer
-	id   string
-	at   time.Time // zero: the first message has none
-	sent int
-	came map[string]bool // ids of the call's messages, once they are asked for
+	call   *Answer
+	parsed *protocol.Answer
+	id     string
+	at     time.Time // zero: the first message has none
+	sent   int
+	came   map[string]bool // ids of the call's messages, once they are asked for
+	given  map[string]bool // ids that the function has sent, once they are asked for
 }
 
 // identifies reports whether messages of a module's application have ids: if the headers of records reach functions, or web clients do.
@@ -38,13 +40,13 @@ func (c *Calls) identity(a *Answer, parsed *protocol.Answer) *identity {
 	if !c.identified.Load() || len(parsed.Messages)+len(parsed.Delayed) == 0 {
 		return nil
 	}
-	metadata := metadataOf(a.Invocations()[0])
-	i := &identity{call: a, id: protocol.MessageID(a.Target.Type, metadata)}
-	if i.id == "" {
-		return nil
+	for _, invocation := range a.Invocations() {
+		metadata := metadataOf(invocation)
+		if id := protocol.MessageID(a.Target.Type, metadata); id != "" {
+			return &identity{call: a, parsed: parsed, id: id, at: timeOf(metadata)}
+		}
 	}
-	i.at = timeOf(metadata)
-	return i
+	return nil
 }
 
 // message gives what a message has besides what the function has sent. A function that passes a message on sends its id too, which must
@@ -67,12 +69,41 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 		argument = protocol.WithoutMetadata(argument, protocol.IDKey)
 		break
 	}
-	added := protocol.Identified(protocol.NextMessageID(i.id, i.sent), i.at.Add(delay))
-	i.sent++
+	added := protocol.Identified(i.next(), i.at.Add(delay))
 	if i.at.IsZero() || !timeOf(own).IsZero() {
 		added = added[:1]
 	}
 	return argument, added
+}
+
+// next is an id that no other message of the answer has. An SDK counts in the same way, and leaves those messages to the worker that come of
+// one without an id.
+func (i *identity) next() string {
+	if i.given == nil {
+		i.given = map[string]bool{}
+		for j := range i.parsed.Messages {
+			i.note(i.parsed.Messages[j].Argument)
+		}
+		for j := range i.parsed.Delayed {
+			i.note(i.parsed.Delayed[j].Argument)
+		}
+	}
+	for {
+		id := protocol.NextMessageID(i.id, i.sent)
+		i.sent++
+		if !i.given[id] {
+			return id
+		}
+	}
+}
+
+func (i *identity) note(argument []byte) {
+	own, _ := protocol.Metadata(argument) // what cannot be read has no id
+	for j := range own {
+		if own[j].Key == protocol.IDKey {
+			i.given[string(own[j].Value)] = true
+		}
+	}
 }
 
 // hasCome reports whether an id is that of a message of the call.

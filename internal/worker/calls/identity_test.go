@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -23,6 +24,11 @@ func place(offset int) []protocol.KafkaHeader {
 
 // sentFor are the ids and times of what a function sends that answers with a message for each argument, and then with a delayed one for each.
 func sentFor(t *testing.T, forwards bool, metadata []protocol.KafkaHeader, arguments ...[]byte) (ids, times []string) {
+	return sentForBatch(t, forwards, [][]protocol.KafkaHeader{metadata}, arguments...)
+}
+
+// sentForBatch is sentFor for a call with several messages.
+func sentForBatch(t *testing.T, forwards bool, batch [][]protocol.KafkaHeader, arguments ...[]byte) (ids, times []string) {
 	m := testModule()
 	m.Ingresses = []module.Ingress{{Topics: []module.IngressTopic{{ForwardHeaders: forwards}}}}
 	var body []byte
@@ -36,7 +42,15 @@ func sentFor(t *testing.T, forwards bool, metadata []protocol.KafkaHeader, argum
 	}
 	c := newCalls(m, t.Context().Done())
 	call := callOf(t, m, task.NewRegistry(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return field(nil, 100, body), nil })
-	call.Invocations()[0] = protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...)
+	var ready *task.Queue
+	call.Task = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+	for _, metadata := range batch {
+		call.Task.Deliver(protocol.Envelope{Target: call.Target, Invocation: protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...)}, 1)
+	}
+	var err error
+	if call.Call, err = call.Task.Take(ready, len(batch), 1<<20, time.Now()); err != nil {
+		t.Fatal(err)
+	}
 	c.Make(call)
 	a := <-c.Answers()
 	if a.Err != nil {
@@ -82,6 +96,18 @@ func TestAMessageThatIsPassedOnGetsAnIDOfItsOwn(t *testing.T) {
 	}
 	if times[0] != "1000" || times[1] != "2000" {
 		t.Errorf("the times are %s, want those that the function has sent", times)
+	}
+}
+
+// A message has no id if its ingress forwards no headers, or if an earlier version has stored it.
+func TestABatchWithAMessageWithoutAnIDSendsNoIDTwice(t *testing.T) {
+	plain := protocol.AppendTypedValue(nil, "test/v", []byte("v"))
+	own := withMetadata(protocol.Identified("test/f/in/0/7.0", time.UnixMilli(1000)))
+	for _, batch := range [][][]protocol.KafkaHeader{{place(7), nil}, {nil, place(7)}} {
+		ids, _ := sentForBatch(t, true, batch, plain, own)
+		if want := []string{"test/f/in/0/7.1", "test/f/in/0/7.0", "test/f/in/0/7.2", "test/f/in/0/7.0"}; !slices.Equal(ids, want) {
+			t.Errorf("the messages have the ids %q, want %q", ids, want)
+		}
 	}
 }
 
