@@ -313,3 +313,21 @@ def test_dev_stops_the_runtime_when_its_terminal_is_closed(folder):
     command.wait_for("ready")
     assert command.stop(signal.SIGHUP) == 0
     assert command.output.endswith("stopped\n")
+
+
+def test_processes_that_stop_refuse_connections(folder):
+    """Nobody would answer them, and the next server could not have the port."""
+    (folder / "cart.py").write_text(
+        FUNCTIONS + "import atexit, time\n\n@atexit.register\ndef linger():\n    print('ends', flush=True)\n"
+        "    while not os.path.exists('go'):\n        time.sleep(0.01)\n"
+    )
+    port = free_port()
+    command = Command("serve", "cart.py", "--port", str(port), "--processes", "2")
+    try:
+        command.wait_for("2 processes serve")
+        command.process.terminate()
+        command.wait_for("ends")
+        socket.create_server(("127.0.0.1", port)).close()
+    finally:
+        (folder / "go").touch()
+        command.process.wait(30)

@@ -127,7 +127,8 @@ async def _serve_many(target: str, host: str, port: int, processes: int) -> int:
         accepting = asyncio.create_task(pool.accept(listener))
         await stop.wait()
         accepting.cancel()
-        await pool.close()
+        await asyncio.wait([accepting])
+    await pool.close()
     return 0
 
 
