@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from dataclasses import dataclass, field
+import sys
+from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from enum import StrEnum
 from typing import Annotated, Any, Literal, NewType
@@ -219,3 +220,11 @@ class Renamed:
 def test_how_a_state_is_stored_may_stand_within_a_union():
     (cell,) = Layout(Renamed, "test").cells
     assert cell.spec == state_spec("old", "io.statefun.types/string", 1, 1000)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 12), reason="it has no type statement")
+def test_a_type_alias_with_parameters_keeps_them():
+    names: dict[str, Any] = {}
+    exec("type Many[T] = list[T]", names)
+    state = make_dataclass("Orders", [("orders", names["Many"][Order], field(default_factory=list))])
+    assert played(lambda state, message: state.orders.append(Order()), state).orders == [Order(), Order()]

@@ -188,7 +188,7 @@ def _like(kind: Type, annotation: Any) -> Type:
 def members(annotation: Any) -> list[Any]:
     """The types of a union, or the one type."""
     named = getattr(annotation, "__value__", None) or getattr(annotation, "__supertype__", None)  # type Name = …, or NewType
-    if named is not None:
+    if named is not None and not get_args(annotation):  # the value of Name[int] does not know of int
         return members(named)
     if get_origin(annotation) is Annotated:
         return members(get_args(annotation)[0])
