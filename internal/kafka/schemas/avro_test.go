@@ -139,6 +139,7 @@ func TestAvroWrites(t *testing.T) {
 		{paid, `{"com.shop.Paid":{"x":1}}`, `{"x":1}`},
 		{`{"type":"long","logicalType":"timestamp-millis"}`, `"2026-02-01T05:15:00.123456+01:00"`, `"2026-02-01T04:15:00.123Z"`},
 		{`{"type":"long","logicalType":"timestamp-millis"}`, `"2026-02-01T05:15:00"`, `is not like 2026-02-01T04:15:00.000Z`},
+		{`{"type":"long","logicalType":"timestamp-millis"}`, `"2026-02-01T05:15:00.464241"`, `it has no time zone`},
 		{`{"type":"long","logicalType":"timestamp-millis"}`, `9223372036854775807`, `9223372036854775807`},
 		{`{"type":"long","logicalType":"timestamp-nanos"}`, `"9999-01-01T00:00:00Z"`, `too far away`},
 		{`{"type":"int","logicalType":"date"}`, `2147483647`, `2147483647`},

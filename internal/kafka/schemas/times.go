@@ -62,6 +62,9 @@ func (t *avroType) parseTime(text string) (int64, error) {
 	}
 	at, err := time.Parse(layout, text)
 	if err != nil {
+		if _, err := time.Parse(local, text); err == nil && t.kind == avroTimestamp {
+			form += ": it has no time zone"
+		}
 		return 0, fmt.Errorf("%.40q is not like %s", text, form)
 	}
 	seconds := at.Unix()
