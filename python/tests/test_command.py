@@ -107,6 +107,15 @@ def test_the_module_has_the_topics_of_the_functions(folder):
     assert "- topic: items\n      valueType: io.statefun.types/string\n      valueFormat: text\n      targets: [shop/cart]\n" in out
 
 
+def test_the_module_has_the_schema_registry_of_the_application(folder):
+    cart = (folder / "cart.py").read_text()
+    (folder / "cart.py").write_text(cart.replace('App("shop")', 'App("shop", registry="${REGISTRY}", registry_keys=True)'))
+    code, out, _ = run("module", "cart.py")
+    assert code == 0
+    assert 'kind: statefun-kafka.v1/registry\nspec:\n  url: "${REGISTRY}"\n' in out
+    assert out.count("keyFormat: registry") == out.count("valueFormat: registry") == 2
+
+
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [

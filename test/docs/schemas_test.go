@@ -3,7 +3,6 @@ package docs
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -29,7 +28,7 @@ from decimal import Decimal
 
 import statefun_kafka as sf
 
-app = sf.App("shop")
+app = sf.App("shop", registry="https://registry.invalid")
 
 @dataclass
 class Payment:
@@ -44,15 +43,7 @@ async def account(ctx: sf.Context, message: Payment) -> None:
 		{"name": "amount", "type": {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}},
 		{"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}]}`), 0o644))
 
-	r.enter("statefun-kafka module app.py --url http://127.0.0.1:8000/ > module.yaml")
-	generated, err := os.ReadFile(filepath.Join(r.folder, "module.yaml"))
-	r.must(err)
-	registry, _, _ := strings.Cut(section(t, find(t, "docs/schema-registry.md"), "## Quickstart")[0].text, "---\n")
-	edit := strings.NewReplacer("valueFormat: json", "valueFormat: registry", "id: shop/kafka\n", "id: shop/kafka\n  valueFormat: registry\n")
-	r.must(os.WriteFile(filepath.Join(r.folder, "module.yaml"), []byte(registry+"---\n"+edit.Replace(string(generated))), 0o644))
-
-	r.enter("statefun-kafka serve app.py --port=8000")
-	r.enter("statefun-kafka dev --module module.yaml --schema payments-value=payment.avsc --schema refunds-value=payment.avsc")
+	r.enter("statefun-kafka dev app.py --schema payments-value=payment.avsc --schema refunds-value=payment.avsc")
 	r.enter(`statefun-kafka send 'ada={"amount":"10.00","at":"2026-02-01T04:15:00Z"}'`)
 	r.enter("statefun-kafka tail --topic refunds --from-start --max 1")
 	r.compare(`ada={"amount":"3.33","at":"2026-02-02T04:15:00.000Z"} (schema 1)`)

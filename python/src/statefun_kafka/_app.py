@@ -108,8 +108,15 @@ class Bound:
 class App:
     """The functions of a program."""
 
-    def __init__(self, namespace: str, *, egress: str | None = None) -> None:
-        """The namespace begins the names of functions and types. Records are written by the egress NAMESPACE/kafka, or by another one."""
+    def __init__(self, namespace: str, *, egress: str | None = None, registry: str | None = None, registry_keys: bool = False) -> None:
+        """The namespace begins the names of functions and types. Records are written by the egress NAMESPACE/kafka, or by another one.
+
+        With the URL of a schema registry, the values of all topics have schemas, and with registry_keys their keys too.
+        """
+        if registry_keys and not registry:
+            raise ValueError("registry_keys needs a schema registry: give its URL as registry")
+        self.registry = registry
+        self.registry_keys = registry_keys
         if not namespace or namespace != namespace.strip("/"):
             raise ValueError(f"{namespace!r} is no namespace")
         self.namespace = namespace

@@ -18,7 +18,11 @@ def write(app: App, url: str, brokers: str) -> str:
     documents: list[tuple[str, dict[str, Any]]] = []
     for namespace in sorted({bound.name.rpartition("/")[0] for bound in functions}):
         documents.append(("io.statefun.endpoints.v2/http", {"functions": f"{namespace}/*", "urlPathTemplate": url}))
-    topics = _topics(functions, app.namespace)
+    formats: dict[str, str] = {}
+    if app.registry:
+        documents.append(("statefun-kafka.v1/registry", {"url": app.registry}))
+        formats = {"keyFormat": "registry" if app.registry_keys else "text", "valueFormat": "registry"}
+    topics = [topic | formats for topic in _topics(functions, app.namespace)]
     if topics:
         ingress = {
             "id": f"{app.namespace}/topics",
@@ -29,7 +33,7 @@ def write(app: App, url: str, brokers: str) -> str:
             "topics": topics,
         }
         documents.append(("io.statefun.kafka.v1/ingress", ingress))
-    documents.append(("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers}))
+    documents.append(("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats}))
     return "---\n".join(f"kind: {kind}\nspec:\n{_yaml(spec, 1)}" for kind, spec in documents)
 
 

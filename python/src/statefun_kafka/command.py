@@ -157,8 +157,8 @@ def _dev(arguments: list[str]) -> None:
     parser = _parser(
         "dev",
         "Run functions, a worker and a Kafka in memory, with a console. Functions are loaded again when their files are saved. "
-        "All other flags are those of 'statefun-kafka dev --help'. --module adds to the generated module. To change that one, as for a "
-        "schema registry, edit the output of 'module FILE', and run 'serve FILE' and 'dev --module' in two terminals.",
+        "All other flags are those of 'statefun-kafka dev --help'. --module adds to the generated module. To change that one, "
+        "edit the output of 'module FILE', and run 'serve FILE' and 'dev --module' in two terminals.",
     )
     parser.add_argument(
         "--port",
