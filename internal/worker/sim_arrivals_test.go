@@ -106,6 +106,18 @@ func (s *sim) arrivals() (all []*arrivals) {
 	return all
 }
 
+// arrived counts what has come to all targets. The bank gets the requests of an address one by one, so on a slow machine it is still busy
+// long after the last output.
+func (s *sim) arrived() (n int) {
+	for _, a := range s.arrivals() {
+		n += a.count()
+	}
+	if s.bank != nil {
+		n += s.bank.answers()
+	}
+	return n
+}
+
 // delivered reports whether nothing waits for a target any more.
 func (s *sim) delivered() bool {
 	all := s.arrivals()
@@ -114,7 +126,7 @@ func (s *sim) delivered() bool {
 			return false
 		}
 	}
-	if s.bank != nil && !(s.bank.done(len(s.want)) && s.web.done()) {
+	if s.bank != nil && (s.bank.answers() < len(s.want) || !s.web.done()) {
 		return false
 	}
 	if len(all) == 0 && s.bank == nil {

@@ -107,11 +107,11 @@ func (b *simBank) answer(a *reply, address, text string) {
 	b.answered[got.Tag] = true
 }
 
-// done reports whether each of so many outputs has its answer.
-func (b *simBank) done(outputs int) bool {
+// answers counts the outputs that have their answer.
+func (b *simBank) answers() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.answered) >= outputs
+	return len(b.answered)
 }
 
 // check holds the requests and the answers against the committed outputs: one effect and one answer for each.

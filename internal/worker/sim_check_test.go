@@ -25,7 +25,7 @@ func (s *sim) settle() {
 	}
 	defer client.Close()
 	lists := map[int]map[int]string{} // address → place → message
-	seen, over := map[string]bool{}, false
+	seen, over, arrived := map[string]bool{}, false, 0
 	s.committed = map[string]string{}
 	until, poke := time.Now().Add(*simSettle), time.Now().Add(simPoke)
 	for time.Now().Before(until) {
@@ -43,9 +43,11 @@ func (s *sim) settle() {
 		fetches := client.PollFetches(ctx)
 		cancel()
 		fetches.EachRecord(func(r *kgo.Record) { s.record(r, lists, seen) })
+		before := arrived
+		arrived = s.arrived()
 		if done := len(seen) == len(s.want) && s.relieved() && s.delivered(); done && (fetches.NumRecords() > 0 || !over) {
 			until, over = time.Now().Add(300*time.Millisecond), true // nothing more may come
-		} else if fetches.NumRecords() > 0 && !over && !s.t.Failed() {
+		} else if (fetches.NumRecords() > 0 || arrived > before) && !over && !s.t.Failed() {
 			until = time.Now().Add(*simSettle)
 		}
 	}
