@@ -119,13 +119,15 @@ func awaitReady(t *testing.T, app *embedded.App) {
 	await(t, "the application is ready", func() bool { return app.Ready() == nil })
 }
 
-// await looks again and again: it is for what nothing tells of.
+// await looks again and again: it is for what nothing tells of. The pause grows with the time that a look took, which the worker needs.
 func await(t *testing.T, what string, met func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !met(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
+	end := time.Now().Add(patience)
+	for looked := time.Now(); !met(); looked = time.Now() {
+		if looked.After(end) {
 			t.Fatalf("not met: %s", what)
 		}
+		time.Sleep(min(5*time.Millisecond+4*time.Since(looked), 100*time.Millisecond))
 	}
 }
 

@@ -254,7 +254,7 @@ spec:
 	_, said := run(t, exitFailure, arguments)
 	has(t, said, "the savepoint was taken by flink stop", "--accept-old-positions")
 	out, _ := run(t, exitOK, append(arguments, "--accept-old-positions"))
-	has(t, out, "topic orders resumes at offsets 109 106 0 0", "orders is read on from offsets 5155 5155 5000 5000")
+	has(t, out, "topic orders resumes at offsets 109 106 0 0", "orders resumes at offsets 5155 5155 5000 5000")
 	defer f.start(3)()
 	file := filepath.Join(t.TempDir(), "states.jsonl")
 	for function, want := range map[string]int64{ // 1,000 were counted, or wait

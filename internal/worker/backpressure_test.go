@@ -136,8 +136,7 @@ func spread(_ context.Context, call *callOf, r *reply) error {
 
 // One record makes 10,000 messages over two levels on two workers, and none of them can be done yet: they must go to
 // the disk, not to the heap. Then each is done once, in the order in which its sender sent, and nothing is left.
-func TestAStormOverTwoWorkersGoesToDisk(t *testing.T) {
-	t.Parallel()
+func TestAStormOverTwoWorkersGoesToDisk(t *testing.T) { // alone, see sideBySide
 	bothProtocols(t, func(t *testing.T, version string) {
 		const budget = 400 << 10
 		text := limited(fmt.Sprintf("readBudget: %d bytes, inputsPerAddress: 60, transactionEffects: 1000, recordsPerSource: 200", budget))

@@ -124,10 +124,7 @@ func TestUnknownOutcomeThatWasACommit(t *testing.T) {
 		s, x := idIn(0, 2, 0), idIn(1, 2, 0)
 		l.up()
 		l.settled()
-		var asked atomic.Int64
-		l.network.loseEnd.Store(true)
-		l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError,
-			When: func(kmsg.Request) bool { return asked.Add(1) > 1 }})
+		l.hideNextCommit()
 		l.put("in", 0, s, ">"+x+":m")
 		l.expect(s, "1:>"+x+":m")
 		l.expect(x, "1:m")
@@ -393,4 +390,18 @@ func TestACleanStopCommitsWhatIsAppliedAndWaitsForNoFunction(t *testing.T) {
 		l.expect("X", "1:x0")
 		l.expect("Y", "1:y0", "2:y1")
 	})
+}
+
+// hideNextCommit lets the next transaction commit without its worker hearing of it: the answer is lost, and the request that is repeated
+// fails. The connections break once the broker has the request, which it might otherwise never read.
+func (l *lab) hideNextCommit() {
+	var asked atomic.Int64
+	network := l.network
+	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError, When: func(kmsg.Request) bool {
+		first := asked.Add(1) == 1
+		if first {
+			network.breakAll()
+		}
+		return !first
+	}})
 }

@@ -232,11 +232,9 @@ func TestAChangeThatMayBeCommittedIsNotCalledUnwritten(t *testing.T) {
 	l.up()
 	l.operator("J", control.Change{Action: control.ActionPause}) // the audit topic is there from now on
 	l.settled()
-	var asked atomic.Int64
 	var held atomic.Bool
 	held.Store(true)
-	l.network.loseEnd.Store(true)
-	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError, When: func(kmsg.Request) bool { return asked.Add(1) > 1 }})
+	l.hideNextCommit()
 	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: "app", Err: kerr.UnstableOffsetCommit, Count: -1, When: func(kmsg.Request) bool { return held.Load() }})
 	_, err := l.order("K", control.Change{Action: control.ActionSend, Type: "test/in", Value: []byte("a")})
 	held.Store(false)

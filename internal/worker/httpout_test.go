@@ -301,9 +301,8 @@ func TestAnEgressIsPausedWhileTheWorkerRuns(t *testing.T) {
 }
 
 // An answer that cannot be packed small enough for the application's topics would abort each transaction that has it.
-func TestAnAnswerThatTheTopicsCannotTakeIsToldWithoutItsBody(t *testing.T) {
-	t.Parallel()
-	body := make([]byte, 3<<20)
+func TestAnAnswerThatTheTopicsCannotTakeIsToldWithoutItsBody(t *testing.T) { // alone, see sideBySide
+	body := make([]byte, 5<<18) // a quarter more than the topics take
 	_, _ = rand.Read(body)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
 	defer server.Close()

@@ -281,20 +281,22 @@ func (l *lab) killAndWipe() {
 	l.disk = vfs.NewCrashableMem()
 }
 
-// until polls a condition for which there is no event.
+// until polls a condition for which there is no event. A look may gather all metrics or read a topic, so the pause after it grows with
+// the time that it took: else each test that waits would keep a processor from the workers.
 func (l *lab) until(what string, is func() bool) {
 	l.t.Helper()
 	deadline := time.NewTimer(patience)
 	defer deadline.Stop()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !is() {
+	for looked := time.Now(); !is(); looked = time.Now() {
 		select {
 		case err := <-l.ended:
 			l.worker = nil
 			l.t.Fatalf("waiting until %s: the worker ended: %v", what, err)
-		case <-tick.C:
+		case <-time.After(min(2*time.Millisecond+4*time.Since(looked), 100*time.Millisecond)):
 		case <-deadline.C:
+			if is() {
+				return
+			}
 			l.openTransactions()
 			l.t.Fatalf("it did not come that %s", what)
 		}

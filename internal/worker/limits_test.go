@@ -92,8 +92,7 @@ func TestAHungAddressWithManyInputsDoesNotStopReading(t *testing.T) {
 // One record makes 300 messages and each of those 300 more: 90,000 messages from 301 answers. Each is processed
 // once, and no transaction is larger than its limit by more than one answer, though commits are slow, so that
 // answers come faster than they are committed.
-func TestAFanOutStormStaysInBoundedTransactions(t *testing.T) {
-	t.Parallel()
+func TestAFanOutStormStaysInBoundedTransactions(t *testing.T) { // alone, see sideBySide
 	text := replaced("  id: app", "  id: app\n  limits: {transactionEffects: 3000}")
 	l := newLab(t, setting{partitions: 2, module: text}, storm)
 	l.cluster.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -149,8 +148,7 @@ func storm(_ context.Context, call *callOf, r *reply) error {
 
 // The records of an ingress belong to another partition than they lie in, and a commit takes long. What crosses is
 // collected for the next transaction; that must hold back reading too, not only answers, or it has no bound in bytes.
-func TestCrossingRecordsStayInBoundedTransactions(t *testing.T) {
-	t.Parallel()
+func TestCrossingRecordsStayInBoundedTransactions(t *testing.T) { // alone, see sideBySide
 	text := replaced("  id: app", "  id: app\n  limits: {transactionEffects: 3000}")
 	l := newLab(t, setting{partitions: 2, module: text}, echo)
 	l.up()

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Four at once, on any machine: more of them find the processors busy, and miss the times that they wait for.
+// Four at once, on any machine: more of them find the processors busy, and miss the times that they wait for. Tests that keep all
+// processors busy by themselves are not parallel: each request of a test beside them would queue behind their goroutines.
 const sideBySide = "4"
 
 func TestMain(m *testing.M) {
