@@ -8,6 +8,9 @@ VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev
 RACE := $(shell command -v cc >/dev/null 2>&1 && echo -race)
 OUTER := ^github.com/statefun-kafka/statefun-kafka/(test|examples)(/|$$)
 
+# These start no goroutine and use no lock, and neither do their tests: the race detector would only make them several times as slow.
+SEQUENTIAL := /(module|internal/task|internal/protocol|internal/protocol/values)$$
+
 # With -trimpath the build cache knows a package again wherever its sources lie: those of another clone, and of the released versions that
 # tests build. Without tables for debuggers the linker takes half the time, and most packages of tests link the worker's program.
 FLAGS := -trimpath -ldflags=-w
@@ -45,7 +48,8 @@ check: ## formatting, go vet and the project's own rules
 # The worker's tests take longest and wait most of the time: they begin first, and all others run beside them. check has vetted all
 # packages with their tests, so that go test need not do it again for each way in which it compiles them.
 unit: ## the engine's tests, under the race detector
-	$(GO) test -vet=off $(RACE) -timeout 30m ./internal/worker $$($(GO) list ./... | grep -vE '$(OUTER)|/internal/lint$$')
+	$(GO) test -vet=off $(RACE) -timeout 30m ./internal/worker $$($(GO) list ./... | grep -vE '$(OUTER)|$(SEQUENTIAL)|/internal/lint$$')
+	$(GO) test -vet=off $$($(GO) list ./... | grep -E '$(SEQUENTIAL)')
 
 # Most of these packages run whole brokers and wait half of the time, so two of them run at once, the longest first. What measures speed runs
 # alone. Never from the cache, which does not know of the program that they build.
