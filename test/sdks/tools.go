@@ -83,7 +83,7 @@ func (i *installer) interpreterOf(version string, packages []string) (string, er
 		err = exec.CommandContext(i.ctx, python, "-c", "").Run() // some managers of versions have a script for what is not there
 	}
 	if err != nil {
-		if err := need("micromamba", "installs Python "+version+", which is not on this machine"); err != nil {
+		if err := need("micromamba", "installs python"+version+", which is not on this machine"); err != nil {
 			return "", err
 		}
 		folder, err := i.folder("python"+version, version, func(folder string) error {
