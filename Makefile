@@ -64,13 +64,13 @@ outer: ## the tests with processes: embedded broker, Kafka 4.4, 4.1 and 3.9, off
 brokers:
 	$(GO) test -vet=off -count=1 -p 2 -timeout 40m -skip '$(SPEED)' $(LONGEST) $$($(GO) list ./... | grep -E '$(OUTER)' | grep -v '/test/conformance$$')
 
-# Its calls must end soon, and it waits most of the time: the other two modules, which lint vets, get one processor meanwhile.
+# Its calls must end soon, and it waits most of the time: the other two modules, which lint vets, get what it leaves of one processor.
 conformance:
 	$(GO) test -vet=off -count=1 -timeout 20m ./test/conformance
 
 modules:
-	GOMAXPROCS=1 $(GO) -C release test -vet=off -count=1 ./...
-	GOMAXPROCS=1 $(GO) -C test/chart test -vet=off -count=1 ./...
+	GOMAXPROCS=1 nice $(GO) -C release test -timeout 30m -vet=off -count=1 ./...
+	GOMAXPROCS=1 nice $(GO) -C test/chart test -vet=off -count=1 ./...
 
 chart: ## write what is made from the Helm chart: its table of values, and plain manifests
 	$(GO) -C test/chart run .

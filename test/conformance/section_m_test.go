@@ -41,7 +41,8 @@ func everyMetricIsShown(l *lab) {
 	l.answer("g", func(call) reply { return broken() })
 	l.start(application("brokers: 127.0.0.1:"+port), endpoint(l.fn("f"), l.url()), endpoint(l.fn("g"), l.url(), append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, shortCall...)...)...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out"),
-		far.Replace(egress("far/out")), far.Replace(ingress("far/in", route{second, []string{l.f()}})))
+		far.Replace(egress("far/out")), far.Replace(ingress("far/in", route{second, []string{l.f()}})),
+		"kind: statefun-kafka.v1/registry\nspec: {url: \"http://registry.invalid\"}\n") // nobody asks it
 	l.produce(&kgo.Record{Topic: l.in(), Value: []byte("no key")}, &kgo.Record{Topic: second, Key: []byte("x"), Value: []byte("from afar")})
 	l.send("x", "one")
 	l.written(4)
