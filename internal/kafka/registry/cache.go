@@ -69,12 +69,12 @@ type entry struct {
 func (c *Client) entryLocked(k key) *entry {
 	if at := c.entries[k]; at != nil {
 		c.recent.MoveToFront(at)
-		return at.Value.(*entry) //nolint:errcheck // the list has nothing else
+		return at.Value.(*entry)
 	}
 	e := &entry{key: k}
 	c.entries[k] = c.recent.PushFront(e)
 	if len(c.entries) > cached {
-		delete(c.entries, c.recent.Remove(c.recent.Back()).(*entry).key) //nolint:errcheck // the list has nothing else
+		delete(c.entries, c.recent.Remove(c.recent.Back()).(*entry).key)
 	}
 	c.options.Metrics.schemas.WithLabelValues(c.id).Set(float64(len(c.entries)))
 	return e
@@ -167,7 +167,7 @@ func (c *Client) noteLocked(e *entry, got answer, err error) {
 // in turn that it is back and that it is gone.
 func (c *Client) failingLocked() bool {
 	for at := c.recent.Front(); at != nil; at = at.Next() {
-		if e := at.Value.(*entry); e.failure != nil && time.Since(e.next) < requestTimeout { //nolint:errcheck // the list has nothing else
+		if e := at.Value.(*entry); e.failure != nil && time.Since(e.next) < requestTimeout {
 			return true
 		}
 	}
