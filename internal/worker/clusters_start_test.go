@@ -148,8 +148,7 @@ func TestAStartThatAnotherClusterRefusesMakesTheWorkerUnready(t *testing.T) {
 
 // The application's topics are made without a look at another cluster. That its records may not fit is said at the start;
 // one that does not is a dead letter, which names the source, once the dead-letter topic takes it.
-func TestARecordOfAnotherClusterThatIsTooLargeIsADeadLetter(t *testing.T) {
-	t.Parallel()
+func TestARecordOfAnotherClusterThatIsTooLargeIsADeadLetter(t *testing.T) { // alone, see sideBySide
 	a := newAway(t)
 	l := twoClusters(t, a, awayModule(a.address(), "", earliest), "", echo)
 	l.up()

@@ -24,8 +24,7 @@ func wideEgress() string {
 
 // A record of 3 MiB came compressed: it is a message, becomes a state and an egress record, and all that is small goes on
 // beside it.
-func TestARecordThatFitsCompressedGoesAllTheWay(t *testing.T) {
-	t.Parallel()
+func TestARecordThatFitsCompressedGoesAllTheWay(t *testing.T) { // alone, see sideBySide
 	large := strings.Repeat(`{"order":17,"status":"paid"},`, 3<<20/29)
 	l := newLab(t, setting{partitions: 1, module: wideEgress()}, func(ctx context.Context, call *callOf, r *reply) error {
 		if call.target.ID != "large" {
@@ -54,8 +53,7 @@ func TestARecordThatFitsCompressedGoesAllTheWay(t *testing.T) {
 }
 
 // A record fits no topic, compressed or not: its dead letter says where it lies, and the partition's position passes it.
-func TestARecordThatFitsNowhereIsADeadLetterWithoutItsValue(t *testing.T) {
-	t.Parallel()
+func TestARecordThatFitsNowhereIsADeadLetterWithoutItsValue(t *testing.T) { // alone, see sideBySide
 	l := newLab(t, setting{partitions: 1}, echo)
 	l.up()
 	l.reconnect(kgo.ProducerBatchMaxBytes(16 << 20))
@@ -63,7 +61,7 @@ func TestARecordThatFitsNowhereIsADeadLetterWithoutItsValue(t *testing.T) {
 	if _, err := l.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "max.message.bytes", Value: &bytes}}, "in"); err != nil {
 		t.Fatal(err)
 	}
-	l.put("in", 0, "large", noise(3<<20))
+	l.put("in", 0, "large", noise(5<<18)) // a quarter more than they take
 	l.put("in", 0, "X", "r1")
 	l.expect("X", "1:r1")
 	l.until("the position passes the record", func() bool { return l.groupOffset("in", 0) >= 2 })
@@ -72,7 +70,7 @@ func TestARecordThatFitsNowhereIsADeadLetterWithoutItsValue(t *testing.T) {
 		t.Fatalf("%d dead letters", len(dead))
 	}
 	headers := shownHeaders(dead[0].Headers)
-	for _, want := range []string{"reason=too-large", "topic=in", "offset=0", "value-bytes=3145728"} {
+	for _, want := range []string{"reason=too-large", "topic=in", "offset=0", "value-bytes=1310720"} {
 		if !strings.Contains(headers, want) {
 			t.Errorf("the headers %s lack %q", headers, want)
 		}
@@ -80,8 +78,7 @@ func TestARecordThatFitsNowhereIsADeadLetterWithoutItsValue(t *testing.T) {
 }
 
 // The limit of the topics is raised, as the error of a state asks that has grown over it. Neither the state nor a large record needs a restart.
-func TestARaisedLimitIsNoticed(t *testing.T) {
-	t.Parallel()
+func TestARaisedLimitIsNoticed(t *testing.T) { // alone, see sideBySide
 	l := newLab(t, setting{partitions: 1}, func(_ context.Context, call *callOf, r *reply) error {
 		if call.target.ID == "grows" {
 			r.set("count", noise(1_200_000))

@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// Four at once, on any machine: more of them find the processors busy, and miss the times that they wait for. Tests that keep all
-// processors busy by themselves are not parallel: each request of a test beside them would queue behind their goroutines.
-const sideBySide = "4"
+// Three at once, on any machine: more of them find the processors busy, and miss the times that they wait for. Tests that keep all
+// processors busy by themselves are not parallel: each request of a test beside them would queue behind their goroutines. Nor are those
+// that compress megabytes, which takes a processor for seconds under the race detector.
+const sideBySide = "3"
 
 func TestMain(m *testing.M) {
 	flag.Parse()

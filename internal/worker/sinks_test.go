@@ -381,8 +381,7 @@ func TestSinksOfTheModuleAndOfTheProgramAreTheSame(t *testing.T) {
 	}
 }
 
-func TestAMessageThatTheChangelogCannotTakeIsRefused(t *testing.T) {
-	t.Parallel()
+func TestAMessageThatTheChangelogCannotTakeIsRefused(t *testing.T) { // alone, see sideBySide
 	l, _ := sinking(t, setting{partitions: 1, module: endpointWith("onFailure: skip")}, func(_ context.Context, _ *callOf, r *reply) error {
 		r.value(testSink, "test/alarm", noise(2<<20))
 		return nil
