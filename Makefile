@@ -28,7 +28,7 @@ build: ## build the static binary bin/statefun-kafka
 release: ## build archives, packages, image and checksums into dist/: VERSION=v1.2.3, else that of the git tag; SIGNING_KEY=FILE signs
 	$(GO) -C release run . $(if $(filter command line environment,$(origin VERSION)),-version $(VERSION)) $(if $(SIGNING_KEY),-key $(abspath $(SIGNING_KEY)))
 
-test: setup check unit outer ## all set-up and all tests (25 minutes on 2 cores)
+test: setup check unit outer ## all set-up and all tests (20 to 40 minutes on 2 cores)
 
 setup: ## download the modules, the jars of all Kafka versions, a schema registry, the SDKs, a browser, and Prometheus
 	@test "$$(git rev-parse --is-shallow-repository)" != true || git fetch --unshallow # a test runs an older version
