@@ -91,7 +91,9 @@ func conform(t *testing.T, broker string, shares bool, sections []section) {
 
 // run gives a case its lab and runs it.
 func (b *bench) run(t *testing.T, c *Case, cases []Case) {
-	t.Parallel()
+	if !c.Quiet {
+		t.Parallel()
+	}
 	b.ran.Add(1)
 	if c.Run == nil {
 		return // shown by another suite alone

@@ -10,7 +10,7 @@ import (
 func sectionXFaults() []Case {
 	return []Case{
 		{ID: "X12", Shows: "a 3.x function that answers by the 2.x protocol is rejected", Endpoint: deadLetterPolicy, Run: answerOfTheOtherGeneration},
-		{ID: "X13", Shows: "a function with 20,000 states does not delay other functions", Alone: true, Run: twentyThousandStates},
+		{ID: "X13", Shows: "a function with 20,000 states does not delay other functions", Alone: true, Quiet: true, Run: twentyThousandStates},
 		{ID: "X14", Shows: "log lines have a largest length, whatever names a function uses", Alone: true, Run: shortLines},
 		{ID: "X15", Shows: "passwords in URLs and properties are in no log line and no dead letter", Alone: true, Run: secretsStaySecret},
 		{ID: "X16", Shows: "a function sends to 3,000 functions of one namespace: all are called, and 1,024 have their own metrics", Alone: true, Run: manyFunctions},
