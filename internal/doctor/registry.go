@@ -168,7 +168,7 @@ func registriesReachable(f *Facts) (list []verdict) {
 		for _, u := range r.URLs {
 			switch {
 			case u.Error == "":
-				list = append(list, ok("%s answers, and lets the workers in", u.URL).of(name))
+				list = append(list, ok("%s answers", u.URL).of(name)) // which proves no right to any schema
 			case r.answers():
 				list = append(list, warning("correct its url, or start it there; until then the other URLs are used", "%s: %s", u.URL, u.Error).of(name))
 			default:
