@@ -54,3 +54,13 @@ func IsReserved(key string) bool {
 	}
 	return false
 }
+
+// Header is the value of the last header with a name, which is the one that counts in Kafka; nil if there is none.
+func Header(headers []kgo.RecordHeader, name string) (value []byte) {
+	for i := range headers {
+		if headers[i].Key == name {
+			value = headers[i].Value
+		}
+	}
+	return value
+}

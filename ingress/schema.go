@@ -34,13 +34,7 @@ func (d *Decoder) schemaOf(side *schemaSide, r *kgo.Record, data []byte) (*known
 	if d.schemas == nil {
 		return nil, nil, errors.New("the format registry needs a schema registry")
 	}
-	var header []byte
-	for i := range r.Headers {
-		if r.Headers[i].Key == side.header {
-			header = r.Headers[i].Value
-		}
-	}
-	id, rest, err := schemas.Split(data, header)
+	id, rest, err := schemas.Split(data, Header(r.Headers, side.header))
 	if errors.Is(err, schemas.ErrNoPrefix) {
 		err = fmt.Errorf("%w: %s", err, withoutPrefix(r))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -259,7 +260,7 @@ func (s *schemaReader) key(r *kgo.Record) registry.Shown {
 	if r.Key == nil || s.source == nil || !declared && (!s.guess || s.format.Key != "") {
 		return registry.Shown{}
 	}
-	shown := registry.ShowKey(s.source, r.Key, headerOf(r.Headers, schemas.KeyHeader))
+	shown := registry.ShowKey(s.source, r.Key, ingress.Header(r.Headers, schemas.KeyHeader))
 	if !declared {
 		return guessed(shown, r.Key)
 	}
@@ -268,7 +269,7 @@ func (s *schemaReader) key(r *kgo.Record) registry.Shown {
 
 // value is zero for a value that is not decoded.
 func (s *schemaReader) value(r *kgo.Record) registry.Shown {
-	header := headerOf(r.Headers, schemas.ValueHeader)
+	header := ingress.Header(r.Headers, schemas.ValueHeader)
 	id, _, err := schemas.Split(r.Value, header)
 	switch {
 	case r.Value == nil:
@@ -291,14 +292,4 @@ func guessed(shown registry.Shown, data []byte) registry.Shown {
 		return registry.Shown{}
 	}
 	return shown
-}
-
-// headerOf is the value of the last header with a name, nil if there is none.
-func headerOf(headers []kgo.RecordHeader, name string) (value []byte) {
-	for _, h := range headers {
-		if h.Key == name {
-			value = h.Value
-		}
-	}
-	return value
 }

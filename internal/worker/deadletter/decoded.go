@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
@@ -19,7 +20,7 @@ const schemaGrace = 100 * time.Millisecond
 // untilPageIsDue bounds the wait for all schemas of a page together.
 func untilPageIsDue(ctx context.Context, q *control.LetterQuery) (context.Context, context.CancelFunc) {
 	if q.Until.IsZero() {
-		return context.WithTimeout(ctx, schemaPatience)
+		return context.WithTimeout(ctx, registry.ShowPatience)
 	}
 	return context.WithDeadline(ctx, q.Until.Add(schemaGrace))
 }
@@ -34,7 +35,7 @@ func (l *Letters) schemasOf(ctx context.Context, letter *Letter) (module.Format,
 		for j := range in.Topics {
 			t := &in.Topics[j]
 			if client := l.Registries[t.Registry]; client != nil && in.SourceName(t.Topic) == letter.Origin.Topic {
-				return t.Format, client.Waiting(ctx, schemaPatience)
+				return t.Format, client.Waiting(ctx, registry.ShowPatience)
 			}
 		}
 	}
@@ -50,10 +51,10 @@ func (l *Letters) decode(ctx context.Context, letter *Letter, room bool) *contro
 	}
 	var key, value registry.Shown
 	if format.Key == module.KeyRegistry && letter.Record.Key != nil {
-		key = registry.ShowKey(source, letter.Record.Key, letter.header(schemas.KeyHeader))
+		key = registry.ShowKey(source, letter.Record.Key, ingress.Header(letter.Headers, schemas.KeyHeader))
 	}
 	if format.Value == module.ValueRegistry && letter.Record.Value != nil && letter.LeftOut == 0 && room {
-		value = registry.ShowValue(source, letter.Record.Value, letter.header(schemas.ValueHeader))
+		value = registry.ShowValue(source, letter.Record.Value, ingress.Header(letter.Headers, schemas.ValueHeader))
 	}
 	if key.Schema == "" && value.Schema == "" {
 		return nil
@@ -83,19 +84,9 @@ func (l *Letters) hasPrefix(ctx context.Context, letter *Letter, prefix string) 
 	if format.Key != module.KeyRegistry {
 		return false, nil
 	}
-	key := registry.ShowKey(source, letter.Record.Key, letter.header(schemas.KeyHeader))
+	key := registry.ShowKey(source, letter.Record.Key, ingress.Header(letter.Headers, schemas.KeyHeader))
 	if errors.Is(key.Err, schemas.ErrPending) {
 		return false, fmt.Errorf("keys cannot be compared with the prefix now, try again later: %w", key.Err)
 	}
 	return strings.HasPrefix(key.Text, prefix), nil
-}
-
-// header is the value of the record's last header with a name, nil if there is none.
-func (l *Letter) header(name string) (value []byte) {
-	for _, h := range l.Headers {
-		if h.Key == name {
-			value = h.Value
-		}
-	}
-	return value
 }

@@ -4,20 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
-
-// schemaPatience is how long an operator waits for a schema registry.
-const schemaPatience = 2 * time.Second
 
 // messagesOf are what a letter becomes when it is replayed.
 func (l *Letters) messagesOf(ctx context.Context, letter *Letter) (messages []protocol.Envelope, err error) {
@@ -112,7 +109,7 @@ func (l *Letters) decoderOf(ctx context.Context, from *task.Origin, r *kgo.Recor
 				d.RouteBy(l.Routes[in.ID])
 			}
 			if client := l.Registries[in.Topics[j].Registry]; client != nil {
-				d.UseSchemas(client.Waiting(ctx, schemaPatience))
+				d.UseSchemas(client.Waiting(ctx, registry.ShowPatience))
 			}
 			return d
 		}
