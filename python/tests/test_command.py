@@ -1,6 +1,7 @@
 """The command, as a user starts it. A script plays the runtime."""
 
 import asyncio
+import http.client
 import os
 import re
 import signal
@@ -31,10 +32,10 @@ async def cart(ctx: sf.Context, message: str) -> None:
 """
 
 RUNTIME = """#!/bin/sh
+trap 'echo stopped; exit 0' TERM
 echo "runtime $*"
 [ "$1" = dev ] || exit 7
 cat "$3"
-trap 'echo stopped; exit 0' TERM
 while :; do sleep 0.05; done
 """
 
@@ -205,6 +206,20 @@ def test_dev_loads_functions_again_when_they_are_saved(folder):
     assert command.output.endswith("stopped\n")
 
 
+def test_old_functions_answer_no_more_when_the_new_ones_are_said_to_be_in_use(folder):
+    command = Command("dev", "cart.py")
+    kept = http.client.HTTPConnection(command.wait_for(r"urlPathTemplate: http://([^/]+)")[1], timeout=10)
+    kept.request("GET", "/")
+    assert b"shop/cart" in kept.getresponse().read()
+    (folder / "cart.py").write_text(FUNCTIONS.replace("def cart", "def basket"))
+    command.wait_for("the new functions are in use")
+    kept.request("GET", "/")
+    with pytest.raises(ConnectionError):
+        kept.getresponse()
+    kept.close()
+    assert command.stop() == 0
+
+
 def test_dev_watches_a_file_outside_the_current_folder(folder, monkeypatch):
     monkeypatch.chdir(folder / "bin")
     command = Command("dev", "../cart.py")
@@ -306,7 +321,7 @@ def test_dev_notices_a_file_that_is_saved_while_it_is_loaded(folder):
         url = command.wait_for(r"urlPathTemplate: (\S+)")[1]
         later = FUNCTIONS.replace("def cart", "def basket")
         (folder / "cart.py").write_text(f"{FUNCTIONS}\nimport pathlib\npathlib.Path(__file__).write_text({later!r})\n")
-        command.wait_for("(?s)(new functions are in use.*){2}")
+        command.wait_for("the new functions are in use")  # which is not said of the version in between
         assert "shop/basket\n" in ask(url)
     finally:
         command.stop()

@@ -105,6 +105,10 @@ class Pool:
                 self._keep(worker.end())
         return True
 
+    def is_replaced(self) -> bool:
+        """Whether the new processes alone serve. Until an old one has ended, each of its connections takes one more request."""
+        return bool(self._workers) and not self._replaced
+
     async def accept(self, listener: socket.socket) -> None:
         """Hands out connections for ever."""
         listener.setblocking(False)

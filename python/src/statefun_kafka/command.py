@@ -211,16 +211,19 @@ async def _develop(target: str, port: int | None, flags: list[str]) -> int:
 
 async def _reload(pool: Pool, files: dict[str, int]) -> None:
     """Replaces the functions whenever a file of theirs was saved."""
+    loaded = ""  # the files of the last save, until its functions are said to be in use
     while True:
         await asyncio.sleep(0.2)
         changed = [name for name, saved in files.items() if _saved(name) not in (saved, 0)]
         if not changed:
+            if loaded and pool.is_replaced():
+                log.info("%s was saved: the new functions are in use", loaded)
+                loaded = ""
             continue
         files.update({name: _saved(name) for name in changed})
         names = ", ".join(Path(name).name for name in changed)
-        if await pool.replace():
-            log.info("%s was saved: the new functions are in use", names)
-        else:
+        loaded = names if await pool.replace() else ""
+        if not loaded:
             log.error("%s was saved, but cannot be loaded: the old functions go on", names)
 
 
