@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -254,6 +255,20 @@ func (c *cluster) alterTopic(t *testing.T, name, setting, value string) {
 	}
 	if err != nil {
 		t.Fatalf("set %s of topic %s: %v", setting, name, err)
+	}
+	c.awaitChanges(t)
+}
+
+// marks numbers the topics of awaitChanges.
+var marks atomic.Int64
+
+// awaitChanges waits until the broker acts on the settings and rights that were changed before. Kafka's controller answers before the broker has heard of
+// a change, and the broker shows one before its logs have it. But it works through its news in order: it is done with all that came with one new topic
+// when it shows the next.
+func (c *cluster) awaitChanges(t *testing.T) {
+	t.Helper()
+	for range 2 {
+		c.createTopic(t, fmt.Sprint("mark-", marks.Add(1)), 1)
 	}
 }
 

@@ -111,4 +111,5 @@ func (c *cluster) grant(t *testing.T, application string) {
 			}
 		}
 	}
+	c.awaitChanges(t)
 }

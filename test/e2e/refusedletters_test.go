@@ -42,6 +42,7 @@ func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	if _, err := c.admin.DeleteTopic(context.Background(), topic); err != nil {
 		t.Fatal(err)
 	}
+	c.awaitChanges(t) // else the broker may still take letters, and delete them with the topic
 	among(5)
 	await(t, 30*time.Second, "the topic to be there again", func() bool { return c.usable(topic, 1) })
 	dead := c.read(t, topic)

@@ -79,6 +79,7 @@ func (c *cluster) deny(t *testing.T, topic string, right kadm.ACLOperation) {
 			t.Fatalf("set the rights to topic %s: %v", topic, err)
 		}
 	}
+	c.awaitChanges(t)
 }
 
 // allow takes back all that was said about a topic.
@@ -90,4 +91,5 @@ func (c *cluster) allow(t *testing.T, topic string) {
 	if _, err := c.admin.DeleteACLs(ctx, rules); err != nil {
 		t.Fatalf("take back the rights to topic %s: %v", topic, err)
 	}
+	c.awaitChanges(t)
 }
