@@ -71,7 +71,8 @@ func (c *call) run(parent context.Context) ([]byte, error) {
 		if err := parent.Err(); err != nil {
 			return nil, fmt.Errorf("call %s: %w", c.self, err)
 		}
-		contexts[i] = Context{parent: parent, call: c, turn: i, from: w.invocations[i]}
+		from := &w.invocations[i]
+		contexts[i] = Context{parent: parent, call: c, turn: i, caller: from.caller, argument: from.message.whole}
 		missing, err := c.handle(&contexts[i])
 		if len(missing) > 0 {
 			return appendIncomplete(w.answer[:0], missing), nil
@@ -116,7 +117,7 @@ func (c *call) invoke(ctx *Context) (err error) {
 			err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
 	}()
-	return c.function.Invoke(ctx, ctx.from.message)
+	return c.function.Invoke(ctx, c.work.invocations[ctx.turn].message)
 }
 
 // cell finds the state of a spec, and asks for it when it has not come.

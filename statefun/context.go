@@ -16,8 +16,10 @@ import (
 type Context struct {
 	parent context.Context
 	call   *call
-	turn   int        // the place of its message in the batch
-	from   invocation // a copy: the call's memory is used again
+	turn   int // the place of its message in the batch
+
+	// Views of the request, taken apart again by who asks: each message has a Context, and few functions do.
+	caller, argument []byte
 }
 
 // Errors that a function may want to tell apart.
@@ -42,10 +44,10 @@ func (ctx *Context) Self() Address { return ctx.call.self }
 
 // Caller is the instance that sent the message; there is none when it came from an ingress.
 func (ctx *Context) Caller() (caller Address, present bool) {
-	if !ctx.from.hasCaller {
+	c, present := parseCaller(ctx.caller)
+	if !present {
 		return Address{}, false
 	}
-	c := ctx.from.caller
 	return Address{Type: TypeName(string(c.namespace) + "/" + string(c.name)), ID: string(c.id)}, true
 }
 
@@ -53,7 +55,7 @@ func (ctx *Context) Caller() (caller Address, present bool) {
 // request that is repeated. It is empty unless the ingress forwards headers. That of a record is the function with the record's topic,
 // partition and offset, so it is unique for as long as the topic exists.
 func (ctx *Context) MessageID() string {
-	m := ctx.from.message
+	m, _ := parseMessage(ctx.argument) // it has been read before
 	for h := range m.metadata() {
 		if h.Key == idHeader {
 			return string(h.Value)
@@ -89,14 +91,15 @@ func (ctx *Context) Reply(v TypedValue) {
 	if err == nil {
 		err = v.check()
 	}
-	if err == nil && !ctx.from.hasCaller {
+	caller, present := parseCaller(ctx.caller)
+	if err == nil && !present {
 		err = errNoCaller
 	}
 	if err != nil {
 		ctx.fail(fmt.Errorf("reply: %w", err))
 		return
 	}
-	ctx.call.work.messages = send(ctx.call.work.messages, ctx.from.caller, &v)
+	ctx.call.work.messages = send(ctx.call.work.messages, caller, &v)
 }
 
 // SendAfter sends a message to an instance after a delay, counted from the end of the call. It is kept by the
@@ -171,9 +174,6 @@ func (ctx *Context) egress(id TypeName, r EgressRecord) error {
 	w := ctx.call.work
 	v, err := r.egressValue(&w.record)
 	if err != nil {
-		return err
-	}
-	if err := v.check(); err != nil {
 		return err
 	}
 	w.egresses = egress(w.egresses, namespace, name, &v)

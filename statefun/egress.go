@@ -17,7 +17,7 @@ const (
 // An EgressRecord can be sent to an egress: a [KafkaRecord], a [KinesisRecord], or a [TypedValue] for an egress of
 // another kind.
 type EgressRecord interface {
-	// egressValue is the record as it travels; it may use the memory of scratch until the next record.
+	// egressValue is the record as it travels, or why it cannot; it may use the memory of scratch until the next record.
 	egressValue(scratch *[]byte) (TypedValue, error)
 }
 
@@ -106,7 +106,7 @@ func (r KinesisRecord) egressValue(scratch *[]byte) (TypedValue, error) {
 	return TypedValue{typename: kinesisRecordType, encoded: b}, nil
 }
 
-func (v TypedValue) egressValue(*[]byte) (TypedValue, error) { return v, nil }
+func (v TypedValue) egressValue(*[]byte) (TypedValue, error) { return v, v.check() }
 
 func checkText(what, s string) error {
 	if !utf8.ValidString(s) {

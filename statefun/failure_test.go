@@ -37,6 +37,7 @@ func TestAnEffectThatCannotBeFailsTheCall(t *testing.T) {
 		"cancelling an empty token":    {func(ctx *statefun.Context) { ctx.Cancel("") }, "token is empty"},
 		"cancelling \\xff":             {func(ctx *statefun.Context) { ctx.Cancel("\xff") }, "token is not UTF-8"},
 		"an egress without namespace":  {func(ctx *statefun.Context) { ctx.Egress("e", text) }, "not of the form"},
+		"an empty value to an egress":  {func(ctx *statefun.Context) { ctx.Egress("a/e", statefun.TypedValue{}) }, "empty TypedValue"},
 		"a nil record":                 {func(ctx *statefun.Context) { ctx.Egress("a/e", nil) }, "record is nil"},
 		"a record without a topic":     {func(ctx *statefun.Context) { ctx.Egress("a/e", statefun.KafkaRecord{Value: []byte{}}) }, "needs a topic"},
 		"a tombstone":                  {func(ctx *statefun.Context) { ctx.Egress("a/e", statefun.KafkaRecord{Topic: "t"}) }, "tombstones"},

@@ -22,11 +22,17 @@ type request struct {
 	invocations []invocation
 }
 
-// An invocation is one message of the batch. Of one that came from an ingress the caller is not there.
+// An invocation is one message of the batch.
 type invocation struct {
-	caller    wireAddress[[]byte]
-	hasCaller bool
-	message   Message
+	caller  []byte // an encoded address; of a message that came from an ingress there is none
+	message Message
+}
+
+// parseCaller reads the caller of an invocation that was parsed without a fault. An address without any part means nobody; some runtimes
+// send it instead of none.
+func parseCaller(b []byte) (caller wireAddress[[]byte], present bool) {
+	caller, _ = parseAddress(b)
+	return caller, len(caller.namespace)+len(caller.name)+len(caller.id) > 0
 }
 
 // A cell is one state of the instance, from the moment that it comes to the moment that it goes.
@@ -147,7 +153,7 @@ func (r *request) nextCell() *cell {
 
 // parseInvocation reads an Invocation: 1 caller, 2 argument.
 func (r *request) parseInvocation(b []byte) error {
-	var caller, argument []byte
+	var argument []byte
 	var i invocation
 	for len(b) > 0 {
 		f, rest, err := nextField(b)
@@ -157,7 +163,7 @@ func (r *request) parseInvocation(b []byte) error {
 		b = rest
 		switch {
 		case f.isBytes(1):
-			caller, err = merge(caller, f.content)
+			i.caller, err = merge(i.caller, f.content)
 		case f.isBytes(2):
 			argument, err = merge(argument, f.content)
 		}
@@ -165,12 +171,10 @@ func (r *request) parseInvocation(b []byte) error {
 			return fmt.Errorf("invocation: %w", err)
 		}
 	}
-	var err error
-	if i.caller, err = parseAddress(caller); err != nil {
+	_, err := parseAddress(i.caller)
+	if err != nil {
 		return fmt.Errorf("caller: %w", err)
 	}
-	// An address without any part means nobody; some runtimes send it instead of none.
-	i.hasCaller = len(i.caller.namespace)+len(i.caller.name)+len(i.caller.id) > 0
 	if i.message, err = parseMessage(argument); err != nil {
 		return fmt.Errorf("argument: %w", err)
 	}
