@@ -1,7 +1,9 @@
 package ingress
 
 import (
+	"cmp"
 	"runtime/debug"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,33 +20,53 @@ type Route func(r *kgo.Record, to func(target protocol.Address, argument []byte)
 // RouteBy lets route say where the records go, before the first one is decoded.
 func (d *Decoder) RouteBy(route Route) { d.route = route }
 
+// passage is one record on its way through the program's route.
+type passage struct {
+	decoder *Decoder
+	record  *kgo.Record
+	carried []protocol.KafkaHeader
+	dst     []protocol.Envelope
+	wrong   error // of the first message that is none
+
+	to func(protocol.Address, []byte) // add, bound once
+}
+
+// passages are used again: the route is given a function, and one made for each record would take four allocations.
+var passages = sync.Pool{New: func() any {
+	r := &passage{}
+	r.to = r.add
+	return r
+}}
+
 // called appends an envelope for each message that the program makes of a record.
 func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
-	before := len(dst)
-	var carried []protocol.KafkaHeader
+	before, one := len(dst), passages.Get().(*passage)
+	one.decoder, one.record, one.dst = d, r, dst
 	if d.topic.ForwardHeaders {
-		carried = metadata(r)
+		one.carried = metadata(r)
 	}
-	var wrong error // the first message that is none
-	err := d.call(r, func(target protocol.Address, argument []byte) {
-		size := protocol.SizeInvocation(nil, argument, carried...)
-		if wrong == nil {
-			wrong = d.checkMessage(target, argument, r, size)
-		}
-		if wrong == nil {
-			trace := d.trace(r, size)
-			dst = append(dst, protocol.Envelope{Target: target,
-				Invocation: protocol.AppendInvocation(trace.AppendTo(make([]byte, 0, trace.Size()+size)), nil, argument, carried...)})
-		}
-	})
-	if err == nil {
-		err = wrong
-	}
+	err := d.call(r, one.to)
+	dst, err = one.dst, cmp.Or(err, one.wrong)
+	*one = passage{to: one.to}
+	passages.Put(one)
 	if err != nil {
 		clear(dst[before:])
 		return dst[:before], err
 	}
 	return dst, nil
+}
+
+// add takes a message of the route.
+func (r *passage) add(target protocol.Address, argument []byte) {
+	size := protocol.SizeInvocation(nil, argument, r.carried...)
+	if r.wrong == nil {
+		r.wrong = r.decoder.checkMessage(target, argument, r.record, size)
+	}
+	if r.wrong == nil {
+		trace := r.decoder.trace(r.record, size)
+		r.dst = append(r.dst, protocol.Envelope{Target: target,
+			Invocation: protocol.AppendInvocation(trace.AppendTo(make([]byte, 0, trace.Size()+size)), nil, argument, r.carried...)})
+	}
 }
 
 // call calls the route. What it panics with is an error of the record, and not the end of the worker.
