@@ -23,6 +23,7 @@ func (r *reader) application(o *object) {
 		a.DeadLetter.Topic = d.checked("topic", "", CheckTopic)
 		d.done()
 	}
+	a.Recording = r.recording(o.child("recording"))
 	r.declareApplication(a)
 }
 
@@ -60,6 +61,7 @@ func (r *reader) programApplication(a Application) {
 	blame("groupProtocol", checkWord(a.GroupProtocol, groupProtocols))
 	a.Limits = a.Limits.complete()
 	a.Limits.check(blame)
+	a.Recording = a.Recording.complete(blame)
 	r.declareApplication(a)
 }
 

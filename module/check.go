@@ -132,6 +132,7 @@ func (r *reader) checkTargets() {
 		patterns = append(patterns, e.Functions.String())
 	}
 	r.checkHTTPFunctions(patterns)
+	r.checkRecorded(patterns)
 	for _, in := range r.module.Ingresses {
 		for _, t := range in.Topics {
 			r.checkTopicTargets(t, patterns)

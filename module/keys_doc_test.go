@@ -275,6 +275,9 @@ func understood(t *testing.T, kind, key, value string) string {
 			set(spec, key[:at]+other[0], other[1])
 		}
 	}
+	if strings.HasPrefix(key, "recording.") {
+		spec["recording"] = map[string]any{"functions": []string{"a/b"}}
+	}
 	if value != "" {
 		set(spec, key, value)
 	}

@@ -6,7 +6,7 @@
 // reported together, each with its file, its line and what to do.
 //
 // Where to look: load.go reads files, program.go takes what a Go program declares, rules.go says what a value may be. Each
-// document has a file: application.go with limits.go and identity.go, functions.go with transport.go, ingress.go with records.go
+// document has a file: application.go with limits.go, recording.go and identity.go, functions.go with transport.go, ingress.go with records.go
 // and format.go, egress.go, httpegress.go and httpingress.go. The formats of StateFun 2.x are in legacy*.go.
 package module
 
@@ -64,6 +64,8 @@ type Application struct {
 	GroupProtocol string
 	Limits        Limits
 	DeadLetter    DeadLetter
+	// Recording is nil when no calls are recorded.
+	Recording *Recording
 	Position
 }
 
@@ -138,6 +140,8 @@ type Endpoint struct {
 	Generation protocol.Generation
 	// States are those of the one function of a 2.x endpoint; a 3.x function tells its own.
 	States []protocol.StateSpec
+	// Canary is nil if the endpoint has none.
+	Canary *Canary
 	inPath []filling // of the URL's path, see Shown
 	Position
 }

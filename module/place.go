@@ -15,6 +15,8 @@ var children = map[string][]string{
 	"startupPosition":  {"type", "offsets", "date"},
 	"transport":        {"type", "call", "connect", "timeouts", "pool_ttl", "pool_size", "payload_max_bytes"},
 	"timeouts":         {"call", "connect", "read", "write"},
+	"canary":           {"share", "call"},
+	"recording":        {"functions", "calls", "share", "keep", "size", "rate", "mask"},
 	"meta":             {"type", "kind", "id"},
 	"endpoint":         {"meta", "spec"},
 	"function":         {"meta", "spec"},

@@ -134,6 +134,7 @@ type printedApplication struct {
 	DeadLetter      struct {
 		Topic printed `json:"topic"`
 	} `json:"deadLetter"`
+	Recording *printedRecording `json:"recording,omitempty"`
 }
 
 type printedLimits struct {
@@ -164,7 +165,7 @@ func (m *Module) printApplication() Document {
 			BatchBytes: printMemory(l.BatchBytes), OutboxRows: l.OutboxRows, Outbox: printMemory(l.OutboxBytes), StateCache: printMemory(l.StateCacheBytes),
 		},
 	}
-	spec.DeadLetter.Topic = printed(a.DeadLetter.Topic)
+	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
 	d := Document{Kind: kindApplication}
 	var notes []string
 	if len(m.Candidates) > 0 {
@@ -185,6 +186,7 @@ type printedEndpoint struct {
 	MaxAttempts         int     `json:"maxAttempts"`
 	OnFailure           printed `json:"onFailure"`
 	Transport           any     `json:"transport"`
+	Canary              any     `json:"canary,omitempty"`
 }
 
 type printedOkHTTP struct {
@@ -216,7 +218,7 @@ func (e *Endpoint) print() Document {
 	t := &e.Transport
 	spec := printedEndpoint{
 		Functions: printed(e.Functions.String()), URLPathTemplate: printed(e.Shown()),
-		MaxNumBatchRequests: e.MaxNumBatchRequests, MaxAttempts: e.MaxAttempts, OnFailure: printed(e.OnFailure),
+		MaxNumBatchRequests: e.MaxNumBatchRequests, MaxAttempts: e.MaxAttempts, OnFailure: printed(e.OnFailure), Canary: e.printCanary(),
 	}
 	if t.Kind == TransportOkHTTP {
 		spec.Transport = printedOkHTTP{printed(transportNames[t.Kind]), printedTimeouts{

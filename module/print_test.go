@@ -47,6 +47,9 @@ func meaning(m *Module) Module {
 	c.Application.Position, c.Application.Brokers = Position{}, strings.Join(m.Brokers, ",")
 	for _, e := range m.Endpoints {
 		e.Position, e.URLPathTemplate, e.inPath = Position{}, e.Shown(), nil
+		if e.Canary != nil {
+			e.Canary = &Canary{URLPathTemplate: e.CanaryEndpoint().Shown(), Share: e.Canary.Share, Call: e.Canary.Call}
+		}
 		c.Endpoints = append(c.Endpoints, e)
 	}
 	properties := func(list []Property) (texts []Property) {
