@@ -170,10 +170,11 @@ func (c *Catalog) Check(r *kgo.Record, now time.Time) Verdict {
 		return Verdict{Outcome: Refused, Refusal: why}
 	}
 	size := recordsize.Size(r)
-	if c.takesCompressedOnly(r, size, now) {
-		size = recordsize.CompressedSize(r, LargeCodec(r))
+	verdict := c.check(r, size, now)
+	if verdict.Outcome != OK && c.takesCompressedOnly(r, size, now) {
+		verdict = c.check(r, recordsize.CompressedSize(r, LargeCodec(r)), now)
 	}
-	return c.check(r, size, now)
+	return verdict
 }
 
 // takesCompressedOnly reports whether the topic of a record of that size is known, and does not take it uncompressed.

@@ -15,39 +15,39 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// Encode returns the record that a function sends, without a partition. The function gives the key as text, which the format
-// turns into bytes; an empty one means no key. The value is never absent: only WriteSchemas makes tombstones. It is a view of m.
-func Encode(m protocol.EgressMessage, format module.KeyFormat) (*kgo.Record, error) {
+// Encode makes r the record that a function sends, without a partition. The function gives the key as text, which the format
+// turns into bytes; an empty one means no key. The value is never absent: only WriteSchemas makes tombstones. Key and value are views of m.
+func Encode(r *kgo.Record, m protocol.EgressMessage, format module.KeyFormat) error {
 	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
 	if err != nil {
-		return nil, fmt.Errorf("egress %s: %w", m.Egress, err)
+		return fmt.Errorf("egress %s: %w", m.Egress, err)
 	}
 	if !protocol.IsKafkaProducerRecord(typename) {
-		return nil, fmt.Errorf("egress %s takes values of type %s, not %q: send it with the SDK's Kafka egress message",
+		return fmt.Errorf("egress %s takes values of type %s, not %q: send it with the SDK's Kafka egress message",
 			m.Egress, protocol.KafkaProducerRecordType, typename)
 	}
 	p, err := protocol.ParseKafkaProducerRecord(value)
 	if err != nil {
-		return nil, fmt.Errorf("egress %s: %w", m.Egress, err)
+		return fmt.Errorf("egress %s: %w", m.Egress, err)
 	}
 	if p.Topic == "" {
-		return nil, fmt.Errorf("egress %s: the record names no topic", m.Egress)
+		return fmt.Errorf("egress %s: the record names no topic", m.Egress)
 	}
 	if !legalTopic(p.Topic) {
-		return nil, fmt.Errorf("egress %s: %.300q is not a legal topic name: use 1 to %d letters, digits, dots, underscores and hyphens",
+		return fmt.Errorf("egress %s: %.300q is not a legal topic name: use 1 to %d letters, digits, dots, underscores and hyphens",
 			m.Egress, p.Topic, maxTopicName)
 	}
-	r := &kgo.Record{Topic: p.Topic, Value: p.Value}
+	r.Topic, r.Value = p.Topic, p.Value
 	if r.Key, err = key(p.Key, format); err != nil {
-		return nil, &Refusal{Topic: p.Topic, Reason: InvalidRecord, Detail: fmt.Errorf("egress %s: %w", m.Egress, err)}
+		return &Refusal{Topic: p.Topic, Reason: InvalidRecord, Detail: fmt.Errorf("egress %s: %w", m.Egress, err)}
 	}
 	if r.Value == nil {
 		r.Value = []byte{}
 	}
 	if err := setHeaders(r, p.Headers); err != nil {
-		return nil, fmt.Errorf("egress %s: %w", m.Egress, err)
+		return fmt.Errorf("egress %s: %w", m.Egress, err)
 	}
-	return r, nil
+	return nil
 }
 
 func key(text string, format module.KeyFormat) ([]byte, error) {

@@ -61,7 +61,7 @@ func TestAMessageBecomesARecord(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := Encode(message(protocol.KafkaProducerRecordType, test.in...), "")
+			got, err := encode(message(protocol.KafkaProducerRecordType, test.in...), "")
 			if err != nil || !reflect.DeepEqual(got, test.want) {
 				t.Errorf("%+v, %v; want %+v", got, err, test.want)
 			}
@@ -88,13 +88,13 @@ func TestAMessageThatIsNoRecordIsRefusedByName(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, err := Encode(test.in, "")
+			got, err := encode(test.in, "")
 			if err == nil || !strings.Contains(err.Error(), test.want) || !strings.Contains(err.Error(), "egress app/out") {
 				t.Errorf("%+v, %v; want an error with %q", got, err, test.want)
 			}
 		})
 	}
-	if _, err := Encode(message(right, field(3, strings.Repeat("a", 249))), ""); err != nil {
+	if _, err := encode(message(right, field(3, strings.Repeat("a", 249))), ""); err != nil {
 		t.Errorf("a topic of 249 characters: %v", err)
 	}
 }
@@ -128,7 +128,7 @@ func FuzzEncode(f *testing.F) {
 	f.Add(message(protocol.KafkaProducerRecordType, field(1, "k"), field(2, "v"), field(3, "t")).Argument)
 	f.Add(message(protocol.KafkaProducerRecordType, field(4, "")).Argument)
 	f.Fuzz(func(t *testing.T, argument []byte) {
-		r, err := Encode(protocol.EgressMessage{Argument: argument}, "")
+		r, err := encode(protocol.EgressMessage{Argument: argument}, "")
 		if err == nil && (!legalTopic(r.Topic) || r.Value == nil || r.Key != nil && len(r.Key) == 0) {
 			t.Fatalf("%+v", r)
 		}
@@ -137,7 +137,7 @@ func FuzzEncode(f *testing.F) {
 
 func TestARecordOfA2xFunctionIsTakenWhateverItsTypeURLBeginsWith(t *testing.T) {
 	for _, prefix := range []string{"type.googleapis.com", "com.googleapis", "", "a/b"} {
-		r, err := Encode(message(prefix+"/org.apache.flink.statefun.flink.io.KafkaProducerRecord", field(1, "k"), field(2, "v"), field(3, "t")), "")
+		r, err := encode(message(prefix+"/org.apache.flink.statefun.flink.io.KafkaProducerRecord", field(1, "k"), field(2, "v"), field(3, "t")), "")
 		if err != nil || string(r.Key) != "k" || string(r.Value) != "v" || r.Topic != "t" {
 			t.Errorf("%q: %+v, %v", prefix, r, err)
 		}
@@ -151,17 +151,25 @@ func TestTheKeyIsWrittenInTheFormatOfTheEgress(t *testing.T) {
 		text   string
 		want   string
 	}{{module.KeyLong, "200", "\x00\x00\x00\x00\x00\x00\x00\xc8"}, {module.KeyInt, "-1", "\xff\xff\xff\xff"}, {module.KeyHex, "00fF", "\x00\xff"}, {module.KeyText, "é", "é"}} {
-		r, err := Encode(message(right, field(1, test.text), field(3, "t")), test.format)
+		r, err := encode(message(right, field(1, test.text), field(3, "t")), test.format)
 		if err != nil || string(r.Key) != test.want {
 			t.Errorf("%s %q: %v, %v", test.format, test.text, r, err)
 		}
 	}
-	_, err := Encode(message(right, field(1, "bob"), field(3, "t")), module.KeyLong)
+	_, err := encode(message(right, field(1, "bob"), field(3, "t")), module.KeyLong)
 	var why *Refusal
 	if !errors.As(err, &why) || why.Reason != InvalidRecord || !strings.Contains(err.Error(), `"bob" is not a whole number`) || why.Fixable() {
 		t.Error(err)
 	}
-	if r, err := Encode(message(right, field(3, "t")), module.KeyLong); err != nil || r.Key != nil {
+	if r, err := encode(message(right, field(3, "t")), module.KeyLong); err != nil || r.Key != nil {
 		t.Errorf("no key became %v, %v", r, err)
 	}
+}
+
+func encode(m protocol.EgressMessage, format module.KeyFormat) (*kgo.Record, error) {
+	r := &kgo.Record{}
+	if err := Encode(r, m, format); err != nil {
+		return nil, err
+	}
+	return r, nil
 }

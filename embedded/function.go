@@ -184,6 +184,9 @@ func invoke(functions []statefun.Function, traced bool) (invoker.Function, error
 			ctx = withTrace(ctx)
 		}
 		answer, err := h.Invoke(ctx, request)
+		if err == nil {
+			return answer, nil
+		}
 		var p *statefun.PanicError
 		if errors.As(err, &p) { // the worker counts it as one, and logs its stack
 			err = &invoker.Panic{Err: err, Stack: p.Stack}

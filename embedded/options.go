@@ -74,17 +74,19 @@ type Options struct {
 	GroupProtocol string
 	// Limits bound memory and disk; of those that are 0 the default holds.
 	Limits *module.Limits
+	// Recording says which calls are kept in a topic, to be rehearsed and looked at; nil: none. Of its fields that are 0 the default holds.
+	Recording *module.Recording
 }
 
 // application makes the application document of the options; nil when none of them is set, so that a module file can have the
 // document.
 func (o *Options) application(at module.Position) *module.Application {
-	if o.Partitions == 0 && o.StandbyReplicas == 0 && o.CommitInterval == 0 && o.GroupProtocol == "" && o.Limits == nil {
+	if o.Partitions == 0 && o.StandbyReplicas == 0 && o.CommitInterval == 0 && o.GroupProtocol == "" && o.Limits == nil && o.Recording == nil {
 		return nil
 	}
 	a := &module.Application{
 		Partitions: o.Partitions, StandbyReplicas: o.StandbyReplicas, CommitInterval: o.CommitInterval,
-		GroupProtocol: o.GroupProtocol, Position: at,
+		GroupProtocol: o.GroupProtocol, Recording: o.Recording, Position: at,
 	}
 	if o.Limits != nil {
 		a.Limits = *o.Limits

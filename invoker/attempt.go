@@ -94,7 +94,7 @@ func (c *Caller) send(ctx context.Context, t *target, request []byte, now, deadl
 			now = time.Now()
 		}
 		body, failure = c.exchange(ctx, cn, t, request, now, deadline)
-		if failure == nil || !cn.reused || cn.got || failure.Kind != KindClosed {
+		if failure == nil || !cn.reused || cn.got || failure.Kind != KindClosed || t.rehearsal && !errors.Is(failure.Err, errStale) {
 			break
 		}
 		cn.close()
@@ -113,7 +113,7 @@ func (c *Caller) send(ctx context.Context, t *target, request []byte, now, deadl
 	switch {
 	case t.pool == nil:
 		cn.close()
-	case cn.keep:
+	case cn.keep && (failure == nil || !t.rehearsal): // some servers close it after a failure without saying so, which would look like the end of a process
 		t.pool.put(cn)
 	default:
 		t.pool.drop(cn)

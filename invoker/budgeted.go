@@ -36,7 +36,7 @@ func (b *budgeted) Err() error {
 	b.mu.Lock()
 	early := b.timed == nil && !b.over
 	b.mu.Unlock()
-	if early && b.Context.Err() == nil && (b.end.IsZero() || time.Now().Before(b.end)) {
+	if early && b.Context.Err() == nil && (b.end.IsZero() || time.Until(b.end) > 0) { // asked for each message, and Now would read two clocks
 		return nil
 	}
 	return b.made().Err()

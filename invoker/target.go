@@ -23,6 +23,8 @@ type destination struct {
 
 // A target is where the calls of one function type go, with everything that is the same for all of them.
 type target struct {
+	rehearsal bool // see Rehearse
+
 	at       *url.URL
 	public   *url.URL // at, without what may be a secret
 	url      string   // for errors

@@ -133,7 +133,7 @@ func (f *topicsFlags) options() topics.Options {
 	opt := topics.Options{
 		Partitions: f.partitions, Replication: f.replication,
 		// Without --create a missing ingress topic is shown as one that would be created only where it would be.
-		CreateIngress: f.createIngress, IngressPartitions: f.ingressPartitions, Audit: true,
+		CreateIngress: f.createIngress, IngressPartitions: f.ingressPartitions, Optional: true,
 	}
 	for _, t := range f.egress.list {
 		opt.Egress = append(opt.Egress, topics.Topic{Name: t.Name, Partitions: t.Partitions})

@@ -235,6 +235,11 @@ func summary(m *module.Module, warnings int) string {
 	}
 	slices.Sort(list)
 	parts := []string{fmt.Sprintf("valid: application %s on %s", m.Application.ID, strings.Join(m.Brokers, ",")), count(len(m.Endpoints), "endpoint")}
+	for i := range m.Endpoints {
+		if e := &m.Endpoints[i]; e.Canary != nil {
+			parts = append(parts, fmt.Sprintf("canary for %s of %s", e.Canary.Share, e.Functions))
+		}
+	}
 	if len(m.Ingresses) > 0 || len(m.HTTPIngresses) == 0 {
 		parts = append(parts, count(len(m.Ingresses), "ingress")+" reading "+strings.Join(slices.Compact(list), ", "))
 	}
@@ -250,6 +255,13 @@ func summary(m *module.Module, warnings int) string {
 	}
 	if len(m.HTTPEgresses) > 0 {
 		parts = append(parts, count(len(m.HTTPEgresses), "HTTP egress"))
+	}
+	if r := m.Application.Recording; r != nil {
+		var functions []string
+		for _, p := range r.Functions {
+			functions = append(functions, p.String())
+		}
+		parts = append(parts, fmt.Sprintf("recording %s calls for %s of %s", r.Calls, r.Share, strings.Join(functions, " and ")))
 	}
 	return m.Hide(strings.Join(append(parts, count(warnings, "warning")), ", "))
 }

@@ -39,7 +39,7 @@ func own(m *module.Module, id, topic string) *module.Module {
 	result := *m
 	result.Application.ID = id
 	result.Application.DeadLetter.Topic = id + "-dead-letter"
-	result.Application.StandbyReplicas = 0
+	result.Application.StandbyReplicas, result.Application.Recording = 0, nil
 	result.Candidates = nil
 	result.Ingresses = nil
 	for _, in := range m.Ingresses {

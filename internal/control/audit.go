@@ -31,6 +31,8 @@ type AuditEntry struct {
 	Token    string    `json:"token,omitempty" doc:"Token of the delayed message that was deleted"`
 	Request  string    `json:"request,omitempty" doc:"Id of the HTTP request of the address that was retried or ended"`
 
+	To *time.Time `json:"to,omitempty" doc:"The time whose state was brought back"`
+
 	Values    int              `json:"values,omitempty" doc:"How many states were imported together"`
 	Functions []FunctionValues `json:"functions,omitempty" doc:"Whose states these are. Of very many functions only some are named"`
 }
@@ -57,6 +59,7 @@ type AuditPage struct {
 var changed = map[string]string{
 	string(ActionSetState):               "wrote state %q of ",
 	string(ActionDeleteState):            "deleted state %q of ",
+	string(ActionRevert):                 "reverted the state of ",
 	string(ActionCancelTimer):            "deleted a delayed message of ",
 	string(ActionSend):                   "sent a message to ",
 	string(ActionRetry):                  "retried ",

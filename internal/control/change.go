@@ -33,6 +33,9 @@ type Change struct {
 	Abandon bool
 	// DryRun checks everything and changes nothing.
 	DryRun bool
+	// Masks selects the states whose values the caller may not see; nil: none. A revert writes them even if they are as they were: else
+	// the caller could set one, and learn from a dry run whether that was its value.
+	Masks func(name string) bool
 
 	Caller string // who asks, for the audit record
 	From   string // network address of the caller

@@ -10,6 +10,7 @@
 //	import.go    many values that are written together
 //	letter.go    dead letters: what is shown of them, and what can be done with one
 //	request.go   HTTP requests that functions have sent, and what can be done with one
+//	call.go      recorded calls, and the state at an earlier time
 //	event.go     what happens, audit.go: what operators have changed
 //	module.go    which module runs, and how it is changed
 package control
@@ -21,13 +22,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// Worker answers for one process of an application. Any goroutine may use it. Except for Application, Workers, Owner and Audit, all
-// answers are about the partitions that this process owns.
+// Worker answers for one process of an application. Any goroutine may use it. Except for Application, Workers, Owner, Audit and Calls,
+// all answers are about the partitions that this process owns.
 type Worker interface {
 	DeadLetters
 	Requests
 	Events
 	Audit
+	Past
 	Modules
 
 	// Application describes the application as a whole.

@@ -14,7 +14,7 @@ var levels = [][]string{
 	{"module", "internal/state", "internal/traces", "statefun", "internal/kafka/recordsize", "internal/kafka/schemas"}, // the last two ask no broker
 	{"ingress", "egress", "invoker", "changelog", "internal/task", "internal/control", "statefun/statefuntest"},
 	{"internal/admin", "internal/kafka", "router"},
-	{"internal/worker", "internal/transfer", "internal/doctor"},
+	{"internal/worker", "internal/transfer", "internal/doctor", "internal/rehearsal"},
 	{"embedded", "internal/benchmark"},
 	{"cmd"},
 }
@@ -132,6 +132,7 @@ var owners = []owner{
 		"internal/kafka", "internal/kafka/cluster", "internal/kafka/topics", "internal/kafka/broker", "internal/kafka/balance", "internal/kafka/recordsize",
 		"internal/kafka/transaction", "internal/worker", "internal/worker/takeover", "internal/worker/sources", "internal/worker/outbox",
 		"internal/worker/operate", "internal/worker/calls", "internal/worker/reading", "internal/worker/membership", "internal/worker/deadletter",
+		"internal/worker/recorder",
 		"internal/benchmark", "internal/transfer/offline", "internal/transfer/rescale", "internal/transfer/statefile", "internal/doctor",
 	}, "task, state, invoker, module and protocol know nothing of Kafka"},
 	{"github.com/spf13/cobra", []string{"cmd/statefun-kafka"}, "flags are the command line's"},

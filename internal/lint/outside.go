@@ -106,10 +106,12 @@ var starts = map[string]int{
 	"embedded":                    2, // the admin server and the end of appends, both of which Run waits for
 	// An operation, which Close waits for, and its changes, which it waits for itself.
 	"internal/admin/operations": 2,
-	// The wait for a client's metadata, which ends with the client at the latest.
-	"internal/kafka/transaction": 1,
+	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops.
+	"internal/kafka/transaction": 2,
 	// An attempt to get a schema, which Close waits for.
 	"internal/kafka/registry": 1,
+	// The calls in flight, which each step of a rehearsal waits for.
+	"internal/rehearsal": 1,
 	// The worker that is measured.
 	"internal/benchmark": 1,
 	// The timer that takes a silent stream of events for broken.

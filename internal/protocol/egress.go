@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -13,7 +14,8 @@ const KafkaProducerRecordType = "type.googleapis.com/io.statefun.sdk.egress.Kafk
 // A message from an ingress that forwards headers has it, and an egress takes it for the timestamp of its record.
 const TimestampKey = "statefun.kafka/timestamp"
 
-// A KafkaProducerRecord is what a function sends to a Kafka egress. Value is a view of the parsed bytes.
+// A KafkaProducerRecord is what a function sends to a Kafka egress. Key and Value are views of the parsed bytes, which must not
+// change while they are used.
 type KafkaProducerRecord struct {
 	Key, Topic string
 	Value      []byte
@@ -37,11 +39,6 @@ func ParseKafkaProducerRecord(b []byte) (KafkaProducerRecord, error) {
 }
 
 func parseKafkaProducerRecord(b []byte) (r KafkaProducerRecord, err error) {
-	n, err := count(b)
-	if err != nil {
-		return r, err
-	}
-	r.Headers = sized[KafkaHeader](n[4])
 	for len(b) > 0 {
 		var f field
 		if f, b, err = nextField(b); err != nil {
@@ -49,12 +46,18 @@ func parseKafkaProducerRecord(b []byte) (r KafkaProducerRecord, err error) {
 		}
 		switch {
 		case f.isBytes(1):
-			err = f.copyTo(&r.Key)
+			var key []byte
+			key, err = f.text()
+			r.Key = unsafe.String(unsafe.SliceData(key), len(key))
 		case f.isBytes(2):
 			r.Value = f.value
 		case f.isBytes(3):
 			err = f.copyTo(&r.Topic)
 		case f.isBytes(4):
+			if r.Headers == nil { // most records have none, and are not counted
+				n, _ := count(b) // what is wrong there is found in its turn
+				r.Headers = sized[KafkaHeader](1 + n[4])
+			}
 			err = appendParsed(&r.Headers, "header", f.value, parseKafkaHeader)
 		}
 		if err != nil {

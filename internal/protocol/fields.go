@@ -24,6 +24,16 @@ type field struct {
 
 // nextField takes the first field off b, which must not be empty.
 func nextField(b []byte) (f field, rest []byte, err error) {
+	// Nearly every field has a tag of one byte, and is length delimited with less than 16 KiB.
+	if len(b) > 2 && b[0]&0x87 == byte(protowire.BytesType) && b[0] > 7 {
+		from, size := 2, int(b[1])
+		if size >= 0x80 {
+			from, size = 3, size&0x7f|int(b[2])<<7
+		}
+		if to := from + size; size < 1<<14 && to <= len(b) {
+			return field{num: protowire.Number(b[0] >> 3), typ: protowire.BytesType, value: b[from:to:to]}, b[to:], nil
+		}
+	}
 	num, typ, n := protowire.ConsumeTag(b)
 	if n < 0 {
 		return field{}, nil, protowire.ParseError(n)

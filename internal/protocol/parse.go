@@ -146,7 +146,7 @@ func parseMutation(b []byte, m *Mutation) error {
 		m.Delete = true
 		return nil
 	case 1:
-		if m.Type, err = stateType(typeString(typename)); err != nil {
+		if m.Type, err = stateType(nameString(typename)); err != nil {
 			return fmt.Errorf("state %q: %w", m.Name, err)
 		}
 		// has_value is not looked at, as in StateFun: what is written is present.
@@ -249,7 +249,9 @@ func readDelayed(b []byte, m *DelayedMessage, cancels bool) (delay int64, err er
 		case cancels && f.isVarint(10):
 			m.Cancel = protowire.DecodeBool(f.varint)
 		case cancels && f.isBytes(11):
-			err = f.copyTo(&m.Token)
+			var token []byte
+			token, err = f.text()
+			m.Token = string(token)
 		}
 		if err != nil {
 			return 0, err
@@ -368,13 +370,13 @@ func (s *StateSpec) expire(b []byte) error {
 	return nil
 }
 
-// copyTo copies a text field out of the body.
+// copyTo copies a name out of the body.
 func (f field) copyTo(s *string) error {
 	b, err := f.text()
 	if err != nil {
 		return err
 	}
-	*s = typeString(b)
+	*s = nameString(b)
 	return nil
 }
 

@@ -180,6 +180,6 @@ func typedValueOf(any []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := typeString(url)
+	name := nameString(url)
 	return AppendTypedValue(make([]byte, 0, SizeTypedValue(name, value)), name, value), nil
 }

@@ -36,7 +36,7 @@ func ParseTypedValue(b []byte) (typename string, hasValue bool, value []byte, er
 	if err != nil {
 		return "", false, nil, fmt.Errorf("parse typed value: %w", err)
 	}
-	return typeString(name), hasValue, value, nil
+	return nameString(name), hasValue, value, nil
 }
 
 // errAnyValue refuses what the official parser reads as a value without a content: the sender has one, and it would be lost.

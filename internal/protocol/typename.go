@@ -50,24 +50,3 @@ func stateType(s string) (string, error) {
 	}
 	return strings.TrimRight(s, "/"), nil
 }
-
-// typeString copies a type name; those that most values have cost no allocation.
-func typeString(b []byte) string {
-	switch string(b) {
-	case "io.statefun.types/bool":
-		return "io.statefun.types/bool"
-	case "io.statefun.types/int":
-		return "io.statefun.types/int"
-	case "io.statefun.types/float":
-		return "io.statefun.types/float"
-	case "io.statefun.types/long":
-		return "io.statefun.types/long"
-	case "io.statefun.types/double":
-		return "io.statefun.types/double"
-	case "io.statefun.types/string":
-		return "io.statefun.types/string"
-	case KafkaProducerRecordType:
-		return KafkaProducerRecordType
-	}
-	return string(b)
-}

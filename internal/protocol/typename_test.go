@@ -59,17 +59,17 @@ func TestAStateTypeHasOneSpelling(t *testing.T) {
 	}
 }
 
-func TestCommonTypeNamesAreReadWithoutAllocation(t *testing.T) {
+func TestNamesThatComeAgainAreReadWithoutAllocation(t *testing.T) {
 	for _, name := range []string{"bool", "int", "float", "long", "double", "string"} {
 		b := []byte("io.statefun.types/" + name)
-		if got := typeString(b); got != string(b) {
+		if got := nameString(b); got != string(b) {
 			t.Errorf("%q became %q", b, got)
 		}
-		if n := testing.AllocsPerRun(100, func() { typeString(b) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { nameString(b) }); n != 0 {
 			t.Errorf("%q: %v allocations", b, n)
 		}
 	}
-	if got := typeString([]byte("a/b")); got != "a/b" {
+	if got := nameString([]byte("a/b")); got != "a/b" {
 		t.Errorf("a/b became %q", got)
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// filterBytes bounds the filters of a store. That is enough for five to eight million keys, also of states that are gone.
+	// filterBytes is what the filters of a store may take at least: enough for five to eight million keys, also of states that are gone.
+	// They may take as much as its cache, which a store with more keys than that is given.
 	filterBytes = 16 << 20
 	// firstSegment is how many keys the first segment of a filter takes. Each further one takes twice as many.
 	firstSegment = 16 << 10

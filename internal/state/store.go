@@ -91,7 +91,7 @@ func Open(o Options) (*Store, error) {
 		dir:        o.Dir,
 		log:        o.Logger,
 		debt:       newReplayDebt(time.Now),
-		filters:    newFilters(filterBytes),
+		filters:    newFilters(max(filterBytes, o.CacheBytes)),
 		positions:  map[int32]Position{},
 		batches:    make(chan *pebble.Batch),
 		results:    make(chan error, 1),

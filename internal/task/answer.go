@@ -31,7 +31,7 @@ type Delayed struct {
 func (t *Task) Check(c *Call, e *Effects) error {
 	for i := range e.Mutations {
 		m := &e.Mutations[i]
-		spec := t.Registry.find(c.Target.Type, m.Name)
+		spec := t.registryOf(c).find(c.Target.Type, m.Name)
 		switch {
 		case spec == nil:
 			return &Retyped{m.Name, fmt.Errorf("state %q of %s is not registered: the function must declare it", m.Name, c.Target.Type)}
@@ -90,6 +90,11 @@ func (t *Task) Apply(c *Call, e *Effects, now time.Time) error {
 
 // drop removes the first messages of a queue, which are done.
 func (t *Task) drop(q *Queue, messages int) {
+	var cost int64
+	for i := range messages {
+		cost += q.head[i].cost()
+	}
+	q.hold(-cost) // once for all: readers that wait for memory are woken by it
 	q.drop(messages)
 	t.weigh(q, messages > 0)
 }
@@ -126,7 +131,7 @@ func (t *Task) Current(c *Call) bool { return c.Queue.flight == c }
 func (t *Task) mutate(c *Call, mutations []protocol.Mutation, now time.Time) {
 	for i := range mutations {
 		m := &mutations[i]
-		number, spec := t.Registry.numbered(c.Target.Type, m.Name)
+		number, spec := t.registryOf(c).numbered(c.Target.Type, m.Name)
 		key, stamped := c.rowsOf(number, m.Name)
 		if m.Delete {
 			t.put(key, nil)

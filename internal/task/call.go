@@ -24,8 +24,10 @@ type Call struct {
 
 	messages [][]byte
 	states   []known
-	doubt    error // see Doubt
-	renewed  int   // see Renews
+	read     bool      // see Completed
+	doubt    error     // see Doubt
+	renewed  int       // see Renews
+	registry *Registry // see UseRegistry; nil: the task's
 }
 
 // known is what the loop knew of a state when the call was made.
@@ -43,6 +45,9 @@ type known struct {
 
 // Messages is the number of messages in the call.
 func (c *Call) Messages() int { return len(c.messages) }
+
+// FromTopic reports whether the first message of a call that is still in flight is a record: it was not born inside, and has no row.
+func (c *Call) FromTopic() bool { return c.Queue.head[0].source != nil }
 
 // Invocations are the messages, each with the trace that it belongs to. They are as the function gets them once Request was called.
 func (c *Call) Invocations() [][]byte { return c.messages }
@@ -93,8 +98,8 @@ func (t *Task) Again(c *Call) {
 // attach notes what the overlay knows of the registered states. What it does not know is in the store and stays
 // as it is while the call is in flight: only the answers of this address change it.
 func (t *Task) attach(c *Call) {
-	specs := t.Registry.States(c.Target.Type)
-	c.states = make([]known, len(specs))
+	specs := t.registryOf(c).States(c.Target.Type)
+	c.states, c.read = make([]known, len(specs)), false
 	stamped := len(specs) > 0 && t.hasStamps(c.Target.Type)
 	for i := range specs {
 		k := &c.states[i]
@@ -152,7 +157,22 @@ func (c *Call) Complete(get func(key []byte) ([]byte, error), now time.Time) err
 			return fmt.Errorf("state %q of %s: %w", k.spec.Name, c.Target, err)
 		}
 	}
+	c.read = true
 	return nil
+}
+
+// Completed reports whether Complete has read all states.
+func (c *Call) Completed() bool { return c.read }
+
+// Origin is that of a message of the call, with an empty topic if it has none. It may be asked until the call is applied.
+func (c *Call) Origin(message int) Origin {
+	switch m := &c.Queue.head[message]; { // as place, without its allocation
+	case m.source != nil && m.source.Ingress:
+		return Origin{m.source.Topic, m.source.Partition, m.source.offset(m.number)}
+	case m.origin != nil:
+		return *m.origin
+	}
+	return Origin{}
 }
 
 func (c *Call) complete(k *known, get func(key []byte) ([]byte, error), now time.Time) (err error) {
@@ -187,10 +207,10 @@ func (c *Call) Since() int64 { return c.Queue.head[0].since() }
 
 // Request appends the call's ToFunction message to dst, as a function of that generation reads it.
 func (c *Call) Request(dst []byte, g protocol.Generation) ([]byte, error) {
-	states := make([]protocol.StateValue, len(c.states))
+	states := make([]protocol.StateValue, 0, 4) // so many stay on the stack
 	for i := range c.states {
 		k := &c.states[i]
-		states[i] = protocol.StateValue{Name: k.spec.Name, Type: k.value.Type, Value: k.value.Bytes, Present: k.present}
+		states = append(states, protocol.StateValue{Name: k.spec.Name, Type: k.value.Type, Value: k.value.Bytes, Present: k.present})
 	}
 	return g.AppendRequest(dst, c.Target, states, c.plain())
 }

@@ -18,6 +18,9 @@ type message struct {
 
 func (m *message) cost() int64 { return int64(MessageCost + len(m.invocation)) }
 
+// fresh reports whether the message was born inside this worker and has no row yet.
+func (m *message) fresh() bool { return m.source == nil && m.seq == 0 }
+
 // since is from when on the message waits, in milliseconds: a record from when it was written to its topic.
 func (m *message) since() int64 {
 	if m.source == nil {
@@ -107,7 +110,7 @@ func (q *Queue) setBehind(messages []message) {
 // the next one, no pending row of it is ever written.
 func (q *Queue) Fresh() bool {
 	taken := q.taken()
-	return len(q.head) > taken && q.head[taken].source == nil && q.head[taken].seq == 0
+	return len(q.head) > taken && q.head[taken].fresh()
 }
 
 func (q *Queue) push(m message) {

@@ -47,6 +47,26 @@ func (r *Registry) States(fn protocol.TypeName) []protocol.StateSpec {
 	return nil
 }
 
+// Declared reports whether it is known which states a function has.
+func (r *Registry) Declared(fn protocol.TypeName) bool { return r.functions[fn] != nil }
+
+// Heard notes that a function has done its work. If it has not asked for states, it has none.
+func (r *Registry) Heard(fn protocol.TypeName) {
+	if !r.Declared(fn) {
+		r.Declare(fn, nil)
+	}
+}
+
+// Contradicts returns an error if another version of a function declares a registered state with another type. It changes nothing.
+func (r *Registry) Contradicts(fn protocol.TypeName, declared []protocol.StateSpec) error {
+	for _, spec := range declared {
+		if known := r.find(fn, spec.Name); known != nil && known.Type != spec.Type {
+			return fmt.Errorf("state %q of %s has type %s in one version and %s in the other: give the state a new name", spec.Name, fn, known.Type, spec.Type)
+		}
+	}
+	return nil
+}
+
 func (r *Registry) find(fn protocol.TypeName, name string) *protocol.StateSpec {
 	_, spec := r.numbered(fn, name)
 	return spec

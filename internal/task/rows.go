@@ -25,7 +25,7 @@ func (t *Task) nextSeq() uint64 {
 // commit. After Cut the next effects collect for the next transaction, on top of these rows.
 func (t *Task) Cut(transaction string, now time.Time) Cut {
 	t.decideRows(t.copying.part(now.Sub(t.cutAt)))
-	t.cutAt = now
+	t.cutAt, t.spared = now, 0
 	for _, s := range t.sources {
 		s.advance()
 		if s.moved {
@@ -80,7 +80,7 @@ func (t *Task) decideRows(copies copies) {
 	for _, q := range t.born {
 		q.born = false
 		for i := q.memory() - 1; i >= 0; i-- {
-			if m := q.at(i); m.source == nil && m.seq == 0 {
+			if q.at(i).fresh() {
 				t.rowsUpTo(q, i+1)
 				break
 			}

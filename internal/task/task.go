@@ -55,6 +55,7 @@ type Task struct {
 	spills                  []*Queue // queues whose messages become rows at the next cuts
 	copying                 copying  // of their messages
 	bornMessages, bornBytes int      // messages born inside without a row: the next cut makes rows of those that are left
+	spared                  int      // those that were done without a row since the last cut, but for delayed ones
 
 	partial  []partial // records some of whose messages are done and some not
 	retries  retryHeap
@@ -129,6 +130,10 @@ func (t *Task) Copied() iter.Seq2[string, int] { return maps.All(t.copied) }
 func (t *Task) Collected() (rows, bytes int) {
 	return len(t.collecting.rows) + t.bornMessages, t.collecting.bytes + t.bornBytes
 }
+
+// Fresh is the number of messages that were born inside since the last cut: those that the next cut would make rows of, and those that are
+// done already, but for delayed ones.
+func (t *Task) Fresh() (waiting, done int) { return t.bornMessages, t.spared }
 
 // put collects a row; a nil value deletes.
 func (t *Task) put(key, value []byte) {
@@ -264,17 +269,19 @@ func (t *Task) spill(q *Queue) {
 
 // unborn notes that a message that was born inside and has no row is done, or gets its row.
 func (t *Task) unborn(m *message) {
-	if m.source == nil && m.seq == 0 {
+	if m.fresh() {
 		t.bornMessages--
 		t.bornBytes -= len(m.invocation)
 	}
 }
 
-// finish marks a message done: its pending row goes, or its share of a record.
+// finish marks a message done: its pending row goes, or its share of a record. Its memory is given back when it is dropped.
 func (t *Task) finish(q *Queue, m *message) {
-	q.hold(-m.cost())
 	q.backlog--
 	t.unborn(m)
+	if m.fresh() && !m.wasDelayed() {
+		t.spared++
+	}
 	if m.seq != 0 {
 		t.put(pendingKey(q.Address(), m.seq), nil)
 		t.countRow(q, m, -1)

@@ -22,6 +22,9 @@ func (w *runningWorker) notCommitted(tx *txContent, err error) {
 	w.standstill.failed(tx, err)
 	close(tx.ended)
 	operate.EndAll(tx.requests, tx.id, tx.cutAt, whatOfRequests(err))
+	if errors.Is(err, errRecording) {
+		w.recorder.Refused(err, w.now)
+	}
 	if tx.orphan {
 		w.finishRevokes()
 		return
@@ -79,6 +82,7 @@ func (w *runningWorker) drop() {
 	w.epoch.renew(w.background.ctx)
 	w.book.Keep()
 	w.effects.drop()
+	w.recorder.Settle(w.now)
 	w.messages.Abort()
 	w.dispatcher.Forget()
 	w.takeovers.cancel()
@@ -95,7 +99,7 @@ func (w *runningWorker) abort() {
 		switch p.stage {
 		case revoking:
 			p.outbox.Close()
-			delete(w.partitions, id)
+			w.remove(p)
 		case restoring:
 			again = append(again, id)
 		case running:
@@ -136,6 +140,12 @@ func (w *runningWorker) forget(p *partition) {
 	}
 	p.outbox.Close()
 	w.messages.Drop(p.id)
+	w.remove(p)
+}
+
+// remove takes a partition from the worker's, with whatever its task has collected.
+func (w *runningWorker) remove(p *partition) {
+	w.effects.replaceTask(p.task, nil)
 	delete(w.partitions, p.id)
 }
 
@@ -150,6 +160,7 @@ func (w *runningWorker) start(p *partition) error {
 		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
 		MessagesInMemory: w.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
 	})
+	w.effects.replaceTask(p.task, t)
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now
 	if err := t.Restore(position.Offset); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 )
 
@@ -46,6 +47,9 @@ func (w *runningWorker) answered(a *calls.Answer) {
 		traceFailed(a, errDropped, w.now)
 		return
 	}
+	if trial := c.Endpoint().Trial(); trial != nil && w.trialAnswered(a, trial) {
+		return
+	}
 	switch {
 	case errors.Is(a.Err, calls.ErrState): // this machine's fault, not the function's: its policy must not drop the message
 		w.end.fail(fmt.Errorf("state folder %s: %w", w.StateDir, a.Err))
@@ -73,6 +77,13 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	}
 	if a.Bulky {
 		w.effects.bulk.bytes += a.Size
+	}
+	if a.BeginsChains {
+		w.effects.begun += len(a.Effects.Messages)
+	}
+	if w.recorder.Wants(c.Target, recording.Answered) {
+		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: a.Ended.Sub(c.Started)}
+		w.recorder.Add(c.Task, c.Call, head, a.Body)
 	}
 	since := c.Since()
 	if err := c.Task.Apply(c.Call, &a.Effects, w.now); err != nil {
@@ -103,6 +114,13 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	}
 }
 
+var errKeepsAsking = errors.New("the function keeps asking for states that it was sent")
+
+// keepsAsking tells a function that has asked so often for states already, and now for so many new ones, that it will not stop.
+func keepsAsking(asked, news int) bool {
+	return asked >= rounds || news == 0 && asked >= roundsWithoutNews
+}
+
 // resend registers the states that a function asks for and sends the same messages once more.
 func (w *runningWorker) resend(a *calls.Answer) {
 	c := a.Call
@@ -111,8 +129,8 @@ func (w *runningWorker) resend(a *calls.Answer) {
 		register = w.states.Renew
 	}
 	news, err := register(c.Target.Type, a.Missing)
-	if err == nil && c.Rounds >= rounds || news == 0 && c.Rounds >= roundsWithoutNews {
-		err = errors.New("the function keeps asking for states that it was sent")
+	if keepsAsking(c.Rounds, news) {
+		err = errKeepsAsking
 	}
 	if err != nil {
 		w.failures.failed(a, fmt.Errorf("%w: %w", calls.ErrRefused, err), w.now)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
 
@@ -44,11 +43,10 @@ func (a *auditTopic) prepare(ctx context.Context) error {
 
 func (a *auditTopic) makeReady(ctx context.Context) error {
 	_, err := a.own.takes(ctx, a.name, []byte{})
-	var why *egress.Refusal
 	switch {
 	case err == nil:
 		return nil
-	case !errors.As(err, &why) || why.Reason != egress.UnknownTopic:
+	case !isUnknownTopic(err):
 		return fmt.Errorf("nothing was changed: each change leaves a record in topic %s, which accepts none: %w", a.name, err)
 	}
 	err = a.create(ctx)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +52,8 @@ type senders struct {
 	names   *names
 	sizes   *recordsize.Limits
 	catalog *egress.Catalog // what is known of the topics that functions write to
+
+	recordedBytes atomic.Int32 // of a batch of recorded calls; set before the first one
 
 	topics *transaction.Topics
 	all    [producerSlots]*transaction.Sender // take turns
@@ -134,7 +137,7 @@ func (c *committer) endTransaction(ctx context.Context, s *transaction.Sender, t
 	defer cancel()
 	if err := c.phase("produce", func() error { return c.produce(try, s, tx) }); err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.late(ctx, tx, err)
+			return c.late(ctx, tx, err)
 		}
 		return err
 	}
@@ -164,14 +167,18 @@ func (c *committer) endTransaction(ctx context.Context, s *transaction.Sender, t
 	return fmt.Errorf("the transaction was not committed: %w", err)
 }
 
-// late notes that the records of a transaction were not taken in time.
-func (c *committer) late(ctx context.Context, tx *txContent, err error) {
+// late notes that the records of a transaction were not taken in time, and returns why it has failed.
+func (c *committer) late(ctx context.Context, tx *txContent, err error) error {
 	if len(tx.letters) > 0 {
 		c.deadLetters.late(ctx, err)
 	}
 	if len(tx.requests) > 0 {
 		_ = c.audit.own.late(ctx, c.audit.name, err) // the next change is refused with it
 	}
+	if len(tx.pages) > 0 { // perhaps their topic was the cause
+		return fmt.Errorf("%w, or other records: %w", errRecording, err)
+	}
+	return err
 }
 
 // phase measures a part of a commit.
@@ -187,6 +194,7 @@ func (c *committer) offsets(tx *txContent) (offsets []transaction.Offset) {
 		for _, o := range tx.parts[i].offsets {
 			offsets = append(offsets, transaction.Offset{
 				Topic: o.topic, TopicID: c.names.topicIDs.Of(o.topic), Partition: o.partition, Offset: o.offset, Guess: tx.parts[i].guess,
+				Recording: tx.parts[i].run,
 			})
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -235,7 +236,8 @@ func clock(t *testing.T, lines ...string) (w *runningWorker, at func(time.Durati
 	}
 	began := time.Unix(1000, 0)
 	w = &runningWorker{Worker: checked, loop: loop{
-		messages: router.NewSender(router.SenderConfig{}), now: began, effects: nextTransaction{since: began, limits: m.Application.Limits},
+		messages: router.NewSender(router.SenderConfig{}), now: began,
+		effects: nextTransaction{since: began, limits: m.Application.Limits, recorder: recorder.New(recorder.Config{})},
 	}}
 	w.module.set(m)
 	return w, func(d time.Duration) time.Time { return began.Add(d) }

@@ -52,6 +52,8 @@ type Config struct {
 	SessionTimeout time.Duration
 	// LookEvery is how often the ingress topics are asked for partitions that they have got; 0: 30 s.
 	LookEvery time.Duration
+	// RecordingPause is how long no calls are recorded after their topic has refused some, at first; 0: a minute.
+	RecordingPause time.Duration
 	// TransactionTimeout is how long the broker leaves a silent transaction open; 0: 15 s.
 	TransactionTimeout time.Duration
 	// ReplicaLag is how long a record waits whose schema the registry does not have; 0: 30 s.
@@ -126,6 +128,9 @@ func (c *Config) complete() error {
 	}
 	if c.LookEvery == 0 {
 		c.LookEvery = lookEvery
+	}
+	if c.RecordingPause == 0 {
+		c.RecordingPause = time.Minute
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))

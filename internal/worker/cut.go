@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -41,6 +42,8 @@ type txContent struct {
 	growths     []*growth          // whose sources have their progress rows among the rows
 	calls       []latency          // whose effects it has; the committing goroutine's
 	traced      traces.Calls       // likewise, those that are recorded
+	recorded    *recorder.Pages
+	pages       []*kgo.Record // made of recorded; the committing goroutine's
 	effectCount int
 	bytes       int // of the effects
 	captured    string
@@ -55,7 +58,8 @@ type part struct {
 	rows    []state.Row
 	offsets []sourceOffset
 	guess   bool
-	last    int64 // changelog offset of the last row, once acknowledged
+	run     string // of recording, which is named beside the offsets
+	last    int64  // changelog offset of the last row, once acknowledged
 }
 
 // sourceOffset is what the group's offset of a source becomes.
@@ -70,6 +74,7 @@ func (w *runningWorker) maybeCut() (again time.Time) {
 	if w.committing != nil {
 		return again
 	}
+	w.settleRecording()
 	if !w.effects.any() {
 		w.effects.since = time.Time{}
 		if w.messages.MaySwitch() {
@@ -91,11 +96,16 @@ func (w *runningWorker) maybeCut() (again time.Time) {
 func (w *runningWorker) cutTime() time.Time {
 	e := &w.effects
 	interval := e.lastCut.Add(w.module.get().Application.CommitInterval)
-	switch {
-	case w.end.stopping() || len(e.barriers) > 0 || e.full() || e.bulk.full():
+	if w.end.stopping() || len(e.barriers) > 0 || e.full() || e.bulk.full() {
 		return w.now
+	}
+	switch chains := e.chainsMove(w.now); {
 	case w.messages.Holds(w.now):
 		return e.since.Add(router.HoldFor)
+	case chains.After(w.now):
+		return chains
+	case e.fullOfChains(): // they stand, and only the cut lets others begin
+		return e.since.Add(chainsStand)
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
 		return interval
 	}
@@ -138,6 +148,7 @@ func (w *runningWorker) cut() {
 		tx.parts = append(tx.parts, part)
 		tx.effectCount += len(c.Rows)
 	}
+	w.cutRecorded(tx)
 	tx.growths = w.growths.takeCut()
 	tx.records, tx.letters, tx.requests, tx.web, tx.calls, tx.traced = e.records, e.letters, e.requests, e.web, e.calls, e.traced
 	tx.effectCount += len(tx.records)
@@ -186,6 +197,7 @@ func (w *runningWorker) committed(tx *txContent, took time.Duration) {
 		return
 	}
 	w.metrics.commits.Observe(took.Seconds())
+	w.recorder.Committed(tx.recorded)
 	for i := range tx.parts {
 		t := tx.parts[i].task
 		if p := w.partitions[tx.parts[i].id]; t != nil && p != nil && p.task == t {

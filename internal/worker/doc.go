@@ -56,12 +56,13 @@
 //	                              loop_reading.go (what they are given), arrive.go (records enter a task), trim.go (what is done is deleted)
 //	calling functions             loop_dispatch.go: package dispatch decides who is called, package calls makes the call;
 //	                              apply.go (what an answer does), failedcall.go (what a failed call does), failurelog.go,
-//	                              trace.go
+//	                              trace.go, loop_canary.go (answers of a new version, which package canary judges)
 //	waiting                       waits.go: what a call or a topic waits for, in metrics and in the log
 //	messages                      packages router (from one partition to another) and recordsize (what fits a record);
 //	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; heldback.go (what their topics refuse)
-//	transactions                  nexttransaction.go (what the next one commits), bulk.go (who may fill it), cut.go, commit.go, shipment.go (its records), abort.go,
-//	                              standstill.go, diagnose.go, hidden.go (why nothing goes on); package transaction writes one to Kafka
+//	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, commit.go,
+//	                              shipment.go (its records), abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
+//	                              package transaction writes one to Kafka
 //	ownership                     member.go (this worker in the group), ownership.go (what the group has given to it), revoke.go
 //	                              (what goes to others), partition.go, peers.go (which others live); package membership (names, and what
 //	                              dead workers leave)
@@ -70,6 +71,7 @@
 //	other clusters and sinks      separate.go (ingresses), loop_outbox.go, package outbox
 //	HTTP services                 loop_httpout.go, package httpout
 //	web clients                   loop_httpin.go, package httpin; the requests are kept by package task (web.go)
+//	recorded calls                loop_recorder.go, package recorder
 //	the module changes            revise.go, package revision
 //	asking the cluster            package cluster
 //	reading state from outside    loop_view.go, package view

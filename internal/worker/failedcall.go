@@ -8,10 +8,12 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -38,6 +40,7 @@ type callFailures struct {
 	log         *slog.Logger
 	dispatcher  *dispatch.Dispatcher
 	deadLetters *deadLetters
+	recorder    *recorder.Recorder
 	lines       failureLog
 	book        *failures.Book // for operators
 	ended       func(how control.EventType, was failures.Address)
@@ -51,7 +54,7 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 		return // abandoned with its epoch
 	}
 	if refused, is := isTooMany(err); is {
-		f.tooMany(c, refused, now)
+		f.tooMany(a, refused, now)
 		return
 	}
 	f.dispatcher.Admitted(c)
@@ -75,7 +78,7 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 				"address", c.Target.String(), "inputs", c.Messages(), "error", err)
 			return
 		}
-		f.giveUp(c, policy, err, now)
+		f.giveUp(a, policy, err, now)
 		return
 	}
 	wait := parkedFor(attempts, c.Task.FailingAddresses(), err)
@@ -93,6 +96,9 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 	}
 	if attempts > 1 && mayTakeFewer(err) { // the first time it may be chance
 		c.Narrow() // a batch that no call gets through as a whole must not keep its address for ever
+	}
+	if attempts == 1 {
+		f.recordFailure(a, recording.Failed, err, now)
 	}
 	c.Task.Failed(c.Call, now.Add(wait))
 }
@@ -122,7 +128,8 @@ func isTooMany(err error) (refused *invoker.Error, is bool) {
 // tooMany gives the messages of a refused call back to their address. That is no failed attempt. The endpoint's policy applies
 // only to an address that was refused for as long as a call may take while others were served: where everybody is
 // refused, nobody's message is at fault.
-func (f *callFailures) tooMany(c *dispatch.Call, err *invoker.Error, now time.Time) {
+func (f *callFailures) tooMany(a *calls.Answer, err *invoker.Error, now time.Time) {
+	c := a.Call
 	if f.dispatcher.Endpoint(c.Target.Type) != c.Endpoint() { // replaced since the call: nobody looks after who waits there
 		c.Task.Return(c.Call)
 		return
@@ -131,7 +138,7 @@ func (f *callFailures) tooMany(c *dispatch.Call, err *invoker.Error, now time.Ti
 	f.logRefusals(c, err, now)
 	if c.Spec.OnFailure != module.FailureRetry && singledOut >= c.Spec.Transport.Call {
 		f.dispatcher.Admitted(c)
-		f.giveUp(c, c.Spec.OnFailure, err, now)
+		f.giveUp(a, c.Spec.OnFailure, err, now)
 		return
 	}
 	c.Task.Rest(c.Call)
@@ -227,10 +234,12 @@ func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Ti
 }
 
 // giveUp ends the messages of a call by policy.
-func (f *callFailures) giveUp(c *dispatch.Call, policy string, err error, now time.Time) {
+func (f *callFailures) giveUp(a *calls.Answer, policy string, err error, now time.Time) {
+	c := a.Call
 	was := f.book.Ended(c.Target)
 	f.ended(control.EventGivenUp, was)
 	f.log.Error("call failed for good", "address", c.Target.String(), "inputs", c.Messages(), "policy", policy, "error", err)
+	f.recordFailure(a, recording.GivenUp, err, now)
 	for _, d := range c.Task.Drop(c.Call) {
 		c.Task.GiveUpWeb(&d.Envelope, now)
 		if policy != module.FailureSkip {

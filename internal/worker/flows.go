@@ -75,8 +75,13 @@ func (f *flows) of(way flow) prometheus.Counter {
 // arrived counts the messages of ingress records.
 func (f *flows) arrived(source string, messages []protocol.Envelope) {
 	from := topic(source[strings.LastIndexByte(source, ':')+1:]) // without the ingress, see module.Ingress.SourceName
-	for i := range messages {
-		f.add(from, messages[i].Target.Type, 1)
+	for len(messages) > 0 {
+		to, n := messages[0].Target.Type, 1
+		for n < len(messages) && messages[n].Target.Type == to {
+			n++
+		}
+		f.add(from, to, n)
+		messages = messages[n:]
 	}
 }
 

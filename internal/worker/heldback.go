@@ -145,6 +145,12 @@ func (o *ownTopics) takes(ctx context.Context, topic string, key []byte) (partit
 	}
 }
 
+// isUnknownTopic tells the error of takes for a topic that does not exist.
+func isUnknownTopic(err error) bool {
+	var why *egress.Refusal
+	return errors.As(err, &why) && why.Reason == egress.UnknownTopic
+}
+
 // holding holds records of one kind back, and is the target of their rows in the outbox.
 type holding struct {
 	name     string // of that target. It has no slash, so no egress has it

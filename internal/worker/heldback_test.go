@@ -20,6 +20,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 )
 
 // withheld is what waits in all partitions because a topic of the application refuses it, with how many records it is of.
@@ -283,7 +284,7 @@ func TestFaultsThatPassHoldNoMessagesBack(t *testing.T) {
 			if w.mail.held.holds() {
 				t.Error("messages are held back")
 			}
-			w.committed(&txContent{records: []*kgo.Record{message}, ended: make(chan struct{})}, 0)
+			w.committed(&txContent{records: []*kgo.Record{message}, recorded: &recorder.Pages{}, ended: make(chan struct{})}, 0)
 		}
 		for range mostStrikes {
 			w.mail.refused(message, kerr.UnknownServerError)

@@ -21,7 +21,8 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
-	return append(list, w.hidden.hindrances(w.now)...)
+	list = append(list, w.recorder.Hindrances(w.names.worker)...)
+	return slices.Concat(list, w.hidden.hindrances(w.now), w.troubledCanaries())
 }
 
 // hindered is what keeps the worker from its work and does not end by itself, in the words of readiness. Empty: nothing does.

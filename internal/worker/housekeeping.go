@@ -166,6 +166,7 @@ func (w *runningWorker) measure() {
 	m.backlogs(w.partitions, w.dispatcher, w.now)
 	m.windows(w.partitions)
 	w.lags.measure(w.partitions)
+	w.measureCanaries()
 	ready, limits := map[string]int{}, map[string]int{} // of all functions of an endpoint
 	for _, e := range w.dispatcher.Endpoints() {
 		ready[e.Name()] += e.Ready() + e.Postponed()

@@ -217,7 +217,7 @@ func webPair(t *testing.T, f script) (first, second *lab) {
 	return w1, w2
 }
 
-func serveAdmin(t *testing.T, w *Worker) {
+func serveAdmin(t *testing.T, w *Worker) (url string) {
 	t.Helper()
 	server, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Worker: w.Control(), Web: w.Web()})
 	if err != nil {
@@ -231,6 +231,7 @@ func serveAdmin(t *testing.T, w *Worker) {
 		stop()
 		<-ended
 	})
+	return server.URL()
 }
 
 func TestAnyWorkerTakesAWebRequest(t *testing.T) {

@@ -24,7 +24,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 	defer wake.Stop()
 	stop := ctx.Done()
 	var deadline <-chan time.Time
-	in := calls.Inbox{Full: w.effects.full, FullForDue: w.effects.fullForDue, FullOfBulk: w.effects.bulk.full}
+	in := calls.Inbox{Full: w.effects.full, FullForDue: w.effects.fullForDue, FullOfBulk: w.effects.bulk.full, FullOfChains: w.effects.fullOfChains}
 	waiting := w.newWaitBook()
 	for w.end.failure == nil {
 		batches := w.readers.Batches()
@@ -85,6 +85,7 @@ func (w *runningWorker) step() (again time.Time) {
 			w.end.fail(err)
 		}
 		again = earlier(again, w.housekeeping.next(w.now))
+		w.lookAfterRecording()
 	}
 	w.control.Proceed()
 	if w.web.Proceed() {

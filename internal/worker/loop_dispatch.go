@@ -35,6 +35,9 @@ func (w *Worker) openEndpoints() (*dispatch.Dispatcher, error) {
 
 // openCaller prepares to call an endpoint; separate gives further callers for it. Nothing is connected yet. Any goroutine may call it.
 func (w *Worker) openCaller(e *module.Endpoint) (caller dispatch.Caller, separate func() dispatch.Caller, err error) {
+	if e.Canary != nil {
+		return w.openWithCanary(e)
+	}
 	if e.Transport.Kind != module.TransportInProcess {
 		remote, err := invoker.New(e, w.callers)
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
@@ -42,6 +44,9 @@ func (o operated) Members(ctx context.Context) ([]membership.Peer, error) {
 	return o.w.members.ask(ctx, o.w.askMembers)
 }
 
+// Group is operate.Loop's.
+func (o operated) Group() *cluster.Group { return o.w.peers }
+
 // View is operate.Loop's.
 func (o operated) View(ctx context.Context, a protocol.Address) (view.State, error) {
 	return o.w.view(ctx, a)
@@ -54,9 +59,13 @@ func (o operated) Module() (*module.Module, time.Time) {
 }
 
 // PrepareModule is operate.Loop's.
-func (o operated) PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange) (operate.ModuleVersion, error) {
+func (o operated) PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange, dryRun bool) (operate.ModuleVersion, error) {
 	v := &version{w: o.w, before: o.w.module.get(), after: to, changes: changes}
-	return v, v.prepare(ctx)
+	err := v.prepare(ctx)
+	if err == nil && !dryRun {
+		v.prepareRecording(ctx)
+	}
+	return v, err
 }
 
 // PrepareAudit is operate.Loop's.
@@ -64,6 +73,14 @@ func (o operated) PrepareAudit(ctx context.Context) error { return o.w.audit.pre
 
 // Now is operate.InLoop's.
 func (o operated) Now() time.Time { return o.w.now }
+
+// Tick is operate.InLoop's.
+func (o operated) Tick() { o.w.now = o.w.now.Add(max(time.Since(o.w.now), time.Microsecond)) }
+
+// RecordsChanges is operate.InLoop's.
+func (o operated) RecordsChanges(a protocol.Address) bool {
+	return o.w.recorder.Wants(a, recording.Changed)
+}
 
 // Stopping is operate.InLoop's.
 func (o operated) Stopping() bool { return o.w.end.stopping() }

@@ -131,7 +131,7 @@ func (w *runningWorker) dropTakeover(id int32) {
 // addBarrier adds the rows and offsets of a barrier to a transaction that is being cut.
 func (tx *txContent) addBarrier(b *takeover.Barrier, worker string) {
 	for _, id := range b.Partitions() {
-		p := part{id: id, rows: b.Rows(id, tx.id, worker, tx.cutAt), guess: true}
+		p := part{id: id, rows: b.Rows(id, tx.id, worker, tx.cutAt), guess: true, run: b.Last(id).Run}
 		for _, o := range b.Offsets(id) {
 			p.offsets = append(p.offsets, sourceOffset{o.Topic, o.Partition, o.At})
 		}
@@ -156,6 +156,7 @@ func (w *runningWorker) runRestored(t *takeover.Takeover) {
 	w.takeovers.remove(t)
 	for _, id := range t.Partitions() {
 		w.partitions[id].sources = t.SourcesOf(id)
+		w.recorder.TakenOver(id, t.Last(id))
 		if err := w.start(w.partitions[id]); err != nil {
 			w.end.fail(err)
 			return

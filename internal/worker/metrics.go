@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 )
 
 // metrics are the worker's instruments. Packages invoker, outbox and state have some of their own; docs/metrics.md lists all.
@@ -23,6 +24,7 @@ type metrics struct {
 	applicationPartitions, pendingLimit                prometheus.Gauge
 	held, heldLimit, inFlight, collected, uncommitted  prometheus.Gauge
 	outbox                                             *outbox.Metrics
+	recording                                          *recorder.Metrics
 	watched                                            prometheus.Gauge
 	removed                                            prometheus.Counter
 	partitions, pending, stored, window                *prometheus.GaugeVec
@@ -37,6 +39,7 @@ type metrics struct {
 	endpointWaits, topicWaits, loopWaits               *prometheus.CounterVec
 
 	flows     flows
+	canaries  canaryMetrics
 	measured  map[int32]bool                         // partitions that have gauges; touched by the loop only
 	functions map[protocol.TypeName]*functionMetrics // touched by the loop only
 	others    *functionMetrics                       // of the functions beyond mostFunctions; nil while there are none
@@ -117,9 +120,9 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		loopWaits: f.counters("statefun_worker_waiting_seconds_total", "Time in which the worker applied no answers or made no calls, by reason.", "reason"),
 		flows: newFlows(f.counters("statefun_flow_messages_total",
 			"Messages from a topic or function to a function or topic, except delayed ones.", "from", "to")),
-		watched:  f.gauge("statefun_worker_watched_workers", "Other workers whose death this one would notice at once."),
-		removed:  f.counter("statefun_worker_removed_workers_total", "Dead workers that this one removed from the group."),
-		outbox:   outbox.NewMetrics(r),
+		watched: f.gauge("statefun_worker_watched_workers", "Other workers whose death this one would notice at once."),
+		removed: f.counter("statefun_worker_removed_workers_total", "Dead workers that this one removed from the group."),
+		outbox:  outbox.NewMetrics(r), recording: newRecorderMetrics(f), canaries: newCanaryMetrics(f),
 		measured: map[int32]bool{}, functions: map[protocol.TypeName]*functionMetrics{},
 	}
 }
@@ -210,12 +213,18 @@ func (m *metrics) called(c *dispatch.Call) { m.function(c.Target.Type).flight.In
 func (m *metrics) answered(a *calls.Answer) {
 	f := m.function(a.Target.Type)
 	f.flight.Dec()
-	if a.Err != nil {
+	switch {
+	case a.ToCanary(): // it counts once its answer is sure to be applied
+	case a.Err == nil:
+		f.succeeded(a)
+	default:
 		if _, refused := isTooMany(a.Err); !refused { // it has a metric of its own
 			f.failures.Inc()
 		}
-		return
 	}
+}
+
+func (f *functionMetrics) succeeded(a *calls.Answer) {
 	f.invocations.Inc()
 	if !a.Asks { // else the same messages are sent once more
 		f.messages.Add(float64(a.Messages()))

@@ -11,6 +11,7 @@ import (
 // names are the topics and ids of the application.
 type names struct {
 	mailbox, changelog, deadLetter string
+	recorded                       string // the topic of recorded calls, which need not exist
 	worker                         string
 	topicIDs                       *cluster.TopicIDs
 	generationID                   [16]byte // stands in for the id of the changelog where the cluster tells none
@@ -19,7 +20,7 @@ type names struct {
 func namesOf(plan *topics.Plan, worker string) *names {
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
 	return &names{
-		mailbox: plan.MailboxName(), changelog: plan.ChangelogName(), deadLetter: deadLetter.Name, worker: worker,
+		mailbox: plan.MailboxName(), changelog: plan.ChangelogName(), deadLetter: deadLetter.Name, recorded: plan.RecordedCallsName(), worker: worker,
 		topicIDs: cluster.NewTopicIDs(plan.IDs()), generationID: state.GenerationID(plan.Generation()),
 	}
 }
@@ -41,6 +42,9 @@ func (n *names) writtenBy(tx *txContent) []string {
 	written := []string{n.changelog, n.mailbox, topics.TransactionsTopic, topics.OffsetsTopic}
 	if tx == nil {
 		return written
+	}
+	if tx.recorded != nil && tx.recorded.Run != "" {
+		written = append(written, n.recorded)
 	}
 	for _, r := range tx.records {
 		if !slices.Contains(written, r.Topic) {

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -9,18 +10,23 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // nextTransaction is what will be committed next: rows that lie in the tasks, and what is here. Only the loop touches it.
 type nextTransaction struct {
-	limits     module.Limits
-	partitions partitions // of the worker
+	limits   module.Limits
+	tasks    []*task.Task       // of the worker's partitions; a list, because it is gone through for each answer
+	recorder *recorder.Recorder // has the recorded calls
 
 	records  []*kgo.Record // for mailbox, egresses and dead letters
 	bytes    int           // of records
 	bulk     bulk
+	begun    int           // chains, see chains.go
+	done     int           // of their messages, when the cut last looked
+	doneAt   time.Time     // when that had grown
 	letters  []*kgo.Record // those of the records that are dead letters
 	barriers []*takeover.Barrier
 	requests []*operate.Request // of operators, which are answered when the transaction has ended
@@ -57,14 +63,20 @@ func (e *nextTransaction) addBarrier(b *takeover.Barrier) {
 	}
 }
 
+// replaceTask notes that a partition has another task. Either may be nil.
+func (e *nextTransaction) replaceTask(before, now *task.Task) {
+	e.tasks = slices.DeleteFunc(e.tasks, func(t *task.Task) bool { return t == before })
+	if now != nil {
+		e.tasks = append(e.tasks, now)
+	}
+}
+
 // size is the number and the size of the effects.
 func (e *nextTransaction) size() (count, bytes int) {
-	count, bytes = len(e.records), e.bytes
-	for _, p := range e.partitions {
-		if p.task != nil {
-			rows, size := p.task.Collected()
-			count, bytes = count+rows, bytes+size
-		}
+	count, bytes = len(e.records), e.bytes+e.recorder.Bytes()
+	for _, t := range e.tasks {
+		rows, size := t.Collected()
+		count, bytes = count+rows, bytes+size
 	}
 	return count, bytes
 }
@@ -91,28 +103,21 @@ func (e *nextTransaction) fullForDue() bool {
 
 // any reports whether there is something to commit.
 func (e *nextTransaction) any() bool {
-	if len(e.records) > 0 || len(e.barriers) > 0 {
-		return true
-	}
-	for _, p := range e.partitions {
-		if p.task != nil && p.task.Touched() {
-			return true
-		}
-	}
-	return false
+	return len(e.records) > 0 || len(e.barriers) > 0 || slices.ContainsFunc(e.tasks, (*task.Task).Touched)
 }
 
 // drop forgets what lies here. Requests of operators have come to nothing then.
 func (e *nextTransaction) drop() {
 	operate.EndAll(e.requests, "", time.Time{}, control.ErrNotWritten)
+	e.recorder.Drop()
 	e.clear()
 }
 
 // clear is drop for what a transaction has taken over.
 func (e *nextTransaction) clear() {
-	e.records, e.letters, e.bytes, e.barriers, e.requests, e.web, e.traced = nil, nil, 0, nil, nil, nil, traces.Calls{}
-	e.bulk.bytes = 0
-	e.calls = make([]latency, 0, len(e.calls)) // the next transaction has about as many
+	e.letters, e.bytes, e.barriers, e.requests, e.web, e.traced = nil, 0, nil, nil, nil, traces.Calls{}
+	e.bulk.bytes, e.begun, e.done = 0, 0, 0
+	e.records, e.calls = make([]*kgo.Record, 0, len(e.records)), make([]latency, 0, len(e.calls)) // the next transaction has about as many
 }
 
 // committed notes how long a transaction took. After a quick one that was large for the limits they may grow again.

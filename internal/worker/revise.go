@@ -50,6 +50,8 @@ type version struct {
 	changes       []control.ModuleChange
 	endpoints     []dispatch.Declared
 	plan          *topics.Plan // with the new ingress topics; nil: there are none
+	recordedBytes int          // of a batch that the topic of a new recording takes
+	unrecorded    error        // why it takes none
 }
 
 // prepare does what takes time, and finds what is wrong besides: certificates, topics.
@@ -173,6 +175,7 @@ func (v *version) Apply() {
 	v.reroute()
 	w.heedPauses()
 	v.applyIngresses()
+	v.applyRecording()
 	if v.before.Application.StandbyReplicas != v.after.Application.StandbyReplicas {
 		w.owned.member.redistribute()
 	}
@@ -183,6 +186,8 @@ func (v *version) Apply() {
 
 // forgetMetrics ends what is shown of endpoints that are gone: one that was down would stay so for ever.
 func (v *version) forgetMetrics() {
+	v.w.metrics.canaries.ended.Reset()
+	v.w.measureCanaries()
 	for i := range v.before.Endpoints {
 		name := v.before.Endpoints[i].Functions.String()
 		if !slices.ContainsFunc(v.after.Endpoints, func(e module.Endpoint) bool { return e.Functions.String() == name }) {

@@ -38,7 +38,7 @@ func (w *runningWorker) stopPartition(id int32) {
 		p.stage = revoking
 		return
 	}
-	delete(w.partitions, id)
+	w.remove(p)
 }
 
 // finishRevokes hands over what waits for nothing any more: the running transaction, and then one that carries what

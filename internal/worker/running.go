@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -42,6 +43,7 @@ type loop struct {
 	owned     ownership                  // what the group has given to this worker
 	paused    map[protocol.TypeName]bool // functions that the dispatcher was told of
 	failures  callFailures
+	recorder  *recorder.Recorder
 	readers   *reading.Readers
 	writers   writers // of the store
 	takeovers takeovers
@@ -57,7 +59,8 @@ type loop struct {
 	effects       nextTransaction // of the next transaction
 	committing    *txContent      // the transaction that is on its way, nil: none
 	standstill    standstill
-	schemaTrouble string // see awaitedSchema
+	schemaTrouble string     // see awaitedSchema
+	canaryLines   failureLog // of calls that failed at a canary
 	now           time.Time
 	housekeeping  housekeeping
 	unblocked     time.Time // when messages of sources that leave were sent to disk last
@@ -85,7 +88,8 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.module.set(w.Module)
 	w.watch = membership.NewWatch(w.self, w.watcher(w))
 	w.epoch.renew(ctx)
-	w.effects.limits, w.effects.partitions = w.Module.Application.Limits, w.partitions
+	w.recorder = w.newRecorder(ctx)
+	w.effects.limits, w.effects.recorder = w.Module.Application.Limits, w.recorder
 
 	own := newOwnTopics(w.admin, w.peers.Cluster, untold)
 	w.mail, w.deadLetters = w.newMail(own), w.newDeadLetters(own)
@@ -105,7 +109,10 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log,
 	})
 	w.calls = w.newCalls()
-	w.failures = callFailures{log: w.log, dispatcher: w.dispatcher, deadLetters: &w.deadLetters, lines: failureLog{}, book: w.book, ended: w.failingEnded}
+	w.canaryLines = failureLog{}
+	w.failures = callFailures{
+		log: w.log, dispatcher: w.dispatcher, deadLetters: &w.deadLetters, recorder: w.recorder, lines: failureLog{}, book: w.book, ended: w.failingEnded,
+	}
 
 	w.sources = sources.New(sources.Config{Module: w.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
 	w.separates = separates{
@@ -173,6 +180,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.ApplicationID, Partitions: w.plan.Partitions, Worker: w.names.worker, DeadLetter: w.names.deadLetter, Routes: w.Routes,
+		Mailbox: w.names.mailbox, RecordedCalls: w.names.recorded,
 		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
 	}
 	if w.WipeOtherCluster && len(w.Brokers) > 0 {

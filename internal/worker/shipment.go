@@ -24,6 +24,7 @@ func (c *committer) produce(ctx context.Context, s *transaction.Sender, tx *txCo
 			c.deadLetters.Fit(r)
 		}
 	}
+	tx.pages = tx.recorded.Records(tx.cutAt)
 	results, err := s.Begin(ctx, c.hasLarge(s, tx), c.names.changelog)
 	if err != nil {
 		return err
@@ -64,6 +65,12 @@ func (c *committer) send(ctx context.Context, s *transaction.Sender, tx *txConte
 			return err
 		}
 	}
+	for _, r := range tx.pages {
+		s.Compress(r, kgo.CodecNone) // a page is compressed already
+		if err := s.Send(ctx, r); err != nil {
+			return err
+		}
+	}
 	return s.Flush(ctx)
 }
 
@@ -99,7 +106,15 @@ func (s *senders) batchBytes(topic string) int32 {
 	case s.names.deadLetter:
 		return int32(s.sizes.DeadLetterBytes())
 	}
+	if s.records(topic) {
+		return s.recordedBytes.Load()
+	}
 	return s.catalog.BatchBytes(topic, time.Now())
+}
+
+// records reports whether the worker records calls in a topic, or has done so. Without recording, a topic of that name may be the user's own.
+func (s *senders) records(topic string) bool {
+	return topic == s.names.recorded && s.recordedBytes.Load() > 0
 }
 
 // requestBytes bounds a request, which holds a record of any size.
@@ -123,6 +138,12 @@ func (s *senders) largeCodec(r *kgo.Record) kgo.CompressionCodecType {
 // records of that topic are sent one by one, and the one that fails alone is the one.
 func (c *committer) refused(ctx context.Context, tx *txContent, r *kgo.Record, alongside int, err error) error {
 	fault := fmt.Errorf("produce to %s partition %d, key %q: %w", r.Topic, r.Partition, r.Key, err)
+	if c.records(r.Topic) {
+		if isOfProducer(err) {
+			return fault
+		}
+		return fmt.Errorf("%w to %s partition %d: %w", errRecording, r.Topic, r.Partition, err)
+	}
 	if !c.names.isEgress(r.Topic) {
 		c.sizes.Refused(ctx, r, alongside, err)
 		switch r.Topic {

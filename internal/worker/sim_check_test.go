@@ -195,6 +195,9 @@ func (s *sim) checkRows() {
 	s.checkTransactions()
 	s.checkMailbox()
 	s.checkDeadLetters()
+	if s.shape.recorded {
+		s.checkRecording()
+	}
 	if s.bank != nil {
 		s.bank.check()
 		s.web.check()

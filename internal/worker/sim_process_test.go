@@ -54,7 +54,9 @@ func (p *process) start() {
 		kgo.Dialer(p.network.dial), kgo.WithHooks(p.network), kgo.MetadataMinAge(20 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 	}
+	c.RecordingPause = 100 * time.Millisecond
 	p.outfit(&c)
+	s.forgetRecording(&c)
 	worker, err := New(inProcess(c))
 	if err != nil {
 		s.t.Fatal(err)

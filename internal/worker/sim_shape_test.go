@@ -28,6 +28,8 @@ type shape struct {
 	operator bool // somebody changes addresses meanwhile
 	bank     bool // functions send to an HTTP service, and web clients to functions
 	live     bool // the module changes meanwhile
+	recorded bool // calls are
+	gaps     bool // but not by all workers, or not all the time
 }
 
 func shapeOf(seed uint64) shape {
@@ -37,6 +39,7 @@ func shapeOf(seed uint64) shape {
 	s.operator = seed%4 == 1 || seed%4 == 2
 	s.bank = !s.operator && seed%12 != 4 // whose changes may end an answer of the bank
 	s.live = !s.sink && !s.own           // these are no parts of module files
+	s.recorded, s.gaps = seed%5 != 0, seed%5 != 0 && seed%3 == 1
 	switch seed % 8 {
 	case 1, 6:
 		s.kind, s.workers = "one worker", 1
@@ -104,6 +107,9 @@ func (s shape) String() string {
 	if s.live {
 		also = append(also, "a module that changes")
 	}
+	if s.recorded {
+		also = append(also, "recorded calls")
+	}
 	return strings.Join(also, ", ")
 }
 
@@ -115,6 +121,9 @@ func (s shape) module(elsewhere string) string {
 		lines = append(lines, "  id: app", "  id: app\n  standbyReplicas: 1")
 	}
 	text := replaced(lines...)
+	if s.recorded {
+		text = strings.Replace(text, "  id: app\n", "  id: app\n  recording: {functions: [test/*]}\n", 1)
+	}
 	if elsewhere == "" {
 		return text
 	}

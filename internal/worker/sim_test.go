@@ -136,6 +136,9 @@ type sim struct {
 	doing     string // the fault that is being done
 	missed    bool   // its moment did not come
 
+	starts      int  // of processes
+	unrecording bool // one of them did not record its calls
+
 	processes []*process
 	board     *board     // between them
 	sink      *sink      // nil: there is none
@@ -275,6 +278,7 @@ func (s *sim) run() {
 			s.trim()
 		}
 		s.change(step)
+		s.disturbRecording(step)
 		if s.shape.live {
 			s.revise(step)
 		}

@@ -53,9 +53,10 @@ func (c *simWeb) load(n int) {
 	}
 }
 
-// client asks until it has the same answer twice.
+// client asks until it has the same answer twice. Its pauses grow: a hundred clients that ask all the time take the processors from the workers
+// that they wait for, and from those of all other runs.
 func (c *simWeb) client(id string, a int) {
-	for answer := ""; ; time.Sleep(10 * time.Millisecond) { // the pace of the client; nothing waits for it
+	for answer, pause := "", 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
 		for name, w := range c.some() {
 			status, body := ask(w, id, a)
 			switch {
@@ -69,9 +70,10 @@ func (c *simWeb) client(id string, a int) {
 				return
 			}
 			if status == http.StatusOK {
-				answer = body
+				answer, pause = body, 10*time.Millisecond
 			}
 		}
+		time.Sleep(pause) // the pace of the client; nothing waits for it
 	}
 }
 

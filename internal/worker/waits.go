@@ -42,6 +42,7 @@ type waitBook struct {
 	readers    *reading.Readers
 	full       func() bool                         // what is collected fills a transaction
 	bulky      func() bool                         // functions that write much have their part of it
+	chained    func() bool                         // no further chain begins
 	fullest    func() (egress string, bytes int64) // of those to which records wait to be delivered
 	metrics    *metrics
 	log        *slog.Logger
@@ -52,8 +53,8 @@ type waitBook struct {
 
 func (w *runningWorker) newWaitBook() *waitBook {
 	return &waitBook{
-		dispatcher: w.dispatcher, readers: w.readers, full: w.effects.full, bulky: w.effects.bulk.full, fullest: w.outbox.Fullest, metrics: w.metrics, log: w.log,
-		of: map[waitKey]*wait{},
+		dispatcher: w.dispatcher, readers: w.readers, full: w.effects.full, bulky: w.effects.bulk.full, chained: w.effects.fullOfChains,
+		fullest: w.outbox.Fullest, metrics: w.metrics, log: w.log, of: map[waitKey]*wait{},
 	}
 }
 
@@ -91,6 +92,9 @@ func (b *waitBook) look(now time.Time) {
 	}
 	if b.bulky() {
 		b.metrics.loopWaits.WithLabelValues("bulk").Add(passed.Seconds())
+	}
+	if b.chained() {
+		b.metrics.loopWaits.WithLabelValues("chains").Add(passed.Seconds())
 	}
 	if b.dispatcher.Answers.Full() {
 		b.metrics.loopWaits.WithLabelValues("answers").Add(passed.Seconds())

@@ -20,13 +20,14 @@ func sectionM() []Case {
 var seldom = map[string]bool{
 	"statefun_worker_transactions_aborted_total": true, "statefun_standby_lag_rows": true,
 	"statefun_outbox_failures_total": true, "statefun_outbox_refused_rows_total": true, "statefun_worker_truncated_logs_total": true,
+	"statefun_canary_failures_total":          true,
 	"statefun_endpoint_waiting_seconds_total": true, "statefun_source_waiting_seconds_total": true, "statefun_worker_waiting_seconds_total": true,
 	"statefun_http_requests_total": true, "statefun_http_request_seconds": true,
 	"statefun_http_ingress_requests_total": true, "statefun_http_ingress_request_duration_seconds": true, "statefun_http_ingress_open_requests": true,
 	"statefun_http_ingress_open_limit_requests": true, "statefun_restore_left_rows": true, "statefun_traces_spans_sent_total": true, "statefun_traces_spans_dropped_total": true,
 }
 
-// everyMetricIsShown runs a worker through what metrics with labels tell of: a function that answers, one that fails, a dead
+// everyMetricIsShown runs a worker through what metrics with labels tell of: a function that answers and has a canary, one that fails, a dead
 // letter, an invalid record, and another cluster, which is the same broker under another name.
 func everyMetricIsShown(l *lab) {
 	_, port, _ := strings.Cut(l.bench.address, ":")
@@ -39,7 +40,9 @@ func everyMetricIsShown(l *lab) {
 		return result(message(l.fn("g"), c.Target.ID, "hello"), l.output("x", "done"), egressMessage("far", "out", recordType, record(l.out(), "far", "done")))
 	})
 	l.answer("g", func(call) reply { return broken() })
-	l.start(application("brokers: 127.0.0.1:"+port), endpoint(l.fn("f"), l.url()), endpoint(l.fn("g"), l.url(), append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, shortCall...)...)...),
+	canary := `canary: {urlPathTemplate: "` + l.url() + `?new", share: 100%}`
+	l.start(application("brokers: 127.0.0.1:"+port), endpoint(l.fn("f"), l.url(), canary),
+		endpoint(l.fn("g"), l.url(), append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, shortCall...)...)...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out"),
 		far.Replace(egress("far/out")), far.Replace(ingress("far/in", route{second, []string{l.f()}})),
 		"kind: statefun-kafka.v1/registry\nspec: {url: \"http://registry.invalid\"}\n") // nobody asks it

@@ -89,6 +89,22 @@ var bugs = map[string]bug{
 		test: "TestSimulation", args: simulation("7", "6"),
 		finds: `the web client of \S+ got \S+, (committed is|and then)`,
 	},
+	// The effects of a call are committed, and its entry is lost with the next transaction, or there is none.
+	"a recorded call joins the next transaction": {
+		file: "internal/worker/recorder/pages.go",
+		old:  "		if len(one.pages) == 0 && p.Run != \"\" && one.before.Run != p.Run {\n",
+		new:  "		if BUG {\n			late := r.collected[-1-id]\n			defer func(now []*[]byte) { r.collected[-1-id] = now }(one.pages)\n			one.pages = late\n		}\n		if len(one.pages) == 0 && p.Run != \"\" && one.before.Run != p.Run {\n",
+		test: "TestSimulation", args: simulation("2", "2"),
+		finds: `recorded calls are missing without a gap|recorded calls of \S+ are out of order`,
+	},
+	// A worker that records nothing passes on the run of the one before, as its barriers do.
+	"a gap in the recorded calls is not told": {
+		file:  "internal/worker/recorder/pages.go",
+		old:   "		p.parts[i] = one\n",
+		new:   "		if BUG && r.run.name == \"\" {\n			defer func() { p.Run = one.before.Run }()\n		}\n		p.parts[i] = one\n",
+		test:  "TestAWorkerThatDoesNotRecordLeavesAGap",
+		finds: `it did not come that the recorded calls are`,
+	},
 	// A worker that the group had given up has joined again, and commits what it did before as the member that it is now.
 	"the commit of a zombie is accepted": {
 		file:  "internal/worker/member.go",

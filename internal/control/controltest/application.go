@@ -4,6 +4,7 @@
 //	read.go         what a worker tells
 //	change.go       what it changes; import.go: many values together
 //	request.go      HTTP requests of functions, letter.go: dead letters
+//	call.go         recorded calls
 //	event.go        what has happened, and what was changed
 package controltest
 
@@ -32,6 +33,7 @@ type Application struct {
 	letters    map[control.LetterPosition]control.DeadLetter
 	requests   []control.OpenRequest
 	changes    []Made
+	recorded   *Recorded // nil: nothing was ever recorded
 }
 
 // Made is a change that was made.

@@ -50,7 +50,7 @@ func TestWorkersFindTheAuditTopicThatTheyMayNotCreate(t *testing.T) {
 	if _, err := topics.CreateTopic(deadline(t), worker, topics.Audit("app")); err == nil || !strings.Contains(err.Error(), "TOPIC_AUTHORIZATION_FAILED") {
 		t.Fatalf("a topic that is not there, and may not be created: %v", err)
 	}
-	p := plan(t, admin, app("names"), topics.Options{Audit: true})
+	p := plan(t, admin, app("names"), topics.Options{Optional: true})
 	if err := p.Create(deadline(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestOnlyTheAuditTopicMayBeMissing(t *testing.T) {
 	if err := plan(t, admin, app("names"), topics.Options{}).Create(deadline(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
-	p := plan(t, bench{admin.Cluster, worker}, app("names"), topics.Options{Audit: true})
+	p := plan(t, bench{admin.Cluster, worker}, app("names"), topics.Options{Optional: true})
 	if err := p.Create(deadline(t), worker); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "may not create topic app-admin-audit: until it exists") {
 		t.Errorf("%v, warnings %q", err, p.Warnings)
 	}
@@ -85,7 +85,7 @@ func TestARefusedAuditTopicIsAWarning(t *testing.T) {
 	if err := plan(t, admin, app("names"), topics.Options{}).Create(deadline(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
-	p := plan(t, admin, app("names"), topics.Options{Audit: true})
+	p := plan(t, admin, app("names"), topics.Options{Optional: true})
 	admin.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: "app-admin-audit", Err: kerr.PolicyViolation, Count: -1})
 	if err := p.Create(deadline(t), admin.cl); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "refuses to create topic app-admin-audit: until it exists") {
 		t.Errorf("%v, warnings %q", err, p.Warnings)

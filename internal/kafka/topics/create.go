@@ -34,12 +34,12 @@ func (p *Plan) Create(ctx context.Context, cl *kgo.Client) error {
 	if err := p.createWanted(ctx, cl); err != nil {
 		return err
 	}
-	return p.createAudit(ctx, cl)
+	return p.createOptional(ctx, cl)
 }
 
 // createWanted creates what the application cannot run without.
 func (p *Plan) createWanted(ctx context.Context, cl *kgo.Client) error {
-	missing := slices.DeleteFunc(p.Missing(), func(t Topic) bool { return t.Role == RoleAudit })
+	missing := slices.DeleteFunc(p.Missing(), Topic.optional)
 	if len(missing) == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (p *Plan) createWanted(ctx context.Context, cl *kgo.Client) error {
 	if err := p.concede(ctx, cl, p.lay(state)); err != nil {
 		return err
 	}
-	return p.layAudit(ctx, cl)
+	return p.layOptional(ctx, cl)
 }
 
 // refusal is the error of one topic, with what the broker says of it; a topic that exists is none.
@@ -172,7 +172,7 @@ func (p *Plan) awaitVisible(ctx context.Context, cl *kgo.Client) (*cluster, erro
 // usable reports whether every topic is known and every partition has a leader.
 func (c *cluster) usable(topics []Topic) bool {
 	for _, t := range topics {
-		if f, ok := c.topics[t.Name]; t.Role != RoleStray && t.Role != RoleAudit && (!ok || f.leaderless) {
+		if f, ok := c.topics[t.Name]; t.Role != RoleStray && !t.optional() && (!ok || f.leaderless) {
 			return false
 		}
 	}

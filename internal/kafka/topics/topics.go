@@ -45,6 +45,8 @@ const (
 	RoleStray = "own-ingress, not in this module"
 	// RoleAudit is the topic that tells what operators have changed.
 	RoleAudit = "admin-audit"
+	// RoleRecordedCalls is the topic of an application that records its calls.
+	RoleRecordedCalls = "recorded-calls"
 )
 
 const (
@@ -91,8 +93,8 @@ type Options struct {
 	Egress []Topic
 	// ProbeTimeout bounds the trial of transactions; 0 is 15 s.
 	ProbeTimeout time.Duration
-	// Audit plans the topic of operators' changes too. A worker creates it for the first change, if it may.
-	Audit bool
+	// Optional plans the topics of operators' changes and of recorded calls too, which a worker creates when it needs them, if it may.
+	Optional bool
 	// Completes is for whoever completes an interrupted rescale or restore: that there is one is no problem then.
 	Completes bool
 }
@@ -102,7 +104,7 @@ type Plan struct {
 	ApplicationID string
 	// Partitions is N, the partition count of mailbox and changelog.
 	Partitions int32
-	// Topics are in the order mailbox, changelog, dead-letter, ingress, own ingress, egress, audit.
+	// Topics are in the order mailbox, changelog, dead-letter, ingress, own ingress, egress, audit, recorded calls.
 	Topics []Topic
 	// TransactionVersion is the cluster's level of the transaction protocol: 2 and above from Kafka 4.0 on, 1 for every
 	// cluster that has no such level.
@@ -153,7 +155,7 @@ func New(ctx context.Context, cl *kgo.Client, m *module.Module, opt Options) (*P
 	}
 	p.TransactionVersion = state.transactionVersion
 	problems := p.concede(ctx, cl, p.lay(state))
-	if err := p.layAudit(ctx, cl); err != nil {
+	if err := p.layOptional(ctx, cl); err != nil {
 		return nil, p.explainRead(err)
 	}
 	noTransactions, err := probeTransactions(ctx, cl, p.ApplicationID, opt.ProbeTimeout)

@@ -48,8 +48,12 @@ func TestATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, _, err := results.Failed()
-		if !errors.Is(err, kerr.TopicAuthorizationFailed) || !results.Elsewhere() {
-			t.Fatalf("no record of another topic has failed with %v", err)
+		if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Fatalf("the first failure is %v", err)
+		}
+		// Sent together, the client may by chance be through with the other topics before it meets the denied one.
+		if alone := !apart && r.Topic == "denied"; !alone && !results.Elsewhere() {
+			t.Fatalf("no record of another topic than %s has failed", r.Topic)
 		}
 		if apart && r.Topic != "denied" {
 			t.Errorf("topic %s is to blame", r.Topic)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -14,7 +15,10 @@ type Metadata struct {
 	// Admin is the admin address of the worker that owns the partition; empty: it has none, or runs an older version. It stands in
 	// the producer's word, which no version takes apart for anything else.
 	Admin string
-	Guess bool // written with a barrier, before the progress rows were known; never compared
+	// Recording is the run in which the calls of the partition's last transaction were recorded (package recording); empty: they were not.
+	// It stands in the producer's word too, before Admin, which version 3fec4ed reads to the end of the word.
+	Recording string
+	Guess     bool // written with a barrier, before the progress rows were known; never compared
 }
 
 // metadataVersion is the first word. A later version that changes the meaning changes the number.
@@ -23,15 +27,21 @@ const (
 	metadataVersion = metadataName + "1"
 )
 
-const adminMark = ";admin="
+const (
+	adminMark     = ";admin="
+	recordingMark = ";recording="
+)
 
-// String writes: version transaction producer[;admin=URL] sure|guess
+// String writes: version transaction producer[;recording=run][;admin=URL] sure|guess
 func (m Metadata) String() string {
 	sure := "sure"
 	if m.Guess {
 		sure = "guess"
 	}
 	producer := m.Producer
+	if m.Recording != "" {
+		producer += recordingMark + m.Recording
+	}
 	if len(strings.Fields(m.Admin)) == 1 { // an address with a space is none, and would keep every worker from reading the rest
 		producer += adminMark + m.Admin
 	}
@@ -49,5 +59,16 @@ func ParseMetadata(s string) (m Metadata, ours bool, err error) {
 		return m, false, fmt.Errorf("offset metadata %q is unknown, this build reads %s: %w", words[0], metadataVersion, protocol.ErrNewer)
 	}
 	producer, admin, _ := strings.Cut(words[2], adminMark)
-	return Metadata{Transaction: words[1], Producer: producer, Admin: admin, Guess: words[3] == "guess"}, true, nil
+	producer, run, _ := strings.Cut(producer, recordingMark)
+	return Metadata{Transaction: words[1], Producer: producer, Admin: admin, Recording: run, Guess: words[3] == "guess"}, true, nil
+}
+
+// StampOf reads from the metadata of an offset which transaction has changed its partition last, and in which run of recording. What cannot be
+// read names no run, and so counts as a gap.
+func StampOf(metadata string) recording.Stamp {
+	m, _, _ := ParseMetadata(metadata)
+	if m.Guess { // a barrier's: its worker may not be the one that had applied calls
+		m.Transaction = ""
+	}
+	return recording.Stamp{Transaction: m.Transaction, Run: m.Recording}
 }

@@ -18,7 +18,8 @@ type Offset struct {
 	TopicID   [16]byte // all zero where the cluster has none
 	Partition int32
 	Offset    int64
-	Guess     bool // see Metadata
+	Guess     bool   // see Metadata
+	Recording string // likewise
 }
 
 // Member is a member of the consumer group, in its current generation.
@@ -96,8 +97,8 @@ func (p *Producer) sendOffsets(ctx context.Context, m Member, transaction string
 }
 
 func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []kmsg.TxnOffsetCommitRequestTopic) {
-	sure := Metadata{Transaction: transaction, Producer: p.ID, Admin: p.Admin}.String()
-	guess := Metadata{Transaction: transaction, Producer: p.ID, Admin: p.Admin, Guess: true}.String()
+	var last Metadata
+	var text *string // of last: most offsets of a transaction have the same
 	places := map[string]int{}
 	for _, o := range offsets {
 		at, is := places[o.Topic]
@@ -109,10 +110,11 @@ func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []
 			topics = append(topics, t)
 		}
 		q := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		q.Partition, q.Offset, q.Metadata = o.Partition, o.Offset, &sure
-		if o.Guess {
-			q.Metadata = &guess
+		if m := (Metadata{Transaction: transaction, Producer: p.ID, Admin: p.Admin, Recording: o.Recording, Guess: o.Guess}); m != last || text == nil {
+			written := m.String()
+			last, text = m, &written
 		}
+		q.Partition, q.Offset, q.Metadata = o.Partition, o.Offset, text
 		topics[at].Partitions = append(topics[at].Partitions, q)
 	}
 	return topics

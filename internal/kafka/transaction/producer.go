@@ -17,6 +17,10 @@
 // the next one under the same id until then. The second transaction begins when the end of the first is acknowledged: only
 // one runs at a time, and their order is kept. Offsets of both may be pending in the group for a moment; Kafka keeps those that were written later.
 // To produce one transaction while the other ends would pay off only if the brokers are far away.
+//
+// Three more ways to a shorter transaction were measured on Kafka 4.4, and gain nothing. Records that linger until the flush: they share one request
+// in nine transactions of ten anyway. Four ids in turn: the same median. Offsets beside the records: some transactions then take
+// five seconds, probably because the coordinator adds partitions for one request at a time.
 package transaction
 
 import (
@@ -172,8 +176,16 @@ func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Re
 	p.client.Produce(ctx, r, done)
 }
 
+// lookAgain is after how long a client is told to look at the records of a new topic again.
+const lookAgain = time.Second
+
 // Flush waits until it is known what became of all records.
 func (p *Producer) Flush(ctx context.Context) error {
+	if p.first {
+		// The race of awaitTopics again: a client that gives up all records misses those of a topic whose partitions it has not stored yet.
+		// It finds them with its next metadata, which would come in five minutes.
+		defer time.AfterFunc(lookAgain, p.client.ForceMetadataRefresh).Stop()
+	}
 	if err := p.client.Flush(ctx); err != nil {
 		return fmt.Errorf("flush the transaction: %w", err)
 	}

@@ -26,13 +26,16 @@ type Answer struct {
 	Renews  bool // Missing is what the function declares now, in place of all that was known
 	Err     error
 	Ended   time.Time
-	Size    int // bytes of the answer's body, which its effects share
+	Body    []byte // as the function sent it
+	Size    int    // bytes of the answer's body, which its effects share
 
 	Mismatches []Mismatch // for the dead-letter topic, in the transaction
 
-	Bulky bool // the function writes much while others write little, see Inbox
+	Bulky        bool // the function writes much while others write little, see Inbox
+	BeginsChains bool // it answers records with messages for other functions, see Inbox
 
 	measured bool      // see CheckLarge
+	checked  time.Time // when its records were held against their topics: the clock costs as much as the check
 	written  time.Time // when the first record was written with a schema
 }
 

@@ -64,6 +64,7 @@ type Calls struct {
 	done       <-chan struct{}
 	remote     carriers
 	local      carriers // functions in process
+	end        sync.Once
 }
 
 // answersWaiting is how many answers wait for the loop before calls wait to hand theirs over.
@@ -87,7 +88,7 @@ func (c *Calls) Answers() <-chan *Answer { return c.answers }
 // function that is slow.
 type carriers struct {
 	group sync.WaitGroup
-	next  chan *dispatch.Call // without a buffer
+	next  chan *dispatch.Call // without a buffer; closed by Wait
 	idle  atomic.Int32
 }
 
@@ -122,10 +123,8 @@ func (c *Calls) carryAll(k *carriers, call *dispatch.Call) {
 			k.idle.Add(-1)
 			return
 		}
-		select {
-		case call = <-k.next:
-			k.idle.Add(-1)
-		case <-c.done:
+		call = <-k.next // no select with done, whose lock all of them would share
+		if k.idle.Add(-1); call == nil {
 			return
 		}
 	}
@@ -138,14 +137,24 @@ var errGoexit = &invoker.Error{Kind: invoker.KindPanic, URL: "in-process", Attem
 // hand gives an answer to the loop; it is dropped once the loop has ended.
 func (c *Calls) hand(a *Answer) {
 	select {
+	case c.answers <- a: // mostly there is room, and this costs a fraction of the select below
+		return
+	default:
+	}
+	select {
 	case c.answers <- a:
 	case <-c.done:
 	}
 }
 
-// Wait returns when all calls have ended, whose contexts must be done. It waits for a function in process until a moment: such
-// a function ends when it likes. Wait reports whether all have ended; the answers of the others are dropped.
+// Wait returns when all calls have ended, whose contexts must be done. No call is made after it. It waits
+// for a function in process until a moment: such a function ends when it likes. Wait reports whether all have ended; the answers of the
+// others are dropped.
 func (c *Calls) Wait(until time.Time) (all bool) {
+	c.end.Do(func() {
+		close(c.remote.next)
+		close(c.local.next)
+	})
 	c.remote.group.Wait()
 	over := make(chan struct{})
 	go func() {

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,9 +78,17 @@ const parcelBytes = 4096
 func (a *Answer) parcelSize(p Parcel) int { return len(p.Payload) + 2*len(a.Target.ID) + parcelBytes }
 
 func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error {
+	if len(messages) == 0 {
+		return nil
+	}
+	records := make([]kgo.Record, len(messages)) // one piece of memory: they end together
+	a.Records, a.checked = make([]*kgo.Record, 0, len(messages)), time.Now()
+	var to *target
 	for i := range messages {
 		m := &messages[i]
-		to := (*c.egresses.Load())[m.Egress]
+		if i == 0 || m.Egress != messages[i-1].Egress {
+			to = (*c.egresses.Load())[m.Egress]
+		}
 		if to == nil {
 			return fmt.Errorf("egress %s is not in the module: declare it, or send to one that is (%s)", m.Egress, c.targetNames())
 		}
@@ -95,17 +102,16 @@ func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error 
 			}
 			continue
 		}
-		if err := c.packRecord(a, to, m); err != nil {
+		if err := c.packRecord(a, to, m, &records[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// packRecord makes a record of a message to a Kafka egress.
-func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage) error {
-	r, err := egress.Encode(*m, to.keys)
-	if err != nil {
+// packRecord makes r the record of a message to a Kafka egress.
+func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage, r *kgo.Record) error {
+	if err := egress.Encode(r, *m, to.keys); err != nil {
 		return err
 	}
 	if to.schemas != nil {
@@ -125,10 +131,10 @@ func (c *Calls) pack(a *Answer, to *target, r *kgo.Record) error {
 	given := r.Headers
 	traced := a.Trace != nil && a.traceRecord(r)
 	if !to.otherCluster {
-		err := c.place(a.Context, r)
+		err := c.place(a, r)
 		if err != nil && traced { // perhaps it is too large with it
 			r.Headers = given
-			err = c.place(a.Context, r)
+			err = c.place(a, r)
 		}
 		if err != nil {
 			return err
@@ -180,9 +186,9 @@ const learnAgain = 500 * time.Millisecond
 
 // place gives an egress record its partition, once the catalog knows that the topic takes it. Only this call waits
 // for what is not known yet.
-func (c *Calls) place(ctx context.Context, r *kgo.Record) error {
-	for {
-		verdict := c.Catalog.Check(r, time.Now())
+func (c *Calls) place(a *Answer, r *kgo.Record) error {
+	for ctx := a.Context; ; a.checked = time.Now() {
+		verdict := c.Catalog.Check(r, a.checked)
 		switch verdict.Outcome {
 		case egress.OK:
 			r.Partition = egress.Partition(r.Key, verdict.Partitions, c.Salt.Load())

@@ -12,9 +12,12 @@ type Inbox struct {
 	Full, FullForDue func() bool
 	// FullOfBulk reports whether functions that write much have their part of the transaction.
 	FullOfBulk func() bool
+	// FullOfChains reports whether so many messages between functions are under way that no further chain is to begin.
+	FullOfChains func() bool
 
 	due, others []*Answer // due: answers to delayed messages
 	bulk        []*Answer // of functions that write much, while others write little
+	held        []*Answer // that begin chains, and whose turn came when there were enough
 	turns       int
 	volumes     volumes
 }
@@ -33,7 +36,8 @@ func (in *Inbox) Gather(from <-chan *Answer) {
 
 // Add takes one answer.
 func (in *Inbox) Add(a *Answer) {
-	if a.Task.Current(a.Call.Call) && a.CarriesDelayed() {
+	current := a.Task.Current(a.Call.Call)
+	if current && a.CarriesDelayed() {
 		in.due = append(in.due, a)
 		return
 	}
@@ -42,18 +46,19 @@ func (in *Inbox) Add(a *Answer) {
 		in.bulk = append(in.bulk, a)
 		return
 	}
+	a.BeginsChains = current && len(a.Effects.Messages) > 0 && a.FromTopic()
 	in.others = append(in.others, a)
 }
 
 // Next takes the answer that is applied next; nil when there is none for which there is room.
 func (in *Inbox) Next() *Answer {
-	if len(in.due) == 0 && len(in.others) == 0 && len(in.bulk) == 0 {
+	if len(in.due)+len(in.others)+len(in.held)+len(in.bulk) == 0 {
 		return nil
 	}
 	full := in.Full()
 	in.turns++
 	bulk := len(in.bulk) > 0 && !in.FullOfBulk()
-	if len(in.due) > 0 && (full || len(in.others) == 0 && !bulk || in.turns%inboxShare != 0) {
+	if len(in.due) > 0 && (full || !in.hasPlain() && !bulk || in.turns%inboxShare != 0) {
 		if full && in.FullForDue() {
 			return nil
 		}
@@ -65,23 +70,42 @@ func (in *Inbox) Next() *Answer {
 	if bulk {
 		return pop(&in.bulk)
 	}
-	if len(in.others) == 0 {
-		return nil
+	if a := in.nextPlain(); a != nil || len(in.due) == 0 {
+		return a
 	}
-	return pop(&in.others)
+	return pop(&in.due)
+}
+
+// hasPlain reports whether there are answers that are neither due nor bulky, and not known to be held.
+func (in *Inbox) hasPlain() bool { return len(in.others) > 0 || len(in.held) > 0 && !in.FullOfChains() }
+
+// nextPlain takes the first of them that need not be held.
+func (in *Inbox) nextPlain() *Answer {
+	if len(in.held) > 0 && !in.FullOfChains() {
+		return pop(&in.held)
+	}
+	for len(in.others) > 0 {
+		a := pop(&in.others)
+		if !a.BeginsChains || !in.FullOfChains() {
+			return a
+		}
+		in.held = append(in.held, a)
+	}
+	return nil
 }
 
 // Ready reports whether there are answers for which there is room.
 func (in *Inbox) Ready() bool {
-	return len(in.due) > 0 && !in.FullForDue() || len(in.others) > 0 && !in.Full() || len(in.bulk) > 0 && !in.Full() && !in.FullOfBulk()
+	return len(in.due) > 0 && !in.FullForDue() || in.hasPlain() && !in.Full() || len(in.bulk) > 0 && !in.Full() && !in.FullOfBulk()
 }
 
 func pop(queue *[]*Answer) *Answer {
 	a := (*queue)[0]
 	(*queue)[0] = nil
-	*queue = (*queue)[1:]
-	if len(*queue) == 0 {
-		*queue = nil
+	if len(*queue) == 1 { // the rest of its memory is used again
+		*queue = (*queue)[:0]
+	} else {
+		*queue = (*queue)[1:]
 	}
 	return a
 }

@@ -36,6 +36,31 @@ func TestWhoWritesMuchBesideOthersIsBulky(t *testing.T) {
 	}
 }
 
+func TestAnswersThatBeginChainsLetOthersPassWhileThereAreEnough(t *testing.T) {
+	first, second, other, due := &Answer{BeginsChains: true}, &Answer{BeginsChains: true}, &Answer{}, &Answer{}
+	enough, no := true, func() bool { return false }
+	in := Inbox{Full: no, FullForDue: no, FullOfBulk: no, FullOfChains: func() bool { return enough }}
+	in.others = []*Answer{first, other, second}
+	if in.Next() != other {
+		t.Error("an answer that begins no chain does not pass one that does")
+	}
+	in.due, in.turns = []*Answer{due}, inboxShare-1
+	if in.Next() != due {
+		t.Error("an answer to a delayed message waits for the turn of one that is held")
+	}
+	if in.Ready() || in.Next() != nil {
+		t.Error("a chain begins although there are enough")
+	}
+	enough = false
+	if !in.Ready() {
+		t.Error("nothing is ready when there is room again")
+	}
+	in.others = []*Answer{other}
+	if in.Next() != first || in.Next() != second || in.Next() != other {
+		t.Error("the answers that were held do not come first, in their order")
+	}
+}
+
 func TestBulkyAnswersHaveAPartOfTheTransaction(t *testing.T) {
 	bulky, other := &Answer{Bulky: true}, &Answer{}
 	full, part := false, true

@@ -65,7 +65,7 @@ func (c *Calls) exchange(a *Answer) (protocol.Answer, error) {
 
 // parse reads the body of an answer.
 func (a *Answer) parse(body []byte) (protocol.Answer, error) {
-	a.Size += len(body)
+	a.Body, a.Size = body, a.Size+len(body)
 	parsed, err := a.Spec.Generation.ParseAnswer(body)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", ErrRefused, err)

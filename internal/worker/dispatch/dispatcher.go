@@ -12,6 +12,7 @@
 //	limit.go       how many calls help an endpoint (tally.go counts the answers that show it; silence.go: while there are none)
 //	throttle.go    an endpoint that refuses calls because there are too many; places.go: how many calls it takes then
 //	outage.go      an endpoint that is down
+//	canary.go      the new version of a function, which gets the calls of some ids
 //	batchsize.go   how many messages an address gets in a call after one was too large
 package dispatch
 
@@ -67,6 +68,11 @@ func (d *Dispatcher) Add(spec *module.Endpoint, caller Caller, separate func() C
 }
 
 func (d *Dispatcher) open(spec *module.Endpoint, caller Caller) *Endpoint {
+	if both, is := caller.(WithCanary); is {
+		old := d.open(spec, both.Caller)
+		pair(old, d.open(spec, both.Canary), both.Trial)
+		return old
+	}
 	e := &Endpoint{spec: spec, caller: caller, circuit: caller.Circuit(), limit: newLimit(mostCalls(spec, d.Limits.InFlight))}
 	d.endpoints = append(d.endpoints, e)
 	return e
@@ -87,8 +93,8 @@ func (d *Dispatcher) Close() {
 	}
 }
 
-// Endpoints are those of the module. One that serves several functions is there several times, under one name.
-func (d *Dispatcher) Endpoints() []*Endpoint { return d.endpoints }
+// Endpoints are those of the module. One that serves several functions is there several times, under one name. Canaries are not there.
+func (d *Dispatcher) Endpoints() []*Endpoint { return withoutCanaries(d.endpoints) }
 
 // Ready queues an address that can be called. The messages of a function that no endpoint serves stay in their task until the
 // partition is with a worker whose module serves it: this worker's module has lost the function, or another worker's newer
@@ -101,7 +107,7 @@ func (d *Dispatcher) Ready(m *task.Queue) (unserved bool) {
 		d.unserved[m.Target.Type] = true
 		return !known
 	}
-	e.ready(m)
+	e.version(m).ready(m)
 	return false
 }
 
@@ -109,7 +115,7 @@ func (d *Dispatcher) Ready(m *task.Queue) (unserved bool) {
 // finds nothing to do, or what has come meanwhile.
 func (d *Dispatcher) Hurry(m *task.Queue) {
 	if e := d.Endpoint(m.Type); e != nil && !m.Suspect() {
-		e.queues[fresh].push(m)
+		e.version(m).queues[fresh].push(m)
 	}
 }
 
@@ -147,10 +153,11 @@ func (d *Dispatcher) handOut(now time.Time, call func(*Endpoint, *task.Queue)) {
 			}
 			e.obstacle = d.findObstacle(e, now)
 			if e.obstacle != None {
+				found = e.handBack() || found
 				continue
 			}
 			found = true
-			if m := e.next(); d.Runs(m.Task) && !d.moved(e, m) && !e.throttle.mustWait(m) {
+			if m := e.next(); d.Runs(m.Task) && !d.moved(e, m) && !d.switched(e, m) && !e.throttle.mustWait(m) {
 				call(e, m)
 			}
 		}
@@ -166,6 +173,9 @@ func (d *Dispatcher) Begin(ctx context.Context, e *Endpoint, t *task.Task, made 
 	e.circuit.Began(made.Started)
 	e.called = made.Started
 	c := &Call{Call: made, Task: t, Spec: e.spec, Caller: e.caller, Context: ctx, endpoint: e}
+	if e.trial != nil {
+		c.trialCall()
+	}
 	d.flight.add(c)
 	d.slots.took(e)
 	return c

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/canary"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -28,6 +29,10 @@ type Endpoint struct {
 	held     bool     // too many requests of its function wait for a service
 	deserted bool     // by a function that has calls of its own now; some of its addresses may still be ready here
 	obstacle Obstacle // of its ready addresses, when it was looked at last
+
+	// Of a function with a canary, each version has the other one, and both have the trial. Otherwise all are nil.
+	canary, old *Endpoint
+	trial       *canary.Trial
 
 	// Refusals is what the log has to say of calls that were refused.
 	Refusals Refusals

@@ -23,6 +23,7 @@ type Call struct {
 	endpoint   *Endpoint
 	messages   int   // when it was made
 	stalled    bool  // it counts for the worker's slots only, see flight.age
+	early      bool  // see Early
 	prev, next *Call // in flight
 }
 

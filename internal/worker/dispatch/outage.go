@@ -44,6 +44,9 @@ func (e *Endpoint) StillRefuses(now time.Time) bool {
 // function.
 func (d *Dispatcher) HoldOutages(now time.Time, mayFind func(protocol.TypeName) bool) {
 	for _, e := range d.endpoints {
+		if e.isCanary() {
+			continue
+		}
 		d.forgetLost(&e.throttle, now)
 		o := &e.outage
 		switch down := e.stopped() || e.circuit.Open() || e.servesNobody(now); {

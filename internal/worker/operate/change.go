@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -47,7 +48,7 @@ func (c *Control) isFree(partition int32, a protocol.Address, o *control.Change)
 
 func needsIdle(a control.Action) bool {
 	switch a {
-	case control.ActionSetState, control.ActionDeleteState, control.ActionSkip:
+	case control.ActionSetState, control.ActionDeleteState, control.ActionSkip, control.ActionRevert:
 		return true
 	}
 	return false
@@ -89,6 +90,7 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	if o.Action == control.ActionDeleteState {
 		if !o.DryRun {
 			c.loop.AbandonCall(t, a)
+			c.loop.Changing(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Delete: true})
 			t.DeleteValue(a, o.State)
 		}
 		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), nil
@@ -97,20 +99,34 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	if after.Type == "" {
 		after.Type = before.Type
 	}
-	switch {
-	case after.Type == "":
+	if after.Type == "" {
 		return "", fmt.Errorf("%w: %s has no state %q yet, so the value needs a type", control.ErrInvalid, a, o.State)
-	case 2*len(o.State)+len(after.Type)+len(after.Bytes)+len(a.ID) > c.app.Sizes.Largest():
-		return "", fmt.Errorf("%w: a value of %d bytes is larger than the changelog topic's limit of %d", control.ErrInvalid, len(after.Bytes), c.app.Sizes.Largest())
 	}
-	if err := t.CheckValue(a, o.State, after.Type); err != nil {
+	if err := cmp.Or(c.checkSize(a, o.State, after.Type, after.Bytes), t.CheckValue(a, o.State, after.Type)); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	if !o.DryRun {
 		c.loop.AbandonCall(t, a)
+		c.loop.Changing(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
 		t.SetValue(a, o.State, after, c.loop.Now())
 	}
 	return fmt.Sprintf("set state %q of %s to a value of type %s (%d bytes)", o.State, a, after.Type, len(after.Bytes)), nil
+}
+
+// checkSize says why a value would not fit a record of the changelog.
+func (c *Control) checkSize(a protocol.Address, name, typename string, value []byte) error {
+	if most := c.app.Sizes.Largest(); 2*len(name)+len(typename)+len(value)+len(a.ID) > most {
+		return fmt.Errorf("a value of %d bytes is larger than the changelog topic's limit of %d", len(value), most)
+	}
+	return nil
+}
+
+// changeNote is what the recorded calls say of a change.
+func changeNote(action, caller string) string {
+	if caller == "" {
+		return action
+	}
+	return action + " by " + caller
 }
 
 func (c *Control) sendTo(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {

@@ -7,6 +7,7 @@
 //	import.go    many values that are written together
 //	letters.go   dead letters
 //	requests.go  HTTP requests of functions
+//	recorded.go  the topic of recorded calls; revert.go: the state at an earlier time, and how it is brought back
 //	audit.go     who changed what
 //	module.go    which module runs, and how the worker reads its files again
 package operate

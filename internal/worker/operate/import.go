@@ -114,11 +114,13 @@ func (i *importing) apply() (done string, err error) {
 	if err := i.c.record(&i.request, i.entry(functions)); err != nil {
 		return "", err
 	}
+	note := changeNote(control.ActionImport, i.Caller)
 	for _, v := range written {
 		t := i.c.loop.Task(i.c.partitionOf(v.Address))
 		if t.Busy(v.Address) { // with a call that fails
 			i.c.loop.AbandonCall(t, v.Address)
 		}
+		i.c.loop.Changing(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
 		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
 	}
 	return done, nil
@@ -127,7 +129,7 @@ func (i *importing) apply() (done string, err error) {
 // takes says why a value cannot be written, or not now.
 func (c *Control) takes(v *control.NewState, dryRun bool) error {
 	partition := c.partitionOf(v.Address)
-	size, most := 2*len(v.Name)+len(v.Type)+len(v.Value)+len(v.Address.ID), c.app.Sizes.Largest()
+	tooLarge := c.checkSize(v.Address, v.Name, v.Type, v.Value)
 	switch err := c.ownedNow(partition); {
 	case err != nil:
 		return err
@@ -135,8 +137,8 @@ func (c *Control) takes(v *control.NewState, dryRun bool) error {
 		return fmt.Errorf("%w: the name of function %s is reserved", control.ErrInvalid, v.Address.Type)
 	case v.Name == "" || v.Type == "":
 		return fmt.Errorf("%w: the value needs a name and a type", control.ErrInvalid)
-	case size > most:
-		return fmt.Errorf("%w: a value of %d bytes is larger than the changelog topic's limit of %d", control.ErrInvalid, len(v.Value), most)
+	case tooLarge != nil:
+		return fmt.Errorf("%w: %w", control.ErrInvalid, tooLarge)
 	case !dryRun && c.isBusy(v.Address):
 		return control.ErrBusy
 	}

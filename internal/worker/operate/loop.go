@@ -31,12 +31,15 @@ type Loop interface {
 
 	// Members are the workers of the application, as the group has told of them a moment ago. The list must not be changed.
 	Members(ctx context.Context) ([]membership.Peer, error)
+	// Group is the consumer group of the workers.
+	Group() *cluster.Group
 	// View reads the committed state of an address.
 	View(ctx context.Context, a protocol.Address) (view.State, error)
 	// Module is the module that runs, and since when it does.
 	Module() (*module.Module, time.Time)
 	// PrepareModule does what takes time before the loop can take over another version of the module that runs.
-	PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange) (ModuleVersion, error)
+	// A dry run creates no topic of recorded calls.
+	PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange, dryRun bool) (ModuleVersion, error)
 	// PrepareAudit sees to it that the audit topic takes a record. The record of a change is in one transaction with the effects of
 	// everybody else, so one that is refused would cost them all that transaction.
 	PrepareAudit(ctx context.Context) error
@@ -51,6 +54,8 @@ type Loop interface {
 type InLoop interface {
 	// Now is when the loop's step began.
 	Now() time.Time
+	// Tick moves Now on by a microsecond at least, so that a change is recorded with a later time than the call that it has waited for.
+	Tick()
 	// Stopping reports whether the worker is about to end, and makes no changes any more.
 	Stopping() bool
 
@@ -79,6 +84,12 @@ type InLoop interface {
 	HeedPauses()
 	// Hindrances are what keeps the worker from its work.
 	Hindrances() []control.Hindrance
+
+	// Changing has to be called before an operator's change writes or deletes states of an address, so that it is among the recorded calls.
+	// The note says who does what.
+	Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation)
+	// RecordsChanges reports whether Changing records anything of an address.
+	RecordsChanges(a protocol.Address) bool
 
 	// Full reports whether the next transaction has no room for more changes.
 	Full() bool
@@ -112,6 +123,8 @@ type Application struct {
 	Partitions int32
 	Worker     string // name of this one
 	DeadLetter string // topic
+	// Mailbox is the topic beside whose offsets the group has the runs of the recording, RecordedCalls the topic of that, which need not exist.
+	Mailbox, RecordedCalls string
 	// DevelopmentBroker is the address of the embedded broker, empty without one.
 	DevelopmentBroker string
 	Routes            map[protocol.TypeName]ingress.Route // of the program that the worker is in

@@ -83,7 +83,7 @@ func (c *Control) reload(ctx context.Context, r control.Reload) (done control.Re
 		done.Problem = refusal(refused)
 		return done, nil
 	}
-	v, err := c.loop.PrepareModule(ctx, after, done.Changes)
+	v, err := c.loop.PrepareModule(ctx, after, done.Changes, r.DryRun)
 	if err != nil {
 		done.Problem = err.Error()
 		if ctx.Err() != nil {

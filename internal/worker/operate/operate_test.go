@@ -46,9 +46,12 @@ func (s *still) PrepareAudit(context.Context) error                         { re
 func (s *still) View(context.Context, protocol.Address) (view.State, error) { return view.State{}, nil }
 func (s *still) Now() time.Time                                             { return time.Now() }
 func (s *still) Stopping() bool                                             { return false }
+func (s *still) Tick()                                                      {}
 func (s *still) Owned(int32) (any, error)                                   { return s.task, nil }
 func (s *still) Task(int32) *task.Task                                      { return s.task }
 func (s *still) AbandonCall(t *task.Task, a protocol.Address)               { t.AbandonCall(a) }
+
+func (s *still) Changing(*task.Task, protocol.Address, string, ...protocol.Mutation) {}
 
 func (s *still) Commit(r *Request) {
 	s.writes = append(s.writes, r)

@@ -121,6 +121,7 @@ func (c *Control) proceed(r *Request) (settled bool) {
 	case !r.settled.CompareAndSwap(false, true):
 		return true // nobody waits for it any more
 	}
+	c.loop.Tick()
 	var err error
 	r.done, err = r.apply()
 	if err != nil || r.Record == nil {
@@ -130,3 +131,6 @@ func (c *Control) proceed(r *Request) (settled bool) {
 	c.loop.Commit(r)
 	return true
 }
+
+// Waiting is how many changes wait for something that stands in their way. Only the loop may call it.
+func (c *Control) Waiting() int { return len(c.requests.waiting) }

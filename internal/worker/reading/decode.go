@@ -134,9 +134,8 @@ func (r *reader) accept(b *Batch, record *kgo.Record, before int, err error) boo
 	f, rs := b.Feed, r.readers
 	if errors.Is(err, protocol.ErrNewer) {
 		r.failed, b.End = true, record.Offset // as below: what comes behind it may be for the same address
-		rs.Post(func() {
-			rs.Fail(fmt.Errorf("message in %s partition %d offset %d: %w", r.cluster.SourceName(record.Topic), record.Partition, record.Offset, err))
-		})
+		newer := fmt.Errorf("message in %s partition %d offset %d: %w", r.cluster.SourceName(record.Topic), record.Partition, record.Offset, err)
+		rs.Post(func() { rs.Fail(newer) })
 		return false
 	}
 	taken := Record{Offset: record.Offset, Written: record.Timestamp.UnixMilli()}

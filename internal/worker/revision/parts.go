@@ -37,9 +37,15 @@ func (c *comparison) application() {
 		if key == "partitions" {
 			c.openPartitions(&one)
 		}
+		if strings.HasPrefix(key, "recording.") {
+			one.Refused = refusedIf((key == "recording.keep" || key == "recording.size") && before != "" && after != "", ofTheTopic)
+		}
 		c.add(one)
 	})
 }
+
+// ofTheTopic is why two settings of a recording cannot change.
+const ofTheTopic = "it is a setting of the topic of recorded calls: change retention.ms or retention.bytes there, and restart the workers one after the other"
 
 // openPartitions judges a change between a number of partitions and none: without one the application goes on with those that it has.
 func (c *comparison) openPartitions(one *Change) {
@@ -109,6 +115,12 @@ func (c *comparison) endpoints() {
 		before, after := c.was.endpoints[name], c.is.endpoints[name]
 		if before.URLPathTemplate != after.URLPathTemplate && before.Shown() == after.Shown() {
 			c.add(Change{Part: name, Key: "urlPathTemplate", Before: before.Shown(), After: after.Shown()})
+		}
+		if before.Canary != nil && after.Canary != nil {
+			was, is := before.CanaryEndpoint(), after.CanaryEndpoint()
+			if was.URLPathTemplate != is.URLPathTemplate && was.Shown() == is.Shown() {
+				c.add(Change{Part: name, Key: "canary.urlPathTemplate", Before: was.Shown(), After: is.Shown()})
+			}
 		}
 		if before.Generation != after.Generation || !reflect.DeepEqual(before.States, after.States) {
 			c.add(Change{Part: name, Key: "states", Before: "of StateFun 2.x", After: "others", Refused: atStart})

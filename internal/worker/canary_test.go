@@ -1,0 +1,498 @@
+package worker
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+// half is the share of the canary in these tests.
+const half = module.Share(50)
+
+// release is a version of the function behind HTTP. It is echo, with its name after each output.
+type release struct {
+	*httptest.Server
+	calls atomic.Int64
+}
+
+// quirk answers a call in place of a release, if it reports true.
+type quirk func(out http.ResponseWriter, in *http.Request, call *callOf) bool
+
+func newRelease(t *testing.T, name string, q quirk) *release {
+	s := &release{}
+	s.Server = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, in *http.Request) {
+		s.calls.Add(1)
+		request, _ := io.ReadAll(in.Body)
+		call, err := parseCall(request)
+		out.Header().Set("Content-Type", "application/octet-stream")
+		switch {
+		case err != nil:
+			http.Error(out, err.Error(), http.StatusBadRequest)
+		case q != nil && q(out, in, &call):
+		case !call.knows("count"):
+			_, _ = out.Write(missing("count"))
+		default:
+			for i, a := range call.arguments {
+				call.arguments[i] = fmt.Append(nil, string(a), "@", name)
+			}
+			var r reply
+			_ = replying(in.Context(), &call, &r)
+			_, _ = out.Write(r.bytes())
+		}
+	}))
+	t.Cleanup(s.Close)
+	return s
+}
+
+// canaryLab is a running worker whose endpoint has a canary, and gives a message up at the first failure.
+type canaryLab struct {
+	*lab
+	file      *moduleFile
+	old, next *release
+}
+
+// newCanaryLab starts one. Changes are pairs of text in the module, and what replaces it.
+func newCanaryLab(t *testing.T, text string, old, next quirk, changes ...string) *canaryLab {
+	l := &canaryLab{old: newRelease(t, "old", old), next: newRelease(t, "new", next)} // they end after the worker
+	endpoint := fmt.Sprintf("%s\n  maxAttempts: 1\n  onFailure: dead-letter\n%s", l.old.URL, l.key())
+	text = strings.NewReplacer(changes...).Replace(strings.Replace(text, "http://localhost:1/\n", endpoint, 1))
+	l.lab = newLab(t, setting{module: text}, nil)
+	l.file = newModuleFile(l.lab, text)
+	l.up()
+	return l
+}
+
+func (l *canaryLab) key() string {
+	return fmt.Sprintf("  canary: {urlPathTemplate: %q, share: %s, call: 1min}\n", l.next.URL, half)
+}
+
+// idsOf gives n ids that are in the canary's share, or n that are not.
+func idsOf(selected bool, n int) (ids []string) {
+	for i := 0; len(ids) < n; i++ {
+		if id := fmt.Sprint("k", i); half.Has(id) == selected {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// sendAll writes a record for each id, to its own partition.
+func (l *canaryLab) sendAll(ids []string, value string) {
+	l.t.Helper()
+	var records []*kgo.Record
+	for _, id := range ids {
+		records = append(records, &kgo.Record{Topic: "in", Key: []byte(id), Value: []byte(value)})
+	}
+	if err := l.client.ProduceSync(context.Background(), records...).FirstErr(); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *canaryLab) awaitOutputs(n int) {
+	l.t.Helper()
+	l.reaches(n, "the outputs are", func() int { return len(l.read("out")) })
+}
+
+// blameless checks that nothing was held against the old version or an address.
+func (l *canaryLab) blameless() {
+	l.t.Helper()
+	for _, name := range []string{
+		"statefun_worker_dead_letters_total", "statefun_function_failures_total", "statefun_invoker_failures_total",
+		"statefun_invoker_circuit_openings_total", "statefun_invoker_refused_calls_total", "statefun_function_failing_addresses",
+	} {
+		if n := l.metric(name); n != 0 {
+			l.t.Errorf("%s is %v", name, n)
+		}
+	}
+}
+
+// hasEnded checks that log, metrics and status tell of the end.
+func (l *canaryLab) hasEnded(why string) {
+	l.t.Helper()
+	l.says("canary has ended", why)
+	l.until("the metric shows the end", func() bool { return l.metric("statefun_canary_ended", "endpoint", "test/*") == 1 })
+	status, err := client.New(client.Config{URL: serveAdmin(l.t, l.worker)}).Status(l.t.Context())
+	if err != nil || len(status.Troubles) != 1 || status.Troubles[0].Kind != control.HindranceCanaryEnded || !strings.Contains(status.Troubles[0].Why, why) {
+		l.t.Errorf("the status is %+v, %v", status, err)
+	}
+}
+
+func TestACanaryGetsItsShareOfTheIDsUntilItIsRemoved(t *testing.T) {
+	t.Parallel()
+	l := newCanaryLab(t, moduleText, nil, nil)
+	in, out := idsOf(true, 100), idsOf(false, 100)
+	l.sendAll(slices.Concat(in, out), "a")
+	l.awaitOutputs(200)
+	if canary, old := l.metric("statefun_canary_calls_total", "version", "canary"), l.metric("statefun_canary_calls_total", "version", "old"); canary != 100 || old != 100 {
+		t.Errorf("%v calls of the canary are counted, and %v of the old version", canary, old)
+	}
+	l.file.change("50%", "100%")
+	l.sendAll(slices.Concat(in, out), "b")
+	l.awaitOutputs(400)
+	l.file.change(strings.Replace(l.key(), "50%", "100%", 1), "")
+	l.sendAll(slices.Concat(in, out), "c")
+	l.awaitOutputs(600)
+	for id, got := range l.outputs() {
+		first := map[bool]string{true: "1:a@new", false: "1:a@old"}[half.Has(id)]
+		if want := []string{first, "2:b@new", "3:c@old"}; !slices.Equal(got, want) {
+			t.Errorf("the outputs of %s are %v, want %v", id, got, want)
+		}
+	}
+	if n := l.metric("statefun_function_inputs_total"); n != 600 {
+		t.Errorf("%v inputs are counted", n)
+	}
+}
+
+// failuresOfACanary are the ways in which a call fails, by the message that causes it.
+var failuresOfACanary = map[string]func(out http.ResponseWriter, r *reply){
+	"status":    func(out http.ResponseWriter, _ *reply) { http.Error(out, "KeyError", http.StatusInternalServerError) },
+	"too-many":  func(out http.ResponseWriter, _ *reply) { out.WriteHeader(http.StatusTooManyRequests) },
+	"too-large": func(out http.ResponseWriter, _ *reply) { out.WriteHeader(http.StatusRequestEntityTooLarge) },
+	"closed":    func(http.ResponseWriter, *reply) { panic(http.ErrAbortHandler) },
+	"garbage":   func(out http.ResponseWriter, _ *reply) { _, _ = out.Write([]byte{0xff, 0xff}) },
+	"asks":      func(out http.ResponseWriter, _ *reply) { _, _ = out.Write(missing("count")) },
+	"egress": func(out http.ResponseWriter, r *reply) {
+		r.egress("test/unknown", "out", "x", "x")
+		_, _ = out.Write(r.bytes())
+	},
+	"token": func(out http.ResponseWriter, r *reply) {
+		r.delay(functionAt("x"), "x", 1, "twice")
+		r.delay(functionAt("x"), "x", 1, "twice")
+		_, _ = out.Write(r.bytes())
+	},
+}
+
+// failsOnRequest fails as a message says, with effects that must be lost.
+func failsOnRequest(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+	for _, a := range call.arguments {
+		if fail := failuresOfACanary[strings.Trim(string(a), `"`)]; fail != nil && call.knows("count") {
+			var r reply
+			r.set("count", "1000")
+			r.egress("test/out", "out", call.target.ID, "lost")
+			fail(out, &r)
+			return true
+		}
+	}
+	return false
+}
+
+func TestWhatFailsAtTheCanaryGoesToTheOldVersion(t *testing.T) {
+	t.Parallel()
+	l := newCanaryLab(t, webModule, nil, failsOnRequest)
+	id, want := idsOf(true, 1)[0], []string{}
+	for how := range failuresOfACanary {
+		for _, step := range [][2]string{{how, "old"}, {"good", "new"}} {
+			l.send(id, step[0])
+			want = append(want, fmt.Sprint(len(want)+1, ":", step[0], "@", step[1]))
+			l.expect(id, want...)
+		}
+	}
+	if n := l.metric("statefun_canary_failures_total"); int(n) != len(failuresOfACanary) {
+		t.Errorf("%v failures are counted", n)
+	}
+	l.says("call failed at the canary", "KeyError")
+	l.gets(l.asks("POST", "/test/f/"+id, `"status"`), http.StatusOK, `"status"@old`)
+	l.gets(l.asks("POST", "/test/f/"+id, `"good"`), http.StatusOK, `"good"@new`)
+	l.blameless()
+}
+
+// Messages keep coming while calls fail, the worker is killed, and the canary ends.
+func TestEveryInputCountsOnceAndInOrderWhileACanaryFailsAndEnds(t *testing.T) {
+	t.Parallel()
+	var calls atomic.Int64
+	var repaired atomic.Bool
+	l := newCanaryLab(t, moduleText, nil, func(out http.ResponseWriter, in *http.Request, call *callOf) bool {
+		how := []string{"status", "", "", "egress", "", "", "garbage", "", ""}[calls.Add(1)%9]
+		return !repaired.Load() && failsOnRequest(out, in, &callOf{target: call.target, named: call.named, arguments: [][]byte{[]byte(how)}})
+	})
+	ids, rounds := slices.Concat(idsOf(true, 60), idsOf(false, 20)), 0
+	round := func() {
+		rounds++
+		l.sendAll(ids, fmt.Sprint("r", rounds))
+	}
+	round()
+	l.awaitOutputs(len(ids))
+	round()
+	l.kill()
+	l.up()
+	for rounds < 100 && !l.said.has("canary has ended") {
+		round()
+		l.awaitOutputs((rounds - 1) * len(ids))
+	}
+	l.hasEnded("the old version in 0 of")
+	repaired.Store(true)
+	round()
+	l.awaitOutputs(rounds * len(ids))
+	for id, got := range l.outputs() {
+		for i, output := range got {
+			if !strings.HasPrefix(output, fmt.Sprint(i+1, ":r", i+1, "@")) || len(got) != rounds || !strings.HasSuffix(got[rounds-1], "@old") {
+				t.Fatalf("the outputs of %s are %v", id, got)
+			}
+		}
+	}
+	l.blameless()
+
+	l.file.change("call: 1min", "call: 2min")
+	l.send(ids[0], "again")
+	l.awaitOutputs(rounds*len(ids) + 1)
+	if last := l.outputs()[ids[0]][rounds]; !strings.HasSuffix(last, "@new") || l.metric("statefun_canary_ended") != 0 {
+		t.Errorf("a changed canary does not begin anew: the output is %s", last)
+	}
+}
+
+// Attempts that are repeated inside a call hide that the old version fails as often.
+func TestACanaryGoesOnThatFailsNoMoreThanTheOldVersion(t *testing.T) {
+	t.Parallel()
+	flaky := func() quirk {
+		var calls atomic.Int64
+		return func(out http.ResponseWriter, _ *http.Request, _ *callOf) bool {
+			fails := calls.Add(1)%5 == 0
+			if fails {
+				out.WriteHeader(http.StatusConflict) // which opens no circuit
+			}
+			return fails
+		}
+	}
+	l := newCanaryLab(t, moduleText, flaky(), flaky(), "maxAttempts: 1", "maxAttempts: 0")
+	first := idsOf(false, 301)[300]
+	l.send(first, "a")
+	l.awaitOutputs(1)
+	l.sendAll(slices.Concat(idsOf(false, 300), idsOf(true, 300)), "a")
+	l.awaitOutputs(601)
+	if n := l.metric("statefun_canary_failures_total"); n < 50 || l.said.has("canary has ended") {
+		t.Errorf("after %v failures the canary has ended: %v", n, l.said.has("canary has ended"))
+	}
+}
+
+func TestAllIDsGoToTheOldVersionWhileTheCanaryIsDown(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	down.Store(true)
+	l := newCanaryLab(t, moduleText, nil, func(out http.ResponseWriter, _ *http.Request, _ *callOf) bool {
+		is := down.Load()
+		if is {
+			out.WriteHeader(http.StatusBadGateway)
+		}
+		return is
+	})
+	ids := idsOf(true, 400)
+	l.sendAll(ids[:16], "a")
+	l.says("canary is down")
+	if all, err := l.worker.Control().Hindrances(t.Context()); err != nil || len(all) != 1 || all[0].Kind != control.HindranceCanaryDown {
+		t.Errorf("operators are told %+v, %v", all, err)
+	}
+	l.sendAll(ids[16:], "a")
+	l.awaitOutputs(len(ids))
+	if n := l.next.calls.Load(); n > 50 {
+		t.Errorf("the canary got %d calls", n)
+	}
+	l.blameless()
+	down.Store(false)
+	l.until("the canary gets its ids again", func() bool {
+		l.send(ids[0], "b")
+		return slices.ContainsFunc(l.outputs()[ids[0]], func(s string) bool { return strings.HasSuffix(s, "@new") })
+	})
+}
+
+// hangs answers no call.
+func hangs(_ http.ResponseWriter, in *http.Request, _ *callOf) bool {
+	<-in.Context().Done()
+	return true
+}
+
+// The canary has more addresses than the worker has calls, and more records than the window of their topic holds.
+func TestACanaryThatHangsHoldsUpOnlyItsOwnIDs(t *testing.T) {
+	t.Parallel()
+	l := newCanaryLab(t, moduleText, nil, hangs, "  id: app\n", "  id: app\n  limits: {inFlight: 16, recordsPerSource: 50}\n")
+	in, out := idsOf(true, 300), idsOf(false, 100)
+	l.send(out[0], "a")
+	l.awaitOutputs(1)
+	l.sendAll(slices.Concat(in, out[1:]), "a")
+	l.awaitOutputs(len(out))
+	for _, id := range out {
+		l.expect(id, "1:a@old")
+	}
+	if l.next.calls.Load() == 0 || l.metric("statefun_canary_failures_total") > 0 {
+		t.Error("no call hangs at the canary")
+	}
+}
+
+func TestACallThatHangsAtTheCanaryEndsInItsOwnTime(t *testing.T) {
+	t.Parallel()
+	l := newCanaryLab(t, moduleText, nil, hangs, "call: 1min", "call: 50ms")
+	id := idsOf(true, 1)[0]
+	l.send(id, "a")
+	l.expect(id, "1:a@old")
+	if n := l.metric("statefun_canary_failures_total"); n != 1 {
+		t.Errorf("%v failures are counted", n)
+	}
+	l.blameless()
+}
+
+func TestAPausedFunctionIsNotCalledAtItsCanary(t *testing.T) {
+	t.Parallel()
+	l := newCanaryLab(t, moduleText, nil, nil)
+	id, fn := idsOf(true, 1)[0], functionAt("").Type
+	l.send(id, "a")
+	l.expect(id, "1:a@new")
+	l.loop(func(w *runningWorker) { w.dispatcher.Pause(fn, true) })
+	before := l.next.calls.Load()
+	l.send(id, "b")
+	l.until("the message waits on disk", func() bool { return l.metric("statefun_worker_pending_inputs") == 1 })
+	if n := l.next.calls.Load() - before; n > 0 {
+		t.Errorf("the canary got %d calls", n)
+	}
+	l.loop(func(w *runningWorker) { w.dispatcher.Pause(fn, false) })
+	l.expect(id, "1:a@new", "2:b@new")
+}
+
+// The first message of all is for the canary, so nothing is stored or registered that would show the old type.
+func TestAnotherTypeOfAStateEndsTheCanaryAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, declares := range map[string]string{"declared": "test/other", "written": "test/state"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newCanaryLab(t, moduleText, nil, func(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+				answer := missingOf(declares, "count")
+				if call.knows("count") {
+					var r reply
+					r.setOf("test/other", "count", "1000")
+					answer = r.bytes()
+				}
+				_, _ = out.Write(answer)
+				return true
+			})
+			id := idsOf(true, 1)[0]
+			l.send(id, "a")
+			l.expect(id, "1:a@old")
+			l.hasEnded("test/other")
+			before := l.next.calls.Load()
+			l.send(id, "b")
+			l.expect(id, "1:a@old", "2:b@old")
+			if n := l.next.calls.Load() - before; n > 0 {
+				t.Errorf("the canary got %d calls after its end", n)
+			}
+			l.blameless()
+		})
+	}
+}
+
+func TestTheOldVersionIsNotSentAStateOfTheCanary(t *testing.T) {
+	t.Parallel()
+	strict := func(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+		if call.knows("extra") {
+			http.Error(out, "unknown state", http.StatusInternalServerError)
+		}
+		return call.knows("extra")
+	}
+	l := newCanaryLab(t, moduleText, strict, func(out http.ResponseWriter, in *http.Request, call *callOf) bool {
+		if !call.knows("extra") {
+			_, _ = out.Write(missing("count", "extra"))
+			return true
+		}
+		if failsOnRequest(out, in, call) {
+			return true
+		}
+		var r reply
+		r.set("extra", string(call.states["extra"])+string(call.arguments[0]))
+		r.egress("test/out", "out", call.target.ID, "extra="+string(call.states["extra"]))
+		_, _ = out.Write(r.bytes())
+		return true
+	})
+	id := idsOf(true, 1)[0]
+	want := []string{"extra=", "1:status@old", "extra=a"}
+	for i, message := range []string{"a", "status", "b"} {
+		l.send(id, message)
+		l.expect(id, want[:i+1]...)
+	}
+	l.blameless()
+}
+
+// sdkRelease is a version on the Go SDK behind TLS. It fails for one id, and counts its requests with many calls.
+func sdkRelease(t *testing.T, name, failsFor string, bundles *atomic.Int64) *httptest.Server {
+	count := statefun.Value[int64]("count")
+	handler, err := statefun.NewHandler(statefun.Function{Type: "test/f", States: []statefun.State{count}, Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+		if ctx.Self().ID == failsFor {
+			return errors.New("no such price")
+		}
+		n, err := count.Get(ctx)
+		count.Set(ctx, n+1)
+		ctx.Egress("test/out", statefun.KafkaRecord{Topic: "out", Key: ctx.Self().ID, Value: fmt.Append(nil, n+1, "@", name)})
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, in *http.Request) {
+		if in.Header.Get("Content-Type") == "application/x-statefun-calls" {
+			bundles.Add(1)
+		}
+		handler.ServeHTTP(out, in)
+	}))
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestACanaryBehindTLSTakesManyCallsInOneRequestAndEachFailsAlone(t *testing.T) {
+	t.Parallel()
+	var bundles atomic.Int64
+	ids := idsOf(true, 150)
+	bad := ids[len(ids)/2]
+	old, next := sdkRelease(t, "old", "", new(atomic.Int64)), sdkRelease(t, "new", bad, &bundles)
+	authority := filepath.Join(t.TempDir(), "ca.pem") // both have the certificate of package httptest
+	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	endpoint := fmt.Sprintf("%s\n  transport: {trust_cacerts: %q, pool_size: 16}\n  canary: {urlPathTemplate: %q, share: %s, call: 1min}", old.URL, authority, next.URL, half)
+	l := &canaryLab{lab: newLab(t, setting{module: replaced("http://localhost:1/", endpoint), change: func(c *Config) { c.Functions = nil }}, nil)}
+	l.up()
+	rounds := 0
+	for ; rounds < 2 || rounds < 20 && bundles.Load() == 0; rounds++ { // the first answers tell that the server takes them
+		l.sendAll(ids, "x")
+		l.awaitOutputs((rounds + 1) * len(ids))
+	}
+	for id, got := range l.outputs() {
+		if want := fmt.Sprint(rounds, "@", map[bool]string{true: "old", false: "new"}[id == bad]); len(got) != rounds || got[rounds-1] != want {
+			t.Errorf("the outputs of %s are %v, want %s at the end", id, got, want)
+		}
+	}
+	if bundles.Load() == 0 {
+		t.Error("no request had many calls")
+	}
+	l.blameless()
+}
+
+func TestAFunctionWithoutStatesGetsToItsCanary(t *testing.T) {
+	t.Parallel()
+	stateless := func(name string) quirk {
+		return func(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+			var r reply
+			r.egress("test/out", "out", call.target.ID, name)
+			_, _ = out.Write(r.bytes())
+			return true
+		}
+	}
+	l := newCanaryLab(t, moduleText, stateless("old"), stateless("new"))
+	id := idsOf(true, 1)[0]
+	l.send(id, "a")
+	l.expect(id, "old")
+	l.send(id, "b")
+	l.expect(id, "old", "new")
+}

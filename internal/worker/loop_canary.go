@@ -1,0 +1,259 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/canary"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// canaryMetrics are the instruments of canaries.
+type canaryMetrics struct {
+	answered, failures *prometheus.CounterVec
+	duration           *prometheus.HistogramVec
+	ended              *prometheus.GaugeVec
+}
+
+func newCanaryMetrics(f factory) canaryMetrics {
+	return canaryMetrics{
+		answered: f.counters("statefun_canary_calls_total", "Successful calls of an endpoint that has a canary, by version: canary or old.", "endpoint", "version"),
+		failures: f.counters("statefun_canary_failures_total", "Calls that failed at a canary, and went to the old version.", "endpoint", "kind"),
+		duration: f.histograms("statefun_canary_call_duration_seconds",
+			"Duration of a successful call of an endpoint that has a canary, by version.", invocationBuckets, "endpoint", "version"),
+		ended: f.gauges("statefun_canary_ended", "1 if the canary of an endpoint has ended by itself, 0 while it runs.", "endpoint"),
+	}
+}
+
+func (m *canaryMetrics) succeeded(a *calls.Answer, version string) {
+	name := a.Endpoint().Name()
+	m.answered.WithLabelValues(name, version).Inc()
+	m.duration.WithLabelValues(name, version).Observe(a.Ended.Sub(a.Started).Seconds())
+}
+
+// openWithCanary is openCaller for an endpoint with a canary, whose trial begins. Failures of the canary are no failures of the function:
+// they reach neither the invoker's metrics nor the book of failing addresses.
+func (w *Worker) openWithCanary(e *module.Endpoint) (caller dispatch.Caller, separate func() dispatch.Caller, err error) {
+	trial, shared := canary.New(e.Canary.Share), w.callers
+	shared.Failed = func(a protocol.Address, failure *invoker.Error, next time.Time) {
+		if _, failing := w.book.Of(a); !failing {
+			trial.OldFailed(a.Type)
+		}
+		w.attemptFailed(a, failure, next)
+	}
+	old, err := invoker.New(e, shared)
+	if err != nil {
+		return nil, nil, fmt.Errorf("module %s: %w", e.Position.File, err)
+	}
+	next, err := invoker.New(e.CanaryEndpoint(), invoker.Shared{Bodies: shared.Bodies, Changed: w.canaryCircuitChanged})
+	if err != nil {
+		old.Close()
+		return nil, nil, fmt.Errorf("module %s: canary of %w", e.Position.File, err)
+	}
+	separate = func() dispatch.Caller {
+		return dispatch.WithCanary{Caller: old.Separate(), Canary: next.Separate(), Trial: trial}
+	}
+	return dispatch.WithCanary{Caller: old, Canary: next, Trial: trial}, separate, nil
+}
+
+func (w *Worker) canaryCircuitChanged(endpoint module.Pattern, to invoker.CircuitState, cause *invoker.Error, _ time.Duration) {
+	switch to {
+	case invoker.CircuitOpen:
+		w.log.Warn("canary is down: its ids go to the old version, and one call at a time tests whether it is back",
+			"endpoint", endpoint.String(), "kind", cause.Kind, "error", cause.Err)
+	case invoker.CircuitRamping:
+		w.log.Info("canary answers again", "endpoint", endpoint.String())
+	}
+}
+
+// trialAnswered takes a call of either version of an endpoint with a canary back. It reports whether it has settled the call. If not, the
+// answer goes the way of all others, and one of the canary is sure to be applied.
+func (w *runningWorker) trialAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
+	if errors.Is(a.Err, calls.ErrState) || a.Err != nil && a.Context.Err() != nil { // neither says anything of a version
+		return false
+	}
+	before := trial.Ended()
+	switch {
+	case a.ToCanary():
+		settled = w.canaryAnswered(a, trial)
+	case before == nil:
+		settled = w.oldAnswered(a, trial)
+	}
+	if end := trial.Ended(); end != before && w.isCurrent(trial, a.Target.Type) {
+		w.log.Error("canary has ended, because it is clearly worse: all ids go to the old version until the endpoint changes in the module",
+			"endpoint", a.Endpoint().Name(), "url", a.Spec.CanaryEndpoint().Shown(), "why", end.Why)
+	}
+	return settled
+}
+
+// isCurrent reports whether a trial is still that of a function. Calls may outlast their module.
+func (w *runningWorker) isCurrent(trial *canary.Trial, fn protocol.TypeName) bool {
+	e := w.dispatcher.Endpoint(fn)
+	return e != nil && e.Trial() == trial
+}
+
+// oldAnswered tells the trial how the old version does, and learns which states it has.
+func (w *runningWorker) oldAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
+	c, fn := a.Call, a.Target.Type
+	var call *invoker.Error
+	switch {
+	case errors.As(a.Err, &call) && !call.TooMany: // the invoker has told of its attempts
+	case a.Asks:
+		if err := trial.States.Contradicts(fn, a.Missing); err != nil {
+			trial.End(err.Error(), w.now)
+		}
+		return c.Early() && w.passOn(a)
+	case a.Err != nil || c.Task.Check(c.Call, &a.Effects) != nil:
+		if c.Queue.Attempts() == 0 {
+			trial.OldFailed(fn)
+		}
+	default:
+		w.states.Heard(fn)
+		trial.OldAnswered(fn, a.Ended.Sub(a.Started))
+		w.metrics.canaries.succeeded(a, "old")
+	}
+	return false
+}
+
+// errPassedOn ends the trace of a call that passOn has taken.
+var errPassedOn = errors.New("the old version has declared its states: the messages go to the canary")
+
+// passOn registers the states that the old version declares, and lets the canary have the messages that it was sent for that.
+func (w *runningWorker) passOn(a *calls.Answer) (passed bool) {
+	if _, err := w.states.Register(a.Target.Type, a.Missing); err != nil || !w.states.Declared(a.Target.Type) {
+		return false
+	}
+	traceFailed(a, errPassedOn, w.now)
+	a.Task.Undo(a.Call.Call)
+	return true
+}
+
+// errCanaryEnded is why an answer is not used that comes after the end.
+var errCanaryEnded = errors.New("the canary has ended: the messages go to the old version")
+
+// canaryAnswered lets a good answer pass, and gives the messages of all others to the old version.
+func (w *runningWorker) canaryAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
+	c, err := a.Call, a.Err
+	switch {
+	case trial.Ended() != nil:
+		err = errCanaryEnded
+	case err != nil:
+	case a.Asks:
+		if err = w.canaryAsks(a, trial); err == nil {
+			c.Task.Again(c.Call)
+			w.makeCall(w.dispatcher.Resend(w.epoch.ctx, c, w.now))
+			return true
+		}
+	default:
+		if err = w.checkCanary(a, trial); err == nil {
+			trial.Answered(a.Target.Type, a.Ended.Sub(a.Started), w.now)
+			w.metrics.canaries.succeeded(a, "canary")
+			w.metrics.function(a.Target.Type).succeeded(a)
+			return false
+		}
+	}
+	w.canaryFailed(a, trial, err)
+	traceFailed(a, err, w.now)
+	c.Task.Return(c.Call)
+	return true
+}
+
+// canaryAsks registers the states that the canary declares. Another type of a known state ends it, before it has stored such a value.
+func (w *runningWorker) canaryAsks(a *calls.Answer, trial *canary.Trial) error {
+	fn, news := a.Target.Type, 0
+	err := w.states.Contradicts(fn, a.Missing)
+	if err == nil {
+		news, err = trial.States.Register(fn, a.Missing)
+	}
+	switch {
+	case err != nil:
+		trial.End(err.Error(), w.now)
+	case keepsAsking(a.Rounds, news):
+		err = errKeepsAsking
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %w", calls.ErrRefused, err)
+}
+
+// checkCanary finds what would be refused of an answer, or would become a dead letter.
+func (w *runningWorker) checkCanary(a *calls.Answer, trial *canary.Trial) error {
+	err := a.Task.Check(a.Call.Call, &a.Effects)
+	if retyped := (*task.Retyped)(nil); errors.As(err, &retyped) {
+		trial.End(err.Error(), w.now)
+	}
+	if err == nil && len(a.Mismatches) > 0 {
+		err = a.Mismatches[0].Why
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %w", calls.ErrRefused, err)
+	}
+	return err
+}
+
+// canaryFailed counts and logs a failure. While the old version is down too, the cause is probably one that both depend on.
+func (w *runningWorker) canaryFailed(a *calls.Answer, trial *canary.Trial, err error) {
+	if errors.Is(err, errCanaryEnded) {
+		return
+	}
+	fn := a.Target.Type
+	w.metrics.canaries.failures.WithLabelValues(a.Endpoint().Name(), reason(err)).Inc()
+	if level, hidden := w.canaryLines.level(fn, err, w.now); w.log.Enabled(a.Context, level) {
+		w.log.Log(a.Context, level, "call failed at the canary, its inputs go to the old version", "address", a.Target.String(), "inputs", a.Messages(),
+			"error", err, "hidden_before", hidden)
+	}
+	if old := w.dispatcher.Endpoint(fn); old != nil && old.Circuit() != invoker.CircuitOpen && !errors.Is(err, invoker.ErrNoRoom) {
+		trial.Failed(fn, errors.New(reason(err)), w.now) // only the kind: the text may quote a value, and the status is shown to every role
+	}
+}
+
+// trials visits the canary of each endpoint of the module once.
+func (w *runningWorker) trials(visit func(e *dispatch.Endpoint, end *canary.End)) {
+	seen := map[*canary.Trial]bool{}
+	for _, e := range w.dispatcher.Endpoints() {
+		if trial := e.Trial(); trial != nil && !seen[trial] {
+			seen[trial] = true
+			visit(e, trial.Ended())
+		}
+	}
+}
+
+// measureCanaries shows which canaries have ended.
+func (w *runningWorker) measureCanaries() {
+	w.trials(func(e *dispatch.Endpoint, end *canary.End) {
+		ended := 0.0
+		if end != nil {
+			ended = 1
+		}
+		w.metrics.canaries.ended.WithLabelValues(e.Name()).Set(ended)
+	})
+}
+
+// troubledCanaries tells operators of the canaries that are down or have ended.
+func (w *runningWorker) troubledCanaries() (list []control.Hindrance) {
+	w.trials(func(e *dispatch.Endpoint, end *canary.End) {
+		if end == nil && e.CanaryIsDown() {
+			list = append(list, control.Hindrance{
+				Kind: control.HindranceCanaryDown, What: fmt.Sprintf("the canary of %s is down for worker %s, which calls the old version", e.Name(), w.names.worker),
+				Advice: "Start or repair the new version; the worker's log says why its calls fail",
+			})
+		}
+		if end == nil {
+			return
+		}
+		list = append(list, control.Hindrance{
+			Kind: control.HindranceCanaryEnded, What: fmt.Sprintf("the canary of %s has ended on worker %s, which calls only the old version", e.Name(), w.names.worker),
+			Why: end.Why, Since: timeOrNil(end.At), Advice: "Remove canary from the module, or repair the new version and change a key of canary; then reload",
+		})
+	})
+	return list
+}

@@ -1,0 +1,169 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// errRecording marks a transaction that has failed over its recorded calls, or may have.
+var errRecording = errors.New("write the recorded calls")
+
+const (
+	// recordedTopicWait is how long a start or a reload waits for the topic of recorded calls. They go on without it then.
+	recordedTopicWait = 5 * time.Second
+	// recordedTopicRetry is the pause between two looks for that topic after its creation, which brokers learn of one by one.
+	recordedTopicRetry = 50 * time.Millisecond
+)
+
+// newRecorder returns a recorder that records the first call already, if the module asks for it and the topic is there in time.
+func (w *runningWorker) newRecorder(ctx context.Context) *recorder.Recorder {
+	r := recorder.New(recorder.Config{
+		Topic: w.names.recorded, Process: w.store.Identity().Nonce, FirstPause: w.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
+	})
+	r.Set(w.Module.Application.Recording)
+	if setting, due := r.Look(time.Now()); due {
+		batchBytes, err := w.prepareRecordedTopic(ctx, setting)
+		r.Looked(batchBytes, err, time.Now(), time.Now().Add(w.LookEvery))
+	}
+	r.Settle(time.Now())
+	return r
+}
+
+func newRecorderMetrics(f factory) *recorder.Metrics {
+	return &recorder.Metrics{
+		Calls:   f.counter("statefun_recording_calls_total", "Recorded calls that are committed."),
+		Bytes:   f.counter("statefun_recording_bytes_total", "Size of those before compression."),
+		Omitted: f.counter("statefun_recording_omitted_total", "Calls that were too large to be recorded with all their values."),
+		Share:   f.gauge("statefun_recording_share_ratio", "Share of the ids that is recorded now; below the module's while its rate is exceeded."),
+		Paused:  f.gauge("statefun_recording_paused", "1 while the module asks for recording and the topic takes none."),
+	}
+}
+
+// lookAfterRecording looks for the topic of a recording that is paused, when it is time.
+func (w *runningWorker) lookAfterRecording() {
+	setting, due := w.recorder.Look(w.now)
+	if !due {
+		return
+	}
+	w.background.run(func() {
+		batchBytes, err := w.prepareRecordedTopic(w.background.ctx, setting)
+		w.background.post(func() { w.recorder.Looked(batchBytes, err, w.now, w.now.Add(w.LookEvery)) })
+	})
+}
+
+// prepareRecordedTopic creates the topic if it is missing, and returns how large a batch it takes. Any goroutine may call it.
+func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *module.Recording) (batchBytes int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, recordedTopicWait)
+	defer cancel()
+	wanted, own := w.plan.RecordedCalls(setting), newOwnTopics(w.admin, w.peers.Cluster, untold)
+	partitions, err := own.takes(ctx, wanted.Name, nil)
+	if isUnknownTopic(err) {
+		if _, err := topics.CreateTopic(ctx, w.admin, wanted); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return 0, fmt.Errorf("topic %s cannot be created: create it with statefun-kafka topics --create, or allow this worker to: %w", wanted.Name, err)
+		}
+		w.peers.Cluster.Requests.PurgeTopicsFromClient(wanted.Name) // it remembers that there was none
+		for (isUnknownTopic(err) || kerr.IsRetriable(err)) && kafka.Pause(ctx, recordedTopicRetry) {
+			own.catalog.Forget(wanted.Name)
+			partitions, err = own.takes(ctx, wanted.Name, nil)
+		}
+	}
+	if err == nil {
+		err = own.hangs(ctx, wanted.Name)
+	}
+	switch {
+	case err != nil:
+		return 0, err
+	case partitions < wanted.Partitions:
+		return 0, fmt.Errorf("topic %s has %d partitions and the application %d: add the others, or delete the topic", wanted.Name, partitions, wanted.Partitions)
+	}
+	w.compareRetention(ctx, wanted)
+	batch := own.catalog.BatchBytes(wanted.Name, time.Now())
+	w.senders.catalog.Reserve(wanted.Name)
+	w.senders.recordedBytes.Store(batch)
+	return int(batch), nil
+}
+
+// compareRetention warns of a topic that keeps calls otherwise than the module says: they may be private, and the disk is shared.
+func (w *runningWorker) compareRetention(ctx context.Context, wanted topics.Topic) {
+	found, _ := w.peers.Cluster.DescribeTopicConfigs(ctx, wanted.Name) // not everybody may
+	for _, setting := range []string{"retention.ms", "retention.bytes"} {
+		if value, told := found[wanted.Name][setting]; told && value != wanted.Configs[setting] {
+			w.log.Warn("the topic of recorded calls does not keep them as recording.keep and recording.size say: change it with kafka-configs.sh",
+				"topic", wanted.Name, "setting", setting, "found", value, "wanted", wanted.Configs[setting])
+		}
+	}
+}
+
+// settleRecording begins another run if one is due, and brings it to all partitions. No transaction is on its way.
+func (w *runningWorker) settleRecording() {
+	if !w.effects.any() {
+		w.recorder.Settle(w.now)
+	}
+	if !w.end.stopping() {
+		w.recorder.Reach(w.effects.tasks)
+	}
+}
+
+// cutRecorded gives a transaction the recorded calls of the partitions that it changes.
+func (w *runningWorker) cutRecorded(tx *txContent) {
+	changed := make([]int32, 0, len(tx.parts))
+	for i := range tx.parts {
+		if tx.parts[i].task != nil {
+			changed = append(changed, tx.parts[i].id)
+		}
+	}
+	tx.recorded = w.recorder.Cut(tx.id, changed)
+	for i := range tx.parts {
+		if tx.parts[i].task != nil {
+			tx.parts[i].run = tx.recorded.Run
+		}
+	}
+	w.recorder.Settle(w.now)
+}
+
+// recordFailure records a call that has failed, BEFORE the task is told.
+func (f *callFailures) recordFailure(a *calls.Answer, outcome recording.Outcome, err error, now time.Time) {
+	if c := a.Call; f.recorder.Wants(c.Target, outcome) {
+		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Started), Note: err.Error()}
+		f.recorder.Add(c.Task, c.Call, head, a.Body)
+	}
+}
+
+// Changing is operate.InLoop's.
+func (o operated) Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
+	if o.w.recorder.Wants(a, recording.Changed) {
+		o.w.recorder.AddChange(t, a, note, changes, o.w.now)
+	}
+}
+
+// prepareRecording looks for the topic of a recording that a new version of the module begins.
+func (v *version) prepareRecording(ctx context.Context) {
+	if setting := v.after.Application.Recording; setting != nil && v.before.Application.Recording == nil {
+		v.recordedBytes, v.unrecorded = v.w.prepareRecordedTopic(ctx, setting)
+	}
+}
+
+// applyRecording takes over the setting of a new version.
+func (v *version) applyRecording() {
+	w := v.w
+	w.recorder.Set(v.after.Application.Recording)
+	if v.recordedBytes > 0 || v.unrecorded != nil {
+		w.recorder.Looked(v.recordedBytes, v.unrecorded, w.now, w.now.Add(w.LookEvery))
+	}
+	if !w.effects.any() {
+		w.recorder.Settle(w.now)
+	}
+}

@@ -1,0 +1,189 @@
+package operate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/lookback"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+)
+
+// stateSearch is how long the recorded calls are searched in each direction for those of an address.
+const stateSearch = 3 * time.Second
+
+// StateAt is control.Worker's.
+func (c *Control) StateAt(ctx context.Context, a protocol.Address, at time.Time) ([]control.PastState, error) {
+	past, _, err := c.stateAt(ctx, a, at)
+	return past, err
+}
+
+func (c *Control) stateAt(ctx context.Context, a protocol.Address, at time.Time) (past []control.PastState, today []control.StateValue, err error) {
+	q := lookback.StateQuery{Address: a, At: at, Search: stateSearch}
+	if q.Today, err = c.State(ctx, a); err != nil {
+		return nil, nil, err
+	}
+	err = c.ask(ctx, func() {
+		if t := c.loop.Task(c.partitionOf(a)); t != nil {
+			q.Declared = slices.Clone(t.Registry.States(a.Type))
+		}
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	past, err = lookback.StateAt(ctx, recordedTopic{c}, q)
+	return past, q.Today, err
+}
+
+// reverting is a Revert on its way through the loop. The past does not change, so it is read beforehand, while calls of the address go on.
+type reverting struct {
+	control.Change
+	c       *Control
+	address protocol.Address
+	to      time.Time
+	past    []control.PastState
+	today   []control.StateValue // as they were when past was read
+}
+
+// Revert is control.Worker's.
+func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, by control.Change) (done control.Committed, err error) {
+	if task.IsReserved(a.Type) {
+		return done, fmt.Errorf("%w: %s is the worker's own", control.ErrInvalid, a.Type)
+	}
+	by.Action = control.ActionRevert
+	r := &reverting{Change: by, c: c, address: a, to: to.UTC()}
+	if r.past, r.today, err = c.stateAt(ctx, a, to); err != nil {
+		return done, err
+	}
+	for _, s := range r.past {
+		if s.Basis == control.BasisUnknown {
+			return done, fmt.Errorf("%w: state %q cannot be brought back: %s. Set the other states one by one", control.ErrInvalid, s.Name, s.Doubt)
+		}
+	}
+	var entry *control.AuditEntry
+	if !by.DryRun {
+		entry = &control.AuditEntry{Caller: by.Caller, From: by.From, Action: string(by.Action), Address: a.String(), To: &r.to}
+	}
+	partition := c.partitionOf(a)
+	done, err = c.commit(ctx, entry, &Request{free: func() bool { return c.isFree(partition, a, &r.Change) }, apply: r.apply})
+	done.Partition = partition
+	return done, err
+}
+
+// apply checks all states before it writes one.
+func (r *reverting) apply() (done string, err error) {
+	a, loop := r.address, r.c.loop
+	if err := r.c.ownedNow(r.c.partitionOf(a)); err != nil {
+		return "", err
+	}
+	t := loop.Task(r.c.partitionOf(a))
+	changes, err := r.changes(t)
+	if err != nil || r.DryRun {
+		return r.sentence(changes), err
+	}
+	loop.AbandonCall(t, a)
+	t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
+	if len(changes) == 0 {
+		return r.sentence(changes), nil
+	}
+	undo := r.undo(t, changes)
+	loop.Changing(t, a, changeNote(fmt.Sprintf("%s to %s", r.Action, exactly(r.to)), r.Caller), changes...)
+	for _, m := range changes {
+		if m.Delete {
+			t.DeleteValue(a, m.Name)
+		} else {
+			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, loop.Now())
+		}
+	}
+	return r.sentence(changes) + "; " + undo, nil
+}
+
+// undo says how changes that are about to be made can be taken back.
+func (r *reverting) undo(t *task.Task, changes []protocol.Mutation) string {
+	m, _ := r.c.loop.Module()
+	setting := m.Application.Recording
+	if setting == nil || !r.c.loop.RecordsChanges(r.address) {
+		return "the address is not recorded now, so no revert can undo this"
+	}
+	for _, change := range changes {
+		now, exists, _ := t.Value(r.address, change.Name) // it was read a moment ago
+		if exists && (setting.Masks(change.Name) || setting.Masks(now.Type)) {
+			return fmt.Sprintf("%q is masked, so no revert can undo this", change.Name)
+		}
+	}
+	return "a revert to " + exactly(r.c.loop.Now().Truncate(time.Microsecond)) + " undoes this"
+}
+
+// changes are what makes the states what they were.
+func (r *reverting) changes(t *task.Task) (changes []protocol.Mutation, err error) {
+	wanted := slices.Clone(r.past)
+	for _, spec := range t.Registry.States(r.address.Type) { // the function may have declared one since the past was read
+		if !slices.ContainsFunc(wanted, func(s control.PastState) bool { return s.Name == spec.Name }) {
+			wanted = append(wanted, control.PastState{Name: spec.Name})
+		}
+	}
+	for _, s := range wanted {
+		now, exists, err := t.Value(r.address, s.Name)
+		switch {
+		case err != nil:
+			return nil, err
+		case s.Value == nil && exists:
+			changes = append(changes, protocol.Mutation{Name: s.Name, Delete: true})
+		case s.Value == nil, exists && now.Type == s.Value.Type && bytes.Equal(now.Bytes, s.Value.Bytes) && r.wasAlive(s.Name) && !r.hides(s.Name):
+		default:
+			if err := r.check(t, &s, now.Type); err != nil {
+				return nil, fmt.Errorf("%w: state %q cannot be brought back: %w", control.ErrInvalid, s.Name, err)
+			}
+			changes = append(changes, protocol.Mutation{Name: s.Name, Type: s.Value.Type, Value: append([]byte{}, s.Value.Bytes...)})
+		}
+	}
+	return changes, nil
+}
+
+func (r *reverting) hides(name string) bool { return r.Masks != nil && r.Masks(name) }
+
+// wasAlive tells a value from one that has expired and is still stored.
+func (r *reverting) wasAlive(name string) bool {
+	return slices.ContainsFunc(r.today, func(v control.StateValue) bool { return v.Name == name })
+}
+
+// check says why a value cannot be written. What a function declares is not known until it is called: then the stored type has to do.
+func (r *reverting) check(t *task.Task, s *control.PastState, stored string) error {
+	a, v := r.address, s.Value
+	declared := slices.ContainsFunc(t.Registry.States(a.Type), func(spec protocol.StateSpec) bool { return spec.Name == s.Name })
+	if !declared && stored != "" && stored != v.Type {
+		return fmt.Errorf("it had type %s, and has type %s now", v.Type, stored)
+	}
+	return cmp.Or(r.c.checkSize(a, s.Name, v.Type, v.Bytes), t.CheckValue(a, s.Name, v.Type))
+}
+
+// sentence says what is done, and what is not certain about it.
+func (r *reverting) sentence(changes []protocol.Mutation) string {
+	var parts []string
+	for _, m := range changes {
+		verb := "set"
+		if m.Delete {
+			verb = "deleted"
+		}
+		parts = append(parts, fmt.Sprintf("%s %q", verb, m.Name))
+	}
+	text := fmt.Sprintf("reverted the state of %s to %s: %s", r.address, exactly(r.to), strings.Join(parts, ", "))
+	if len(changes) == 0 {
+		text = fmt.Sprintf("left the state of %s alone, which is as it was at %s", r.address, exactly(r.to))
+	}
+	for _, s := range r.past {
+		if s.Doubt != "" {
+			text += fmt.Sprintf("; %q is not certain (%s)", s.Name, s.Doubt)
+		}
+	}
+	return text
+}
+
+func exactly(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
