@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
 )
@@ -32,6 +33,11 @@ func TestTheServerDoesWhatItsDocumentSays(t *testing.T) {
 		app.Send(at, "example/raw", []byte("Ada"))
 		app.SetState(at, "seen", "io.statefun.types/int", []byte{13, 3, 0, 0, 0})
 		app.Delay(at, "token", time.Now().Add(time.Hour))
+		app.Called(recording.Call{
+			Head: recording.Head{Outcome: recording.Answered, Time: time.Now()}, Target: at,
+			Inputs: []recording.Input{{Argument: protocol.AppendTypedValue(nil, "example/raw", []byte("Ada"))}},
+			Answer: protocol.Answer{Mutations: []protocol.Mutation{{Name: "name", Type: "example/raw", Value: []byte("Ada")}}},
+		})
 	}
 	var url string
 	for i, name := range []string{"a", "b"} {

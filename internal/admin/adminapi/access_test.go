@@ -46,6 +46,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		address := pathOf(greeterAt("ada"))
 		retry := `{"action": "retry", "filter": {"function": "example/greeter"}}`
 		operation := strings.TrimPrefix(ask(t, "POST", owning+"/operations", retry, "Authorization", "Bearer admin").header.Get("Location"), adminapi.Prefix)
+		app.Called(greeting(time.Now().Add(-time.Minute), "", "Ada"), failedGreeting(time.Now().Add(-time.Second), "Ada"))
+		now := time.Now().UTC().Format(time.RFC3339)
 		routes := []route{
 			{"GET", "/openapi.json", "", 0}, {"GET", "/openapi.yaml", "", 0},
 			{"GET", "/application", "", 0}, {"GET", "/workers", "", 0}, {"GET", "/partitions", "", 0}, {"GET", "/endpoints", "", 0},
@@ -56,6 +58,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 			{"POST", address + "/send", body, 2}, {"POST", address + "/retry", "", 2}, {"POST", address + "/skip", "", 2},
 			{"POST", address + "/pause", "", 2}, {"POST", address + "/resume", "", 2},
 			{"POST", "/states", `{"values": [{"function": "example/greeter", "id": "ada", "state": "name", "type": "io.statefun.types/string", "bytes": "CgNBZGE="}]}`, 2},
+			{"GET", "/calls", "", 0}, {"GET", address + "/calls", "", 0}, {"GET", "/calls/stored", "", 1}, {"GET", "/calls?wrote=mails&key=k", "", 1},
+			{"GET", address + "/state?at=" + now, "", 0}, {"POST", address + "/revert?to=" + now, "", 2},
 			{"GET", "/events?follow=false", "", 0}, {"GET", "/audit", "", 0},
 			{"GET", "/dead-letters", "", 0}, {"POST", "/dead-letters/0/1/replay", "", 2}, {"POST", "/dead-letters/0/1/drop", "", 2},
 			{"POST", "/operations", retry, 2}, {"GET", "/operations", "", 0}, {"GET", operation, "", 0},

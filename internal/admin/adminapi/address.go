@@ -3,11 +3,13 @@ package adminapi
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // AddressInput is what every request about one address may have.
@@ -27,9 +29,16 @@ type StateInput struct {
 	State string `path:"state" minLength:"1" doc:"Name of the state"`
 }
 
+// StateListInput are the parameters of /state.
+type StateListInput struct {
+	AddressInput
+	At time.Time `query:"at" doc:"The state at this time, from the recorded calls. The status is 409 if calls are missing that would tell"`
+}
+
 // StateList is the answer of /state.
 type StateList struct {
-	State []control.StateValue `json:"state" nullable:"false"`
+	State []control.StateValue `json:"state" nullable:"false" doc:"With at: the values that are certain, without ETags"`
+	Past  []control.PastState  `json:"past,omitempty" doc:"With at: how each value is known, and the states whose values are unknown or in doubt"`
 }
 
 // InputList is the answer of /inputs.
@@ -49,15 +58,20 @@ const notDots = `[^.]|\.\.\.`
 
 const addressPath = "/addresses/{namespace}/{name}/{id}"
 
-// ofAddress describes an operation on one address; its owner answers. An id may be empty or be a dot, but many clients change
-// such a path, so the document does not allow it there.
+// ofAddress describes an operation on one address; its owner answers.
 func (s *Server) ofAddress(op huma.Operation) huma.Operation {
+	op.Middlewares = append(op.Middlewares, s.atOwner)
+	return withAddress(op)
+}
+
+// withAddress describes the address in a path. An id may be empty or be a dot, but many clients change such a path, so the document does
+// not allow it there.
+func withAddress(op huma.Operation) huma.Operation {
 	one := 1
 	for _, p := range [][2]string{{"namespace", "Namespace of the function"}, {"name", "Name of the function"}, {"id", "Id of the address"}} {
 		op.Parameters = append(op.Parameters, &huma.Param{Name: p[0], In: "path", Required: true,
 			Description: p[1] + ", in percent-encoding: a / is written %2F", Schema: &huma.Schema{Type: huma.TypeString, MinLength: &one, Pattern: notDots}})
 	}
-	op.Middlewares = append(op.Middlewares, s.atOwner)
 	return op
 }
 
@@ -79,13 +93,16 @@ func (s *Server) addAddress() {
 	huma.Register(s.api, register("listTimers", "/timers", "The delayed messages that an address has sent"), s.timers)
 }
 
-func (s *Server) stateList(ctx context.Context, _ *AddressInput) (*body[StateList], error) {
+func (s *Server) stateList(ctx context.Context, in *StateListInput) (*body[StateList], error) {
+	if senderOf(ctx).request.URL.Query().Has("at") { // the zero time is one too
+		return s.stateAt(ctx, in.At)
+	}
 	all, err := s.worker.State(ctx, addressOf(ctx))
 	if err != nil {
 		return nil, problem("state of "+quoted(addressOf(ctx)), err)
 	}
 	shown := s.shownTo(ctx)
-	answer := StateList{append([]control.StateValue{}, all...)}
+	answer := StateList{State: append([]control.StateValue{}, all...)}
 	for i := range answer.State {
 		s.show(shown, &answer.State[i])
 	}
@@ -101,7 +118,7 @@ func (s *Server) show(shown *shown, v *control.StateValue) {
 	shown.add(&v.Value)
 }
 
-func (s *Server) isMasked(state string) bool { return s.masked != nil && s.masked.MatchString(state) }
+func (s *Server) isMasked(state string) bool { return protocol.MatchesAny(s.masked, state) }
 
 // stateAnswer is one value with the header for a later If-Match.
 type stateAnswer struct {

@@ -23,6 +23,7 @@
 //	addresses.go    pages of addresses
 //	address.go      one address: state, messages, delayed messages
 //	changes.go      what changes an address
+//	calls.go        recorded calls, the state at a time, and its revert; call.go: one call as the caller sees it
 //	import.go       states of many addresses that are written together
 //	function.go     what changes a function
 //	letters.go      dead letters, and what becomes of them
@@ -47,9 +48,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -96,7 +95,7 @@ type Server struct {
 	worker  control.Worker
 	version string
 	access  *access.Guard
-	masked  *regexp.Regexp
+	masked  []string
 	history *history.Recorder
 	logger  *slog.Logger
 
@@ -125,7 +124,7 @@ func kindOf(r *http.Request, forwarded bool) kind {
 
 // New makes the API.
 func New(c Config) (*Server, error) {
-	s := &Server{worker: discreet{c.Worker}, version: c.Version, access: c.Access, masked: maskPattern(c.Masked), history: c.History, logger: c.Logger, paths: &paths{},
+	s := &Server{worker: discreet{c.Worker}, version: c.Version, access: c.Access, masked: c.Masked, history: c.History, logger: c.Logger, paths: &paths{},
 		origins: http.NewCrossOriginProtection(), running: map[kind]chan struct{}{}, client: newClient(c.Access), streamsEnd: make(chan struct{})}
 	s.operations = operations.New(c.Logger)
 	for _, path := range c.Descriptors {
@@ -158,6 +157,7 @@ func (s *Server) addPaths() {
 	s.addHistory()
 	s.addAddresses()
 	s.addChanges()
+	s.addCalls()
 	s.addImport()
 	s.addFunctionChanges()
 	s.addLetters()
@@ -268,16 +268,4 @@ func (s *Server) recover(r *http.Request) {
 		s.logger.Error("a request to the admin API has failed", "method", r.Method, "path", r.URL.Path, "error", fault, "stack", string(debug.Stack()))
 	}
 	panic(http.ErrAbortHandler) // closes the connection
-}
-
-// maskPattern matches the names of the states that are not shown.
-func maskPattern(names []string) *regexp.Regexp {
-	var patterns []string
-	for _, name := range names {
-		patterns = append(patterns, strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `.*`))
-	}
-	if len(patterns) == 0 {
-		return nil
-	}
-	return regexp.MustCompile(`(?s)^(?:` + strings.Join(patterns, "|") + `)$`)
 }

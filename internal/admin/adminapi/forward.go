@@ -163,12 +163,18 @@ func addressOf(ctx context.Context) protocol.Address {
 
 // atOwner lets the worker answer that owns the address in the path.
 func (s *Server) atOwner(ctx huma.Context, next func(huma.Context)) {
+	a := pathAddress(ctx)
+	s.toOwner(ctx, a, quoted(a), next)
+}
+
+// pathAddress is the address in the path of a request.
+func pathAddress(ctx huma.Context) protocol.Address {
 	a := protocol.Address{Type: protocol.TypeName{Namespace: ctx.Param("namespace"), Name: ctx.Param("name")}, ID: ctx.Param("id")}
 	url := ctx.URL()
 	if query := url.Query(); query.Has("id") {
 		a.ID = query.Get("id")
 	}
-	s.toOwner(ctx, a, quoted(a), next)
+	return a
 }
 
 // toOwner lets the owner of an address answer: this worker by next, another one by the same request. Errors name what the address is for.
@@ -203,8 +209,11 @@ func (s *Server) ownerOf(ctx context.Context, a protocol.Address, what string) (
 // forward lets another worker answer a request as it came. Its body is in memory since ServeHTTP has read it.
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, to control.Member) {
 	limit := answerTime
-	if isChange(r.Method) {
+	switch {
+	case isChange(r.Method):
 		limit = changeTime
+	case r.URL.Query().Has("at"):
+		limit = readBackTime
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()

@@ -23,6 +23,23 @@ func AddressPath(a protocol.Address, parts ...string) (path string, query url.Va
 	return path, url.Values{"id": {a.ID}}
 }
 
+// AddressParameter is an address as the value of a parameter. Any of its parts may have slashes.
+func AddressParameter(a protocol.Address) string {
+	return url.PathEscape(a.Type.Namespace) + "/" + url.PathEscape(a.Type.Name) + "/" + url.PathEscape(a.ID)
+}
+
+// parseAddressParameter is the reverse of AddressParameter.
+func parseAddressParameter(text string) (a protocol.Address, is bool) {
+	parts := strings.SplitN(text, "/", 3)
+	for i, into := range []*string{&a.Type.Namespace, &a.Type.Name, &a.ID}[:len(parts)] {
+		part, err := url.PathUnescape(parts[i])
+		if *into = part; err != nil {
+			return a, false
+		}
+	}
+	return a, len(parts) == 3 && a.Type.Name != ""
+}
+
 // FunctionPath is the path below Prefix of what changes a function.
 func FunctionPath(fn protocol.TypeName, action string) string {
 	return "/functions/" + url.PathEscape(fn.Namespace) + "/" + url.PathEscape(fn.Name) + "/" + action

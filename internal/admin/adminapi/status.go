@@ -25,7 +25,7 @@ type Status struct {
 
 // Trouble is something that is wrong.
 type Trouble struct {
-	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,module-refused,held-back,partitions-added,not-ready,open-transaction"`
+	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended"`
 	What     string      `json:"what" doc:"One sentence, without a full stop"`
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`
@@ -56,6 +56,7 @@ const (
 
 	TroubleNotReady        TroubleKind = control.HindranceNotReady        // a worker cannot join the group, take over partitions or commit
 	TroubleOpenTransaction TroubleKind = control.HindranceOpenTransaction // a producer keeps records of an ingress topic from the workers
+	TroubleRecording       TroubleKind = control.HindranceRecording       // calls are not recorded, although the module asks for it
 )
 
 const (

@@ -8,6 +8,7 @@
 //	error.go       why there is none
 //	read.go        what the application says of itself
 //	pages.go       lists that come in pages
+//	calls.go       recorded calls, and the state at an earlier time
 //	change.go      changes of one address, dead letter or function
 //	operation.go   changes of many
 //	events.go      what happens, as it happens

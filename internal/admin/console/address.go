@@ -12,6 +12,7 @@ type addressPage struct {
 	State  []control.StateValue
 	Inputs adminapi.InputList
 	Timers adminapi.TimerList
+	Calls  *callsPart // nil in an update
 }
 
 func address(r *request) error {
@@ -36,7 +37,7 @@ func address(r *request) error {
 			return err
 		}
 	}
-	page.State = state.State
+	page.State, page.Calls = state.State, recordedCalls(r, function, id)
 	return r.show("address", shownID(id)+" · "+function, &page)
 }
 

@@ -15,6 +15,7 @@
 //	chart.go      drawings of the last ten minutes
 //	topology.go   a drawing of what flows
 //	address.go    one address
+//	calls.go      its recorded calls
 //	addresses.go  lists of addresses
 //	letters.go    dead letters
 //	requests.go   HTTP requests of functions

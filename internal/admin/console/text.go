@@ -19,7 +19,7 @@ import (
 // functions are what templates may call beside Go's own.
 var functions = template.FuncMap{
 	// times and numbers
-	"ago": ago, "until": until, "iso": iso, "optionalTime": optionalTime,
+	"ago": ago, "until": until, "iso": iso, "clock": clock, "optionalTime": optionalTime,
 	"duration": func(seconds float64) string { return duration(time.Duration(seconds * float64(time.Second))) },
 	"number":   number, "one": one, "bytes": size, "ranges": adminapi.Ranges,
 	// texts and values

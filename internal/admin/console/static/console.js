@@ -15,7 +15,7 @@ async function update() {
   const live = document.querySelector('[data-live]')
   const lost = document.querySelector('#lost')
   try {
-    const answer = await fetch(location.href, { headers: { Accept: 'text/html' } })
+    const answer = await fetch(location.href, { headers: { Accept: 'text/html', 'Statefun-Update': '1' } })
     if (answer.redirected) return location.assign(answer.url) // to log in again
     const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html').querySelector('[data-live]')
     if (!answer.ok || !fresh) throw new Error(answer.statusText)
