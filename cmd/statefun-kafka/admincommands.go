@@ -26,8 +26,8 @@ func addAdminCommands(root *cobra.Command, p *program) {
 	for _, cmd := range root.Commands() {
 		cmd.GroupID = groupRun
 	}
-	add(groupLook, newStatus(p), newFunctions(p), newAddresses(p), newAddress(p), newDeadLetters(p), newBacklog(p), newWorkers(p), newPartitions(p),
-		newEvents(p), newAudit(p))
+	add(groupLook, newStatus(p), newFunctions(p), newAddresses(p), newAddress(p), newCalls(p), newDeadLetters(p), newBacklog(p), newWorkers(p),
+		newPartitions(p), newEvents(p), newAudit(p))
 	add(groupChange, newState(p), newTimers(p), newRequests(p))
 	for i := range addressChanges {
 		add(groupChange, addressChanges[i].command(p))

@@ -53,6 +53,9 @@ func (s *session) printChanges(answer *client.Audit) error {
 				details = append(details, d.name+" "+shellWord(d.value))
 			}
 		}
+		if e.To != nil {
+			details = append(details, "to "+localTime(*e.To))
+		}
 		of := shellWord(e.Function)
 		if e.Address != "" {
 			of = addressWord(e.Address)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // deadLetterFlags select dead letters.
@@ -70,6 +72,9 @@ func (m *moment) given() *time.Time {
 	return &m.time
 }
 
+// inFuture reports whether the time has not come yet, by more than clocks differ.
+func (m *moment) inFuture() bool { return time.Until(m.time) > time.Minute }
+
 // Type implements pflag.Value.
 func (m *moment) Type() string { return "TIME" }
 
@@ -79,12 +84,19 @@ func (m *moment) Set(text string) (err error) {
 		m.time = time.Now().Add(-ago)
 		return nil
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
+	if ago, err := module.ParseDuration(text); err == nil && strings.HasSuffix(text, "d") { // as keep is written
+		m.time = time.Now().Add(-ago)
+		return nil
+	}
+	if strings.Contains(text, ":") && !strings.Contains(text, "-") { // of today
+		text = time.Now().Format(time.DateOnly) + " " + text
+	}
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if m.time, err = time.ParseInLocation(layout, text, time.Local); err == nil {
 			return nil
 		}
 	}
-	return errors.New("want how long ago, like 2h, or a time like 2026-01-31T12:00:00Z")
+	return errors.New("want how long ago, like 2h, or a time like 2026-01-31T12:00:00Z, or 12:00 for today")
 }
 
 func newDeadLetters(p *program) *cobra.Command {

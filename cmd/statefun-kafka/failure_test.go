@@ -126,7 +126,7 @@ func TestAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 		"https without TLS":      {exitUnavailable, []string{"status", "--admin", strings.Replace(web.URL, "http:", "https:", 1)}, "write http:// in --admin"},
 		"unknown flag":           {exitUsage, []string{"addresses", "--statsu", "x"}, "did you mean --status?"},
 		"value that is negative": {exitUsage, []string{"state", "set", "a/b/c", "d", "-1"}, "after --"},
-		"group without command":  {exitUsage, []string{"state", "git"}, "want state get, state set, state delete, state export or state import"},
+		"group without command":  {exitUsage, []string{"state", "git"}, "want state get, state set, state delete, state revert, state export or state import"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			out, stderr := run(t, tt.code, append(tt.args, "--output", "json"))

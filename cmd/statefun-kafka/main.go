@@ -118,7 +118,7 @@ Flags override environment variables, and both override the module.`,
 	root.SetFlagErrorFunc(flagFault)
 	logs.add(root.PersistentFlags())
 	root.AddCommand(newRun(p), newDev(p), newBroker(p), newValidate(p), newTopics(p), newRescale(p), newBackup(p), newRestore(p), newSend(p),
-		newTail(p), newDoctor(p), newBench(p), newHealth(p), newVersion(p), newMan(p))
+		newTail(p), newDoctor(p), newBench(p), newRehearse(p), newHealth(p), newVersion(p), newMan(p))
 	addAdminCommands(root, p)
 	return root
 }

@@ -25,29 +25,31 @@ func newState(p *program) *cobra.Command {
 		Long: `Read, write and delete the state of one address of a running application, or export the states of all addresses to a file and
 import them.
 
-A change waits for a running call of the address, and is committed to Kafka when the command ends. It is rejected if the value has changed
-after it was shown.`,
+A change waits for a running call of the address, and is committed to Kafka when the command ends. Set and delete are rejected if the value
+has changed after it was shown.`,
 		Example: `  statefun-kafka state get shop/cart/ada
   statefun-kafka state set shop/cart/ada total 12
   statefun-kafka state delete shop/cart/ada total
+  statefun-kafka state revert shop/cart/ada --to 10:01
   statefun-kafka state export --module module.yaml states.jsonl
   statefun-kafka state import --module module.yaml states.jsonl`,
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true}, // they are those of the command that was misspelt
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("say what to do: state get, state set, state delete, state export or state import")
+				return usagef("say what to do: state get, state set, state delete, state revert, state export or state import")
 			}
-			return usagef("unknown command %q: want state get, state set, state delete, state export or state import", args[0])
+			return usagef("unknown command %q: want state get, state set, state delete, state revert, state export or state import", args[0])
 		},
 	}
 	printsJSON(cmd, byFlagOrVariable)
 	cmd.InitDefaultHelpFlag()
-	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateExport(p), newStateImport(p))
+	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateRevert(p), newStateExport(p), newStateImport(p))
 	return cmd
 }
 
 func newStateGet(p *program) *cobra.Command {
 	var admin adminFlags
+	var past moment
 	cmd := &cobra.Command{
 		Use:   "get NAMESPACE/NAME/ID [STATE]",
 		Short: "Print the state of an address, or one value of it",
@@ -55,7 +57,8 @@ func newStateGet(p *program) *cobra.Command {
 
 The official simple types are printed as text, and so is every other value that is text. Other bytes are shown as base64:…, a form that state set accepts too.`,
 		Example: `  statefun-kafka state get shop/cart/ada
-  statefun-kafka state get shop/cart/ada total`,
+  statefun-kafka state get shop/cart/ada total
+  statefun-kafka state get shop/cart/ada --at 10:01`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				return nil
@@ -64,10 +67,14 @@ The official simple types are printed as text, and so is every other value that 
 		},
 		ValidArgsFunction: admin.completeState(p),
 	}
+	cmd.Flags().Var(&past, "at", "the state at this time, from the recorded calls: 2h ago is 2h, or a time like 10:01 or 2026-01-31T12:00:00Z")
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		at, err := parseAddress(args[0])
 		if err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("at") {
+			return s.printStateAt(ctx, at, past.time, args[1:])
 		}
 		if len(args) == 1 {
 			answer, err := s.api.State(ctx, at)
@@ -85,14 +92,18 @@ The official simple types are printed as text, and so is every other value that 
 		if err != nil {
 			return err
 		}
-		if value.Value.Bytes == nil && value.Value.Size > 0 {
-			return &failure{Title: "Not shown", code: exitForbidden,
-				Detail: fmt.Sprintf("the %d bytes of %s are not shown: %s", value.Value.Size, shellWord(args[1]), notShown)}
-		}
-		return s.print(value, func() error {
-			fmt.Fprintln(s.out, s.plainValue(&value.Value))
-			return nil
-		})
+		return s.printValue(value, args[1], &value.Value)
+	})
+}
+
+// printValue prints the value of one state alone, or the document that has it.
+func (s *session) printValue(document any, name string, v *control.Value) error {
+	if v.Bytes == nil && v.Size > 0 {
+		return &failure{Title: "Not shown", code: exitForbidden, Detail: fmt.Sprintf("the %d bytes of %s are not shown: %s", v.Size, shellWord(name), notShown)}
+	}
+	return s.print(document, func() error {
+		fmt.Fprintln(s.out, s.plainValue(v))
+		return nil
 	})
 }
 

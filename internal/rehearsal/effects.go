@@ -1,0 +1,226 @@
+package rehearsal
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// A channel is what effects are compared within: a function that gets messages, or an egress with its topic. Ids and keys are no part of
+// it, because they may be random.
+type channel struct {
+	what  string // begins the kinds of its differences
+	where string
+}
+
+// The beginnings of kinds.
+const (
+	message = "message"
+	delayed = "delayed"
+	record  = "record"
+)
+
+// An effect is one message, delayed message, cancellation or record.
+type effect struct {
+	// receiver is the same for effects whose order counts.
+	receiver string
+	// parts are trees, by what follows the channel in the name of their place: nothing for the value, ":id" for the id.
+	parts map[string]any
+}
+
+// show is an effect for people: whom it is for, and its value.
+func (e effect) show() string {
+	shown := ""
+	for _, part := range []string{":id", ":key", ":delay", ":token"} {
+		if tree, has := e.parts[part]; has && tree != text("") {
+			shown += part[1:] + " " + show(tree) + " "
+		}
+	}
+	if value, has := e.parts[""]; has {
+		return shown + show(value)
+	}
+	return shown[:max(len(shown)-1, 0)]
+}
+
+func effectsOf(a *protocol.Answer) map[channel][]effect {
+	all := map[channel][]effect{}
+	add := func(what, where, receiver string, parts map[string]any) {
+		all[channel{what, where}] = append(all[channel{what, where}], effect{receiver, parts})
+	}
+	for _, m := range a.Messages {
+		parts := partsOf(m.Argument)
+		parts[":id"] = text(m.Target.ID)
+		add(message, m.Target.Type.String(), m.Target.ID, parts)
+	}
+	lastCancel := map[string]int{}
+	for i, m := range a.Delayed {
+		if m.Cancel {
+			lastCancel[m.Token] = i
+		}
+	}
+	for i, m := range a.Delayed {
+		if m.Cancel {
+			add(delayed, "cancellation", m.Token, map[string]any{":token": text(m.Token)})
+			continue
+		}
+		parts := partsOf(m.Argument)
+		parts[":id"], parts[":delay"], parts[":token"] = text(m.Target.ID), text(m.Delay.String()), text(m.Token)
+		parts[":cancelled"] = lastCancel[m.Token] > i // to cancel and send is not to send and cancel
+		add(delayed, m.Target.Type.String(), m.Delay.String()+" "+m.Target.ID, parts)
+	}
+	for _, m := range a.Egresses {
+		if _, r, is := kafkaRecord(m.Argument); is {
+			add(record, m.Egress.String()+"/"+r.Topic, r.Key, map[string]any{"": treeOf("", r.Value), ":key": text(r.Key), ":headers": headersOf(r.Headers)})
+		} else {
+			add(record, m.Egress.String(), "", partsOf(m.Argument))
+		}
+	}
+	return all
+}
+
+// partsOf takes an encoded TypedValue apart.
+func partsOf(argument []byte) map[string]any {
+	typename, present, value, err := protocol.ParseTypedValue(argument)
+	headers, headersErr := protocol.Metadata(argument)
+	if err != nil || headersErr != nil {
+		return map[string]any{"": binary(argument)}
+	}
+	parts := map[string]any{":type": text(typename), ":headers": headersOf(headers)}
+	if present || len(value) > 0 {
+		parts[""] = treeOf(typename, value)
+	}
+	return parts
+}
+
+// headersOf leaves out the trace, which a rehearsed call does not have.
+func headersOf(headers []protocol.KafkaHeader) map[string]any {
+	tree := map[string]any{}
+	for _, h := range headers {
+		if h.Key == protocol.TraceParent || h.Key == protocol.TraceState {
+			continue
+		}
+		var value any
+		if h.Value != nil {
+			value = treeOf("", h.Value)
+		}
+		earlier, _ := tree[h.Key].([]any)
+		tree[h.Key] = append(earlier, value)
+	}
+	return tree
+}
+
+// mostWeighed bounds the pairs of effects whose likeness is measured.
+const mostWeighed = 10_000
+
+// A pairing says which effect of one list belongs to which of another one.
+type pairing struct {
+	a, b    []effect
+	partner []int  // in b, for each of a; -1: none
+	taken   []bool // of b
+}
+
+// pair makes as many pairs as the shorter list has effects: first of equal ones, then of those that are most alike.
+func pair(a, b []effect) *pairing {
+	p := &pairing{a, b, slices.Repeat([]int{-1}, len(a)), make([]bool, len(b))}
+	for i := range min(len(a), len(b)) {
+		if same(a[i].parts, b[i].parts) {
+			p.join(i, i)
+		}
+	}
+	p.by(func(e effect) string { return show(e.parts) })
+	p.byLikeness()
+	p.by(func(e effect) string { return e.receiver })
+	p.by(func(effect) string { return "" })
+	return p
+}
+
+func (p *pairing) join(i, j int) { p.partner[i], p.taken[j] = j, true }
+
+// single are the effects that have no partner.
+func (p *pairing) single() (ofA, ofB []int) {
+	for i, j := range p.partner {
+		if j < 0 {
+			ofA = append(ofA, i)
+		}
+	}
+	for j, taken := range p.taken {
+		if !taken {
+			ofB = append(ofB, j)
+		}
+	}
+	return ofA, ofB
+}
+
+// by joins single effects with the same key, in their order.
+func (p *pairing) by(keyOf func(effect) string) {
+	ofA, ofB := p.single()
+	waiting := map[string][]int{}
+	for _, j := range ofB {
+		key := keyOf(p.b[j])
+		waiting[key] = append(waiting[key], j)
+	}
+	for _, i := range ofA {
+		if key := keyOf(p.a[i]); len(waiting[key]) > 0 {
+			p.join(i, waiting[key][0])
+			waiting[key] = waiting[key][1:]
+		}
+	}
+}
+
+func (p *pairing) byLikeness() {
+	ofA, ofB := p.single()
+	if len(ofA)*len(ofB) > mostWeighed {
+		return
+	}
+	type candidate struct{ i, j, likeness int }
+	var all []candidate
+	for _, i := range ofA {
+		for _, j := range ofB {
+			all = append(all, candidate{i, j, likeness(p.a[i].parts, p.b[j].parts)})
+		}
+	}
+	slices.SortStableFunc(all, func(x, y candidate) int { return cmp.Compare(y.likeness, x.likeness) })
+	for _, c := range all {
+		if p.partner[c.i] < 0 && !p.taken[c.j] {
+			p.join(c.i, c.j)
+		}
+	}
+}
+
+// likeness counts the leaves that two trees have in common.
+func likeness(a, b any) (n int) {
+	switch a := a.(type) {
+	case map[string]any:
+		other, _ := b.(map[string]any)
+		for key, v := range a {
+			n += likeness(v, fieldOf(other, key))
+		}
+	case []any:
+		other, _ := b.([]any)
+		for i := range min(len(a), len(other)) {
+			n += likeness(a[i], other[i])
+		}
+	default:
+		if a == b {
+			n = 1
+		}
+	}
+	return n
+}
+
+// swapped finds two effects of a for one receiver whose partners come in the other order.
+func (p *pairing) swapped() (first, second effect, found bool) {
+	last := map[string]int{}
+	for i, j := range p.partner {
+		receiver := p.a[i].receiver
+		if j < 0 || p.b[j].receiver != receiver {
+			continue
+		}
+		if earlier, has := last[receiver]; has && p.partner[earlier] > j {
+			return p.a[earlier], p.a[i], true
+		}
+		last[receiver] = i
+	}
+	return first, second, false
+}

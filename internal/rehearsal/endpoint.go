@@ -1,0 +1,209 @@
+package rehearsal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// ErrUnreachable says that no function answers at a URL. That is no difference: nothing is known of the function then.
+var ErrUnreachable = errors.New("the function cannot be reached")
+
+const (
+	// mostRounds bounds how often a function may ask for more states in one call.
+	mostRounds = 100
+	// mostStrange is after how many failures a server is given up that has shown no sign of a function.
+	mostStrange = 16
+	// firstPause is doubled after each attempt that the server did not take.
+	firstPause = 20 * time.Millisecond
+)
+
+// An endpoint is one version of the functions. It is safe for concurrent use.
+type endpoint struct {
+	caller   *invoker.Caller
+	patience time.Duration // with a server that takes no calls
+
+	breaks breaks
+
+	mu       sync.Mutex
+	declared map[protocol.TypeName][]protocol.StateSpec
+	reached  bool  // something has come that a function sends: an answer, or status 500
+	strange  int   // other failures
+	last     error // of those
+}
+
+func newEndpoint(url string, o *Options) (*endpoint, error) {
+	e := &module.Endpoint{
+		Functions: module.Pattern{Namespace: "rehearsal", Name: "*"}, URLPathTemplate: url,
+		Transport: module.Transport{Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency},
+	}
+	caller, err := invoker.New(e, invoker.Shared{})
+	if err != nil {
+		for errors.Unwrap(err) != nil { // what is around the cause speaks of a module
+			err = errors.Unwrap(err)
+		}
+		return nil, fmt.Errorf("%q: %w", e.Shown(), err)
+	}
+	return &endpoint{caller: caller, patience: o.Timeout, declared: map[protocol.TypeName][]protocol.StateSpec{}}, nil
+}
+
+// call makes a call as a worker would that has just started: the first request has no states, so the SDK says what it declares before it
+// runs the function. A failure of the function is a result. An error ends the rehearsal.
+func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error) {
+	for range mostRounds {
+		states, retyped := e.states(c)
+		if retyped != nil {
+			return &result{failures: retyped}, nil
+		}
+		request, err := c.Generation.AppendRequest(nil, c.Target, states, c.Invocations())
+		if err != nil {
+			return nil, err
+		}
+		r, err := e.exchange(ctx, c, request)
+		if err != nil || !r.answer.Incomplete {
+			return r, err
+		}
+		e.declare(c.Target.Type, r.answer.Missing)
+	}
+	return failure(refused, "the function asks for states again and again"), nil
+}
+
+// states are those that the function declares, with their recorded values. A value of another type is not sent, as by a worker.
+func (e *endpoint) states(c *recording.Call) (states []protocol.StateValue, retyped []finding) {
+	if c.Generation == protocol.Generation2 { // its module declares them
+		return c.States, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, spec := range e.declared[c.Target.Type] {
+		s := protocol.StateValue{Name: spec.Name}
+		if i := slices.IndexFunc(c.States, func(s protocol.StateValue) bool { return s.Name == spec.Name }); i >= 0 {
+			s = c.States[i]
+		}
+		if s.Present && spec.Refuses(s.Type) != nil {
+			retyped = append(retyped, finding{StateType, s.Name, s.Type, spec.Type})
+		}
+		states = append(states, s)
+	}
+	return states, retyped
+}
+
+func (e *endpoint) declare(fn protocol.TypeName, missing []protocol.StateSpec) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, spec := range missing {
+		if !slices.ContainsFunc(e.declared[fn], func(s protocol.StateSpec) bool { return s.Name == spec.Name }) {
+			e.declared[fn] = append(e.declared[fn], spec)
+		}
+	}
+}
+
+// refused is the place of a failure whose answer came, and cannot be used. A worker's error has these words too.
+const refused = "answer refused"
+
+func failure(where, text string) *result {
+	return &result{failures: []finding{{kind: Fails, where: where, now: text}}}
+}
+
+func (e *endpoint) exchange(ctx context.Context, c *recording.Call, request []byte) (*result, error) {
+	began := time.Now()
+	body, err := e.send(ctx, c, request)
+	var failed *invoker.Error
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case errors.As(err, &failed) && (isAway(failed.Kind) || isBusy(failed) && c.Outcome == recording.Answered):
+		return nil, fmt.Errorf("%w at %s: %w", ErrUnreachable, failed.URL, failed.Err)
+	case failed != nil:
+		return failure(causeOf(failed.Error())), e.saw(failed.Status == 500, fmt.Errorf("%w at %s: %w", ErrUnreachable, failed.URL, failed.Err))
+	}
+	answer, err := c.Generation.ParseAnswer(body)
+	if err != nil {
+		return failure(refused, err.Error()), e.saw(false, fmt.Errorf("%w: the server does not speak StateFun %s: %w", ErrUnreachable, c.Generation, err))
+	}
+	return &result{answer: answer, size: len(body), began: began, ended: time.Now()}, e.saw(true, nil)
+}
+
+// isAway tells the failures after which no function has seen the request.
+func isAway(kind string) bool {
+	return kind == invoker.KindURL || kind == invoker.KindConnect || kind == invoker.KindConnectTimeout || kind == invoker.KindTLS
+}
+
+func isBusy(e *invoker.Error) bool { return e.TooMany || e.Status == 503 }
+
+// sendPatiently waits for a server that is busy, and for one that was there before and is being started again.
+func (e *endpoint) sendPatiently(ctx context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
+	end := time.Now().Add(e.patience)
+	for pause := firstPause; ; pause = min(2*pause, time.Second) {
+		body, err := e.caller.Rehearse(ctx, fn, request)
+		var failed *invoker.Error
+		again := errors.As(err, &failed) && (isBusy(failed) || failed.Kind == invoker.KindConnect && (e.wasReached() || e.breaks.any.Load()))
+		if !again || ctx.Err() != nil || time.Until(end) < max(pause, failed.RetryAfter) {
+			return body, err
+		}
+		sleep(ctx, max(pause, failed.RetryAfter))
+	}
+}
+
+func (e *endpoint) wasReached() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.reached
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// saw notes whether a function has shown itself. A wrong path or port fails every call, which must not look like a finding.
+func (e *endpoint) saw(function bool, otherwise error) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.reached = e.reached || function
+	if e.reached {
+		return nil
+	}
+	e.strange, e.last = e.strange+1, otherwise
+	if e.strange >= mostStrange {
+		return otherwise
+	}
+	return nil
+}
+
+// check fails if calls were made, and no function has shown itself.
+func (e *endpoint) check() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.reached {
+		return nil
+	}
+	return e.last
+}
+
+// callError is the text of an invoker.Error, of which a recorded call has no more than that.
+var callError = regexp.MustCompile(`(?s)\bcall .+?: ([a-z-]+): (?:(status \d+):? ?)?(.*?) ?\(\d+ attempts?\)`)
+
+// causeOf splits the text of a failure into what failures are counted by, and the rest.
+func causeOf(text string) (where, rest string) {
+	if m := callError.FindStringSubmatch(text); m != nil {
+		return cmp.Or(m[2], m[1]), m[3]
+	}
+	if strings.Contains(text, refused) {
+		return refused, text
+	}
+	return "error", text
+}
