@@ -25,7 +25,7 @@ const noTokens = "there is no cancellation of delayed messages"
 // large is the text of half a megabyte that one state holds.
 var large = strings.Repeat("statefun", 1<<16)
 
-// conformance is the script that every SDK runs, all cases at once.
+// conformance are cases that every SDK runs, all at once.
 var conformance = []script{
 	{name: "every-type-of-state", steps: []step{
 		{send: []string{"set text hello;set number 42;set flag true;set ratio 0.5;set large 9007199254740993;set custom paper;egress set"}, want: []string{"set"}},
@@ -76,10 +76,6 @@ var conformance = []script{
 	{name: "delayed-messages-come-when-they-are-due", steps: []step{
 		{send: []string{"after 900 - script self egress+third;after 100 - script self egress+first;after 500 - script self egress+second"},
 			want: []string{"first", "second", "third"}}}},
-	{name: "a-cancelled-message-never-comes", differs: map[string]difference{"2.2": {why: noTokens}}, steps: []step{
-		{send: []string{"after 4000 token script self egress+never;egress armed"}, want: []string{"armed"}},
-		{send: []string{"cancel token;egress cancelled"}, want: []string{"cancelled"}},
-		{send: []string{"after 4500 - script self egress+end"}, want: []string{"end"}}}},
 	{name: "a-token-is-free-after-its-cancellation", steps: []step{
 		{send: []string{"after 600000 token script self egress+old;egress armed"}, want: []string{"armed"}},
 		{send: []string{"cancel token;after 100 token script self egress+new"}, want: []string{"new"}}},
@@ -89,6 +85,15 @@ var conformance = []script{
 				{send: []string{"cancel token;after 100 token script self egress+new"}, dead: []string{"script/%"}}}}}},
 	{name: "cancelling-an-unknown-token-is-nothing", differs: map[string]difference{"2.2": {why: noTokens}}, steps: []step{
 		{send: []string{"cancel nothing;egress done"}, want: []string{"done"}}}},
+}
+
+// timed are the cases that need a step done before a time is up. They run after the others, whose large states and cold processes make each transaction
+// take a second on a small machine.
+var timed = []script{
+	{name: "a-cancelled-message-never-comes", differs: map[string]difference{"2.2": {why: noTokens}}, steps: []step{
+		{send: []string{"after 4000 token script self egress+never;egress armed"}, want: []string{"armed"}},
+		{send: []string{"cancel token;egress cancelled"}, want: []string{"cancelled"}},
+		{send: []string{"after 4500 - script self egress+end"}, want: []string{"end"}}}},
 	{name: "a-state-expires-after-its-last-write", steps: []step{
 		{send: []string{"set written x;after 1000 - script self get+written;after 6000 - script self get+written;egress set"},
 			want: []string{"set", "written=x", "written=-"}}}},

@@ -93,7 +93,7 @@ func TestTheDocumentNamesEverySDK(t *testing.T) {
 			t.Errorf("docs/functions.md does not name %s", sdk.Package)
 		}
 	}
-	for _, sc := range append(conformance, failures...) {
+	for _, sc := range slices.Concat(conformance, timed, failures) {
 		for sdk, d := range sc.differs {
 			if !strings.Contains(string(text), d.why) {
 				t.Errorf("docs/functions.md does not say how %s differs in %s: %s", sdk, sc.name, d.why)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -43,7 +44,7 @@ func TestKitsAreLikeTheWorker(t *testing.T) {
 				t.Fatal(err)
 			}
 			steps, answers := json.NewEncoder(in), json.NewDecoder(out)
-			for _, sc := range conformance {
+			for _, sc := range slices.Concat(conformance, timed) {
 				playOnKit(t, sdk, sc, steps, answers)
 			}
 			if err := in.Close(); err != nil {

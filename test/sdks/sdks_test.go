@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // theatre is one run: all SDKs on one cluster, in one application with one worker.
@@ -18,6 +20,7 @@ type theatre struct {
 	app       *app
 	functions map[string]*function
 	stages    []*stage
+	first     bool // of the runs, which differ in their brokers
 
 	mu       sync.Mutex
 	outcomes []outcome
@@ -38,11 +41,14 @@ func TestSDKs(t *testing.T) {
 		th := open(t, kind)
 		th.begin()
 		th.together(append(conformance[:len(conformance):len(conformance)], before, typedBefore)...)
+		th.together(timed...)
 		th.inOrder(failures...)
 		th.inTurn("many-awaits-in-flight", (*stage).concurrent, OwnPython, "official-api", "python-async", "fork-async", "python22-async", "javascript", "python-many", "javascript-many", "java-many")
 		th.inTurn("headers-come-and-go", (*stage).headers, Own, OwnPython)
 		th.ring()
 		th.bundles()
+		th.rehearsals("rehearse-ignores-times-and-random-ids", (*rehearser).onlyNoise)
+		th.rehearsals("rehearse-finds-planted-changes", (*rehearser).plantedChanges)
 		th.redeploy()
 		th.close()
 	})
@@ -68,7 +74,7 @@ func open(t *testing.T, kind string) *theatre {
 	t.Logf("%8v to build the worker", time.Since(began).Round(time.Millisecond))
 	sdks := chosen()
 	c := startCluster(t, kind, worker)
-	th := &theatre{t: t, functions: fleet(t, sdks, programs)}
+	th := &theatre{t: t, functions: fleet(t, sdks, programs), first: strings.Split(*brokersFlag, ",")[0] == kind}
 	var current, legacy []*function
 	var ins, outs []string
 	for _, sdk := range sdks {
@@ -175,13 +181,15 @@ func (th *theatre) inTurn(name string, test func(*stage, context.Context) error,
 func (s *stage) concurrent(ctx context.Context) error {
 	const addresses, atLeast = 40, 20
 	var ids []string
+	var sending errgroup.Group // all at once: one after the other, a busy broker would not take enough of them within the half second
 	for i := range addresses {
 		id := fmt.Sprintf("awaits-%d", i)
 		ids = append(ids, id)
 		s.expect(id, step{want: []string{"done"}})
-		if err := s.cluster.send(ctx, inTopic(s.sdk), id, "sleep 500;egress done"); err != nil {
-			return err
-		}
+		sending.Go(func() error { return s.cluster.send(ctx, inTopic(s.sdk), id, "sleep 500;egress done") })
+	}
+	if err := sending.Wait(); err != nil {
+		return err
 	}
 	if err := s.await(ctx, ids, nil); err != nil {
 		return err
@@ -232,6 +240,7 @@ func (th *theatre) redeploy() {
 	deployAll(th.t, th.functions, "2")
 	th.took(began, "the second deployment")
 	th.together(redeployed, sameWorker, retyped)
+	th.rehearsals("rehearse-finds-another-type-of-a-state", (*rehearser).retypedState)
 	th.app.stop()
 	th.app.start()
 	th.together(restarted)
