@@ -29,7 +29,12 @@ func (t table) find(scenario, system string) *result {
 
 // ratio divides a figure of the system by that of the bare loop; 0 when one of them is missing.
 func (t table) ratio(scenario, system string, figure func(*result) float64) float64 {
-	floor, r := t.find(scenario, plain), t.find(scenario, system)
+	return t.ratioTo(plain, scenario, system, figure)
+}
+
+// ratioTo is ratio with another system than the bare loop.
+func (t table) ratioTo(base, scenario, system string, figure func(*result) float64) float64 {
+	floor, r := t.find(scenario, base), t.find(scenario, system)
 	if floor == nil || r == nil || figure(floor) == 0 {
 		return 0
 	}
@@ -86,6 +91,8 @@ func (t table) goals() []goal {
 		add("start", "start to first committed record", "s", 1.5, r.FirstOutput, false)
 	}
 	t.inProcessGoals(add)
+	t.limitGoals(add)
+	t.recordingGoals(add)
 	t.formatGoals(add)
 	t.webGoals(add)
 	t.fleetGoals(add)
@@ -111,14 +118,37 @@ func (t table) linear(workers int) float64 {
 	return all.PerSecond / one.PerSecond / float64(workers)
 }
 
+// manyStates is how many new states a drain needs for the store to show in its rate.
+const manyStates = 25_000_000
+
 // inProcessGoals are those of functions in the worker's process.
 func (t table) inProcessGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
 	add("drain", "drain, functions in process: records/s", "× bare", 4.5, t.ratio("drain", inProcess, perSecond), true)
 	if streams, r := t.find("drain", "streams"), t.find("drain", inProcess); streams != nil && r != nil {
 		add("drain", "drain, functions in process: records/s", "× Kafka Streams", 1.5, r.PerSecond/streams.PerSecond, true)
 	}
+	if r := t.find("distinct", inProcess); r != nil && r.Inputs >= manyStates {
+		add("distinct", "distinct, functions in process: last third", "× first", 0.8, r.Kept, true)
+	}
 	if r := t.find(insideName, inProcess); r != nil {
 		add(insideName, "messages between functions in process", "a second", 300_000, r.PerSecond, true)
+	}
+}
+
+// limitGoals are shares of what Kafka itself can do.
+func (t table) limitGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
+	add("drain", "drain, functions in process: records/s", "× limit", 0.45, t.ratioTo(limit, "drain", inProcess, perSecond), true)
+	add("drain", "drain: records/s", "× limit", 0.3, t.ratioTo(limit, "drain", "worker", perSecond), true)
+	add("distinct", "distinct, functions in process: records/s", "× limit", 0.2, t.ratioTo(limit, "distinct", inProcess, perSecond), true)
+}
+
+// recordingGoals hold a worker that records all calls against one that records none.
+func (t table) recordingGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
+	for _, scenario := range []string{"drain", "distinct", "hops"} {
+		add(scenario, scenario+", recording: processor time", "× without", 1.1, t.ratioTo("worker", scenario, recorded, cpuMicros), false)
+	}
+	if with, without := t.find("latency-200", recorded), t.find("latency-200", "worker"); with != nil && without != nil {
+		add("latency-200", "latency-200, recording: p50", "ms", without.Latency.P50+1, with.Latency.P50, false)
 	}
 }
 

@@ -21,22 +21,24 @@ const partitions = 8
 
 // lab is what all runs share: the broker, the programs, the folder.
 type lab struct {
-	broker    *realkafka.Broker // nil when the broker was given
-	brokers   string
-	version   string
-	dir       string
-	keep      bool   // leave the folder and its logs
-	worker    string // path of the worker's binary
-	earlier   string // path of that of another commit
-	function  string
-	floor     string
-	embedded  string // path of the program with functions and worker in one process
-	profile   string // folder for its profiles; empty: none
-	client    *kgo.Client
-	admin     *kadm.Client
-	runs      int                      // numbers the egress topics
-	workloads map[string]string        // name → topic of each backlog written
-	startUps  map[string]measuredStart // by system
+	broker          *realkafka.Broker // nil when the broker was given
+	brokers         string
+	version         string
+	dir             string
+	keep            bool   // leave the folder and its logs
+	worker          string // path of the worker's binary
+	earlier         string // path of that of another commit
+	function        string
+	floor           string
+	limit           string
+	earlierEmbedded string // path of the next one, of another commit
+	embedded        string // path of the program with functions and worker in one process
+	profile         string // folder for its profiles; empty: none
+	client          *kgo.Client
+	admin           *kadm.Client
+	runs            int                      // numbers the egress topics
+	workloads       map[string]string        // name → topic of each backlog written
+	startUps        map[string]measuredStart // by system
 }
 
 // measuredStart is a start-up with what the checker said about it.
@@ -51,7 +53,10 @@ func openLab(ctx context.Context, o options) (*lab, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the benchmark's folder: %w", err)
 	}
-	l := &lab{dir: dir, keep: o.Keep, worker: o.Worker, earlier: o.Earlier, embedded: o.Embedded, profile: o.Profile, brokers: o.Brokers, version: "given", workloads: map[string]string{}, startUps: map[string]measuredStart{}}
+	l := &lab{
+		dir: dir, keep: o.Keep, worker: o.Worker, earlier: o.Earlier, embedded: o.Embedded, earlierEmbedded: o.EarlierEmbedded,
+		profile: o.Profile, brokers: o.Brokers, version: "given", workloads: map[string]string{}, startUps: map[string]measuredStart{},
+	}
 	if err := l.open(ctx, o); err != nil {
 		return nil, errors.Join(err, l.close())
 	}
@@ -94,7 +99,8 @@ func (l *lab) build(ctx context.Context, o options) error {
 		from string
 		want bool
 	}{
-		{&l.worker, "cmd/statefun-kafka", o.wants("worker")},
+		{&l.worker, "cmd/statefun-kafka", o.wants("worker") || o.wants(recorded)},
+		{&l.limit, "test/bench/limit", o.wants(limit)},
 		{&l.function, functions, true},
 		{&l.floor, "test/bench/floor", true},
 		{&l.embedded, "test/bench/embedded", o.wants(inProcess)},

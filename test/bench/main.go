@@ -27,6 +27,7 @@ type options struct {
 	Embedded, Profile, SDK      string
 	Systems, Scenarios, Peers   string
 	Output, Plots               string
+	EarlierEmbedded             string
 	Records, IDs, HopRecords    int
 	Repeat                      int
 	LatencyFor                  time.Duration
@@ -91,11 +92,12 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Dir, "dir", "", "where to make the temporary folder (default the system's)")
 	flag.StringVar(&o.Worker, "worker", "", "the worker's binary (default built from the repository)")
 	flag.StringVar(&o.Earlier, "earlier", "", "a worker's binary of another commit: the system "+earlier)
+	flag.StringVar(&o.EarlierEmbedded, earlierInProcess, "", "a binary of test/bench/embedded of another commit: the system "+earlierInProcess)
 	flag.StringVar(&o.Merge, "merge", "", "measure nothing, show these reports of --output json together")
 	flag.StringVar(&o.Embedded, "embedded", "", "the binary of the process with functions inside (default built from the repository)")
 	flag.StringVar(&o.SDK, "sdk", "official", "Go SDK of the functions: official, or own, which takes many calls in one request (start, drain, distinct, hops, latencies and web clients only)")
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
-	flag.StringVar(&o.Systems, "systems", "floor,floor-10k,floor-100k,worker,embedded", "what to measure")
+	flag.StringVar(&o.Systems, "systems", "limit,floor,floor-10k,floor-100k,worker,embedded", "what to measure")
 	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate")
 	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
@@ -128,8 +130,10 @@ func parseFlags() (options, error) {
 	if o.IDs > min(o.Records, o.HopRecords) {
 		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)
 	}
-	if o.wants(earlier) != (o.Earlier != "") {
-		return o, fmt.Errorf("the system %s and the flag --%s go together", earlier, earlier)
+	for name, binary := range map[string]string{earlier: o.Earlier, earlierInProcess: o.EarlierEmbedded} {
+		if o.wants(name) != (binary != "") {
+			return o, fmt.Errorf("the system %s and the flag --%s go together", name, name)
+		}
 	}
 	return o, errors.Join(o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check())
 }

@@ -185,6 +185,26 @@ func (r *reader) last() time.Time {
 	return r.arrivals[i].at
 }
 
+// kept is the rate of the last third of the outputs as a share of that of the first third; 0 when a third came with one poll. Call after stop.
+func (r *reader) kept() float64 {
+	reached := func(outputs int) arrival {
+		return r.arrivals[slices.IndexFunc(r.arrivals, func(a arrival) bool { return a.total >= outputs })]
+	}
+	rate := func(from, to int) float64 {
+		a, b := reached(from), reached(to)
+		if a.total == b.total {
+			return 0
+		}
+		return float64(b.total-a.total) / b.at.Sub(a.at).Seconds()
+	}
+	all := r.check.outputs
+	first := rate(0, all/3)
+	if first == 0 {
+		return 0
+	}
+	return rate(all-all/3, all) / first
+}
+
 // rate is outputs a second between the first and the last output, the lead left out on both counts.
 func (r *reader) rate() float64 {
 	from, before := r.first().Add(lead), 0

@@ -19,6 +19,8 @@ type result struct {
 	PerSecond   float64 `json:"perSecond,omitempty"`
 	FirstToLast float64 `json:"firstToLastPerSecond,omitempty"`
 	FromStart   float64 `json:"fromStartPerSecond,omitempty"`
+	// Kept is the rate of the last third of a drain as a share of that of the first: below 1, the system slows down as its state grows.
+	Kept float64 `json:"lastThirdOfFirst,omitempty"`
 	// Processor time per input in microseconds: of the system with its start-up taken off, of the function's process, of the broker.
 	CPUMicros      float64 `json:"cpuMicros,omitempty"`
 	FunctionMicros float64 `json:"functionCPUMicros,omitempty"`

@@ -18,6 +18,8 @@ const (
 	startRuns = 3
 	// warmUp is dropped from every latency.
 	warmUp = 2 * time.Second
+	// patientFor is for how many inputs of a drain a system gets its patience.
+	patientFor = 5_000_000
 	// startPatience bounds the wait for a first output; Flink takes ten seconds.
 	startPatience = 90 * time.Second
 )
@@ -142,7 +144,7 @@ func (l *lab) drain(ctx context.Context, s system, up startUp, name, target stri
 	if err := r.start(); err != nil {
 		return res, err
 	}
-	if err := r.await(ctx, inputs, s.patience); err != nil {
+	if err := r.await(ctx, inputs, s.patience*time.Duration(1+(inputs-1)/patientFor)); err != nil {
 		return res, err
 	}
 	if res, err = r.costs(before, inputs, up.used.CPU); err != nil {
@@ -155,7 +157,7 @@ func (l *lab) drain(ctx context.Context, s system, up startUp, name, target stri
 	res.FromStart = float64(inputs) / span.Seconds()
 	// A start may be quicker than the median of its scenario: up at the first output at the latest.
 	res.PerSecond = float64(inputs) / (span - min(up.first, first)).Seconds()
-	res.FirstToLast = r.reader.rate()
+	res.FirstToLast, res.Kept = r.reader.rate(), r.reader.kept()
 	return res, nil
 }
 

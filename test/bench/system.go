@@ -23,7 +23,7 @@ type system struct {
 	Fleet bool
 	// skip names the scenarios that it cannot run or that would say nothing.
 	skip []string
-	// patience is how long one drain may take.
+	// patience is how long a drain may take, see patientFor.
 	patience time.Duration
 	// most bounds the inputs of a drain for a system that would take minutes over the whole; 0: no bound.
 	most    int
@@ -39,6 +39,15 @@ const inProcess = "embedded"
 // earlier is a worker of another commit, to compare with in the same run; its binary is given by flag.
 const earlier = "earlier"
 
+// earlierInProcess is the same for the program with the functions inside.
+const earlierInProcess = "earlier-embedded"
+
+// limit is the loop that does no more than Kafka needs.
+const limit = "limit"
+
+// recorded is the worker while it records all calls.
+const recorded = "recording"
+
 // systems are all that can be measured, in the order of the tables.
 func systems() []system {
 	const minutes = 3 * time.Minute
@@ -48,13 +57,16 @@ func systems() []system {
 			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 10_000)},
 		{Name: "floor-100k", Title: "bare loop, 100,000 read ahead", Remote: true, patience: minutes,
 			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 100_000)},
+		{Name: limit, Title: "Kafka's limit", patience: minutes, skip: []string{"hops", "latency-2000", "latency-200"}, command: limitCommand},
 		{Name: "worker", Title: "statefun-kafka", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
 		{Name: inProcess, Title: "statefun-kafka, in process", patience: minutes, command: embeddedCommand},
+		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
 		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, command: peerCommand},
 		{Name: "streams", Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, skip: []string{"hops"}, command: peerCommand},
 		{Name: "restate", Title: "Restate 1.7", Peer: "restate", patience: minutes, most: 50_000, skip: []string{"distinct", "hops", "latency-2000"},
 			command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
+		{Name: earlierInProcess, Title: "in process, earlier", patience: minutes, command: embeddedCommand},
 	}
 }
 
@@ -67,7 +79,7 @@ func (r *run) binary() string {
 }
 
 func (s system) runs(q scenario) bool {
-	if q.Name == insideName && s.Name != inProcess {
+	if q.Name == insideName && s.Name != inProcess && s.Name != earlierInProcess {
 		return false
 	}
 	return !slices.Contains(s.skip, q.Name) && (s.Fleet || !q.Fleet)
@@ -87,6 +99,15 @@ func floorCommand(batch, readAhead int) func(*run) (*exec.Cmd, error) {
 
 func workerCommand(r *run) (*exec.Cmd, error) { return r.worker("", r.documents) }
 
+// recordingCommand has a rate that no drain reaches: a lower share would make recording look cheaper.
+func recordingCommand(r *run) (*exec.Cmd, error) {
+	return r.worker("", r.documents+"---\nkind: statefun-kafka.v1/application\nspec: {recording: {functions: [bench/*], rate: 10gb}}\n")
+}
+
+func limitCommand(r *run) (*exec.Cmd, error) {
+	return exec.Command(r.lab.limit, "--brokers", r.lab.brokers, "--app", r.name, "--topic", r.in, "--egress-topic", r.out), nil
+}
+
 // worker is the command of a worker whose module has more lines of the ingress, and more documents.
 func (r *run) worker(properties, documents string) (*exec.Cmd, error) {
 	module, err := r.writeModule(manyInputs, properties, documents)
@@ -103,7 +124,11 @@ func embeddedCommand(r *run) (*exec.Cmd, error) {
 	if r.lab.profile != "" {
 		args = append(args, "--profile", filepath.Join(r.lab.profile, r.name))
 	}
-	return exec.Command(r.lab.embedded, append(args, r.flags...)...), nil
+	program := r.lab.embedded
+	if r.system.Name == earlierInProcess {
+		program = r.lab.earlierEmbedded
+	}
+	return exec.Command(program, append(args, r.flags...)...), nil
 }
 
 // peerCommand runs a peer's script; what it has to know is in the environment.
