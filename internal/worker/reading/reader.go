@@ -47,8 +47,9 @@ type reader struct {
 	client  *kgo.Client
 	cancel  context.CancelFunc
 	valve   *Valve       // at which it waits for memory; that of the mailbox's reader stays open
-	mu      sync.RWMutex // of feeds, to which the loop may add
+	mu      sync.RWMutex // of feeds, to which the loop may add, and of closed
 	feeds   map[module.TopicPartition]*Feed
+	closed  bool // the client is, or will be in a moment
 
 	// The loop's.
 	replaced bool
@@ -81,15 +82,10 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 		return nil
 	}
 	r := &reader{readers: rs, kind: k, cluster: c, feeds: feeds, valve: rs.Budget.Valve()}
-	start := map[string]map[int32]kgo.Offset{}
-	for tp, f := range feeds {
+	start := r.offsets(func(f *Feed) kgo.Offset {
 		f.reader = r
-		topic := c.TopicName(tp.Topic)
-		if start[topic] == nil {
-			start[topic] = map[int32]kgo.Offset{}
-		}
-		start[topic][tp.Partition] = f.begin()
-	}
+		return f.begin()
+	})
 	partitionBytes := int32(fetchPartitionBytes)
 	if k == ofMailbox {
 		partitionBytes = fetchMailboxBytes
@@ -110,10 +106,31 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 	r.client, r.cancel = client, cancel
 	rs.now = append(rs.now, r)
 	rs.Spawn(func() {
-		defer client.Close()
+		defer r.close()
 		r.run(ctx)
 	})
 	return r
+}
+
+// offsets has one for each feed, as the client takes them.
+func (r *reader) offsets(of func(*Feed) kgo.Offset) map[string]map[int32]kgo.Offset {
+	all := map[string]map[int32]kgo.Offset{}
+	for tp, f := range r.feeds {
+		topic := r.cluster.TopicName(tp.Topic)
+		if all[topic] == nil {
+			all[topic] = map[int32]kgo.Offset{}
+		}
+		all[topic][tp.Partition] = of(f)
+	}
+	return all
+}
+
+func (r *reader) close() {
+	r.mu.Lock()
+	r.closed = true
+	given := r.offsets(func(*Feed) kgo.Offset { return kgo.Offset{} })
+	r.mu.Unlock()
+	kafka.CloseReader(r.client, given)
 }
 
 // add lets the reader read one more source.
@@ -121,9 +138,11 @@ func (r *reader) add(tp module.TopicPartition, f *Feed) {
 	f.reader = r
 	start := f.begin()
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.feeds[tp] = f
-	r.mu.Unlock()
-	r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{r.cluster.TopicName(tp.Topic): {tp.Partition: start}})
+	if !r.closed {
+		r.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{r.cluster.TopicName(tp.Topic): {tp.Partition: start}})
+	}
 }
 
 func (r *reader) feed(tp module.TopicPartition) *Feed {

@@ -76,15 +76,15 @@ func (t *Takeover) replay(b *Barrier) error {
 		r.replays[id] = changelog.NewReplay(t.Store, id, t.ChangelogID, from, b.ends[id])
 		r.replays[id].KeepsTombstones(t.Plan.TombstoneRetention)
 	}
+	given := map[string]map[int32]kgo.Offset{t.changelog(): start}
 	client, err := t.Settings.Open(
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.changelog(): start}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumePartitions(given), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxBytes(restoreFetchBytes), kgo.FetchMaxPartitionBytes(restoreFetchBytes/2),
 	)
 	if err != nil {
 		return fmt.Errorf("open a client to restore: %w", err)
 	}
-	defer t.Spawn(client.Close) // it takes its leave of the brokers, for which nobody has to wait
+	defer t.Spawn(func() { kafka.CloseReader(client, given) }) // it takes its leave of the brokers, for which nobody has to wait
 	defer r.forgetLeft()
 	r.client = client
 	r.tellLeft()

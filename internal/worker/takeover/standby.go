@@ -73,15 +73,16 @@ func (s *Standby) session(ctx context.Context) error {
 		follow.Seen(ends[id])
 		s.follows[id] = follow
 	}
+	given := map[string]map[int32]kgo.Offset{e.changelog(): start}
 	client, err := e.Settings.Open(
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{e.changelog(): start}), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(given), kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxBytes(standbyFetchBytes), kgo.FetchMaxPartitionBytes(standbyFetchBytes/4),
 	)
 	if err != nil {
 		return err
 	}
-	defer e.Spawn(client.Close) // a take-over waits for the end of the session, and not for the client's leave of the brokers
+	defer e.Spawn(func() { kafka.CloseReader(client, given) }) // a take-over waits for the end of the session, and not for the client's leave of the brokers
 	s.client = client
 	for ctx.Err() == nil {
 		if err := s.poll(ctx); err != nil {
