@@ -67,44 +67,6 @@ func (s *sim) settle() {
 	}
 }
 
-// simPoke is when a group that waits is looked at.
-const simPoke = 4 * time.Second
-
-// poke breaks all connections. kfake never answers the JoinGroup of a member that it takes for dead meanwhile, which it
-// does while the others are waited for; Kafka does neither. The client would ask again after 55 s only. And it keeps a
-// member for ever that died between its JoinGroup and its SyncGroup, where Kafka's session runs out.
-func (s *sim) poke() {
-	s.dumpGroup()
-	s.evictGhosts()
-	s.count("connections broken while the group waits")
-	for _, p := range s.processes {
-		p.network.breakAll()
-	}
-}
-
-// evictGhosts removes members that no process is.
-func (s *sim) evictGhosts() {
-	g := s.cluster.GroupInfo("app")
-	if g == nil || g.State != "Stable" {
-		return
-	}
-	for _, m := range g.Members {
-		for _, p := range s.processes {
-			if m.InstanceID == nil || *m.InstanceID != p.name {
-				continue
-			}
-			alive := p.asked(func(w *runningWorker) bool {
-				id, _ := w.owned.member.identity()
-				return id == m.MemberID
-			})
-			if !alive {
-				s.count("member evicted that died before its SyncGroup")
-				p.evict()
-			}
-		}
-	}
-}
-
 func (s *sim) record(r *kgo.Record, lists map[int]map[int]string, seen map[string]bool) {
 	id, place, _ := parseOutput(string(r.Value))
 	a := addressOf(string(r.Key))

@@ -4,10 +4,50 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+// findings is the test of a run, which remembers the first things that were wrong.
+type findings struct {
+	*testing.T
+	mu    sync.Mutex
+	first []string
+}
+
+func (f *findings) Errorf(format string, args ...any) {
+	f.Helper()
+	said := fmt.Sprintf(format, args...)
+	f.mu.Lock()
+	if len(f.first) < 5 {
+		f.first = append(f.first, said)
+	}
+	f.mu.Unlock()
+	f.Error(said)
+}
+
+func (f *findings) Fatalf(format string, args ...any) {
+	f.Helper()
+	f.Errorf(format, args...)
+	f.FailNow()
+}
+
+func (f *findings) Fatal(err error) {
+	f.Helper()
+	f.Fatalf("%v", err)
+}
+
+func (f *findings) summary() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.first) == 0 {
+		return "no check of the simulation has: look above for a data race, or for a helper that failed"
+	}
+	return strings.Join(f.first, "\n")
+}
 
 // dump shows a partition of a topic as the broker has it, with each record's producer and the markers, for a run that
 // failed: it tells whether effects were wrong or visible wrongly.

@@ -40,7 +40,7 @@ func newElsewhere(s *sim) *elsewhere {
 	s.t.Cleanup(cluster.Close)
 	broker.WantNoMetrics(cluster)
 	e := &elsewhere{s: s, cluster: cluster, hosts: cluster.ListenAddrs(), back: time.NewTimer(0), arrivals: newArrivals(s, "the other cluster")}
-	e.client = manualProducer(s.t, e.hosts)
+	e.client = manualProducer(s.t.T, e.hosts)
 	if s.shape.far {
 		e.follow()
 	}

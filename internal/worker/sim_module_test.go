@@ -50,7 +50,7 @@ func (f *moduleFiles) write(s *sim) {
 	if f.apart {
 		text += endpointApart
 	}
-	f.now = inProcess(Config{Module: loadModule(s.t, text), Functions: s.function}).Module
+	f.now = inProcess(Config{Module: loadModule(s.t.T, text), Functions: s.function}).Module
 	for i := range f.now.Endpoints {
 		f.now.Endpoints[i].Transport.Call = f.call
 	}

@@ -54,12 +54,12 @@ func (s *sim) checkRecording() {
 			if last != nil && !page.Follows(last) {
 				h.gap(paused, partition, page.Before)
 			}
-			for _, c := range callsOf(s.t, page) {
+			for _, c := range callsOf(s.t.T, page) {
 				h.add(&c)
 			}
 			last = page
 		}
-		if now := lastStamp(s.t, s.cluster, partition); last != nil && !last.Continues(now) {
+		if now := lastStamp(s.t.T, s.cluster, partition); last != nil && !last.Continues(now) {
 			h.gap(paused, partition, now)
 		}
 		for id, n := range processed {
@@ -99,7 +99,7 @@ func (h *simHistory) add(c *recording.Call) {
 	case n > h.counts[id] && (h.whole || h.sure[id]):
 		s.t.Errorf("recorded calls are missing without a gap: %s goes from %d inputs to %d", id, h.counts[id], n)
 	}
-	for _, value := range outputsOf(s.t, c) {
+	for _, value := range outputsOf(s.t.T, c) {
 		input, _, _ := parseOutput(value)
 		if s.committed[input] != value {
 			s.t.Errorf("a recorded call of %s has written %s, committed is %q", id, value, s.committed[input])

@@ -47,20 +47,26 @@ func TestSimulation(t *testing.T) {
 		first, n = *simSeed, 1
 	}
 	total := simTotal{faults: map[string]int{}, tally: map[string]int{}}
-	t.Cleanup(func() { total.log(t, first, n) })
-	var bad atomic.Bool
+	var bad atomic.Pointer[sim]
+	t.Cleanup(func() {
+		if s := bad.Load(); s != nil { // behind thousands of lines of logs and records, where the end of the output shows it
+			t.Logf("seed %d has failed (%s):\n%s", s.seed, s.shape, s.t.summary())
+		} else {
+			total.log(t, first, n)
+		}
+	})
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			if bad.Load() {
+			if bad.Load() != nil {
 				return
 			}
+			s := newSim(t, seed)
 			defer func() {
 				if t.Failed() {
-					bad.Store(true)
+					bad.CompareAndSwap(nil, s)
 				}
 			}()
-			s := newSim(t, seed)
 			s.run()
 			total.add(s)
 			t.Log(s.summary())
@@ -116,6 +122,7 @@ const (
 // sim is one run.
 type sim struct {
 	*world
+	t       *findings
 	seed    uint64
 	shape   shape
 	rng     *rand.Rand
@@ -181,6 +188,7 @@ func newSim(t *testing.T, seed uint64) *sim {
 	t.Cleanup(cluster.Close)
 	broker.WantNoMetrics(cluster)
 	s := &sim{
+		t:    &findings{T: t},
 		seed: seed, shape: shape, rng: rng, cluster: cluster, want: map[string]int{}, faults: map[string]int{}, tally: map[string]int{}, log: &logBuffer{},
 		board:   &board{sockets: map[string]*socket{}},
 		appends: appends{unsure: map[string]int{}}, operator: operator{notes: map[int][]string{}, paused: map[int][]bool{}},
@@ -370,7 +378,7 @@ func (s *sim) loadOne(a int) {
 
 func (s *sim) producer() *kgo.Client {
 	if s.manual == nil {
-		s.manual = manualProducer(s.t, s.brokers)
+		s.manual = manualProducer(s.t.T, s.brokers)
 	}
 	return s.manual
 }
