@@ -16,12 +16,24 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// probe connects to every endpoint once. No function is called: a call may have effects.
+// probe connects to every endpoint and every canary once. No function is called: a call may have effects.
 func probe(ctx context.Context, m *module.Module) []Endpoint {
-	found := make([]Endpoint, len(m.Endpoints))
+	found := make([]Endpoint, 0, len(m.Endpoints))
 	var steps []func()
+	add := func(e *module.Endpoint, canary bool) {
+		i := len(found)
+		found = append(found, Endpoint{})
+		steps = append(steps, func() {
+			found[i] = probeEndpoint(ctx, m, e)
+			found[i].Canary = canary
+		})
+	}
 	for i := range m.Endpoints {
-		steps = append(steps, func() { found[i] = probeEndpoint(ctx, m, &m.Endpoints[i]) })
+		e := &m.Endpoints[i]
+		add(e, false)
+		if e.Canary != nil {
+			add(e.CanaryEndpoint(), true)
+		}
 	}
 	together(steps...)
 	return found

@@ -33,6 +33,8 @@ type Facts struct {
 	Topics            map[string]*Topic
 	// Audit is the topic that tells what operators have changed; nil: not known. It is not among Topics, for no promise depends on it.
 	Audit *Topic
+	// Recorded is the topic of recorded calls, likewise; nil: the module records none.
+	Recorded *Topic
 
 	// Plan is nil when it could not be made; PlanError says why. Problems are what it refuses.
 	Plan      *topics.Plan
@@ -173,7 +175,9 @@ type Clock struct {
 // Endpoint is one place where functions are served.
 type Endpoint struct {
 	Functions, URL string
-	Error          string
+	// Canary is set for the new version beside an endpoint.
+	Canary bool
+	Error  string
 	// Skipped says why it was not tried.
 	Skipped string
 	// TLS is what the handshake showed, empty without TLS.

@@ -175,6 +175,13 @@ func (g *gathering) cluster(ctx context.Context) {
 	g.plan(ctx) // before the rest, for it tells which generation of the topics counts
 	audit := topics.AuditName(f.Application)
 	names := slices.Concat([]string{f.Mailbox, f.Changelog, f.DeadLetter, audit, offsetsTopic, transactionsTopic}, f.Ingresses, f.Egresses)
+	if g.module.Application.Recording != nil {
+		f.Recorded = &Topic{Error: "the application's topics could not be read"}
+		if f.Plan != nil { // which knows its name
+			f.Recorded.Name = f.Plan.RecordedCallsName()
+			names = append(names, f.Recorded.Name)
+		}
+	}
 	slices.Sort(names)
 	answer, err := metadata(ctx, g.client, slices.Compact(names))
 	if err != nil {
@@ -194,6 +201,8 @@ func (g *gathering) cluster(ctx context.Context) {
 		case t == nil:
 		case t.Name == audit:
 			f.Audit = t
+		case f.Recorded != nil && t.Name == f.Recorded.Name:
+			f.Recorded = t
 		default:
 			f.Topics[t.Name] = t
 		}

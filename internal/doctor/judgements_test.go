@@ -227,6 +227,19 @@ var judgements = []judgement{
 	{"registry.subjects", "one of several egresses has none", subject(Subject{Use: MaybeWritten, Missing: true}), Warning, "register a schema"},
 	{"registry.subjects", "an egress has none", subject(Subject{Use: Written, Missing: true}), Broken, "not in registry main"},
 	{"registry.subjects", "an egress may not read it", subject(Subject{Use: Written, Error: "status 403"}), Broken, "status 403"},
+	{"recording.topic", "there is no module", func(f *Facts) { f.Bare = true }, Unknown, "not known"},
+	{"recording.topic", "all is well", recorded(func(*Topic) {}), OK, "app-recorded-calls: has its partitions"},
+	{"recording.topic", "it will be created", recorded(func(t *Topic) { t.Exists = false }), OK, "the first worker creates it"},
+	{"recording.topic", "it may not be created", both(recorded(func(t *Topic) { t.Exists = false }), ordinaryUser), Unknown, "topics --create"},
+	{"recording.topic", "it may not be described", recorded(func(t *Topic) { t.Error = "TOPIC_AUTHORIZATION_FAILED" }), Warning, "--operation Write"},
+	{"recording.topic", "it may not be written", recorded(func(t *Topic) { t.Operations = forget(kmsg.ACLOperationWrite) }), Warning, "lacks Write: no calls"},
+	{"recording.topic", "it may not be read", recorded(func(t *Topic) { t.Operations = forget(kmsg.ACLOperationRead) }), Warning, "lacks Read: workers cannot show"},
+	{"recording.topic", "rights are not told", recorded(func(t *Topic) { t.Operations = Operations{} }), Unknown, "does not report"},
+	{"recording.topic", "it has too few partitions", recorded(func(t *Topic) { t.Partitions = 1 }), Warning, "--partitions 4"},
+	{"recording.topic", "it has one replica", recorded(func(t *Topic) { t.Replication = 1 }), Warning, "has 1 replica, and the changelog 3"},
+	{"recording.topic", "a partition has no leader", recorded(func(t *Topic) { t.Leaderless = 1 }), Warning, "1 partition has no leader"},
+	{"endpoints.reachable", "a canary is away", func(f *Facts) { f.Endpoints[0].Error, f.Endpoints[0].Canary = "refused", true }, Warning,
+		"canary of a/*: http://a: refused (start the canary"},
 	{"endpoints.reachable", "there is no module", func(f *Facts) { f.Bare, f.Endpoints = true, []Endpoint{} }, Unknown, "not known"},
 	{"endpoints.reachable", "they were not tried", func(f *Facts) { f.Endpoints = nil }, Unknown, "not checked"},
 	{"endpoints.reachable", "one is away", func(f *Facts) { f.Endpoints[0].Error = "refused" }, Warning, "a/*: http://a: refused"},
@@ -237,6 +250,15 @@ var judgements = []judgement{
 func audit(t Topic) func(*Facts) {
 	t.Name = "app-admin-audit"
 	return func(f *Facts) { f.Audit = &t }
+}
+
+// recorded gives the application a topic of recorded calls that is like the changelog, but for a change.
+func recorded(change func(*Topic)) func(*Facts) {
+	return func(f *Facts) {
+		t := *f.Topics[f.Changelog]
+		t.Name, f.Recorded = "app-recorded-calls", &t
+		change(&t)
+	}
 }
 
 func elsewhere(e OtherCluster) func(*Facts) {

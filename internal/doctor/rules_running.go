@@ -190,16 +190,19 @@ func endpointsReachable(f *Facts) []verdict {
 	}
 	var list []verdict
 	for _, e := range f.Endpoints {
+		subject, advice := e.Functions, "start the functions, or correct urlPathTemplate; until then their inputs wait, and all other functions go on"
+		if e.Canary {
+			subject, advice = "canary of "+subject, "start the canary, or correct or remove it in the module; until then the old version gets its calls"
+		}
 		switch {
 		case e.Skipped != "":
-			list = append(list, unknown("", "%s not checked: %s", e.URL, e.Skipped).of(e.Functions))
+			list = append(list, unknown("", "%s not checked: %s", e.URL, e.Skipped).of(subject))
 		case e.Error != "":
-			list = append(list, warning("start the functions, or correct urlPathTemplate; until then their inputs wait, and all other functions go on",
-				"%s: %s", e.URL, e.Error).of(e.Functions))
+			list = append(list, warning(advice, "%s: %s", e.URL, e.Error).of(subject))
 		case e.TLS != "":
-			list = append(list, ok("%s: connected, %s; its path is not checked", e.URL, e.TLS).of(e.Functions))
+			list = append(list, ok("%s: connected, %s; its path is not checked", e.URL, e.TLS).of(subject))
 		default:
-			list = append(list, ok("%s: connected; its path is not checked", e.URL).of(e.Functions))
+			list = append(list, ok("%s: connected; its path is not checked", e.URL).of(subject))
 		}
 	}
 	if len(list) == 0 {
