@@ -146,6 +146,17 @@ func (c *Call) Mask(masks func(name string) bool) {
 	}
 }
 
+// EachName visits the names that Mask asks for: of the states and egresses that have values, and of the types of all values.
+func (c *Call) EachName(visit func(name string)) {
+	c.hide(func(name, typename string, _ int) bool {
+		if name != "" {
+			visit(name)
+		}
+		visit(typename)
+		return false
+	})
+}
+
 // Omit hides the values of more than so many bytes.
 func (c *Call) Omit(above int) {
 	if c.hide(func(_, _ string, size int) bool { return size > above }) {

@@ -115,7 +115,7 @@ func (r *Recorder) fit(e *recording.Entry) []byte {
 	}
 	c, err := e.Call()
 	if err == nil {
-		c.Mask(r.run.setting.Masks)
+		r.mask(&c)
 		if masked := c.Entry(); fits(&masked) {
 			return r.scratch.entry
 		}

@@ -8,6 +8,7 @@
 //
 //	recorder.go  runs, and what is collected
 //	entry.go     a call becomes an entry that fits the topic
+//	masks.go     values are hidden, and masks are reported that hide none
 //	pages.go     what a transaction takes along
 //	rate.go      how much of the share the rate allows
 //	pause.go     whether the topic takes pages
@@ -51,6 +52,7 @@ type Recorder struct {
 	setting *module.Recording // of the module; nil: none
 	topic   topic
 	rate    rate
+	idle    idleMasks
 
 	run  run
 	runs int
@@ -90,6 +92,7 @@ func (r *Recorder) Set(setting *module.Recording) {
 	if setting == nil {
 		r.topic, r.rate = topic{}, rate{}
 	}
+	r.idle.watch(masksOf(r.setting), masksOf(setting))
 	r.setting = setting
 }
 

@@ -100,6 +100,27 @@ func TestAMaskTakesValuesAndErrors(t *testing.T) {
 	}
 }
 
+func TestAMaskThatHidesNothingIsReportedOnce(t *testing.T) {
+	r, log := running(1<<20, 1<<30, "card*", "shop/t", "crad*"), &strings.Builder{}
+	r.Log = slog.New(slog.NewTextHandler(log, nil))
+	said := func(calls int) string {
+		log.Reset()
+		for range calls {
+			r.collect(&task.Task{}, callWith("a", state("cardNumber", 16)))
+		}
+		return log.String()
+	}
+	if early, due, later := said(maskPatience-1), said(1), said(2*maskPatience); early+later != "" || !strings.Contains(due, "masks=[crad*] calls=1000") {
+		t.Errorf("the log has %q, then %q, then %q", early, due, later)
+	}
+	next := *r.setting
+	next.Mask = []string{"crad*", "pin", "*Number"}
+	r.Set(&next)
+	if got := said(maskPatience); !strings.Contains(got, "masks=[pin] ") {
+		t.Errorf("after a reload the log has %q", got)
+	}
+}
+
 func TestTheRateLowersTheShareForAMinuteAtLeast(t *testing.T) {
 	r, now := running(1<<20, 100_000), start
 	// second offers a call of 1,000 bytes for each of so many ids, and tells how many were recorded.
