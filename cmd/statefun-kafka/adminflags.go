@@ -1,8 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -19,10 +17,10 @@ const defaultAdmin = "127.0.0.1:9090"
 
 // adminFlags say where the admin API is, who asks, and how the answer is printed.
 type adminFlags struct {
-	url                           string
-	token, tokenFile              string
-	caCert, clientCert, clientKey string
-	output                        outputFlag
+	url              string
+	token, tokenFile string
+	certificates     certificateFlags
+	output           outputFlag
 	// noDev says that another "dev" must not answer in place of a worker that is gone.
 	noDev bool
 }
@@ -37,9 +35,7 @@ func (f *adminFlags) addWithoutOutput(flags *pflag.FlagSet) {
 	flags.StringVar(&f.url, "admin", "", "admin address of any worker of the application, like http://worker-0:9090; default: the worker on this machine")
 	flags.StringVar(&f.token, "token", "", "token for the admin API; prefer a file or STATEFUN_TOKEN, because other users of this machine can see flags")
 	flags.StringVar(&f.tokenFile, "token-file", "", "file with the token for the admin API")
-	flags.StringVar(&f.caCert, "ca-cert", "", "PEM file with the authorities that the worker's certificate is checked with; default: those of this machine")
-	flags.StringVar(&f.clientCert, "client-cert", "", "PEM file with the certificate that this command shows the worker")
-	flags.StringVar(&f.clientKey, "client-key", "", "PEM file with the private key of --client-cert")
+	f.certificates.add(flags, "", "worker")
 }
 
 // base is the URL that the API is at. Without --admin it is on this machine, where a worker with the same environment listens, or a "dev".
@@ -113,29 +109,4 @@ func (f *adminFlags) readToken() (string, error) {
 		return "", fmt.Errorf("%s: want the token and nothing else; it has a blank or a character that no token has", from)
 	}
 	return token, nil
-}
-
-func (f *adminFlags) tls() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	if f.caCert != "" {
-		text, err := os.ReadFile(f.caCert)
-		if err != nil {
-			return nil, fmt.Errorf("--ca-cert: %w", err)
-		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--ca-cert: %s has no certificate in PEM format", f.caCert)
-		}
-	}
-	if (f.clientCert == "") != (f.clientKey == "") {
-		return nil, errors.New("--client-cert and --client-key belong together: give both")
-	}
-	if f.clientCert != "" {
-		pair, err := tls.LoadX509KeyPair(f.clientCert, f.clientKey)
-		if err != nil {
-			return nil, fmt.Errorf("--client-cert and --client-key: %w", err)
-		}
-		c.Certificates = []tls.Certificate{pair}
-	}
-	return c, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,6 +33,7 @@ const mostConcurrency = 256
 
 type rehearseFlags struct {
 	admin          adminFlags
+	certificates   certificateFlags // for the functions
 	options        rehearsal.Options
 	file           string
 	update         bool
@@ -67,6 +69,7 @@ func newRehearse(p *program) *cobra.Command {
 	flags.IntVar(&f.options.Concurrency, "concurrency", 8, "most calls in flight")
 	flags.DurationVar(&f.options.Timeout, "timeout", 30*time.Second, "longest time for a call, and for a server that is busy or starts again")
 	flags.DurationVar(&f.options.Pause, "pause", 2*time.Second, "least time between the two runs of a call, so that times in its answer differ")
+	f.certificates.add(flags, "function-", "function")
 	f.admin.add(flags)
 	printsJSON(cmd, byFlagOrVariable)
 	return cmd
@@ -123,6 +126,10 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	if err != nil {
 		return err
 	}
+	if _, err := f.certificates.tls(); err != nil { // read here too, so that an error names the flag
+		return usageError{err}
+	}
+	f.options.CACert, f.options.ClientCert, f.options.ClientKey = f.certificates.caCert, f.certificates.clientCert, f.certificates.clientKey
 	progress := &rehearseProgress{to: p.err, told: time.Now()}
 	f.options.Progress = progress.runs
 	r, err := rehearsal.New(f.options)
@@ -137,7 +144,7 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	}
 	switch {
 	case errors.Is(err, rehearsal.ErrUnreachable):
-		return &failure{Title: "Function not reached", Detail: err.Error() + ": check the URL, and that the function runs", code: exitUnavailable, err: err}
+		return &failure{Title: "Function not reached", Detail: err.Error() + ": " + f.unreachedAdvice(), code: exitUnavailable, err: err}
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: it is not known whether the calls are equal")
 	case err != nil:
@@ -151,6 +158,14 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 		return err
 	}
 	return out.verdict()
+}
+
+func (f *rehearseFlags) unreachedAdvice() string {
+	const advice = "check the URL, and that the function runs"
+	if strings.Contains(strings.ToLower(f.options.URL+f.options.Old), "https://") {
+		return advice + "; a private authority needs --function-ca-cert, and mutual TLS --function-client-cert"
+	}
+	return advice
 }
 
 // verdict gives the exit code. A pipeline must not pass on nothing.

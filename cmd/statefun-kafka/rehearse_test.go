@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"crypto/tls"
 	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -26,7 +29,14 @@ func cartAnswer(text string) protocol.Answer {
 // serveEcho is a function that writes its input to the state cart. It fails for the id throws.
 func serveEcho(t *testing.T) string {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := echoServer(t)
+	server.Start()
+	return server.URL
+}
+
+func echoServer(t *testing.T) *httptest.Server {
+	t.Helper()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		request, err := protocol.ParseRequest(body)
 		switch {
@@ -43,7 +53,7 @@ func serveEcho(t *testing.T) string {
 		}
 	}))
 	t.Cleanup(server.Close)
-	return server.URL
+	return server
 }
 
 // echoCall has written one text, and writes another one with serveEcho.
@@ -152,6 +162,35 @@ func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 	} {
 		out, _ := run(t, c.code, strings.Fields("rehearse --calls - --pause 0s -o json --url "+url+" "+c.args), withInput(c.input))
 		document(t, out)
+		has(t, out, c.want)
+	}
+}
+
+func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
+	t.Parallel()
+	authority := accesstest.New(t)
+	serves, shows := authority.Issue(t, "cart", ""), authority.Issue(t, "pipeline", "")
+	files, err := (&certificateFlags{caCert: authority.File, clientCert: serves.TLSCert, clientKey: serves.TLSKey}).tls()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := echoServer(t)
+	server.TLS = &tls.Config{Certificates: files.Certificates, ClientCAs: files.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert}
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	trust := " --function-ca-cert " + authority.File
+	for _, c := range []struct {
+		code       int
+		args, want string
+	}{
+		{exitOK, trust + " --function-client-cert " + shows.TLSCert + " --function-client-key " + shows.TLSKey, `"equal": 1`},
+		{exitUnavailable, "", "--function-ca-cert"},
+		{exitUnavailable, trust, "--function-client-cert"},
+		{exitUsage, " --function-ca-cert " + shows.TLSKey, "--function-ca-cert: "},
+		{exitUsage, " --function-client-cert " + shows.TLSCert, "--function-client-key belong together"},
+	} {
+		args := strings.Fields("rehearse --calls - --pause 0s -o json --url " + server.URL + c.args)
+		out, _ := run(t, c.code, args, withInput(savedCalls(t, echoCall("ada", "a", "a", 0))))
 		has(t, out, c.want)
 	}
 }

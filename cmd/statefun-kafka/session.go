@@ -45,7 +45,7 @@ func (f *adminFlags) open(p *program) (*session, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
-	encryption, err := f.tls()
+	encryption, err := f.certificates.tls()
 	if err != nil {
 		return nil, usageError{err}
 	}

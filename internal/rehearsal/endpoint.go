@@ -46,7 +46,10 @@ type endpoint struct {
 func newEndpoint(url string, o *Options) (*endpoint, error) {
 	e := &module.Endpoint{
 		Functions: module.Pattern{Namespace: "rehearsal", Name: "*"}, URLPathTemplate: url,
-		Transport: module.Transport{Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency},
+		Transport: module.Transport{
+			Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency,
+			TrustCACerts: o.CACert, ClientCert: o.ClientCert, ClientKey: o.ClientKey,
+		},
 	}
 	caller, err := invoker.New(e, invoker.Shared{})
 	if err != nil {

@@ -19,6 +19,8 @@ import (
 type Options struct {
 	// URL is that of the new version, as urlPathTemplate in a module. If there is an Old one, its answers take the place of the recorded ones.
 	URL, Old string
+	// CACert, ClientCert and ClientKey are PEM files for both URLs, as in the transport of a module. They may be empty.
+	CACert, ClientCert, ClientKey string
 	// Ignore has places as a Difference names them, in which a star stands for any text, and kinds.
 	Ignore []string
 	// Concurrency bounds the calls in flight, and Timeout each of them. Pause is the least time between the two runs of a call.
