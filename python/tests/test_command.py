@@ -220,6 +220,13 @@ def test_old_functions_answer_no_more_when_the_new_ones_are_said_to_be_in_use(fo
     assert command.stop() == 0
 
 
+def test_a_process_that_is_interrupted_while_it_loads_prints_no_traceback(folder):
+    (folder / "cart.py").write_text("raise KeyboardInterrupt")
+    code, out, errors = run("dev", "cart.py")
+    assert code != 0
+    assert "Traceback" not in out + errors
+
+
 def test_dev_watches_a_file_outside_the_current_folder(folder, monkeypatch):
     monkeypatch.chdir(folder / "bin")
     command = Command("dev", "../cart.py")

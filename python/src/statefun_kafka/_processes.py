@@ -202,6 +202,8 @@ def main(target: str, url: str, descriptor: str) -> None:
         handler, facts = about(target, url)
     except NotFound as error:
         sys.exit(f"statefun-kafka: {error}")
+    except KeyboardInterrupt:  # Ctrl-C reaches the parent too, which ends
+        sys.exit(128 + signal.SIGINT)
     except Exception as error:
         traceback.print_exception(shortened(error))
         sys.exit(1)
