@@ -24,10 +24,10 @@ require (
 	github.com/spf13/cobra v1.10.2 // the convention for Go command lines
 	github.com/spf13/pflag v1.0.10
 	github.com/twmb/avro v1.11.0 // schemas of topics in Avro; our own reader makes JSON five times as fast
-	github.com/twmb/franz-go v1.22.2 // the one Go client that has transactions and raw requests, and keeps up with Kafka's protocol
+	github.com/twmb/franz-go v1.22.4 // the one Go client that has transactions and raw requests, and keeps up with Kafka's protocol
 	github.com/twmb/franz-go/pkg/kadm v1.19.0
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // Kafka in the process, for dev, broker and tests, with faults on demand. Pinned: its API is not stable
-	github.com/twmb/franz-go/pkg/kmsg v1.15.0
+	github.com/twmb/franz-go/pkg/kmsg v1.15.2
 	github.com/twmb/franz-go/pkg/sr v1.9.0 // tests only: a schema registry in the process, with faults on demand
 	go.opentelemetry.io/proto/otlp v1.9.0 // tests only: decodes the traces that workers send
 	golang.org/x/oauth2 v0.38.0 // finds Google's credentials
@@ -75,7 +75,7 @@ require (
 	github.com/kr/text v0.2.0 // indirect
 	github.com/minio/minlz v1.0.1-0.20250507153514-87eb42fe8882 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
-	github.com/pierrec/lz4/v4 v4.1.33 // indirect
+	github.com/pierrec/lz4/v4 v4.1.34 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
