@@ -47,8 +47,13 @@ check: ## formatting, go vet and the project's own rules
 
 # The worker's tests take longest and wait most of the time: they begin first, and all others run beside them. check has vetted all
 # packages with their tests, so that go test need not do it again for each way in which it compiles them.
+#
+# The simulation runs alone: its sessions last a second, which a dozen workers in one process do not keep beside a compiler.
+SIMULATION := ^TestSimulation$$
+
 unit: ## the engine's tests, under the race detector
-	$(GO) test -vet=off $(RACE) -timeout 30m ./internal/worker $$($(GO) list ./... | grep -vE '$(OUTER)|$(SEQUENTIAL)|/internal/lint$$')
+	$(GO) test -vet=off $(RACE) -timeout 30m -skip '$(SIMULATION)' ./internal/worker $$($(GO) list ./... | grep -vE '$(OUTER)|$(SEQUENTIAL)|/internal/lint$$')
+	$(GO) test -vet=off $(RACE) -timeout 30m -run '$(SIMULATION)' ./internal/worker
 	$(GO) test -vet=off $$($(GO) list ./... | grep -E '$(SEQUENTIAL)')
 
 # Most of these packages run whole brokers and wait half of the time, so two of them run at once, the longest first. What measures speed runs

@@ -18,14 +18,19 @@ type findings struct {
 	first []string
 }
 
+const failedOtherwise = "it failed before any check did: look above for a data race, or for a helper that failed"
+
 func (f *findings) Errorf(format string, args ...any) {
 	f.Helper()
 	said := fmt.Sprintf(format, args...)
 	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.first) == 0 && f.Failed() {
+		f.first = append(f.first, failedOtherwise)
+	}
 	if len(f.first) < 5 {
 		f.first = append(f.first, said)
 	}
-	f.mu.Unlock()
 	f.Error(said)
 }
 
@@ -44,7 +49,7 @@ func (f *findings) summary() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.first) == 0 {
-		return "no check of the simulation has: look above for a data race, or for a helper that failed"
+		return failedOtherwise
 	}
 	return strings.Join(f.first, "\n")
 }
