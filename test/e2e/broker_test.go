@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
@@ -216,32 +214,16 @@ func (c *cluster) createTopic(t *testing.T, name string, partitions int32, setti
 	for i := 0; i+1 < len(settings); i += 2 {
 		configs[settings[i]] = &settings[i+1]
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	resp, err := c.admin.CreateTopic(ctx, partitions, 1, configs, name)
-	if err == nil {
-		err = resp.Err
+	if err := realkafka.CreateTopics(context.Background(), c.client, partitions, configs, name); err != nil {
+		t.Fatal(err)
 	}
-	if err != nil {
-		t.Fatalf("create topic %s: %v", name, err)
-	}
-	await(t, 20*time.Second, "topic "+name+" to have leaders", func() bool { return c.usable(name, partitions) })
 }
 
 // usable says whether the broker knows the topic: Kafka answers a creation before its brokers have heard of it.
 func (c *cluster) usable(name string, partitions int32) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	request := kmsg.NewPtrMetadataRequest() // what kadm answers may be from its cache
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = &name
-	request.Topics = append(request.Topics, topic)
-	answer, err := request.RequestWith(ctx, c.client)
-	if err != nil || len(answer.Topics) != 1 {
-		return false
-	}
-	led := slices.DeleteFunc(answer.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
-	return int32(len(led)) == partitions
+	return realkafka.HaveLeaders(ctx, c.client, partitions, name)
 }
 
 // alterTopic changes one setting of a topic.

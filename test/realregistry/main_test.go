@@ -3,7 +3,6 @@ package realregistry_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http/httptest"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -96,8 +94,7 @@ func newShop(t *testing.T, name, format string) *shop {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	created, err := kadm.NewClient(client).CreateTopics(t.Context(), 2, 1, nil, s.name+"-in", s.name+"-out", s.name+"-seen")
-	if err := errors.Join(err, created.Error()); err != nil {
+	if err := realkafka.CreateTopics(t.Context(), client, 2, nil, s.name+"-in", s.name+"-out", s.name+"-seen"); err != nil {
 		t.Fatal(err)
 	}
 	handler, err := statefun.NewHandler(statefun.Function{Type: "shop/customer", States: []statefun.State{orders}, Invoke: s.customer})

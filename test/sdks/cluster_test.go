@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -51,12 +50,8 @@ func startCluster(t *testing.T, kind, worker string) *cluster {
 
 func (c *cluster) createTopics(t *testing.T, partitions int32, names ...string) {
 	t.Helper()
-	answers, err := kadm.NewClient(c.client).CreateTopics(t.Context(), partitions, 1, nil, names...)
-	if err == nil {
-		err = answers.Error()
-	}
-	if err != nil {
-		t.Fatalf("create topics %v: %v", names, err)
+	if err := realkafka.CreateTopics(t.Context(), c.client, partitions, nil, names...); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
@@ -119,11 +118,7 @@ func (a *application) roundTrip(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
 	defer cancel()
 	in, out := a.name+"-in", a.name+"-out"
-	created, err := kadm.NewClient(a.client).CreateTopics(ctx, 2, 1, nil, in, out)
-	if err == nil {
-		err = created.Error()
-	}
-	if err != nil {
+	if err := realkafka.CreateTopics(ctx, a.client, 2, nil, in, out); err != nil {
 		t.Fatal(err)
 	}
 	p := a.start(t)
