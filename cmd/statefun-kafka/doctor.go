@@ -35,8 +35,8 @@ It checks brokers, features, replication, limits, topics, access rights, clocks,
 each schema registry for the subjects of the module, and connects once to each endpoint. It changes nothing and calls no function.
 Run it as the Kafka user of the workers, to check their rights.
 
-The exit code is 1 if a check is broken, and 0 if there are only warnings or unknown results. With --strict it is also 1 for
-warnings. It is 2 for wrong usage or an invalid module.
+The exit code is 1 if a check is broken, or a function or canary cannot be reached. Other warnings and unknown results give 0,
+and with --strict warnings give 1. It is 2 for wrong usage or an invalid module.
 
 For a Go program, which has no module, give --application-id and --brokers. The first line of the report says what was not
 checked.`,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -69,8 +70,7 @@ func probeEndpoint(ctx context.Context, m *module.Module, e *module.Endpoint) En
 	}
 	defer conn.Close()
 	if u.Scheme == "https" {
-		found.TLS, err = handshake(ctx, conn, u, e)
-		if err != nil {
+		if err := found.handshake(ctx, conn, u, e); err != nil {
 			found.Error = err.Error()
 		}
 	}
@@ -94,32 +94,46 @@ func functionOf(m *module.Module, e *module.Endpoint) protocol.TypeName {
 	return name
 }
 
-// handshake shows whether the server speaks TLS, and holds its certificate against the name and the time. The authority is
-// only looked at where the system's are meant; one of the endpoint's own is the invoker's to read.
-func handshake(ctx context.Context, raw net.Conn, u *url.URL, e *module.Endpoint) (string, error) {
-	conn := tls.Client(raw, &tls.Config{ServerName: u.Hostname(), InsecureSkipVerify: true, MinVersion: tls.VersionTLS12})
+// handshake shows whether the server speaks TLS, and checks its certificate as a worker would. Whether the server takes the worker's own
+// certificate shows only in a call: with TLS 1.3 the handshake is over before it has looked at it.
+func (found *Endpoint) handshake(ctx context.Context, raw net.Conn, u *url.URL, e *module.Endpoint) error {
+	config, unread := invoker.ClientTLS(e)
+	if unread != nil {
+		config, found.Unchecked = &tls.Config{MinVersion: tls.VersionTLS12}, "its authority was not checked: "+unread.Error()
+	}
+	config.ServerName, config.InsecureSkipVerify = u.Hostname(), true // it is verified below, so that the error can say more
+	if unread == nil && len(config.Certificates) == 0 {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			found.Unchecked = "the server asks for a client certificate, and the module has no client_cert"
+			return &tls.Certificate{}, nil
+		}
+	}
+	conn := tls.Client(raw, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return "", fmt.Errorf("TLS handshake: %w", err)
+		return fmt.Errorf("TLS handshake: %w", err)
 	}
 	state := conn.ConnectionState()
 	if len(state.PeerCertificates) == 0 {
-		return "", errors.New("the server sent no certificate")
+		return errors.New("the server sent no certificate")
 	}
 	own, rest := state.PeerCertificates[0], state.PeerCertificates[1:]
-	shown := fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), own.NotAfter.Format(time.DateOnly))
+	found.TLS = fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), own.NotAfter.Format(time.DateOnly))
 	if err := own.VerifyHostname(u.Hostname()); err != nil {
-		return shown, err
+		return err
 	}
 	if now := time.Now(); now.After(own.NotAfter) || now.Before(own.NotBefore) {
-		return shown, fmt.Errorf("the certificate is valid from %s to %s only", own.NotBefore.Format(time.DateTime), own.NotAfter.Format(time.DateTime))
+		return fmt.Errorf("the certificate is valid from %s to %s only", own.NotBefore.Format(time.DateTime), own.NotAfter.Format(time.DateTime))
 	}
-	if e.Transport.TrustCACerts != "" {
-		return shown + ", its authority was not checked", nil
+	if unread != nil {
+		return nil
 	}
-	options := x509.VerifyOptions{DNSName: u.Hostname(), Intermediates: x509.NewCertPool()}
+	options := x509.VerifyOptions{DNSName: u.Hostname(), Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
 	for _, c := range rest {
 		options.Intermediates.AddCert(c)
 	}
 	_, err := own.Verify(options)
-	return shown, err
+	if errors.As(err, &x509.UnknownAuthorityError{}) {
+		return fmt.Errorf("%w: trust_cacerts must name a file with that authority", err)
+	}
+	return err
 }

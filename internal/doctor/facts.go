@@ -180,8 +180,8 @@ type Endpoint struct {
 	Error  string
 	// Skipped says why it was not tried.
 	Skipped string
-	// TLS is what the handshake showed, empty without TLS.
-	TLS string
+	// TLS is what the handshake showed, empty without TLS. Unchecked is why calls may fail over TLS all the same.
+	TLS, Unchecked string
 }
 
 // Settings say what the cluster is checked for.

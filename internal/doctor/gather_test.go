@@ -3,7 +3,9 @@ package doctor
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"net"
 	"net/http"
@@ -21,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -309,7 +312,14 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	trusting := module.Transport{TrustCACerts: "ca.pem"}
+	asking := httptest.NewUnstartedServer(http.NotFoundHandler())
+	asking.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
+	asking.StartTLS()
+	defer asking.Close()
+	trusting := module.Transport{TrustCACerts: filepath.Join(t.TempDir(), "ca.pem")}
+	if err := os.WriteFile(trusting.TrustCACerts, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: tlsServer.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		url       string
 		transport module.Transport
@@ -320,14 +330,17 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 		{"http+unix://" + socket + "/statefun", module.Transport{}, "", ""},
 		{"http+unix://" + socket + "x.sock/statefun", module.Transport{}, "no such file", ""},
 		{"http://127.0.0.1:1/", module.Transport{}, "refused", ""},
-		{tlsServer.URL, trusting, "", "authority was not checked"},
+		{tlsServer.URL, trusting, "", "valid until"},
+		{tlsServer.URL, module.Transport{TrustCACerts: "missing.pem"}, "", "authority was not checked: read trust_cacerts"},
+		{tlsServer.URL, module.Transport{TrustCACerts: accesstest.New(t).File}, "unknown authority: trust_cacerts", "valid until"},
+		{asking.URL, trusting, "", "asks for a client certificate"},
 		{tlsServer.URL, module.Transport{}, "certificate", "valid until"},
 		{strings.Replace(tlsServer.URL, "127.0.0.1", "localhost", 1), trusting, "localhost", "TLS 1.3"},
 		{"https://" + plainServer.Listener.Addr().String(), trusting, "TLS handshake", ""},
 	} {
 		m := &module.Module{Endpoints: []module.Endpoint{{Functions: module.Pattern{Namespace: "a", Name: "*"}, URLPathTemplate: c.url, Transport: c.transport}}}
 		got := probe(context.Background(), m)[0]
-		if (got.Error == "") != (c.want == "") || !strings.Contains(got.Error, c.want) || !strings.Contains(got.TLS, c.tls) {
+		if (got.Error == "") != (c.want == "") || !strings.Contains(got.Error, c.want) || !strings.Contains(got.TLS+got.Unchecked, c.tls) {
 			t.Errorf("%s: %+v, want error %q and TLS %q", c.url, got, c.want, c.tls)
 		}
 	}

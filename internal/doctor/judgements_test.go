@@ -243,6 +243,7 @@ var judgements = []judgement{
 	{"endpoints.reachable", "there is no module", func(f *Facts) { f.Bare, f.Endpoints = true, []Endpoint{} }, Unknown, "not known"},
 	{"endpoints.reachable", "they were not tried", func(f *Facts) { f.Endpoints = nil }, Unknown, "not checked"},
 	{"endpoints.reachable", "one is away", func(f *Facts) { f.Endpoints[0].Error = "refused" }, Warning, "a/*: http://a: refused"},
+	{"endpoints.reachable", "TLS is in doubt", func(f *Facts) { f.Endpoints[0].Unchecked = "no client_cert" }, Unknown, "no client_cert"},
 	{"endpoints.reachable", "one speaks TLS", func(f *Facts) { f.Endpoints[0].TLS = "TLS 1.3" }, OK, "connected, TLS 1.3"},
 }
 

@@ -199,6 +199,8 @@ func endpointsReachable(f *Facts) []verdict {
 			list = append(list, unknown("", "%s not checked: %s", e.URL, e.Skipped).of(subject))
 		case e.Error != "":
 			list = append(list, warning(advice, "%s: %s", e.URL, e.Error).of(subject))
+		case e.Unchecked != "":
+			list = append(list, unknown("", "%s: connected, %s; %s", e.URL, e.TLS, e.Unchecked).of(subject))
 		case e.TLS != "":
 			list = append(list, ok("%s: connected, %s; its path is not checked", e.URL, e.TLS).of(subject))
 		default:
