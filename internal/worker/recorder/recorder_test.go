@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,13 +111,17 @@ func TestAMaskThatHidesNothingIsReportedOnce(t *testing.T) {
 		}
 		return log.String()
 	}
-	if early, due, later := said(maskPatience-1), said(1), said(2*maskPatience); early+later != "" || !strings.Contains(due, "masks=[crad*] calls=1000") {
+	if early, due, later := said(maskPatience-1), said(1), said(2*maskPatience); early+later != "" || !strings.Contains(due, "masks=[crad*] messages=100") {
 		t.Errorf("the log has %q, then %q, then %q", early, due, later)
 	}
 	next := *r.setting
 	next.Mask = []string{"crad*", "pin", "*Number"}
 	r.Set(&next)
-	if got := said(maskPatience); !strings.Contains(got, "masks=[pin] ") {
+	batch := recording.Call{Head: recording.Head{Outcome: recording.Failed}, Target: protocol.Address{Type: cart, ID: "a"},
+		States: []protocol.StateValue{state("cardNumber", 16)},
+		Inputs: slices.Repeat([]recording.Input{{Argument: protocol.AppendTypedValue(nil, "shop/Order", nil)}}, maskPatience)}
+	r.collect(&task.Task{}, batch.Entry())
+	if got := log.String(); !strings.Contains(got, "masks=[pin] ") {
 		t.Errorf("after a reload the log has %q", got)
 	}
 }
