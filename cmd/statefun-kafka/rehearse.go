@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -144,7 +147,7 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	}
 	switch {
 	case errors.Is(err, rehearsal.ErrUnreachable):
-		return &failure{Title: "Function not reached", Detail: err.Error() + ": " + f.unreachedAdvice(), code: exitUnavailable, err: err}
+		return &failure{Title: "Function not reached", Detail: err.Error() + ": " + f.unreachedAdvice(err), code: exitUnavailable, err: err}
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: it is not known whether the calls are equal")
 	case err != nil:
@@ -160,12 +163,24 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	return out.verdict()
 }
 
-func (f *rehearseFlags) unreachedAdvice() string {
+// unreachedAdvice names a flag only where that may help. A server that refuses a client's certificate often just closes the connection.
+func (f *rehearseFlags) unreachedAdvice(err error) string {
 	const advice = "check the URL, and that the function runs"
-	if strings.Contains(strings.ToLower(f.options.URL+f.options.Old), "https://") {
-		return advice + "; a private authority needs --function-ca-cert, and mutual TLS --function-client-cert"
+	files, untrusted := &f.certificates, errors.As(err, &x509.UnknownAuthorityError{})
+	var dial *net.OpError
+	switch {
+	case untrusted && files.caCert == "":
+		return "give the authority of its certificate with --function-ca-cert"
+	case untrusted:
+		return "no authority in " + files.caCert + " has signed its certificate"
+	case errors.As(err, &dial) && dial.Op == "dial", errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, &tls.RecordHeaderError{}):
+		return advice
+	case !strings.Contains(strings.ToLower(f.options.URL+f.options.Old), "https://"):
+		return advice + "; a server with TLS needs https://"
+	case files.clientCert == "":
+		return advice + "; if it wants a client certificate, give --function-client-cert and --function-client-key"
 	}
-	return advice
+	return advice + "; it may have refused the certificate in " + files.clientCert
 }
 
 // verdict gives the exit code. A pipeline must not pass on nothing.

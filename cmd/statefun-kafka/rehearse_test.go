@@ -170,6 +170,7 @@ func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 	t.Parallel()
 	authority := accesstest.New(t)
 	serves, shows := authority.Issue(t, "cart", ""), authority.Issue(t, "pipeline", "")
+	stranger := accesstest.New(t).Issue(t, "stranger", "")
 	files, err := (&certificateFlags{caCert: authority.File, clientCert: serves.TLSCert, clientKey: serves.TLSKey}).tls()
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +186,9 @@ func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 	}{
 		{exitOK, trust + " --function-client-cert " + shows.TLSCert + " --function-client-key " + shows.TLSKey, `"equal": 1`},
 		{exitUnavailable, "", "--function-ca-cert"},
-		{exitUnavailable, trust, "--function-client-cert"},
+		{exitUnavailable, " --function-ca-cert " + accesstest.New(t).File, "has signed its certificate"},
+		{exitUnavailable, trust, "give --function-client-cert"},
+		{exitUnavailable, trust + " --function-client-cert " + stranger.TLSCert + " --function-client-key " + stranger.TLSKey, "may have refused the certificate"},
 		{exitUsage, " --function-ca-cert " + shows.TLSKey, "--function-ca-cert: "},
 		{exitUsage, " --function-client-cert " + shows.TLSCert, "--function-client-key belong together"},
 	} {
