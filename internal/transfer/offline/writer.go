@@ -121,6 +121,8 @@ func (w *Writer) Commit(ctx context.Context) error {
 	if err := w.Acknowledged(ctx); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout) // the client asks for as long as it may, also a broker that is gone
+	defer cancel()
 	return w.End(ctx)
 }
 
