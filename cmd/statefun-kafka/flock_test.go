@@ -67,8 +67,12 @@ type flock struct {
 
 func newFlock(t *testing.T) *flock {
 	t.Helper()
-	f := &flock{t: t, addr: startBroker(t, broker.Topic{Name: "in", Partitions: 6}, broker.Topic{Name: "out", Partitions: 3}),
-		disks: t.TempDir(), text: rescaledModule, next: map[string]int{}, want: map[string][]string{}}
+	return newFlockAt(t, startBroker(t, broker.Topic{Name: "in", Partitions: 6}, broker.Topic{Name: "out", Partitions: 3}))
+}
+
+func newFlockAt(t *testing.T, addr string) *flock {
+	t.Helper()
+	f := &flock{t: t, addr: addr, disks: t.TempDir(), text: rescaledModule, next: map[string]int{}, want: map[string][]string{}}
 	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr))
 	if err != nil {
 		t.Fatal(err)

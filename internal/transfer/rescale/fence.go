@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	// fencedTimeout is for the ids that are fenced: nothing is ever written under them here.
 	fencedTimeout = 10 * time.Second
 	stableRetry   = 50 * time.Millisecond
+	// forgottenLook is the pause between two looks for transactions that Kafka never ends.
+	forgottenLook = time.Second
 )
 
 // fence takes the transactional id of everybody who wrote to the old topics. A worker that was stopped and wakes up can
@@ -88,10 +91,16 @@ func (j *job) producers(ctx context.Context) (writers, open []string, err error)
 func (j *job) awaitStable(ctx context.Context, names ...string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, fenceTimeout, fmt.Errorf("a transaction is still open on one of %v after %s: run it again", names, fenceTimeout))
 	defer cancel()
-	for {
-		stable, err := j.stable(ctx, names)
-		if err == nil && stable {
+	for looked := time.Now(); ; {
+		open, err := j.unstable(ctx, names)
+		if err == nil && len(open) == 0 {
 			return nil
+		}
+		if err == nil && time.Since(looked) > forgottenLook {
+			err, looked = j.endForgotten(ctx, open), time.Now()
+		}
+		if errors.Is(err, offline.ErrForgotten) {
+			return err
 		}
 		if !kafka.Pause(ctx, stableRetry) {
 			return fmt.Errorf("wait for open transactions to end: %w", errors.Join(context.Cause(ctx), err))
@@ -99,26 +108,36 @@ func (j *job) awaitStable(ctx context.Context, names ...string) error {
 	}
 }
 
-// stable reports whether committed records go up to the end of each partition.
-func (j *job) stable(ctx context.Context, names []string) (bool, error) {
+func (j *job) endForgotten(ctx context.Context, open map[string][]int32) error {
+	for topic, partitions := range open {
+		if err := j.EndForgotten(ctx, topic, partitions); err != nil && !errors.Is(err, cluster.ErrHidden) {
+			return err
+		}
+	}
+	return nil
+}
+
+// unstable are the partitions whose committed records do not go up to their end.
+func (j *job) unstable(ctx context.Context, names []string) (map[string][]int32, error) {
 	ends, err := j.Adm.ListEndOffsets(ctx, names...)
 	if err == nil {
 		err = ends.Error()
 	}
 	if err != nil {
-		return false, fmt.Errorf("list the end offsets of %v: %w", names, err)
+		return nil, fmt.Errorf("list the end offsets of %v: %w", names, err)
 	}
 	committed, err := j.Adm.ListCommittedOffsets(ctx, names...)
 	if err == nil {
 		err = committed.Error()
 	}
 	if err != nil {
-		return false, fmt.Errorf("list the committed offsets of %v: %w", names, err)
+		return nil, fmt.Errorf("list the committed offsets of %v: %w", names, err)
 	}
-	behind := false
+	open := map[string][]int32{}
 	ends.Each(func(o kadm.ListedOffset) {
-		c, is := committed.Lookup(o.Topic, o.Partition)
-		behind = behind || !is || c.Offset < o.Offset
+		if c, is := committed.Lookup(o.Topic, o.Partition); !is || c.Offset < o.Offset {
+			open[o.Topic] = append(open[o.Topic], o.Partition)
+		}
 	})
-	return !behind, nil
+	return open, nil
 }
