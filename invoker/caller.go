@@ -71,7 +71,9 @@ func New(e *module.Endpoint, s Shared) (*Caller, error) {
 	c.once = c.attempt
 	c.begin()
 	c.targets.Store(&map[protocol.TypeName]*target{})
-	if c.tls, err = ClientTLS(e); err != nil {
+	if s.TLS != nil {
+		c.tls = s.TLS
+	} else if c.tls, err = ClientTLS(e); err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", e.Functions, err)
 	}
 	// A pattern's own name stands for any name here: what is wrong with the template is wrong for all.

@@ -2,6 +2,7 @@ package invoker
 
 import (
 	"context"
+	"crypto/tls"
 	"hash/maphash"
 	"log/slog"
 	"sync"
@@ -36,6 +37,8 @@ type Shared struct {
 	Metrics *Metrics
 	Bodies  *Bodies
 	Log     *slog.Logger
+	// TLS takes the place of the files that endpoints name; nil: those are read.
+	TLS *tls.Config
 	// Failed is told of each failed attempt that is the address' own trouble: not of one that was cancelled, or refused because
 	// there are too many calls, or that found the circuit open. Next is when the call is tried again; zero: the call has failed.
 	// Any goroutine may call it.

@@ -129,10 +129,9 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	if err != nil {
 		return err
 	}
-	if _, err := f.certificates.tls(); err != nil { // read here too, so that an error names the flag
+	if f.options.TLS, err = f.certificates.tls(); err != nil {
 		return usageError{err}
 	}
-	f.options.CACert, f.options.ClientCert, f.options.ClientKey = f.certificates.caCert, f.certificates.clientCert, f.certificates.clientKey
 	progress := &rehearseProgress{to: p.err, told: time.Now()}
 	f.options.Progress = progress.runs
 	r, err := rehearsal.New(f.options)

@@ -46,12 +46,9 @@ type endpoint struct {
 func newEndpoint(url string, o *Options) (*endpoint, error) {
 	e := &module.Endpoint{
 		Functions: module.Pattern{Namespace: "rehearsal", Name: "*"}, URLPathTemplate: url,
-		Transport: module.Transport{
-			Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency,
-			TrustCACerts: o.CACert, ClientCert: o.ClientCert, ClientKey: o.ClientKey,
-		},
+		Transport: module.Transport{Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency},
 	}
-	caller, err := invoker.New(e, invoker.Shared{})
+	caller, err := invoker.New(e, invoker.Shared{TLS: o.TLS})
 	if err != nil {
 		for errors.Unwrap(err) != nil { // what is around the cause speaks of a module
 			err = errors.Unwrap(err)

@@ -2,6 +2,7 @@ package rehearsal
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +20,8 @@ import (
 type Options struct {
 	// URL is that of the new version, as urlPathTemplate in a module. If there is an Old one, its answers take the place of the recorded ones.
 	URL, Old string
-	// CACert, ClientCert and ClientKey are PEM files for both URLs, as in the transport of a module. They may be empty.
-	CACert, ClientCert, ClientKey string
+	// TLS is for both URLs; nil: the authorities of this machine, and no certificate.
+	TLS *tls.Config
 	// Ignore has places as a Difference names them, in which a star stands for any text, and kinds.
 	Ignore []string
 	// Concurrency bounds the calls in flight, and Timeout each of them. Pause is the least time between the two runs of a call.
