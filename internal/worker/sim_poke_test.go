@@ -20,6 +20,7 @@ func (s *sim) poke() {
 	g := s.cluster.GroupInfo("app")
 	for _, p := range s.processes {
 		switch id := memberOf(g, p.name); {
+		case id == "" && p.worker.running.Load() == nil: // it is starting, and has not asked to join yet
 		case id == "":
 			s.count("connections broken of a worker outside the group")
 			p.network.breakAll()
