@@ -206,11 +206,12 @@ func (p *Producer) End(ctx context.Context) error {
 // awaitTopics waits until the client knows the partitions of topics that it has produced to for the first time. It has to run
 // before EndTransaction.
 //
-// It works around a race in franz-go v1.22.4 (storePartitionsUpdate: a deferred store). The client sends the records of a new topic before
+// It works around a race in franz-go v1.22.2 (storePartitionsUpdate: a deferred store). The client sends the records of a new topic before
 // it stores the topic's partitions. When all records of the transaction are acknowledged in between, EndTransaction finds no partition
 // in the transaction, aborts it or sends nothing, and returns nil: the worker would store what Kafka has thrown away. On a busy machine this
 // happened at one start in a hundred. PurgeTopicsFromProducing runs on the goroutine that stores, so the partitions are stored when it returns.
-// No topic can have the name that is purged. Remove this when the client stores the partitions before it sends the records.
+// No topic can have the name that is purged; purging one of the transaction would abort it silently. v1.22.4 waits for the store under a lock. This
+// stays until many starts on a busy machine have shown that to be enough, since the loss would be silent.
 func (p *Producer) awaitTopics(ctx context.Context) error {
 	if !p.first {
 		return nil
