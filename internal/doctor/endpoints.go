@@ -97,12 +97,13 @@ func functionOf(m *module.Module, e *module.Endpoint) protocol.TypeName {
 // handshake shows whether the server speaks TLS, and checks its certificate as a worker would. Whether the server takes the worker's own
 // certificate shows only in a call: with TLS 1.3 the handshake is over before it has looked at it.
 func (found *Endpoint) handshake(ctx context.Context, raw net.Conn, u *url.URL, e *module.Endpoint) error {
-	config, unread := invoker.ClientTLS(e)
-	if unread != nil {
-		config, found.Unchecked = &tls.Config{MinVersion: tls.VersionTLS12}, "its authority was not checked: "+unread.Error()
+	config, err := invoker.ClientTLS(e)
+	hasFiles := err == nil
+	if !hasFiles {
+		config, found.Unchecked = &tls.Config{MinVersion: tls.VersionTLS12}, "its authority was not checked: "+err.Error()
 	}
 	config.ServerName, config.InsecureSkipVerify = u.Hostname(), true // it is verified below, so that the error can say more
-	if unread == nil && len(config.Certificates) == 0 {
+	if hasFiles && len(config.Certificates) == 0 {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			found.Unchecked = "the server asks for a client certificate, and the module has no client_cert"
 			return &tls.Certificate{}, nil
@@ -124,14 +125,14 @@ func (found *Endpoint) handshake(ctx context.Context, raw net.Conn, u *url.URL, 
 	if now := time.Now(); now.After(own.NotAfter) || now.Before(own.NotBefore) {
 		return fmt.Errorf("the certificate is valid from %s to %s only", own.NotBefore.Format(time.DateTime), own.NotAfter.Format(time.DateTime))
 	}
-	if unread != nil {
+	if !hasFiles {
 		return nil
 	}
 	options := x509.VerifyOptions{DNSName: u.Hostname(), Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
 	for _, c := range rest {
 		options.Intermediates.AddCert(c)
 	}
-	_, err := own.Verify(options)
+	_, err = own.Verify(options)
 	if errors.As(err, &x509.UnknownAuthorityError{}) {
 		return fmt.Errorf("%w: trust_cacerts must name a file with that authority", err)
 	}
