@@ -27,13 +27,9 @@ func (s *sim) settle() {
 	lists := map[int]map[int]string{} // address → place → message
 	seen, over, arrived := map[string]bool{}, false, 0
 	s.committed = map[string]string{}
-	until, poke := time.Now().Add(*simSettle), time.Now().Add(simPoke)
+	until := time.Now().Add(*simSettle)
 	for time.Now().Before(until) {
-		if time.Now().After(poke) {
-			poke = poke.Add(simPoke)
-			s.poke()
-		}
-		s.supervise()
+		s.tend()
 		for _, p := range s.processes { // a record that a fault refused may be remembered for longer than the test waits
 			if running := p.worker.running.Load(); running != nil {
 				running.calls.Catalog.Forget("out")

@@ -170,8 +170,7 @@ func (e *elsewhere) refuseBatch() {
 
 // killAt kills the process when a request of a kind is written to some host, or has been.
 func (p *process) killAt(key kmsg.Key, after bool, where func(host string) bool) {
-	came := p.s.await(p.network.freezeAt(key, after, where))
-	if p.network.forget(); came {
+	if p.s.await(p.network.freezeAt(key, after, where), p.network.forget) {
 		p.kill()
 		p.start()
 	}

@@ -40,15 +40,20 @@ func (s *sim) fault(p *process) {
 	}
 }
 
-// await waits for the moment of a fault, which may not come: the worker may have nothing to do. Then the fault is none.
-func (s *sim) await(moment <-chan struct{}) (came bool) {
+// await waits for the moment of a fault, which may not come: the worker may have nothing to do. Then the fault is none, and is taken back.
+// That may be too late: the network is frozen then, and would stay so if the fault did not go on.
+func (s *sim) await(moment <-chan struct{}, takeBack func() (inTime bool)) (came bool) {
 	select {
 	case <-moment:
 		return true
 	case <-time.After(60 * time.Millisecond):
+	}
+	if takeBack() {
 		s.missed = true
 		return false
 	}
+	<-moment
+	return true
 }
 
 // outsideFaults fall on what only some worlds have.

@@ -195,7 +195,7 @@ func (s *sim) treatAll() {
 				s.t.Fatalf("input %s of address %d cannot be treated: %+v", p.id, p.address, p)
 			}
 			s.proceed(p, time.Second)
-			s.supervise()
+			s.tend()
 			time.Sleep(5 * time.Millisecond) // when the address fails again nothing tells
 		}
 		if p.treated == control.ActionReplayLetter {

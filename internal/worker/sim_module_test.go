@@ -121,7 +121,7 @@ func (s *sim) reloadAll() {
 	s.files.write(s)
 	for i := 0; i < len(s.processes); i++ {
 		for until := time.Now().Add(*simSettle); s.processes[i].module != s.files.now; {
-			s.supervise()
+			s.tend()
 			if err := s.processes[i].reload(time.Second); err != nil && time.Now().After(until) {
 				s.t.Fatalf("%s does not take its module: %v", s.processes[i].name, err)
 			}

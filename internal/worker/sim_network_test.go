@@ -83,11 +83,12 @@ func (n *network) freezeAt(key kmsg.Key, after bool, where func(host string) boo
 	return n.reached
 }
 
-// forget takes a freeze back that has not come.
-func (n *network) forget() {
+// forget takes a freeze back, and reports whether it had not come yet.
+func (n *network) forget() (inTime bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.reached = nil
+	inTime, n.reached = n.reached != nil, nil
+	return inTime
 }
 
 // meet freezes when that is the request that was waited for: a request begins with its size and its kind. tell says so to who waits.

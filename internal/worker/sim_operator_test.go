@@ -139,7 +139,7 @@ func (s *sim) resumeAll() {
 			if time.Now().After(until) {
 				s.t.Fatalf("address %d cannot be resumed: %v", a, err)
 			}
-			s.supervise()
+			s.tend()
 			time.Sleep(20 * time.Millisecond) // a partition gets its owner at a time that nothing tells
 		}
 		s.operator.paused[a] = []bool{false}

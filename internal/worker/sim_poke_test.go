@@ -10,6 +10,18 @@ import (
 // simPoke is when a group that waits is looked at.
 const simPoke = 4 * time.Second
 
+// tend is for all who wait for the workers when the faults are over.
+func (s *sim) tend() {
+	if s.poked.IsZero() {
+		s.poked = time.Now()
+	}
+	if time.Since(s.poked) > simPoke {
+		s.poke()
+		s.poked = time.Now()
+	}
+	s.supervise()
+}
+
 // poke gets the group over two faults of kfake that Kafka has not. It never answers the JoinGroup of a member that it takes for dead meanwhile,
 // which it does while the others are waited for: the client would ask again after 55 s only. And it keeps a member for ever that died between
 // its JoinGroup and its SyncGroup, where Kafka's session runs out.

@@ -79,6 +79,14 @@ func (k *sink) die(n *network) {
 	}
 }
 
+// spare takes the death back, and reports whether it had not come yet.
+func (k *sink) spare() (inTime bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	inTime, k.dying = k.dying != nil, nil
+	return inTime
+}
+
 // killAtDelivery kills the process when the sink has the next message of it.
 func (p *process) killAtDelivery() {
 	k := p.s.sink
@@ -86,11 +94,7 @@ func (p *process) killAtDelivery() {
 	k.dying, k.dead = p.network, make(chan struct{})
 	dead := k.dead
 	k.mu.Unlock()
-	came := p.s.await(dead)
-	k.mu.Lock()
-	k.dying = nil
-	k.mu.Unlock()
-	if came {
+	if p.s.await(dead, k.spare) {
 		p.kill()
 		p.start()
 	}

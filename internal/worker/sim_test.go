@@ -142,6 +142,7 @@ type sim struct {
 	named     int    // names given
 	doing     string // the fault that is being done
 	missed    bool   // its moment did not come
+	poked     time.Time
 
 	starts      int  // of processes
 	unrecording bool // one of them did not record its calls
