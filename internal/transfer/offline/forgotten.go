@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
@@ -39,9 +40,12 @@ func (a *Application) EndForgotten(ctx context.Context, topic string, partitions
 			return fmt.Errorf("%w, and it is unknown whether that was committed: %s: see docs/operations.md#change-the-number-of-partitions", ErrForgotten, where)
 		}
 		commit := a.isJournal(topic) // the run may have gone on, and the next one must know of the topics that it has created
-		if err := brokers.EndHanging(ctx, h, commit); lasting(err) {
+		switch err := brokers.EndHanging(ctx, h, commit); {
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return fmt.Errorf("%w: %s: give this user the right Alter on the cluster, and run it again: %w", ErrForgotten, where, err)
-		} else if err != nil {
+		case lasting(err):
+			return fmt.Errorf("%w: %s: %w", ErrForgotten, where, err)
+		case err != nil:
 			return err
 		}
 		a.log.Warn("ended a transaction that Kafka had forgotten, as after a broker was killed",
