@@ -231,6 +231,8 @@ var judgements = []judgement{
 	{"recording.topic", "all is well", recorded(func(*Topic) {}), OK, "app-recorded-calls: has its partitions"},
 	{"recording.topic", "it will be created", recorded(func(t *Topic) { t.Exists = false }), OK, "the first worker creates it"},
 	{"recording.topic", "it may not be created", both(recorded(func(t *Topic) { t.Exists = false }), ordinaryUser), Unknown, "topics --create"},
+	{"recording.topic", "nobody tells whether it may be created", both(recorded(func(t *Topic) { t.Exists = false }),
+		func(f *Facts) { f.ClusterOperations = Operations{} }), Unknown, "whether this user may create it"},
 	{"recording.topic", "it may not be described", recorded(func(t *Topic) { t.Error = "TOPIC_AUTHORIZATION_FAILED" }), Warning, "--operation Write"},
 	{"recording.topic", "it may not be written", recorded(func(t *Topic) { t.Operations = forget(kmsg.ACLOperationWrite) }), Warning, "lacks Write: no calls"},
 	{"recording.topic", "it may not be read", recorded(func(t *Topic) { t.Operations = forget(kmsg.ACLOperationRead) }), Warning, "lacks Read: workers cannot show"},

@@ -20,7 +20,9 @@ func recordedTopic(f *Facts) []verdict {
 			"this user may not describe it (%s): no calls are recorded", t.Error).of(t.Name)}
 	case t.Error != "":
 		return []verdict{unknown("", "not known: %s", t.Error).of(t.Name)}
-	case !t.Exists && f.ClusterOperations.Known && !f.ClusterOperations.may(kmsg.ACLOperationCreate):
+	case !t.Exists && !f.ClusterOperations.Known:
+		return []verdict{unknown(asWorker, "does not exist, and the broker does not report whether this user may create it").of(t.Name)}
+	case !t.Exists && !f.ClusterOperations.may(kmsg.ACLOperationCreate):
 		return []verdict{unknown("allow Create on it, or create it with statefun-kafka topics --create",
 			"does not exist, and this user may not create topics everywhere: without it no calls are recorded").of(t.Name)}
 	case !t.Exists:
