@@ -31,7 +31,12 @@ func (f *findings) Errorf(format string, args ...any) {
 	if len(f.first) < 5 {
 		f.first = append(f.first, said)
 	}
-	f.Error(said)
+	f.T.Error(said)
+}
+
+func (f *findings) Error(err error) {
+	f.Helper()
+	f.Errorf("%v", err)
 }
 
 func (f *findings) Fatalf(format string, args ...any) {
