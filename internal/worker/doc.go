@@ -50,7 +50,7 @@
 //
 //	the worker and its loop       worker.go (what needs no cluster), prepare.go (what is found there), running.go (all parts of a worker that
 //	                              runs), config.go, clients.go, names.go (of topics), loop.go (the loop), background.go (what runs around it),
-//	                              ending.go, housekeeping.go, brief.go (shortens its log), metrics.go, metrics_lag.go, metrics_latency.go,
+//	                              ending.go, housekeeping.go, chore.go and brief.go (shorten its log), metrics.go, metrics_lag.go, metrics_latency.go,
 //	                              flows.go (who sends to whom, in metrics)
 //	reading                       package reading (polls, decodes, decides which topics wait and who uses the memory);
 //	                              loop_reading.go (what they are given), arrive.go (records enter a task), trim.go (what is done is deleted)

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +45,7 @@ type growths struct {
 	now     map[*separate]*growth           // at most one of each cluster; that of the application's is under nil
 	lookNow chan struct{}                   // see watch
 	looked  atomic.Pointer[sources.Sources] // those of the current module, for watch
-	log     *slog.Logger
+	looking chore
 }
 
 // addition is a source that a task was given.
@@ -68,13 +67,16 @@ func (gs *growths) watch(ctx context.Context, every time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		if err := gs.looked.Load().Look(ctx); err != nil {
-			if ctx.Err() == nil {
-				gs.log.Warn("could not look for new partitions, trying again", "error", err)
-			}
-			continue
+		err := gs.looked.Load().Look(ctx)
+		if ctx.Err() != nil {
+			return
 		}
-		gs.background.post(gs.extend)
+		gs.background.post(func() {
+			gs.looking.ended(err)
+			if err == nil {
+				gs.extend()
+			}
+		})
 	}
 }
 

@@ -51,7 +51,10 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, effects: &w.effects,
 		level: w.plan.TombstoneRetention / levelShare, measure: w.measure,
 		registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
-		trimming: trimming{cluster: w.peers.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources, log: w.log},
+		trimming: trimming{
+			cluster: w.peers.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources,
+			deleting: chore{log: w.log, warning: "could not delete processed records, trying again", owned: &w.owned},
+		},
 	}
 }
 

@@ -128,7 +128,8 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	}
 	w.growths = growths{
 		env: env, background: w.background, end: &w.end, epoch: &w.epoch, partitions: w.partitions, separates: &w.separates,
-		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, now: map[*separate]*growth{}, lookNow: make(chan struct{}, 1), log: w.log,
+		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, now: map[*separate]*growth{}, lookNow: make(chan struct{}, 1),
+		looking: chore{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
 	}
 	w.growths.looked.Store(w.sources)
 	w.readers = w.newReaders()

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,7 +20,7 @@ type trimming struct {
 	epoch      *epoch
 	partitions partitions
 	sources    *sources.Sources
-	log        *slog.Logger
+	deleting   chore
 
 	last time.Time
 }
@@ -40,8 +39,8 @@ func (t *trimming) trim(now time.Time, transaction *txContent) {
 	}
 	ctx := t.epoch.ctx
 	t.background.run(func() {
-		if err := t.cluster.Trim(ctx, below); err != nil && ctx.Err() == nil {
-			t.log.Warn("could not delete processed records, trying again", "error", err)
+		if err := t.cluster.Trim(ctx, below); ctx.Err() == nil {
+			t.background.post(func() { t.deleting.ended(err) })
 		}
 	})
 }

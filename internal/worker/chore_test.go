@@ -1,0 +1,67 @@
+package worker
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const couldNotLook = "could not look for new partitions"
+
+// looks returns when the worker has looked for new partitions n more times, and its loop knows how that went.
+func (l *lab) looks(n int) {
+	for range n + 2 { // one wish may wait in the channel, and one look be on its way
+		l.running().growths.lookNow <- struct{}{}
+	}
+	l.loop(func(*runningWorker) {})
+}
+
+func TestLooksForNewPartitionsAreSilentWhileTheBrokersAreAway(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setting{}, nil)
+	l.up()
+	l.network.cut()
+	l.says("the group cannot be reached")
+	before := l.said.count(couldNotLook)
+	l.looks(3)
+	if more := l.said.count(couldNotLook) - before; more != 0 {
+		t.Errorf("the worker told of the same outage %d more times:\n%s", more, l.said.tail(5))
+	}
+	l.kill()
+}
+
+func TestLooksForNewPartitionsThatAloneFailAreLogged(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setting{change: looking}, nil)
+	l.up()
+	l.cluster.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.KeepControl()
+		if !slices.ContainsFunc(r.(*kmsg.MetadataRequest).Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic != nil && *t.Topic == "in" }) {
+			return nil, nil, false
+		}
+		return nil, errors.New("hang up"), true
+	})
+	l.says("WARN", couldNotLook)
+	l.kill()
+}
+
+func TestAChoreLogsItsSecondFailureInARow(t *testing.T) {
+	broken := errors.New("broken")
+	said, owned := &logBuffer{}, &ownership{}
+	c := chore{log: slog.New(slog.NewTextHandler(said, nil)), warning: "it failed", owned: owned}
+	for i, step := range []struct {
+		err, away error
+		lines     int
+	}{
+		{broken, nil, 0}, {nil, nil, 0}, {broken, nil, 0}, {broken, broken, 0}, {broken, broken, 0}, {broken, nil, 0}, {broken, nil, 1}, {broken, nil, 2},
+	} {
+		owned.away = step.away
+		c.ended(step.err)
+		if lines := said.count("it failed"); lines != step.lines {
+			t.Fatalf("%d lines after step %d, want %d", lines, i, step.lines)
+		}
+	}
+}
