@@ -86,6 +86,7 @@ func (w *runningWorker) step() (again time.Time) {
 		}
 		again = earlier(again, w.housekeeping.next(w.now))
 		w.lookAfterRecording()
+		w.noticeSpare()
 	}
 	w.control.Proceed()
 	if w.web.Proceed() {
@@ -190,6 +191,8 @@ func (w *runningWorker) report() {
 		w.unready(hindrance)
 	case w.owned.captured == "":
 		w.unready("not a member of the group yet")
+	case !w.owned.placed:
+		w.unready("the group has not given it partitions yet")
 	case waiting > 0:
 		w.unready(fmt.Sprintf("%d of %d partitions are being restored", waiting, len(w.partitions)))
 	case len(w.partitions) < len(w.owned.assigned):

@@ -21,6 +21,7 @@ type ownership struct {
 
 	assigned map[int32]bool
 	captured string        // the member's token, to which ownership is tied; empty: it has not joined yet
+	placed   bool          // the group has given it a partition since its start, or has none for it: see noticeSpare
 	retakeAt time.Time     // when to look whether lost partitions are this worker's still; zero: not
 	refusals int           // of its offsets by the group, in a row
 	revokes  []*revocation // that wait for a last commit
@@ -30,9 +31,10 @@ type ownership struct {
 // assign begins the take-over of added partitions, or of all when the member id has changed: the client hides
 // that the group had given them to somebody else in between, who may have written.
 func (o *ownership) assign(token string, added []int32) {
+	defer o.report() // a take-over of nothing does not
 	o.reached()
 	for _, p := range added {
-		o.assigned[p] = true
+		o.assigned[p], o.placed = true, true
 	}
 	if token == o.captured {
 		o.takeOver(added)

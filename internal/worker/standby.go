@@ -95,13 +95,14 @@ func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) 
 	}
 }
 
+// warming tells whether the worker copies the state of a partition that it is to get.
+func (s *standbys) warming() bool {
+	return slices.ContainsFunc(s.wanted, func(f balance.Follow) bool { return f.WarmUp && s.partitions[f.Partition] == nil })
+}
+
 // wishForMore makes the group distribute the partitions again, since this worker is warm for one that it is to get.
 func (s *standbys) wishForMore() {
-	if s.end.stopping() || time.Since(s.wished) < askAgain {
-		return
-	}
-	warming := slices.ContainsFunc(s.wanted, func(f balance.Follow) bool { return f.WarmUp && s.partitions[f.Partition] == nil })
-	if !warming {
+	if s.end.stopping() || time.Since(s.wished) < askAgain || !s.warming() {
 		return
 	}
 	s.wished = time.Now()
