@@ -13,6 +13,7 @@ import (
 // Only the loop touches it, but for the member.
 type ownership struct {
 	log      *slog.Logger
+	brokers  []string            // for the log: an error such as EOF does not name them
 	member   *member             // this worker in the group
 	takeOver func(ids []int32)   // begins to take over those that are not taken over yet
 	lose     func(why string)    // gives up every partition
@@ -121,7 +122,7 @@ func (o *ownership) retake(now time.Time) (again time.Time) {
 // unreachable makes the worker unready until the group has answered again, and says so once.
 func (o *ownership) unreachable(err error) {
 	if o.away == nil {
-		o.log.Warn(awayText(err, "the group cannot be reached")+", joining again", "error", err)
+		o.log.Warn(awayText(err, "the group cannot be reached")+", joining again", "brokers", o.brokers, "error", err)
 	}
 	o.away = err
 	o.report()
