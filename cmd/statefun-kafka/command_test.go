@@ -92,6 +92,28 @@ type setting func(*program)
 
 func withInput(s string) setting { return func(p *program) { p.in = strings.NewReader(s) } }
 
+// startTail runs a tail whose --timeout is over when the test says so. That returns what it has written to stderr, and wants an exit code.
+func startTail(t *testing.T, args ...string) (c *command, timeIsOver func(want int) string) {
+	t.Helper()
+	over, end := context.WithCancel(context.Background())
+	t.Cleanup(end)
+	c = start(t, append([]string{"tail"}, args...), func(p *program) {
+		p.timeLimit = func(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
+			ctx, cancel := context.WithCancel(ctx)
+			context.AfterFunc(over, cancel)
+			return ctx, cancel
+		}
+	})
+	return c, func(want int) string {
+		t.Helper()
+		end()
+		if code := c.wait(t); code != want {
+			t.Fatalf("tail ended with %d, want %d:\n%s%s", code, want, c.out, c.err)
+		}
+		return c.err.String()
+	}
+}
+
 func withEnv(pairs ...string) setting {
 	return func(p *program) {
 		p.lookupEnv = func(name string) (string, bool) {

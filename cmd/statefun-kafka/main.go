@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime/debug"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -41,6 +42,8 @@ type program struct {
 	out, err  io.Writer
 	lookupEnv func(string) (string, bool)
 	log       *slog.Logger // set before a command runs, from the flags
+	// timeLimit is context.WithTimeout if nil. A test says itself when the time of tail is over.
+	timeLimit func(context.Context, time.Duration) (context.Context, context.CancelFunc)
 	// chosen are the flags that chose the application, and bare is set when that was done without a module; see advice.
 	chosen string
 	bare   bool

@@ -158,8 +158,9 @@ func TestTailThatMissesRecordsAtItsTimeOutFails(t *testing.T) {
 	t.Parallel()
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "a=1"})
-	_, stderr := run(t, exitFailure, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "2", "--timeout", "500ms"})
-	has(t, stderr, "topic names: only 1 of 2 records arrived within 500ms")
+	c, timeIsOver := startTail(t, "-b", addr, "-t", "names", "--from-start", "--max", "2", "--timeout", "500ms")
+	c.out.await(t, "(a=1)")
+	has(t, timeIsOver(exitFailure), "topic names: only 1 of 2 records arrived within 500ms")
 }
 
 func TestTailWithoutATopicNamesThoseOfTheModule(t *testing.T) {
@@ -315,6 +316,14 @@ func TestSendTakesWhatTailHasPrinted(t *testing.T) {
 func TestTailOfATopicThatNeverComesFails(t *testing.T) {
 	t.Parallel()
 	addr := startBroker(t)
-	_, stderr := run(t, exitFailure, []string{"tail", "-b", addr, "-t", "nowhere", "--timeout", "300ms"})
-	has(t, stderr, "topic nowhere does not exist")
+	c, timeIsOver := startTail(t, "-b", addr, "-t", "nowhere", "--timeout", "1h")
+	c.err.await(t, "(does not exist yet)")
+	has(t, timeIsOver(exitFailure), "topic nowhere does not exist")
+}
+
+func TestTailWhoseTimeIsOverBeforeItBeginsSaysSo(t *testing.T) {
+	t.Parallel()
+	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
+	_, stderr := run(t, exitOK, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--timeout", "1ns"})
+	has(t, stderr, "the time is over before all records were read")
 }

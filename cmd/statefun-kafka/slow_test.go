@@ -110,13 +110,15 @@ func TestSilenceIsNotTheEndOfATopic(t *testing.T) {
 	f := newFlock(t)
 	f.send("id-1", "note")
 	p := proxy.Start(t, f.addr)
-	tail := []string{"tail", "--brokers", p.Addr(), "--topic", "in", "--from-start", "--timeout", "2s"}
+	tail := []string{"--brokers", p.Addr(), "--topic", "in", "--from-start", "--timeout", "2s"}
 	const warning = "the time is over before all records were read"
-	if out, said := run(t, exitOK, tail); strings.Contains(said, warning) || !strings.Contains(out, "id-1") {
-		t.Errorf("%s%s", out, said)
+	c, timeIsOver := startTail(t, tail...)
+	c.out.await(t, "(id-1)")
+	if said := timeIsOver(exitOK); strings.Contains(said, warning) {
+		t.Error(said)
 	}
 	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
-	_, said := run(t, exitOK, tail)
+	_, said := run(t, exitOK, append([]string{"tail"}, tail...))
 	has(t, said, warning)
 	m, err := module.Load([]string{writeModule(t, fmt.Sprintf(f.text, 2), p.Addr())}, module.Options{})
 	if err != nil {

@@ -94,8 +94,12 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	}
 	bounded := ctx
 	if flags.timeout > 0 {
+		limit := p.timeLimit
+		if limit == nil {
+			limit = context.WithTimeout
+		}
 		var cancel context.CancelFunc
-		bounded, cancel = context.WithTimeout(ctx, flags.timeout)
+		bounded, cancel = limit(ctx, flags.timeout)
 		defer cancel()
 	}
 	wait := flags.wait
@@ -118,7 +122,7 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	case bounded.Err() != nil && flags.max > 0 && t.count < flags.max:
 		return fmt.Errorf("topic %s: only %d of %d records arrived within %s", from.topic, t.count, flags.max, flags.timeout)
 	case bounded.Err() != nil:
-		if len(t.unread) > 0 {
+		if !t.began || len(t.unread) > 0 {
 			p.log.Warn("the time is over before all records were read that the topic had at the start", "topic", from.topic, "timeout",
 				flags.timeout.String(), "records", t.count)
 		}
@@ -179,6 +183,8 @@ type tailer struct {
 	missing bool
 	// fault is why the topic cannot be read yet, if it exists.
 	fault error
+	// began is set once it is known where reading begins.
+	began bool
 	// unread is where the partitions ended at the start that are to be read up to there.
 	unread map[int32]int64
 	wait   time.Duration // for the topic
@@ -193,6 +199,7 @@ func (t *tailer) run(ctx context.Context, p *program, fromStart bool) error {
 	if err != nil {
 		return err
 	}
+	t.began = true
 	t.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: offsets})
 	p.log.Info("reading", "topic", t.topic, "partitions", len(offsets), "from_start", fromStart)
 	for {
