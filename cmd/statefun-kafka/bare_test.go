@@ -113,12 +113,12 @@ func TestClientSettingsWithoutAModuleComeFromAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	send := []string{"send", "-b", addr, "--topic", "names", "--command-config", file, "a=1", "--timeout", "1s"}
+	send := []string{"send", "-b", addr, "--topic", "names", "--command-config", file, "a=1"}
 	write("# as Kafka's tools take it\nrequest.timeout.ms = 9000\n")
 	out, _ := run(t, exitOK, send)
 	has(t, out, "sent 1 record")
 	write("security.protocol=SSL\n")
-	_, stderr := run(t, exitFailure, send) // the broker speaks no TLS
+	_, stderr := run(t, exitFailure, append(send, "--timeout", "1s")) // the broker speaks no TLS
 	has(t, stderr, "no broker answers")
 	write("\nsecurity.protocol=TLS\n")
 	_, stderr = run(t, exitUsage, send)

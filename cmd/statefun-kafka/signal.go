@@ -15,9 +15,18 @@ const signalMoment = 100 * time.Millisecond
 // on the spot: whoever sends it does not want to wait, and nothing is lost either way. Two within a moment are one: the program
 // timeout signals the process and then its group.
 func stopOnSignal(parent context.Context, exit func(int)) (ctx context.Context, release func()) {
-	ctx, cancel := context.WithCancel(parent)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	ctx, end := stopOn(parent, signals, exit)
+	return ctx, func() {
+		signal.Stop(signals)
+		end()
+	}
+}
+
+// stopOn is stopOnSignal with the signals of a channel.
+func stopOn(parent context.Context, signals <-chan os.Signal, exit func(int)) (ctx context.Context, release func()) {
+	ctx, cancel := context.WithCancel(parent)
 	done := make(chan struct{})
 	go func() {
 		select {
@@ -40,7 +49,6 @@ func stopOnSignal(parent context.Context, exit func(int)) (ctx context.Context, 
 		}
 	}()
 	return ctx, func() {
-		signal.Stop(signals)
 		close(done)
 		cancel()
 	}

@@ -7,39 +7,44 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestFirstSignalStopsAndTheSecondEndsTheProcess(t *testing.T) {
-	for signal, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
-		codes := make(chan int, 1)
-		ctx, release := stopOnSignal(context.Background(), func(code int) { codes <- code })
-		kill := func() {
-			if err := syscall.Kill(os.Getpid(), signal); err != nil {
-				t.Fatal(err)
-			}
+func TestASignalStops(t *testing.T) {
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
+		ctx, release := stopOnSignal(context.Background(), func(code int) { t.Errorf("%v ended the process with %d", signal, code) })
+		if err := syscall.Kill(os.Getpid(), signal); err != nil {
+			t.Fatal(err)
 		}
-		kill()
 		select {
 		case <-ctx.Done():
 		case <-time.After(10 * time.Second):
 			t.Fatalf("%v did not stop", signal)
 		}
-		kill() // by timeout, which signals twice
-		select {
-		case code := <-codes:
-			t.Fatalf("the first %v ended the process with %d", signal, code)
-		case <-time.After(2 * signalMoment):
-		}
-		kill()
-		select {
-		case code := <-codes:
+		release()
+	}
+}
+
+func TestFirstSignalStopsAndTheSecondEndsTheProcess(t *testing.T) {
+	for signal, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
+		synctest.Test(t, func(t *testing.T) {
+			signals, code := make(chan os.Signal), 0
+			ctx, release := stopOn(t.Context(), signals, func(c int) { code = c })
+			defer release()
+			signals <- signal
+			time.Sleep(signalMoment / 2)
+			signals <- signal // by timeout, which signals twice
+			time.Sleep(signalMoment)
+			synctest.Wait()
+			if ctx.Err() == nil || code != 0 {
+				t.Fatalf("after the first %v the context has %v, and the exit code is %d", signal, ctx.Err(), code)
+			}
+			signals <- signal
+			synctest.Wait()
 			if code != want {
 				t.Fatalf("the second %v ended with %d, want %d", signal, code, want)
 			}
-		case <-time.After(10 * time.Second):
-			t.Fatalf("the second %v did not end the process", signal)
-		}
-		release()
+		})
 	}
 }
