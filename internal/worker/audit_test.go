@@ -29,9 +29,10 @@ func TestAWorkerThatMayNotCreateTopicsIsOperated(t *testing.T) {
 // A transaction with an operator's change runs out of time, for whatever reason. Changes are refused for a moment only, with that reason.
 func TestChangesGoOnSoonAfterATransactionRanOutOfTime(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, setting{change: func(c *Config) { c.TransactionTimeout = time.Second }}, echo)
+	l := newLab(t, setting{}, echo)
 	l.up()
 	l.operator("J", control.Change{Action: control.ActionPause})
+	l.shortenTransactions()
 	slow := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "app-changelog", Err: kerr.NotEnoughReplicas, Count: -1})
 	if _, err := l.order("J", control.Change{Action: control.ActionResume}); err == nil {
 		t.Fatal("it was resumed without a transaction")

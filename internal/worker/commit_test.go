@@ -394,6 +394,13 @@ func TestACleanStopCommitsWhatIsAppliedAndWaitsForNoFunction(t *testing.T) {
 	})
 }
 
+// shortenTransactions gives the next transactions a second, for a test that lets one run out of time. Those before must not: a busy machine may need longer.
+func (l *lab) shortenTransactions() {
+	l.t.Helper()
+	l.settled()
+	l.loop(func(w *runningWorker) { w.committer.timeout = time.Second })
+}
+
 // hideNextCommit lets the next transaction commit without its worker hearing of it: the answer is lost, and the request that is repeated
 // fails. The connections break once the broker has the request, which it might otherwise never read.
 func (l *lab) hideNextCommit() {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -254,12 +253,21 @@ func TestAnEditWaitsForTheCallInFlight(t *testing.T) {
 	l.operator("L", set) // makes the audit topic: from here on only the call is waited for
 	l.put("in", 0, "K", "a")
 	l.until("it is called", func() bool { return g.held() == 1 })
-	brief, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
-	defer cancel()
-	if _, err := l.worker.Control().Change(brief, functionAt("K"), set); !errors.Is(err, control.ErrBusy) {
+	brief, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := l.worker.Control().Change(brief, functionAt("K"), set)
+		ended <- err
+	}()
+	l.until("the change waits", func() (waits bool) {
+		l.loop(func(w *runningWorker) { waits = w.control.Waiting() == 1 })
+		return waits
+	})
+	giveUp()
+	if err := <-ended; !errors.Is(err, control.ErrBusy) {
 		t.Errorf("while the call is in flight: %v", err)
 	}
-	ended := make(chan error, 1)
 	go func() {
 		_, err := l.order("K", set)
 		ended <- err

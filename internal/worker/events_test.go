@@ -47,13 +47,20 @@ func TestWhatHappensCanBeWatched(t *testing.T) {
 	if e := w.waitFor(control.EventTakenOver); !slices.Equal(e.Partitions, []int32{0, 1}) || e.Worker == "" || e.Seconds <= 0 || !strings.HasPrefix(e.Text, "took over partitions 0 1 in ") {
 		t.Errorf("%+v", e)
 	}
-	began := time.Now()
+	called := make(chan time.Time, 1) // first
+	l.become(func(ctx context.Context, call *callOf, r *reply) error {
+		select {
+		case called <- time.Now():
+		default:
+		}
+		return unreadable(ctx, call, r)
+	})
 	l.put("in", 0, "K", "bad")
 	failing := w.waitFor(control.EventFailing)
 	if failing.Address != "test/f/K" || failing.Function != "test/f" || failing.Kind != "function" || !strings.Contains(failing.Text, "cannot read it") {
 		t.Errorf("%+v", failing)
 	}
-	if took := failing.Time.Sub(began); took > time.Second {
+	if took := failing.Time.Sub(<-called); took > time.Second {
 		t.Errorf("the failure was told after %s", took)
 	}
 	l.until("it has failed again", func() bool { f := l.address("K").Failure; return f != nil && f.Attempts > 1 })

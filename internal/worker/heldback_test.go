@@ -306,9 +306,10 @@ func (l *lab) isLaidOut() {
 // The brokers do not acknowledge what is written to the audit topic. The first change costs a transaction its time, and no other does.
 func TestAnAuditTopicThatDoesNotAnswerHoldsUpOneTransaction(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, setting{change: func(c *Config) { c.TransactionTimeout = time.Second }}, echo)
+	l := newLab(t, setting{}, echo)
 	l.up()
 	l.operator("J", control.Change{Action: control.ActionPause})
+	l.shortenTransactions()
 	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "app-admin-audit", Err: kerr.NotEnoughReplicas, Count: -1})
 	for i := range 3 {
 		if _, err := l.order("J", control.Change{Action: control.ActionResume}); err == nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -124,10 +123,10 @@ func TestALostAnswerToEndTxnIsLookedUp(t *testing.T) {
 			bothProtocols(t, func(t *testing.T, version string) {
 				first, second := pair(t, setting{version: version}, echo)
 				id := idIn(0, 2, 0)
-				if asked := new(atomic.Int64); err == nil {
-					first.network.loseEnd.Store(true)
-					first.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError,
-						When: func(kmsg.Request) bool { return asked.Add(1) > 1 }})
+				first.settled()
+				second.settled()
+				if err == nil {
+					first.hideNextCommit()
 				} else {
 					first.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: err})
 				}

@@ -374,10 +374,7 @@ func TestOutputGoesOnWhenTheRecordedCallsAreNotAcknowledged(t *testing.T) {
 	l := newLab(t, setting{partitions: 1, module: recordingWith("")}, echo)
 	l.up()
 	l.callK(1)
-	l.kill()
-	l.change = func(c *Config) { c.TransactionTimeout = time.Second } // not sooner: a first call that is late on a busy machine would not be recorded
-	l.up()
-	l.settled()
+	l.shortenTransactions()
 	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: recordedTopic, Err: kerr.NotEnoughReplicas, Count: -1})
 	l.callK(2)
 	l.expectHistory("answered[1:r] gap")

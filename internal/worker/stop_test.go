@@ -62,7 +62,7 @@ func TestAStopWhileTheBrokersAreAwayIsInTimeAndClean(t *testing.T) {
 			<-reached
 		},
 		"while it looks for the outcome": func(l *lab, s *silence) {
-			l.loop(func(w *runningWorker) { w.committer.timeout = time.Second })
+			l.shortenTransactions()
 			reached := s.behind(kmsg.EndTxn)
 			l.put("in", 0, "X", "r1")
 			<-reached

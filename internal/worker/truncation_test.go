@@ -3,10 +3,8 @@ package worker
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 	"time"
 
@@ -18,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 // replicas is a lab whose broker keeps its logs in a folder, so that a partition can be given an older copy of its log, as by
@@ -37,22 +36,18 @@ func newReplicas(t *testing.T, partitions int32, f script, options ...kfake.Opt)
 		kfake.DataDir(r.folder), kfake.GroupMinSessionTimeout(100*time.Millisecond), kfake.SeedTopics(partitions, "in", "out"),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "315360000000", "group.initial.rebalance.delay.ms": "0"}),
 	)
-	cluster, err := kfake.NewCluster(append(r.options, kfake.NumBrokers(2))...)
+	for range 2 { // an election closes them for a moment
+		port, err := realkafka.FreePort()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.ports = append(r.ports, port)
+	}
+	cluster, err := kfake.NewCluster(append(r.options, kfake.Ports(r.ports...))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	broker.WantNoMetrics(cluster)
-	for _, address := range cluster.ListenAddrs() {
-		_, port, err := net.SplitHostPort(address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n, err := strconv.Atoi(port)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.ports = append(r.ports, n)
-	}
 	r.lab = &lab{
 		world: newWorldAt(t, moduleText, cluster.ListenAddrs()...), cluster: cluster, said: &logBuffer{},
 		disk: vfs.NewCrashableMem(), function: f, change: func(*Config) {},
