@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 func sectionE() []Case {
@@ -185,17 +187,13 @@ func hostHeader(l *lab) {
 }
 
 func refusedForAWhile(l *lab) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		l.Fatal(err)
-	}
-	address := listener.Addr().String()
-	_ = listener.Close()
+	address := realkafka.FreeAddress(l.T)
 	l.serve("f", endpoint("e5/f", "http://"+address+"/"))
 	l.script(broken(), broken(), result(l.output("x", "done")))
 	l.send("x", "one")
 	l.awaitMetricAtLeast(5, "statefun_invoker_failures_total", `kind="connect"`)
-	if listener, err = net.Listen("tcp", address); err != nil {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
 		l.Fatal(err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { l.functions.serve(w, r, "f") })}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 const module = `kind: io.statefun.endpoints.v2/http
@@ -41,7 +42,7 @@ spec:
 type worker struct {
 	t               *testing.T
 	folder, program string
-	broker, admin   string // addresses; after the first start the same ones
+	broker, admin   string // addresses, the same in each start
 	process         *process.Process
 }
 
@@ -49,7 +50,7 @@ func (w *worker) start() {
 	w.t.Helper()
 	w.process = process.Run(w.t, w.folder, "dev", exec.Command(w.program, "dev", "--module", filepath.Join(w.folder, "module.yaml"), "--log-format", "json",
 		"--broker-addr", w.broker, "--admin-addr", w.admin, "--state-dir", filepath.Join(w.folder, "state")))
-	w.broker, w.admin = w.process.AwaitDev(w.t)
+	w.process.AwaitDev(w.t)
 }
 
 func TestOnCall(t *testing.T) {
@@ -68,7 +69,7 @@ func TestOnCall(t *testing.T) {
 	}
 	functions := httptest.NewServer(handler)
 	t.Cleanup(functions.Close)
-	w := &worker{t: t, folder: t.TempDir(), broker: "127.0.0.1:0", admin: "127.0.0.1:0"}
+	w := &worker{t: t, folder: t.TempDir(), broker: realkafka.FreeAddress(t), admin: realkafka.FreeAddress(t)}
 	w.program = filepath.Join(w.folder, "statefun-kafka")
 	if err := process.Build(t.Context(), w.program); err != nil {
 		t.Fatal(err)

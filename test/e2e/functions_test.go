@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 // host serves functions inside the test process.
@@ -23,20 +25,19 @@ type host struct {
 // serve starts a host that ends with the test.
 func serve(t *testing.T, handler http.Handler) *host {
 	t.Helper()
-	h := &host{t: t, addr: "127.0.0.1:0", handler: handler}
+	h := &host{t: t, addr: realkafka.FreeAddress(t), handler: handler}
 	h.open()
 	t.Cleanup(h.close)
 	return h
 }
 
-// open listens, on the port of the last time when there was one.
+// open listens, each time on the same port.
 func (h *host) open() {
 	h.t.Helper()
 	listener, err := net.Listen("tcp", h.addr)
 	if err != nil {
 		h.t.Fatalf("listen for functions: %v", err)
 	}
-	h.addr = listener.Addr().String()
 	h.server = &http.Server{Handler: h.handler}
 	go func(s *http.Server) { _ = s.Serve(listener) }(h.server)
 }

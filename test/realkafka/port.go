@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"testing"
 )
 
 // given are the ports that this process has got. A program binds its port seconds after it was found.
@@ -34,6 +35,16 @@ func FreePort() (int, error) {
 		err = fmt.Errorf("port %d is promised to a program that starts", port)
 	}
 	return 0, fmt.Errorf("find a free port in %d attempts: %w", attempts, err)
+}
+
+// FreeAddress has a FreePort, for a server that a test starts late, or stops and starts again.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	port, err := FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("127.0.0.1:%d", port)
 }
 
 func portIsFree(port int) error {
