@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -110,7 +111,10 @@ func asked(t *testing.T, kind string) (program string) {
 // start runs the broker and opens the clients.
 func (c *cluster) start(program string) (err error) {
 	if c.kind == embedded {
-		err = c.startEmbedded(program, "127.0.0.1:0")
+		var port int
+		if port, err = realkafka.FreePort(); err == nil { // a restart needs it again
+			err = c.startEmbedded(program, fmt.Sprintf("127.0.0.1:%d", port))
+		}
 	} else {
 		// Restart needs the folder after Stop, so it is not left to Stop.
 		c.real, err = realkafka.Start(context.Background(), realkafka.Options{Version: c.kind, Dir: brokerFolder(c.kind), Properties: c.settings})
@@ -258,6 +262,42 @@ func (c *cluster) awaitChanges(t *testing.T) {
 func (c *cluster) read(t *testing.T, topics ...string) *reader.Reader {
 	t.Helper()
 	return reader.Start(t, reader.Options{Brokers: c.addr(), Topics: topics})
+}
+
+// readToEnd gives each committed record that a topic has now.
+func (c *cluster) readToEnd(t *testing.T, topic string, each func(*kgo.Record)) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	ends, err := c.admin.ListEndOffsets(ctx, topic)
+	if err = cmp.Or(err, ends.Error()); err != nil {
+		t.Fatal(err)
+	}
+	left := map[int32]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 {
+			left[end.Partition] = end.Offset
+		}
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for len(left) > 0 {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("read %s up to %v: %v", topic, left, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if !r.Attrs.IsControl() {
+				each(r)
+			}
+			if r.Offset+1 >= left[r.Partition] {
+				delete(left, r.Partition)
+			}
+		}
+	}
 }
 
 // send produces records and waits until the broker has them.

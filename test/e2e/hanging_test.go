@@ -58,9 +58,9 @@ func TestTransactionsThatKafkaForgets(t *testing.T) {
 			w.stop()
 			s.checkLives()
 			got := map[int32]bool{0: false, 1: false, 2: false, 3: false}
-			for _, r := range c.read(t, s.app.topic("changelog")).AwaitCount(t, time.Second, 1) {
+			c.readToEnd(t, s.app.topic("changelog"), func(r *kgo.Record) {
 				got[r.Partition] = got[r.Partition] || strings.Contains(string(r.Key), "forgotten")
-			}
+			})
 			for p, committed := range want {
 				if got[p] != committed {
 					t.Errorf("partition %d: the transaction counts: %v, want %v", p, got[p], committed)
@@ -74,14 +74,14 @@ func TestTransactionsThatKafkaForgets(t *testing.T) {
 func lastProgress(t *testing.T, c *cluster, changelog, topic string) map[int32]*kgo.Record {
 	t.Helper()
 	last := map[int32]*kgo.Record{}
-	for _, r := range c.read(t, changelog).AwaitCount(t, time.Second, 1) {
+	c.readToEnd(t, changelog, func(r *kgo.Record) {
 		if len(r.Key) == 0 || r.Key[0] != state.KindProgress {
-			continue
+			return
 		}
 		if of, _, err := state.ParseProgressKey(r.Key); err == nil && of == topic {
 			last[r.Partition] = r
 		}
-	}
+	})
 	return last
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
@@ -128,32 +127,7 @@ func fill(t *testing.T, c *cluster, topic string, n int) {
 // readThrough is how long a client takes to read a topic to its end.
 func (c *cluster) readThrough(t *testing.T, topic string) time.Duration {
 	t.Helper()
-	ends, err := c.admin.ListEndOffsets(t.Context(), topic)
-	if err != nil {
-		t.Fatal(err)
-	}
-	left := map[int32]int64{}
-	ends.Each(func(end kadm.ListedOffset) {
-		if end.Offset > 0 {
-			left[end.Partition] = end.Offset
-		}
-	})
 	began := time.Now()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	for len(left) > 0 {
-		fetches := client.PollFetches(t.Context())
-		if err := fetches.Err(); err != nil {
-			t.Fatal(err)
-		}
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= left[p.Partition] {
-				delete(left, p.Partition)
-			}
-		})
-	}
+	c.readToEnd(t, topic, func(*kgo.Record) {})
 	return time.Since(began)
 }
