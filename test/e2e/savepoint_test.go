@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
+	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
 )
 
 // TestAKilledSavepointImport kills an import before it has ended. No worker may start with what is there, of the released version
@@ -38,7 +40,10 @@ spec:
   topics: [{topic: orders, valueType: shop/order, targets: [shop/cart]}]
 `)
 	journal := a.topic("rescale-journal")
-	killed := startCommand(t, "import", exec.Command(a.program, "state", "import", "--module", a.module, "--application-id", a.id, "--savepoint", folder))
+	way := proxy.Start(t, c.addr())
+	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: time.Minute}) // so that the import cannot end before the kill
+	killed := startCommand(t, "import",
+		exec.Command(a.program, "state", "import", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--savepoint", folder))
 	await(t, 30*time.Second, "the import to begin", func() bool { return c.usable(journal, 2) })
 	killed.Kill()
 
