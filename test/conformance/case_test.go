@@ -19,7 +19,7 @@ type Case struct {
 	Endpoint []string
 	// Alone gives the case a worker of its own, which is started by the case (lab.start) and not before.
 	Alone bool
-	// Quiet runs the case before the others of its section, and not beside them: it measures what its own load does to a worker.
+	// Quiet runs the case before the others of its section, and not beside them: it measures what its own load does to a worker, or races a time limit.
 	Quiet bool
 	// Plain keeps shared requests from the functions, for a case about what only an answer to a plain call has.
 	Plain bool

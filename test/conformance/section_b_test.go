@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -381,25 +382,26 @@ func badTypenames(l *lab) {
 	refusedWith(l, "missing value", nothingFirst, incomplete(specOf("s", "a/b/c", "")), incomplete(specOf("s", "ab", "")), incomplete(specOf("s", "a//b", "")))
 }
 
-func invokingRenews(l *lab) {
-	l.answer("f", remembering(l, "AFTER_INVOKE 3000"))
+// lookForLongerThanItLives writes a state that lives for 3 s, looks at it often until that time is over, and once more. It returns what was found.
+func lookForLongerThanItLives(l *lab, mode string) (found []string) {
+	l.answer("f", remembering(l, mode+" 3000"))
 	tell(l, "x", "=kept")
-	for range 2 {
-		atLeast(1800 * time.Millisecond)
+	for over := time.Now().Add(3100 * time.Millisecond); time.Now().Before(over); atLeast(200 * time.Millisecond) {
 		tell(l, "x", "look")
 	}
-	equal(l, "found", tell(l, "x"), "absent | [kept] | [kept]")
+	return strings.Split(tell(l, "x", "look"), " | ")
+}
+
+func invokingRenews(l *lab) {
+	equal(l, "found", strings.Join(slices.Compact(lookForLongerThanItLives(l, "AFTER_INVOKE")), " | "), "absent | [kept]")
 	atLeast(3100 * time.Millisecond)
-	equal(l, "found after a pause", tell(l, "x", "look"), "absent | [kept] | [kept] | absent")
+	if found := tell(l, "x", "look"); !strings.HasSuffix(found, "[kept] | absent") {
+		l.Errorf("found after a pause: %s", found)
+	}
 }
 
 func invokingDoesNotRenew(l *lab) {
-	l.answer("f", remembering(l, "AFTER_WRITE 3000"))
-	tell(l, "x", "=kept")
-	atLeast(1800 * time.Millisecond)
-	tell(l, "x", "look")
-	atLeast(1300 * time.Millisecond)
-	equal(l, "found", tell(l, "x", "look"), "absent | [kept] | absent")
+	equal(l, "found", strings.Join(slices.Compact(lookForLongerThanItLives(l, "AFTER_WRITE")), " | "), "absent | [kept] | absent")
 }
 
 func expiredState(l *lab) {

@@ -226,16 +226,23 @@ func negativeDelay(l *lab) {
 
 func overdueAfterRestart(l *lab) {
 	obeying(l, map[string][]string{"send": {delayed(2000, "", l.fn("g"), "x", "due"), delayed(4500, "", l.fn("g"), "x", "end")}})
+	g := newGate() // if the kill is late, the first worker gets no answer for the message, which stays due
+	l.Cleanup(g.release)
+	l.answer("g", func(c call) reply {
+		g.pass(c)
+		return done()
+	})
 	l.start()
 	l.send("x", "send")
 	sent := l.written(1)[0].Timestamp
 	l.worker.Kill()
+	g.release()
 	atLeast(time.Until(sent.Add(2500 * time.Millisecond)))
-	equal(l, "calls of g before the restart", len(l.calledFor("g", 0)), 0)
+	unanswered := l.calledFor("g", 0)
 	if err := l.worker.start(); err != nil {
 		l.Fatal(err)
 	}
-	equal(l, "arrived", fired(l, "end"), "due end")
+	equal(l, "arrived", fired(l, "end"), strings.Repeat("due ", len(unanswered))+"due end")
 }
 
 func callerOfDelayed(l *lab) {
@@ -272,7 +279,7 @@ func cancelledLater(l *lab) {
 		if strings.Contains(arrived, "cancelled end-"+id) {
 			l.Errorf("arrived: %s", arrived)
 		}
-		equal(l, "outputs", outputs(), "send | cancel")
+		await(l.T, "the cancellation to be committed", func() (bool, <-chan struct{}) { return outputs() == "send | cancel", nil })
 		return
 	}
 }

@@ -16,7 +16,7 @@ func sectionX() []Case {
 		{ID: "X1", Shows: "an answer that is cut short, or no protobuf, is rejected", Endpoint: deadLetterPolicy, Run: brokenAnswers},
 		{ID: "X2", Shows: "unknown fields in an answer are ignored", Run: unknownFields},
 		{ID: "X3", Shows: "a message without a target and an output record without an egress are rejected", Endpoint: deadLetterPolicy, Run: lackingParts},
-		{ID: "X4", Shows: "an answer that arrives byte by byte ends with the time of its call and delays nobody else", Alone: true, Run: tricklingAnswer},
+		{ID: "X4", Shows: "an answer that arrives byte by byte ends with the time of its call and delays nobody else", Alone: true, Quiet: true, Run: tricklingAnswer},
 		{ID: "X5", Shows: "answers that never end, or that grow when they are decoded, are rejected at their limit", Alone: true, Run: endlessAnswers},
 		{ID: "X6", Shows: "an answer can have more effects than fit into a transaction: all of them take effect, once and in order", Alone: true, Run: manyEffects},
 	}, append(sectionXNames(), sectionXFaults()...)...)

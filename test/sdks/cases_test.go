@@ -98,8 +98,8 @@ var timed = []script{
 		{send: []string{"set written x;after 1000 - script self get+written;after 6000 - script self get+written;egress set"},
 			want: []string{"set", "written=x", "written=-"}}}},
 	{name: "a-state-expires-after-the-last-call", steps: []step{
-		{send: []string{"set called x;after 2000 - script self get+called;after 4000 - script self get+called;after 6000 - script self get+called;after 12000 - script self get+called;egress set"},
-			want: []string{"set", "called=x", "called=x", "called=x", "called=-"}}}},
+		{send: []string{"set called x;" + strings.Join(list(5, "after %d000 - script self get+called"), ";")}, want: repeat("called=x", 5)},
+		{send: []string{"after 4500 - script self get+called"}, want: []string{"called=-"}}}},
 }
 
 const alone = "a panic drops the connection, so the worker cannot tell which message of a batch is at fault"
