@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"math/rand/v2"
 	"time"
 )
 
@@ -29,6 +28,8 @@ type places struct {
 	// worth is how many refusals each answered call allows in which the place does not rest, and allowed how many are left:
 	// none where the number of calls is limited, more the fewer addresses are served.
 	worth, allowed float64
+
+	jitter jitter
 }
 
 const (
@@ -138,6 +139,6 @@ func (p *places) rest(now time.Time, limit, ready, fewest int, longest time.Dura
 	p.resting = min(p.resting, limit)
 	p.asked = min(p.asked, p.resting, ready)
 	p.resting -= p.asked
-	p.lost, p.tried, p.next = 0, now, now.Add(p.pause*3/4+rand.N(p.pause/2))
+	p.lost, p.tried, p.next = 0, now, now.Add(p.pause*3/4+p.jitter.upTo(p.pause/2))
 	return p.resting
 }

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	heaps "container/heap"
-	"math/rand/v2"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -160,7 +159,7 @@ func (t *throttle) refuse(m *task.Queue, started, now time.Time, flight, limit i
 		t.places.refused(started, now, flight, limit)
 	case r.probes:
 		t.pause = min(max(2*t.pause, firstRefusal), t.longestPause())
-		t.next = now.Add(t.pause*3/4 + rand.N(t.pause/2))
+		t.next = now.Add(t.pause*3/4 + t.places.jitter.upTo(t.pause/2))
 		t.places.refusedAgain(started, now)
 	default:
 		t.refusedRate += (1 - t.refusedRate) / 16
@@ -182,7 +181,7 @@ func (t *throttle) longestPause() time.Duration {
 func (t *throttle) postpone(r *refusal, now time.Time, atLeast time.Duration) time.Duration {
 	first := min(max(t.took, firstRefusal), longestRefusal)
 	pause := max(min(first<<min(r.times-1, 10), longestRefusal), atLeast)
-	r.due = now.Add(pause + rand.N(pause/4)) // never earlier than the endpoint said
+	r.due = now.Add(pause + t.places.jitter.upTo(pause/4)) // never earlier than the endpoint said
 	r.waits = true
 	heaps.Push(&t.waiting, r)
 	return pause
