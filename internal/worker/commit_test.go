@@ -398,7 +398,14 @@ func TestACleanStopCommitsWhatIsAppliedAndWaitsForNoFunction(t *testing.T) {
 func (l *lab) shortenTransactions() {
 	l.t.Helper()
 	l.settled()
-	l.loop(func(w *runningWorker) { w.committer.timeout = time.Second })
+	l.until("no transaction runs", func() (idle bool) {
+		l.loop(func(w *runningWorker) {
+			if idle = w.committing == nil; idle { // which would read it
+				w.committer.timeout = time.Second
+			}
+		})
+		return idle
+	})
 }
 
 // hideNextCommit lets the next transaction commit without its worker hearing of it: the answer is lost, and the request that is repeated

@@ -191,6 +191,8 @@ func (w *runningWorker) report() {
 		w.unready(hindrance)
 	case w.owned.captured == "":
 		w.unready("not a member of the group yet")
+	case !w.owned.placed && w.standbys.warming():
+		w.unready("it copies the state of its first partitions")
 	case !w.owned.placed:
 		w.unready("the group has not given it partitions yet")
 	case waiting > 0:

@@ -62,8 +62,8 @@ func (w *runningWorker) join() (*member, error) {
 		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, added map[string][]int32) {
 			token := m.token(cl)
 			ids := m.laidOut(added[m.names.mailbox])
-			m.grouped.Store(time.Now().UnixNano())
 			m.background.post(func() { m.owned.assign(token, ids) })
+			m.grouped.Store(time.Now().UnixNano())
 			m.regrouped()
 		}),
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, gone map[string][]int32) {

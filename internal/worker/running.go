@@ -59,6 +59,7 @@ type loop struct {
 	effects       nextTransaction // of the next transaction
 	committing    *txContent      // the transaction that is on its way, nil: none
 	standstill    standstill
+	spare         spareInquiry
 	schemaTrouble string     // see awaitedSchema
 	canaryLines   failureLog // of calls that failed at a canary
 	now           time.Time

@@ -1,21 +1,47 @@
 package worker
 
-import "time"
+import (
+	"context"
+	"time"
 
-// spareAfter is how long a new member without partitions waits for some. They come in a second round of the group, after their owner has heard of the
-// first: under the consumer protocol that takes two heartbeats of 5 s.
-const spareAfter = 12 * time.Second
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+)
 
-// noticeSpare makes a worker ready that the group has no partitions for. One that is about to get some stays unready, or a rolling restart would
-// stop the next worker before this one has the state to take over from it.
+// askSpareEvery is how often a new member without partitions asks the group whether it is to get some.
+const askSpareEvery = time.Second
+
+// spareInquiry is the question of a worker that has had no partition yet. Only the loop touches it.
+type spareInquiry struct {
+	asked  time.Time
+	asking bool
+}
+
+// noticeSpare makes a worker ready that the group has no partitions for. An empty assignment does not show that: partitions that move come in a
+// second round, and those of this worker's killed process when its session is over. A worker that is about to get some stays unready, or a
+// rolling restart would stop the next worker before this one has taken over from it.
 func (w *runningWorker) noticeSpare() {
-	if w.owned.placed || w.owned.captured == "" || w.standbys.warming() {
+	s := &w.spare
+	if !w.mayBeSpare() || s.asking || w.now.Sub(s.asked) < askSpareEvery {
 		return
 	}
-	if w.now.Sub(time.Unix(0, w.owned.member.grouped.Load())) < min(spareAfter, 2*w.SessionTimeout) {
-		return
-	}
-	w.owned.placed = true
-	w.log.Info("the group has no partitions for this worker, which is ready to take some over")
-	w.report()
+	s.asking, s.asked = true, w.now
+	w.background.run(func() {
+		ctx, cancel := context.WithTimeout(w.background.ctx, cluster.Timeout)
+		defer cancel()
+		spare, err := w.peers.Spares(ctx, w.names.worker, w.plan.Partitions)
+		w.background.post(func() {
+			s.asking = false
+			if err != nil {
+				w.log.Debug("could not ask whether the group has partitions for this worker", "error", err)
+			} else if spare && w.mayBeSpare() {
+				w.owned.placed = true
+				w.log.Info("the group has no partitions for this worker, which is ready to take some over")
+				w.report()
+			}
+		})
+	})
+}
+
+func (w *runningWorker) mayBeSpare() bool {
+	return !w.owned.placed && w.owned.captured != "" && w.owned.away == nil && !w.standbys.warming()
 }

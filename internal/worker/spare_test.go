@@ -1,13 +1,26 @@
 package worker
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 )
+
+// asksWhetherSpare returns when the worker has the group's answer to a question that it has asked from now on, or has no reason to ask.
+func (l *lab) asksWhetherSpare() {
+	l.t.Helper()
+	l.until("it has joined", func() bool {
+		err := l.worker.Ready()
+		return err == nil || strings.Contains(err.Error(), "partitions")
+	})
+	began := time.Now()
+	l.until("it has asked the group", func() (has bool) {
+		l.loop(func(w *runningWorker) { has = !w.mayBeSpare() || w.spare.asked.After(began) && !w.spare.asking })
+		return has
+	})
+}
 
 func TestAWorkerThatTheGroupHasNoPartitionsForIsReady(t *testing.T) {
 	t.Parallel()
@@ -17,9 +30,7 @@ func TestAWorkerThatTheGroupHasNoPartitionsForIsReady(t *testing.T) {
 			owner := newLab(t, setting{partitions: 1, module: text}, echo)
 			owner.up()
 			spare := owner.beside("w2")
-			spare.change = func(c *Config) { c.WorkerID, c.SessionTimeout = spare.name, 2*time.Second }
-			spare.start()
-			spare.until("it is ready", func() bool { return spare.worker.Ready() == nil })
+			spare.up()
 			spare.says("no partitions for this worker")
 			if err := owner.stop(); err != nil {
 				t.Fatal(err)
@@ -29,26 +40,48 @@ func TestAWorkerThatTheGroupHasNoPartitionsForIsReady(t *testing.T) {
 	}
 }
 
-func TestAWorkerThatIsAboutToGetPartitionsIsNotReady(t *testing.T) {
+func TestAWorkerThatGetsAPartitionInASecondRoundIsNoSpare(t *testing.T) {
 	t.Parallel()
-	owner := newLab(t, setting{partitions: 1, change: longSession}, echo)
-	owner.up()
-	spare := owner.beside("w2")
-	spare.start()
-	spare.until("it says what it waits for", func() bool { return strings.Contains(fmt.Sprint(spare.worker.Ready()), "has not given it partitions") })
-	spare.loop(func(w *runningWorker) {
-		joined := time.Unix(0, w.owned.member.grouped.Load())
-		for _, step := range []struct {
-			after   time.Duration
-			follows []balance.Follow
-			ready   bool
-		}{{spareAfter - time.Second, nil, false}, {time.Hour, []balance.Follow{{WarmUp: true}}, false}, {time.Hour, []balance.Follow{{}}, true}} {
-			w.now, w.standbys.wanted = joined.Add(step.after), step.follows
-			w.noticeSpare()
-			if err := spare.worker.Ready(); (err == nil) != step.ready {
-				t.Errorf("%+v: readiness says %v", step, err)
+	for name, text := range map[string]string{"classic": moduleText, "consumer": consumerGroup} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			owner := newLab(t, setting{module: text, change: longSession}, echo)
+			owner.up()
+			owner.settled()
+			blocked, release := owner.blockEndTxn(nil) // so that the owner cannot let go
+			owner.put("in", 0, idIn(0, 2, 0), "r0")
+			<-blocked
+			next := owner.beside("w2")
+			next.start()
+			next.asksWhetherSpare()
+			if next.worker.Ready() == nil {
+				t.Error("it is ready before it has its partition")
 			}
+			release()
+			next.until("it is ready with a partition", func() bool { return next.ownsOne() && next.worker.Ready() == nil })
+		})
+	}
+}
+
+// Under the consumer protocol, the group keeps the partitions of a killed process until its session is over.
+func TestAWorkerWhoseKilledProcessHasThePartitionsIsNoSpare(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setting{partitions: 1, module: consumerGroup, change: longSession}, echo)
+	l.up()
+	l.kill()
+	l.start()
+	l.asksWhetherSpare()
+	if l.worker.Ready() == nil {
+		t.Error("it is ready, and nobody runs the partition")
+	}
+}
+
+func TestAWorkerThatCopiesStateForAPartitionIsNoSpare(t *testing.T) {
+	for _, warmUp := range []bool{false, true} {
+		w := &runningWorker{}
+		w.owned.captured, w.standbys.wanted = "member/0", []balance.Follow{{WarmUp: warmUp}}
+		if w.mayBeSpare() == warmUp {
+			t.Errorf("a worker whose copy is a warm-up (%v) may be a spare: %v", warmUp, w.mayBeSpare())
 		}
-		w.now, w.standbys.wanted = time.Now(), nil
-	})
+	}
 }

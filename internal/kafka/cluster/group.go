@@ -61,6 +61,32 @@ func (g *Group) Owner(ctx context.Context, partition int32) (Member, error) {
 
 // Members are the live members; there are none before anybody has joined.
 func (g *Group) Members(ctx context.Context) (live []Member, err error) {
+	live, _, err = g.describe(ctx)
+	return live, err
+}
+
+// Spares reports whether the group has given all partitions to workers of other names, and moves none.
+func (g *Group) Spares(ctx context.Context, name string, partitions int32) (bool, error) {
+	live, state, err := g.describe(ctx)
+	if err != nil || state != "Stable" {
+		return false, err
+	}
+	others := map[int32]bool{}
+	for _, m := range live {
+		for _, p := range m.Owns {
+			others[p] = m.Name != name
+		}
+	}
+	for p := range partitions {
+		if !others[p] {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// describe gives the live members, and the state of the group in Kafka's words.
+func (g *Group) describe(ctx context.Context) (live []Member, state string, err error) {
 	if g.Consumer {
 		groups, err := g.Cluster.admin.DescribeConsumerGroups(ctx, g.Name)
 		if err == nil {
@@ -74,7 +100,7 @@ func (g *Group) Members(ctx context.Context) (live []Member, err error) {
 			}
 			live = append(live, Member{name, nonce, hostOf(m.ClientHost), slices.Collect(owns), m.MemberID})
 		}
-		return live, g.describeError(err)
+		return live, groups[g.Name].State, g.describeError(err)
 	}
 	groups, err := g.Cluster.admin.DescribeGroups(ctx, g.Name)
 	if err == nil {
@@ -84,7 +110,7 @@ func (g *Group) Members(ctx context.Context) (live []Member, err error) {
 		name, _ := ParseClientID(m.ClientID)
 		live = append(live, Member{name, toldNonce(m), hostOf(m.ClientHost), toldPartitions(m, g.Topic), m.MemberID})
 	}
-	return live, g.describeError(err)
+	return live, groups[g.Name].State, g.describeError(err)
 }
 
 // toldNonce is the nonce that a member gave when it joined. A group tells it only while it is stable.
