@@ -159,11 +159,7 @@ func (b *bench) startCommon(cases []Case) (*worker, error) {
 			if c.Alone || c.Run == nil {
 				continue
 			}
-			lines := c.Endpoint
-			if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "transport") }) {
-				lines = slices.Concat(lines, shortCall)
-			}
-			documents = append(documents, endpoint(c.namespace()+"/*", b.host.url(c.namespace()), lines...))
+			documents = append(documents, endpoint(c.namespace()+"/*", b.host.url(c.namespace()), c.endpoint()...))
 			routes = append(routes, route{c.in(), []string{c.namespace() + "/f"}})
 			topics = append(topics, c.in())
 		}

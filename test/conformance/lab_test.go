@@ -53,11 +53,7 @@ func (l *lab) start(documents ...string) {
 
 // documents are the module of a case on its own.
 func (l *lab) documents(lines ...string) []string {
-	settings := l.c.Endpoint
-	if len(settings) == 0 || !strings.Contains(strings.Join(settings, "\n"), "transport:") {
-		settings = append(settings[:len(settings):len(settings)], shortCall...)
-	}
-	return []string{application(lines...), endpoint(l.ns+"/*", l.url(), settings...),
+	return []string{application(lines...), endpoint(l.ns+"/*", l.url(), l.c.endpoint()...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out")}
 }
 

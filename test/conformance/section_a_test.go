@@ -13,23 +13,23 @@ func sectionA() []Case {
 		{ID: "A2", Shows: "a message from a function has that function's address as its caller", Run: callerIsTheSender},
 		{ID: "A3", Shows: "a message from an ingress has no caller, not an empty one", Run: ingressHasNoCaller},
 		{ID: "A4", Shows: "typename, has_value and value of a message arrive as they were sent", Run: argumentsUntouched},
-		{ID: "A5", Shows: "messages that arrive during a call go together into the next call, in order", Run: backlogBecomesABatch},
-		{ID: "A6", Shows: "a batch can mix messages of an ingress and of several functions, each with its own caller", Run: batchOfManyCallers},
+		{ID: "A5", Shows: "messages that arrive during a call go together into the next call, in order", Holds: true, Run: backlogBecomesABatch},
+		{ID: "A6", Shows: "a batch can mix messages of an ingress and of several functions, each with its own caller", Holds: true, Run: batchOfManyCallers},
 		{
 			ID: "A7", Shows: "maxNumBatchRequests is 2 and four messages arrive for one address",
 			Differs:  "its batches are limited. StateFun also stops reading all ingresses of the task",
-			Endpoint: []string{"maxNumBatchRequests: 2"}, Run: batchLimitIsNoBackPressure,
+			Endpoint: []string{"maxNumBatchRequests: 2"}, Holds: true, Run: batchLimitIsNoBackPressure,
 		},
 		{
 			ID: "A8", Shows: "more messages than maxNumBatchRequests wait when a call ends",
 			Differs:  "batches have at most maxNumBatchRequests messages. StateFun sends all in one batch",
-			Endpoint: []string{"maxNumBatchRequests: 2"}, Run: backlogAfterTheCall,
+			Endpoint: []string{"maxNumBatchRequests: 2"}, Holds: true, Run: backlogAfterTheCall,
 		},
-		{ID: "A9", Shows: "maxNumBatchRequests: 0 means no limit of the count", Endpoint: []string{"maxNumBatchRequests: 0"}, Run: noBatchLimit},
+		{ID: "A9", Shows: "maxNumBatchRequests: 0 means no limit of the count", Endpoint: []string{"maxNumBatchRequests: 0"}, Holds: true, Run: noBatchLimit},
 		{
 			ID: "A10", Shows: "functions send more than maxNumBatchRequests messages to one address",
 			Differs:  "batches have at most maxNumBatchRequests messages and 768 KiB, because aiohttp in Python rejects bodies over 1 MiB. StateFun sends one batch, which may have thousands",
-			Endpoint: []string{"maxNumBatchRequests: 3"}, Run: localBacklogIsSplit,
+			Endpoint: []string{"maxNumBatchRequests: 3"}, Holds: true, Run: localBacklogIsSplit,
 		},
 		{ID: "A11", Shows: "an answer without a result, or with an empty one, is a success without effects", Run: emptyAnswers},
 		{
@@ -47,7 +47,7 @@ func sectionA() []Case {
 			Differs: "delays nobody. In StateFun the task waits for its answer",
 			Run:     firstRequestHoldsNobody,
 		},
-		{ID: "A15", Shows: "after a function type has declared its states, its next request delays nobody", Run: handShakeHoldsNobody},
+		{ID: "A15", Shows: "after a function type has declared its states, its next request delays nobody", Holds: true, Run: handShakeHoldsNobody},
 		{
 			ID: "A16", Shows: "a function sends a message to itself while others wait for it",
 			Differs: "it may be in the same batch as them, as the last one. StateFun sends it in the next batch. The order is the same",
@@ -55,8 +55,14 @@ func sectionA() []Case {
 		},
 		{ID: "A17", Shows: "a function sends a message to itself: a new request, with the function itself as caller", Run: selfSend},
 		{ID: "A18", Shows: "two messages of one answer to one address arrive in order", Run: orderWithinAnAnswer},
-		{ID: "A19", Shows: "after a restart, messages of calls that were in flight are sent again, even if the function had processed them", Alone: true, Run: inFlightIsSentAgain},
-		{ID: "A20", Shows: "the first request after a restart has no state, even if states are stored; the function asks for them", Alone: true, Run: noStateAfterRestart},
+		{
+			ID: "A19", Shows: "after a restart, messages of calls that were in flight are sent again, even if the function had processed them",
+			Alone: true, Holds: true, Run: inFlightIsSentAgain,
+		},
+		{
+			ID: "A20", Shows: "the first request after a restart has no state, even if states are stored; the function asks for them",
+			Alone: true, Holds: true, Run: noStateAfterRestart,
+		},
 		{
 			ID: "A21", Shows: "StateFun 2.2: a request is repeated after a restart",
 			Differs: "the state is read again instead of taken from a stored request, with the same result",
@@ -65,7 +71,7 @@ func sectionA() []Case {
 		{
 			ID: "A22", Shows: "after a restart, messages of an interrupted call come before those that waited behind them",
 			Differs: "both may be in one request. StateFun sends the interrupted ones alone",
-			Alone:   true, Run: backlogAfterRestart,
+			Alone:   true, Holds: true, Run: backlogAfterRestart,
 		},
 	}
 }

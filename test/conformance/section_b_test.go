@@ -41,7 +41,7 @@ func sectionB() []Case {
 			Differs:  "the answer is rejected after 3 answers without a new state, or 100 in all. StateFun never stops",
 			Endpoint: deadLetterPolicy, Run: asksForEver,
 		},
-		{ID: "B19", Shows: "while a function asks for states, further messages wait in order and no second request is sent", Run: asksWhileOthersWait},
+		{ID: "B19", Shows: "while a function asks for states, further messages wait in order and no second request is sent", Holds: true, Run: asksWhileOthersWait},
 		{
 			ID: "B20", Shows: "one address has declared the states of its function: the first request of another address",
 			Differs: "already has the states. In StateFun only within one task", Run: knownForTheType,
@@ -51,7 +51,7 @@ func sectionB() []Case {
 		{ID: "B23", Shows: "a request has states that the function does not declare: the SDK ignores them", By: suiteOfSDKs, Run: undeclaredStates},
 		{ID: "B24", Shows: "a request lacks two of three states: the SDK asks for them and does not call the function", By: suiteOfSDKs, Run: lackingStates},
 		{ID: "B25", Shows: "a state without a value in the request counts as sent", By: suiteOfSDKs, Run: statePresentWithoutValue},
-		{ID: "B26", Shows: "a batch of three invocations that each add one gives one mutation by three", By: suiteOfSDKs, Run: oneMutationPerBatch},
+		{ID: "B26", Shows: "a batch of three invocations that each add one gives one mutation by three", By: suiteOfSDKs, Holds: true, Run: oneMutationPerBatch},
 		{ID: "B27", Shows: "a state expires after its last write, as the function asked", By: suiteOfSDKs, Run: expirationFromSDK},
 		{ID: "B28", Shows: "a state that expires after the last call lives on while the function is called", Run: invokingRenews},
 		{ID: "B29", Shows: "a state that expires after the last write expires although the function is called", Run: invokingDoesNotRenew},

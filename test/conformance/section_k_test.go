@@ -15,7 +15,7 @@ func sectionK() []Case {
 	return []Case{
 		{ID: "K1", Shows: "with forwardHeaders, functions get all headers in order, and the place of the record", Alone: true, Run: headersReachFunctions},
 		{ID: "K2", Shows: "headers of a KafkaProducerRecord become headers of the record, and statefun.kafka/timestamp its time", Run: headersLeave},
-		{ID: "K3", Shows: "headers of a message survive delays and crashes", Alone: true, Run: metadataGoesAlong},
+		{ID: "K3", Shows: "headers of a message survive delays and crashes", Alone: true, Holds: true, Run: metadataGoesAlong},
 		{ID: "K4", Shows: "forwardHeaders and invalidRecordHandling of a topic have priority over those of its ingress", Alone: true, Run: topicBeatsIngress},
 		{ID: "K5", Shows: "a record is invalid and invalidRecordHandling is not given", Differs: stays, Alone: true, Run: invalidByDefault},
 		{ID: "K6", Shows: "with invalidRecordHandling: fail, the worker ends and names the record", Alone: true, Run: invalidEndsTheWorker},
