@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -57,10 +58,12 @@ func TestOnCall(t *testing.T) {
 	t.Parallel()
 	total := statefun.Value[int32]("total")
 	var repaired atomic.Bool
+	retried, answer := context.WithCancel(t.Context())
 	handler, err := statefun.NewHandler(statefun.Function{Type: "shop/cart", States: []statefun.State{total}, Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
 		if !repaired.Load() {
 			return errors.New("the price list is missing")
 		}
+		<-retried.Done() // else an attempt of the worker itself could leave nothing to retry
 		total.Set(ctx, 12)
 		return nil
 	}})
@@ -94,7 +97,7 @@ func TestOnCall(t *testing.T) {
 	b.click("Failing addresses")
 	b.click("ada")
 	b.shows("the price list is missing")
-	// The worker tries by itself too: the function is repaired at the moment of the click, and not when such an attempt is near.
+	// The worker tries by itself too: the function is repaired at the moment of the click.
 	if err := chromedp.Listen(b.ctx, func(event any) {
 		if e, is := event.(*network.EventRequestWillBeSent); is && e.Request.Method == http.MethodPost {
 			repaired.Store(true)
@@ -102,9 +105,9 @@ func TestOnCall(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	b.until(`fetch('/api/v1/addresses/shop/cart/ada').then(r => r.json()).then(a => Date.parse(a.nextTry) - Date.now() > 300)`)
 	b.click("Retry now")
 	b.shows("Done:")
+	answer()
 	b.shows("12")
 	b.lacks("the price list is missing")
 	b.lacks("Retry now")
