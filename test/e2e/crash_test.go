@@ -266,7 +266,7 @@ func entryKey(input, address string) string { return input + "@" + address }
 
 func (e *entries) decode(records []*kgo.Record) {
 	for _, record := range records[len(e.list):] {
-		var entry history.Entry
+		entry := history.Entry{Written: record.Timestamp.UnixMilli()}
 		if err := json.Unmarshal(record.Value, &entry); err != nil {
 			e.t.Fatalf("an egress record is not an entry: %v: %q", err, record.Value)
 		}

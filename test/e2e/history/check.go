@@ -29,7 +29,7 @@ const (
 const clockSlack = 5 * time.Millisecond
 
 // cancelSlack is how long before its due time a cancellation must have been invoked to be held to its word; it covers
-// the time from the invocation of the function until its answer is applied.
+// the time from the invocation of the function until its answer is applied. A call with a backlog may take longer, which Entry.Written shows.
 const cancelSlack = 5 * time.Second
 
 // Violation is one broken rule.
@@ -154,7 +154,7 @@ func (c *checker) cancelledInTime(in Input, parent Entry) bool {
 		return false
 	}
 	due := time.UnixMilli(parent.At).Add(in.Delay)
-	return time.UnixMilli(cancel.At).Add(cancelSlack).Before(due)
+	return time.UnixMilli(cancel.At).Add(cancelSlack).Before(due) && time.UnixMilli(cancel.Written).Before(due)
 }
 
 // place is where a message stands among those of its sender.

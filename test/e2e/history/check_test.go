@@ -147,17 +147,21 @@ func TestCheckCatches(t *testing.T) {
 }
 
 func TestCheckLeavesALateCancellationOpen(t *testing.T) {
-	inputs, entries := sound()
-	entries[2].At = 118_000 // 2 s before d3 is due
-	for _, delivered := range []bool{false, true} {
-		got := slices.Clone(entries)
-		if delivered {
-			got = append(got, Entry{Address: "b/1", Input: "d3", Sender: "a/1", SenderSeq: 1, Delayed: true, At: 120_500, Note: "s1"})
-			renumber(got)
-		}
-		report := Check(inputs, got)
-		if len(report.Violations) != 0 || report.Undecided != 1 {
-			t.Errorf("delivered=%v: %+v", delivered, report)
+	for name, late := range map[string]func(*Entry){ // d3 is due at 120,000
+		"invoked 2 s before":         func(e *Entry) { e.At = 118_000 },
+		"in a call that ended after": func(e *Entry) { e.Written = 120_400 },
+	} {
+		for _, delivered := range []bool{false, true} {
+			inputs, got := sound()
+			late(&got[2])
+			if delivered {
+				got = append(got, Entry{Address: "b/1", Input: "d3", Sender: "a/1", SenderSeq: 1, Delayed: true, At: 120_500, Note: "s1"})
+				renumber(got)
+			}
+			report := Check(inputs, got)
+			if len(report.Violations) != 0 || report.Undecided != 1 {
+				t.Errorf("%s, delivered=%v: %+v", name, delivered, report)
+			}
 		}
 	}
 }

@@ -32,6 +32,8 @@ type Entry struct {
 	Delayed bool `json:"delayed"`
 	// At is the clock of the function when it was invoked, in Unix milliseconds.
 	At int64 `json:"at"`
+	// Written is the timestamp of the entry's record, which is made after its call has ended; 0: not known.
+	Written int64 `json:"-"`
 }
 
 // Link adds one input to the chain of an address.
