@@ -74,7 +74,7 @@ func (w *runningWorker) join() (*member, error) {
 			ids := m.laidOut(gone[m.names.mailbox])
 			m.background.post(func() { m.owned.lost(ids) })
 		}),
-		kgo.WithHooks(m),
+		kgo.WithHooks(m, &heartbeats{patience: silentSessions * w.SessionTimeout, background: w.background, owned: &w.owned}),
 	)...)
 	if err != nil {
 		cancel()
