@@ -23,6 +23,7 @@ func TestLooksForNewPartitionsAreSilentWhileTheBrokersAreAway(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, setting{}, nil)
 	l.up()
+	l.settled()
 	l.network.cut()
 	l.says("the group cannot be reached")
 	before := l.said.count(couldNotLook)

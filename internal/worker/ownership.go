@@ -26,6 +26,7 @@ type ownership struct {
 	retakeAt time.Time     // when to look whether lost partitions are this worker's still; zero: not
 	refusals int           // of its offsets by the group, in a row
 	revokes  []*revocation // that wait for a last commit
+	silent   bool          // heartbeats are not answered, whatever else the client says: see heartbeats
 	away     error         // why the group cannot be reached, nil: it can
 }
 
@@ -139,7 +140,7 @@ func awayText(err error, otherwise string) string {
 // reached notes that the brokers answer again.
 func (o *ownership) reached() {
 	o.refusals = 0
-	if o.away != nil {
+	if o.away != nil && !o.silent {
 		o.away = nil
 		o.log.Info("the brokers answer again")
 		o.report()
