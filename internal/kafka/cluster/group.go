@@ -68,9 +68,10 @@ func (g *Group) Members(ctx context.Context) (live []Member, err error) {
 // Spares reports whether the group has given all partitions to workers of other names, and moves none.
 func (g *Group) Spares(ctx context.Context, name string, partitions int32) (bool, error) {
 	live, state, err := g.describe(ctx)
-	if err != nil || state != "Stable" {
-		return false, err
-	}
+	return err == nil && spares(live, state, name, partitions), err
+}
+
+func spares(live []Member, state, name string, partitions int32) bool {
 	others := map[int32]bool{}
 	for _, m := range live {
 		for _, p := range m.Owns {
@@ -79,10 +80,10 @@ func (g *Group) Spares(ctx context.Context, name string, partitions int32) (bool
 	}
 	for p := range partitions {
 		if !others[p] {
-			return false, nil
+			return false
 		}
 	}
-	return true, nil
+	return state == "Stable"
 }
 
 // describe gives the live members, and the state of the group in Kafka's words.
