@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
@@ -75,7 +76,21 @@ func TestAListNamesTheWorkersThatAreMissing(t *testing.T) {
 		}
 	}
 	out, _ := app.run(exitOK, "status")
-	has(t, out, "a part of the application does not answer: worker worker-1")
+	has(t, out, "a part of the application does not answer: worker worker-1", "more may wait")
+}
+
+func TestABacklogThatCannotBeSeenIsNotCalledEmpty(t *testing.T) {
+	t.Parallel()
+	away := []adminapi.Missing{{}}
+	for want, backlog := range map[string]*adminapi.Backlog{
+		"no message waits": {},
+		"it is unknown whether messages wait: a part of the application does not answer": {Missing: away},
+		"1 message waits; more may wait in the part that does not answer":                {Total: 1, Missing: away},
+	} {
+		if got := backlogText(backlog); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
 }
 
 func TestAddressShowsWhyItFailsAndWhatWaits(t *testing.T) {

@@ -160,8 +160,8 @@ func (s *session) printBacklog(b *adminapi.Backlog) error {
 }
 
 func backlogText(b *adminapi.Backlog) string {
-	if b.Total == 0 {
-		return "no message waits"
+	if b.Total == 0 && len(b.Missing) > 0 {
+		return "it is unknown whether messages wait: a part of the application does not answer"
 	}
 	text := waiting(int(b.Total))
 	if b.UnreadRecords > 0 {
@@ -169,6 +169,9 @@ func backlogText(b *adminapi.Backlog) string {
 	}
 	if b.OldestInput != nil {
 		text += "; the oldest has waited for " + since(b.OldestInput)
+	}
+	if len(b.Missing) > 0 {
+		text += "; more may wait in the part that does not answer"
 	}
 	return text
 }
