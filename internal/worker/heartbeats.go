@@ -46,7 +46,8 @@ func (h *heartbeats) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ ne
 // tell goes by what holds now, because the posts of the two hooks may overtake each other.
 func (h *heartbeats) tell() {
 	err := h.away.Load()
-	if h.owned.silent = err != nil; h.owned.silent {
+	h.owned.silent = err != nil
+	if err != nil {
 		h.owned.unreachable(*err)
 	} else {
 		h.owned.reached()
