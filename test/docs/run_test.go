@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -35,7 +34,8 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	t.Helper()
-	broker, functions, bank, clients, registry := freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t), freeAddr(t)
+	broker, functions, bank := realkafka.FreeAddress(t), realkafka.FreeAddress(t), realkafka.FreeAddress(t)
+	clients, registry := realkafka.FreeAddress(t), realkafka.FreeAddress(t)
 	_, port, _ := net.SplitHostPort(functions)
 	_, bankPort, _ := net.SplitHostPort(bank)
 	r := &reader{t: t, folder: t.TempDir(), functions: functions}
@@ -59,16 +59,6 @@ func (r *reader) linkPython(at string) {
 	interpreter, err := sdks.Python(r.t.Context())
 	r.must(err)
 	r.must(os.Symlink(filepath.Dir(filepath.Dir(interpreter)), filepath.Join(r.folder, at)))
-}
-
-// freeAddr is an address that nobody listens on.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	port, err := realkafka.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", port)
 }
 
 func (r *reader) must(err error) {

@@ -159,7 +159,7 @@ func TestExamples(t *testing.T) {
 		}
 		for name, run := range functions {
 			t.Run(name, func(t *testing.T) {
-				addr := freeAddr(t)
+				addr := realkafka.FreeAddress(t)
 				run(t, addr)
 				a := newApp(t, c)
 				a.module = filepath.Join(root, "greeter", "module.yaml")
@@ -175,14 +175,4 @@ func TestExamples(t *testing.T) {
 			})
 		}
 	})
-}
-
-// freeAddr is an address that nobody listens on.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	port, err := realkafka.FreePort()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf("127.0.0.1:%d", port)
 }

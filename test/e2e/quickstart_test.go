@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 // modulePath is the name of this project's Go module.
@@ -75,7 +76,7 @@ func TestQuickstartGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	functions, broker := freeAddr(t), freeAddr(t)
+	functions, broker := realkafka.FreeAddress(t), realkafka.FreeAddress(t)
 	text := strings.NewReplacer(
 		"127.0.0.1:8000", functions, "127.0.0.1:9092", broker,
 		"go install "+modulePath+"/cmd/statefun-kafka@latest",
