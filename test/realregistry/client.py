@@ -26,6 +26,10 @@ from google.type import money_pb2
 
 NEWEST = 2
 
+# By default the client ends up with the same subjects, but first asks for the associations of the topic. Apicurio 3.3.3 has no
+# such path, and leaves one of some hundred requests for an unknown path unanswered. The client would wait for ever.
+BY_TOPIC = {"subject.name.strategy.type": "TOPIC"}
+
 
 @dataclass
 class Codec:
@@ -55,7 +59,7 @@ def avro(registry: SchemaRegistryClient, version: int) -> Format:
         return json.dumps({"type": "record", "name": name, "namespace": "shop", "fields": listed})
 
     def codec(schema: Schema) -> Codec:
-        return Codec(AvroSerializer(registry, schema), AvroDeserializer(registry))
+        return Codec(AvroSerializer(registry, schema, conf=BY_TOPIC), AvroDeserializer(registry, conf=BY_TOPIC))
 
     address = reference(registry, "shop.Address", Schema(record("Address", city="string"), "AVRO"))
     order = record(
@@ -86,7 +90,7 @@ def protobuf(registry: SchemaRegistryClient, version: int) -> Format:
 
     def codec(name: str) -> Codec:
         message = message_factory.GetMessageClass(pool.FindMessageTypeByName(name))
-        write, read = ProtobufSerializer(message, registry), ProtobufDeserializer(message)
+        write, read = ProtobufSerializer(message, registry, BY_TOPIC), ProtobufDeserializer(message, BY_TOPIC)
         return Codec(
             lambda value, context: write(json_format.ParseDict(value, message()), context),
             lambda data, context: json_format.MessageToDict(read(data, context)),
@@ -108,7 +112,7 @@ def json_schema(registry: SchemaRegistryClient, version: int) -> Format:
         return json.dumps({"title": title, "type": "object", "properties": fields, "additionalProperties": False})
 
     def codec(schema: Schema) -> Codec:
-        return Codec(JSONSerializer(schema, registry), JSONDeserializer(schema, schema_registry_client=registry))
+        return Codec(JSONSerializer(schema, registry, conf=BY_TOPIC), JSONDeserializer(schema, schema_registry_client=registry, conf=BY_TOPIC))
 
     address = reference(registry, "address.json", Schema(record("Address", city={"type": "string"}), "JSON"))
     order = record(

@@ -180,6 +180,10 @@ func (s *shop) client(topic, command, input string) string {
 	if err != nil {
 		s.t.Fatalf("client.py %s: %v\n%s", command, err, &log)
 	}
+	// Such a request hangs only now and then: see BY_TOPIC in client.py.
+	if requests, err := os.ReadFile(registry.Log); err != nil || bytes.Contains(requests, []byte("/associations/")) {
+		s.t.Fatalf("a serializer of client.py lacks BY_TOPIC, or %s cannot be read: %v", registry.Log, err)
+	}
 	return string(out)
 }
 
