@@ -65,13 +65,13 @@ func (g *Group) Members(ctx context.Context) (live []Member, err error) {
 	return live, err
 }
 
-// Spares reports whether the group has given all partitions to workers of other names, and moves none.
-func (g *Group) Spares(ctx context.Context, name string, partitions int32) (bool, error) {
+// IsSpare reports whether the group has given all partitions to workers of other names, and moves none.
+func (g *Group) IsSpare(ctx context.Context, name string, partitions int32) (bool, error) {
 	live, state, err := g.describe(ctx)
-	return err == nil && spares(live, state, name, partitions), err
+	return err == nil && isSpare(live, state, name, partitions), err
 }
 
-func spares(live []Member, state, name string, partitions int32) bool {
+func isSpare(live []Member, state, name string, partitions int32) bool {
 	others := map[int32]bool{}
 	for _, m := range live {
 		for _, p := range m.Owns {

@@ -16,7 +16,7 @@ func TestAWorkerIsASpareIfOthersHaveAllPartitions(t *testing.T) {
 		"it has one that was added":  {[]Member{first, second, {Name: "me", Owns: []int32{2}}}, "Stable", true},
 		"nobody has joined":          {nil, "", false},
 	} {
-		if got := spares(tt.live, tt.state, "me", 2); got != tt.spare {
+		if got := isSpare(tt.live, tt.state, "me", 2); got != tt.spare {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
