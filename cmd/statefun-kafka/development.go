@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -19,8 +21,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// developmentTimeout is how long a "dev" on this machine is given to answer. Mostly there is none, and nothing listens.
-const developmentTimeout = 300 * time.Millisecond
+const (
+	// developmentDialTimeout is how long a "dev" is given to take a connection. Mostly there is none, and nothing listens.
+	developmentDialTimeout = 300 * time.Millisecond
+	// developmentTimeout is how long it is given to answer, on a machine that may be busy.
+	developmentTimeout = 5 * time.Second
+)
 
 // Each "dev" notes its admin address in a file, so that its user's other commands find it on whatever port it is. The file is the user's own:
 // commands send a token there.
@@ -77,7 +83,7 @@ func developments(lookupEnv func(string) (string, bool)) (running []string) {
 
 // listens reports whether a process on this machine takes connections at an address.
 func listens(address string) bool {
-	conn, err := net.DialTimeout("tcp", address, developmentTimeout)
+	conn, err := net.DialTimeout("tcp", address, developmentDialTimeout)
 	if err != nil {
 		return false
 	}
@@ -114,35 +120,36 @@ func (m *moduleFlags) inUse(ctx context.Context, p *program) (*module.Module, er
 	}
 	mod, err := m.load(p)
 	if err == nil && len(m.brokers) == 0 {
-		mod = atDevelopment(ctx, p, mod)
+		return atDevelopment(ctx, p, mod)
 	}
 	return mod, err
 }
 
 // atDevelopment leads to the embedded broker and registry of a "dev" that runs the same application on this machine: who tries a module
 // out means that one, and not the cluster whose address stands in the module.
-func atDevelopment(ctx context.Context, p *program, m *module.Module) *module.Module {
-	for _, running := range runningDevelopments(ctx, p) { // the usual one first, if there are several
+func atDevelopment(ctx context.Context, p *program, m *module.Module) (*module.Module, error) {
+	found, err := runningDevelopments(ctx, p)
+	for _, running := range found { // the usual one first, if there are several
 		if running.ID == m.Application.ID {
 			p.useDevelopment(running)
 			m = kafka.WithoutSecurity(m)
 			m.Brokers = []string{running.DevelopmentBroker}
-			return atRegistry(m, running.DevelopmentRegistry)
+			return atRegistry(m, running.DevelopmentRegistry), nil
 		}
 	}
-	return m
+	return m, err
 }
 
 // onlyDevelopment is the module of the one "dev" that runs on this machine, on its embedded broker. Among several, the id of the application
 // can choose.
 func onlyDevelopment(ctx context.Context, p *program, id string) (*module.Module, error) {
-	found := runningDevelopments(ctx, p)
+	found, err := runningDevelopments(ctx, p)
 	if id != "" {
 		found = slices.DeleteFunc(found, func(a control.Application) bool { return a.ID != id })
 	}
 	switch len(found) {
 	case 0:
-		return nil, nil
+		return nil, err
 	case 1:
 		p.useDevelopment(found[0])
 		return moduleOf(found[0])
@@ -178,23 +185,44 @@ func (p *program) useDevelopment(running control.Application) {
 
 // runningDevelopments are the applications that run with "dev" on this machine, the one at the usual address first. If the environment names
 // an admin address, only the one there counts.
-func runningDevelopments(ctx context.Context, p *program) (found []control.Application) {
+//
+// The error is of a "dev" that runs and does not answer. It may be the one that is meant, whose records must not go to the module's cluster.
+func runningDevelopments(ctx context.Context, p *program) (found []control.Application, silent error) {
 	var places []string
 	chosen, _ := p.lookupEnv(variable("admin"))
 	if base, err := (&adminFlags{url: chosen}).base(p.lookupEnv); err == nil {
 		places = append(places, base)
 	}
-	if chosen == "" {
-		places = append(places, developments(p.lookupEnv)...)
-	}
-	for _, base := range places {
-		asking, cancel := context.WithTimeout(ctx, developmentTimeout)
-		running, err := client.New(client.Config{URL: base}).Application(asking)
-		cancel()
-		known := func(a control.Application) bool { return a.DevelopmentBroker == running.DevelopmentBroker }
-		if err == nil && running.DevelopmentBroker != "" && !slices.ContainsFunc(found, known) {
-			found = append(found, *running)
+	noted := developments(p.lookupEnv)
+	for _, base := range noted {
+		if chosen == "" && !slices.Contains(places, base) {
+			places = append(places, base)
 		}
 	}
-	return found
+	for _, base := range places {
+		running, err := askDevelopment(ctx, base)
+		known := func(a control.Application) bool { return a.DevelopmentBroker == running.DevelopmentBroker }
+		switch {
+		case err == nil && running.DevelopmentBroker != "" && !slices.ContainsFunc(found, known):
+			found = append(found, *running)
+		case errors.Is(err, context.DeadlineExceeded) && slices.Contains(noted, base):
+			silent = fmt.Errorf("the dev at %s does not say within %v which application it runs: continue or end it, or choose a cluster with --brokers",
+				base, developmentTimeout)
+		}
+	}
+	return found, silent
+}
+
+// askDevelopment asks an admin address for its application. The error is context.DeadlineExceeded if something listens there, and is silent.
+func askDevelopment(ctx context.Context, base string) (*control.Application, error) {
+	ctx, cancel := context.WithTimeout(ctx, developmentTimeout)
+	defer cancel()
+	unreachable := time.AfterFunc(developmentDialTimeout, cancel)
+	defer unreachable.Stop()
+	connected := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { unreachable.Stop() }}
+	running, err := client.New(client.Config{URL: base}).Application(httptrace.WithClientTrace(ctx, connected))
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return running, nil
 }

@@ -10,13 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// A dev on this machine has 300 ms to answer, so these tests run alone.
+// A dev on this machine has 300 ms to take a connection, so these tests run alone.
 
 func TestSendFindsTheRunningDevWhereTheEnvironmentSaysThatItIs(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
@@ -97,12 +98,40 @@ func TestSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 		p := &program{log: slog.New(slog.DiscardHandler)}
 		withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://"))(p)
 		forget := noteDevelopment(p, pair[1].URL)
-		m := atDevelopment(t.Context(), p, &module.Module{Application: module.Application{ID: "greeter"}})
+		m, err := atDevelopment(t.Context(), p, &module.Module{Application: module.Application{ID: "greeter"}})
 		forget()
-		if !slices.Equal(m.Brokers, []string{want}) {
-			t.Errorf("records go to %v, want %s", m.Brokers, want)
+		if err != nil || !slices.Equal(m.Brokers, []string{want}) {
+			t.Errorf("records go to %v, want %s: %v", m.Brokers, want, err)
 		}
 	}
+}
+
+// Records that are meant for a dev do not go to the cluster of the module because that dev is busy, or suspended.
+func TestSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
+	home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", "127.0.0.1:1")
+	p := &program{}
+	home(p)
+	topic := broker.Topic{Name: "names", Partitions: 1}
+	own, cluster := startBroker(t, topic), startBroker(t, topic)
+	path := writeModule(t, greeter, cluster)
+	quick := developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: own})
+	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		time.Sleep(2 * developmentDialTimeout)
+		quick.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer busy.Close()
+	defer noteDevelopment(p, busy.URL)()
+	out, _ := run(t, exitOK, []string{"send", "-m", path, "ada=hello"}, home)
+	has(t, out, "sent 1 record to topic names", own)
+
+	suspended := httptest.NewUnstartedServer(nil) // the system takes its connections
+	defer suspended.Close()
+	at := "http://" + suspended.Listener.Addr().String()
+	defer noteDevelopment(p, at)()
+	_, said := run(t, exitFailure, []string{"send", "-m", path, "ada=hello"}, home)
+	has(t, said, "the dev at "+at+" does not say within 5s", "--brokers")
+	out, _ = run(t, exitOK, []string{"send", "-m", path, "--brokers", cluster, "ada=hello"}, home)
+	has(t, out, "sent 1 record to topic names", cluster)
 }
 
 // developmentOf answers as the admin address of a "dev" does.
