@@ -29,6 +29,18 @@ func TestStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
 	}
 }
 
+// Such a worker may have missed a reload, and would take over with the old module.
+func TestStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
+	t.Parallel()
+	app := serveApplication(t, access.Config{})
+	spare := serveWorker(t, app.Join("spare"), access.Config{})
+	out, _ := app.run(exitOK, "status", "--check")
+	has(t, out, "not checked, because workers without partitions have no known admin address: spare\n")
+	if out, _ = run(t, exitOK, []string{"status", "--admin", spare}); strings.Contains(out, "not checked") {
+		t.Errorf("the spare worker itself says %q", out)
+	}
+}
+
 // One worker continues with an older module, which only its log said.
 func TestStatusTellsOfRefusedModuleFiles(t *testing.T) {
 	t.Parallel()
