@@ -112,7 +112,8 @@ def json_schema(registry: SchemaRegistryClient, version: int) -> Format:
         return json.dumps({"title": title, "type": "object", "properties": fields, "additionalProperties": False})
 
     def codec(schema: Schema) -> Codec:
-        return Codec(JSONSerializer(schema, registry, conf=BY_TOPIC), JSONDeserializer(schema, schema_registry_client=registry, conf=BY_TOPIC))
+        write = JSONSerializer(schema, registry, conf=BY_TOPIC)
+        return Codec(write, JSONDeserializer(schema, schema_registry_client=registry, conf=BY_TOPIC))
 
     address = reference(registry, "address.json", Schema(record("Address", city={"type": "string"}), "JSON"))
     order = record(
