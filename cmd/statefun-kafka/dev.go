@@ -102,7 +102,7 @@ func runDev(ctx context.Context, p *program, flags devFlags) error {
 	forget := func() {}
 	defer func() { forget() }()
 	flags.worker.admin.invite = func(console string) {
-		forget = noteDevelopment(p, console)
+		forget = noteDevelopment(p, m.Application.ID, console)
 		fmt.Fprintf(p.out, "See what happens in a browser: %s\n", console)
 	}
 	return flags.worker.run(ctx, p, &flags.module, worker.Config{

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"net/http/httptrace"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -22,14 +20,20 @@ import (
 )
 
 const (
-	// developmentDialTimeout is how long a "dev" is given to take a connection. Mostly there is none, and nothing listens.
-	developmentDialTimeout = 300 * time.Millisecond
-	// developmentTimeout is how long it is given to answer, on a machine that may be busy.
+	// probeTimeout is how long an address is given to answer where a "dev" might be. Mostly there is none, and nothing listens.
+	probeTimeout = 300 * time.Millisecond
+	// developmentTimeout is how long a "dev" that is known to run is given, on a machine that may be busy.
 	developmentTimeout = 5 * time.Second
 )
 
 // Each "dev" notes its admin address in a file, so that its user's other commands find it on whatever port it is. The file is the user's own:
-// commands send a token there.
+// commands send a token there. Its name is PID.APPLICATION.
+
+// A developmentNote is what such a file says.
+type developmentNote struct {
+	admin       string
+	application string // empty in the notes of older versions
+}
 
 // notesFolder has the files; empty: this user has no place for them, as in some containers.
 func notesFolder(lookupEnv func(string) (string, bool)) string {
@@ -42,12 +46,12 @@ func notesFolder(lookupEnv func(string) (string, bool)) string {
 }
 
 // noteDevelopment notes the admin address of this process until forget is called. Without the file only the default port is found.
-func noteDevelopment(p *program, admin string) (forget func()) {
+func noteDevelopment(p *program, application, admin string) (forget func()) {
 	folder := notesFolder(p.lookupEnv)
 	if folder == "" {
 		return func() {}
 	}
-	file := filepath.Join(folder, strconv.Itoa(os.Getpid()))
+	file := filepath.Join(folder, strconv.Itoa(os.Getpid())+"."+application)
 	err := os.MkdirAll(folder, 0o700)
 	if err == nil {
 		err = os.WriteFile(file, []byte(admin), 0o600)
@@ -58,8 +62,8 @@ func noteDevelopment(p *program, admin string) (forget func()) {
 	return func() { _ = os.Remove(file) } // one that is left leads nowhere, and is removed by who looks
 }
 
-// developments are the admin addresses of those that run.
-func developments(lookupEnv func(string) (string, bool)) (running []string) {
+// developments are the notes of those that run.
+func developments(lookupEnv func(string) (string, bool)) (running []developmentNote) {
 	folder := notesFolder(lookupEnv)
 	if folder == "" {
 		return nil
@@ -72,31 +76,38 @@ func developments(lookupEnv func(string) (string, bool)) (running []string) {
 			continue
 		}
 		u, err := url.Parse(string(text))
-		if err != nil || !listens(u.Host) {
+		if err == nil {
+			err = connect(u.Host, developmentTimeout)
+		}
+		if err != nil && !os.IsTimeout(err) {
 			_ = os.Remove(file) // it was killed
 			continue
 		}
-		running = append(running, string(text))
+		_, application, _ := strings.Cut(f.Name(), ".")
+		running = append(running, developmentNote{string(text), application})
 	}
 	return running
 }
 
-// listens reports whether a process on this machine takes connections at an address.
-func listens(address string) bool {
-	conn, err := net.DialTimeout("tcp", address, developmentDialTimeout)
-	if err != nil {
-		return false
+// connect tries whether a process on this machine takes connections at an address.
+func connect(address string, limit time.Duration) error {
+	conn, err := net.DialTimeout("tcp", address, limit)
+	if err == nil {
+		conn.Close()
 	}
-	conn.Close()
-	return true
+	return err
 }
 
 // localAdmin is the admin address of the worker on this machine: the usual one, or if nothing listens there that of the "dev" that runs.
 func localAdmin(usual string, lookupEnv func(string) (string, bool)) (string, error) {
-	if listens(usual) {
+	if connect(usual, probeTimeout) == nil {
 		return usual, nil
 	}
-	switch running := developments(lookupEnv); len(running) {
+	var running []string
+	for _, note := range developments(lookupEnv) {
+		running = append(running, note.admin)
+	}
+	switch len(running) {
 	case 0:
 		return usual, nil
 	case 1:
@@ -128,25 +139,21 @@ func (m *moduleFlags) inUse(ctx context.Context, p *program) (*module.Module, er
 // atDevelopment leads to the embedded broker and registry of a "dev" that runs the same application on this machine: who tries a module
 // out means that one, and not the cluster whose address stands in the module.
 func atDevelopment(ctx context.Context, p *program, m *module.Module) (*module.Module, error) {
-	found, err := runningDevelopments(ctx, p)
-	for _, running := range found { // the usual one first, if there are several
-		if running.ID == m.Application.ID {
-			p.useDevelopment(running)
-			m = kafka.WithoutSecurity(m)
-			m.Brokers = []string{running.DevelopmentBroker}
-			return atRegistry(m, running.DevelopmentRegistry), nil
-		}
+	found, err := runningDevelopments(ctx, p, m.Application.ID)
+	if err != nil || len(found) == 0 {
+		return m, err
 	}
-	return m, err
+	running := found[0] // the usual one, if there are several
+	p.useDevelopment(running)
+	m = kafka.WithoutSecurity(m)
+	m.Brokers = []string{running.DevelopmentBroker}
+	return atRegistry(m, running.DevelopmentRegistry), nil
 }
 
 // onlyDevelopment is the module of the one "dev" that runs on this machine, on its embedded broker. Among several, the id of the application
 // can choose.
 func onlyDevelopment(ctx context.Context, p *program, id string) (*module.Module, error) {
-	found, err := runningDevelopments(ctx, p)
-	if id != "" {
-		found = slices.DeleteFunc(found, func(a control.Application) bool { return a.ID != id })
-	}
+	found, err := runningDevelopments(ctx, p, id)
 	switch len(found) {
 	case 0:
 		return nil, err
@@ -183,46 +190,55 @@ func (p *program) useDevelopment(running control.Application) {
 	p.log.Info("using the broker of the running dev; another one is chosen with --brokers", "broker", running.DevelopmentBroker, "application", running.ID)
 }
 
-// runningDevelopments are the applications that run with "dev" on this machine, the one at the usual address first. If the environment names
-// an admin address, only the one there counts.
+// runningDevelopments are the applications with an id, or with any, that run with "dev" on this machine, the one at the usual address first.
+// If the environment names an admin address, only the one there counts.
 //
-// The error is of a "dev" that runs and does not answer. It may be the one that is meant, whose records must not go to the module's cluster.
-func runningDevelopments(ctx context.Context, p *program) (found []control.Application, silent error) {
+// It fails if one that may be meant runs and is silent: its records must not go to the cluster of the module, or to another "dev".
+func runningDevelopments(ctx context.Context, p *program, id string) (found []control.Application, err error) {
 	var places []string
 	chosen, _ := p.lookupEnv(variable("admin"))
 	if base, err := (&adminFlags{url: chosen}).base(p.lookupEnv); err == nil {
 		places = append(places, base)
 	}
-	noted := developments(p.lookupEnv)
-	for _, base := range noted {
-		if chosen == "" && !slices.Contains(places, base) {
-			places = append(places, base)
+	noted := map[string]bool{}
+	for _, note := range developments(p.lookupEnv) {
+		if id != "" && note.application != "" && note.application != id {
+			continue
+		}
+		noted[note.admin] = true
+		if chosen == "" && !slices.Contains(places, note.admin) {
+			places = append(places, note.admin)
 		}
 	}
 	for _, base := range places {
-		running, err := askDevelopment(ctx, base)
+		running, err := askDevelopment(ctx, p, base, noted[base] || noted[strings.Replace(base, "//localhost:", "//127.0.0.1:", 1)])
+		if err != nil {
+			return nil, err
+		}
 		known := func(a control.Application) bool { return a.DevelopmentBroker == running.DevelopmentBroker }
-		switch {
-		case err == nil && running.DevelopmentBroker != "" && !slices.ContainsFunc(found, known):
-			found = append(found, *running)
-		case errors.Is(err, context.DeadlineExceeded) && slices.Contains(noted, base):
-			silent = fmt.Errorf("the dev at %s does not say within %v which application it runs: continue or end it, or choose a cluster with --brokers",
-				base, developmentTimeout)
+		if running.DevelopmentBroker != "" && (id == "" || running.ID == id) && !slices.ContainsFunc(found, known) {
+			found = append(found, running)
 		}
 	}
-	return found, silent
+	return found, nil
 }
 
-// askDevelopment asks an admin address for its application. The error is context.DeadlineExceeded if something listens there, and is silent.
-func askDevelopment(ctx context.Context, base string) (*control.Application, error) {
-	ctx, cancel := context.WithTimeout(ctx, developmentTimeout)
-	defer cancel()
-	unreachable := time.AfterFunc(developmentDialTimeout, cancel)
-	defer unreachable.Stop()
-	connected := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { unreachable.Stop() }}
-	running, err := client.New(client.Config{URL: base}).Application(httptrace.WithClientTrace(ctx, connected))
-	if err != nil {
-		return nil, cmp.Or(ctx.Err(), err)
+// askDevelopment gives the application at an admin address, or the zero value. noted says that a "dev" has left a note with that address.
+func askDevelopment(ctx context.Context, p *program, base string, noted bool) (control.Application, error) {
+	limit := probeTimeout
+	if noted {
+		limit = developmentTimeout
 	}
-	return running, nil
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	running, err := client.New(client.Config{URL: base}).Application(ctx)
+	switch {
+	case err == nil:
+		return *running, nil
+	case noted && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return control.Application{}, fmt.Errorf("the dev at %s does not answer within %v: continue or end it, or choose a cluster with --brokers", base, limit)
+	case noted: // it wants a token, or it was killed and another program has its port
+		p.log.Warn("a dev may run and is not used; its broker is chosen with --brokers", "admin", base, "error", err)
+	}
+	return control.Application{}, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// A dev on this machine has 300 ms to take a connection, so these tests run alone.
+// A dev without a note has 300 ms to answer, so these tests run alone.
 
 func TestSendFindsTheRunningDevWhereTheEnvironmentSaysThatItIs(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
@@ -84,7 +84,7 @@ func TestHealthIsNotThatOfADev(t *testing.T) {
 	dev := httptest.NewServer(http.NotFoundHandler())
 	defer dev.Close()
 	p := &program{lookupEnv: lookup}
-	defer noteDevelopment(p, dev.URL)()
+	defer noteDevelopment(p, "greeter", dev.URL)()
 	if found, err := (&adminFlags{noDev: true}).base(lookup); err != nil || found != "http://"+defaultAdmin {
 		t.Errorf("health asks %s, %v", found, err)
 	}
@@ -97,7 +97,7 @@ func TestSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 	for want, pair := range map[string][2]*httptest.Server{"one:1": {one, two}, "two:1": {two, one}} {
 		p := &program{log: slog.New(slog.DiscardHandler)}
 		withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://"))(p)
-		forget := noteDevelopment(p, pair[1].URL)
+		forget := noteDevelopment(p, "greeter", pair[1].URL)
 		m, err := atDevelopment(t.Context(), p, &module.Module{Application: module.Application{ID: "greeter"}})
 		forget()
 		if err != nil || !slices.Equal(m.Brokers, []string{want}) {
@@ -106,32 +106,54 @@ func TestSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 	}
 }
 
-// Records that are meant for a dev do not go to the cluster of the module because that dev is busy, or suspended.
+// Records that are meant for a dev do not go elsewhere because that dev is busy, or suspended.
 func TestSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
-	home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", "127.0.0.1:1")
-	p := &program{}
-	home(p)
+	t.Parallel()
 	topic := broker.Topic{Name: "names", Partitions: 1}
 	own, cluster := startBroker(t, topic), startBroker(t, topic)
 	path := writeModule(t, greeter, cluster)
 	quick := developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: own})
 	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		time.Sleep(2 * developmentDialTimeout)
+		time.Sleep(2 * probeTimeout)
 		quick.Config.Handler.ServeHTTP(w, r)
 	}))
-	defer busy.Close()
-	defer noteDevelopment(p, busy.URL)()
-	out, _ := run(t, exitOK, []string{"send", "-m", path, "ada=hello"}, home)
-	has(t, out, "sent 1 record to topic names", own)
+	t.Cleanup(busy.Close)
+	stranger := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(stranger.Close)
+	never := httptest.NewUnstartedServer(nil) // the system takes its connections
+	t.Cleanup(never.Close)
+	suspended := "http://" + never.Listener.Addr().String()
+	silent := "the dev at " + suspended + " does not answer within 5s"
 
-	suspended := httptest.NewUnstartedServer(nil) // the system takes its connections
-	defer suspended.Close()
-	at := "http://" + suspended.Listener.Addr().String()
-	defer noteDevelopment(p, at)()
-	_, said := run(t, exitFailure, []string{"send", "-m", path, "ada=hello"}, home)
-	has(t, said, "the dev at "+at+" does not say within 5s", "--brokers")
-	out, _ = run(t, exitOK, []string{"send", "-m", path, "--brokers", cluster, "ada=hello"}, home)
-	has(t, out, "sent 1 record to topic names", cluster)
+	for name, c := range map[string]struct {
+		notes map[string]string // by application
+		admin string
+		flags []string
+		code  int
+		says  string
+	}{
+		"busy":                     {notes: map[string]string{"greeter": busy.URL}, flags: []string{"-m", path}, says: own},
+		"suspended":                {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
+		"of an older version":      {notes: map[string]string{"": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
+		"one of two":               {notes: map[string]string{"greeter": quick.URL, "shop": suspended}, code: exitFailure, says: silent},
+		"of another application":   {notes: map[string]string{"shop": suspended}, flags: []string{"-m", path}, says: cluster},
+		"with a cluster chosen":    {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path, "--brokers", cluster}, says: cluster},
+		"whose port has a new use": {notes: map[string]string{"greeter": stranger.URL}, flags: []string{"-m", path}, says: "a dev may run and is not used"},
+		"by the name localhost": {notes: map[string]string{"greeter": busy.URL}, admin: strings.Replace(busy.URL, "127.0.0.1", "localhost", 1),
+			flags: []string{"-m", path}, says: own},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", "127.0.0.1:1", "STATEFUN_ADMIN", c.admin)
+			p := &program{}
+			home(p)
+			for application, admin := range c.notes {
+				noteDevelopment(p, application, admin)
+			}
+			out, said := run(t, c.code, append([]string{"send", "ada=hello"}, c.flags...), home)
+			has(t, out+said, c.says)
+		})
+	}
 }
 
 // developmentOf answers as the admin address of a "dev" does.
@@ -170,7 +192,7 @@ spec: {functions: example/*, urlPathTemplate: "http://127.0.0.1:8000/"}
 	}
 
 	two := developmentOf(t, control.Application{ID: "other", DevelopmentBroker: "two:1", Module: text})
-	defer noteDevelopment(p, two.URL)()
+	defer noteDevelopment(p, "other", two.URL)()
 	if _, err := (&sendFlags{}).target(t.Context(), p); err == nil || !strings.Contains(err.Error(), "one:1 (example), two:1 (other)") {
 		t.Errorf("of two: %v", err)
 	}

@@ -51,7 +51,7 @@ then keys have a schema if their subject exists. No schema is registered.
 
 The records go to the brokers of --brokers. Without it they go to the "dev" that runs the module on this machine, if there is
 one, else to the brokers in the module. Without --module too, they go to the only "dev" on this machine. The output names the
-brokers. If a "dev" does not answer within 5 s, and may be the one that is meant, nothing is sent.
+brokers. If a "dev" that may be meant does not answer within 5 s, nothing is sent.
 
 The lines of "tail --output json" can be sent as they are.`,
 		Example: `  statefun-kafka send ada=hello     # to the dev that runs
