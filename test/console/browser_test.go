@@ -27,7 +27,8 @@ const patience = 20 * time.Second
 
 // shared is the browser of all tests. Each has a window of its own in it, with its own cookies.
 var shared = sync.OnceValues(func() (context.Context, error) {
-	options := chromedp.DefaultExecAllocatorOptions[:]
+	// Without the flag Chromium drops clicks and keys until it has drawn a page, which can be after the page has loaded.
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.Flag("allow-pre-commit-input", true))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not start as root with it
 	}

@@ -79,8 +79,9 @@ func TestAHundredThousandFailingAddressesMakeNoLargePage(t *testing.T) {
 	for path, shown := range map[string]string{"/": "100,000", "/function?name=shop%2Fcart": "100,000", "/addresses?function=shop%2Fcart&status=failing": "customer-000049"} {
 		b.visit(path)
 		b.shows(shown)
-		// With all that it loads, and without compression.
-		const size = `[...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')].reduce((sum, e) => sum + e.decodedBodySize, 0)`
+		// With all that it loads, and without compression. The refreshes that have come since are no part of it.
+		const size = `[...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')]
+			.filter(e => e.initiatorType !== 'fetch').reduce((sum, e) => sum + e.decodedBodySize, 0)`
 		if n := ask(b, chromedp.Evaluate[int](size)); n == 0 || n > 150_000 {
 			t.Errorf("%s has %d bytes", path, n)
 		}
