@@ -1,8 +1,10 @@
 """The command, as a user starts it. A script plays the runtime."""
 
 import asyncio
+import contextlib
 import http.client
 import os
+import random
 import re
 import signal
 import socket
@@ -97,8 +99,11 @@ def ask(url):
 
 
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
+    """A port that stays free while a command starts: below those that the system hands out, and those of realkafka.FreePort."""
+    while True:
+        port = random.randrange(10_000, 20_000)
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
 
 
 def test_the_module_has_the_topics_of_the_functions(folder):
