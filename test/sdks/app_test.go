@@ -1,6 +1,7 @@
 package sdks
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -63,10 +64,7 @@ func (a *app) stop() {
 func module(c *cluster, id string, functions []*function) string {
 	var text strings.Builder
 	for _, f := range functions {
-		attempts := 7 // pauses of a quarter of a second together
-		if f.sdk.Restarts {
-			attempts = 9 // of a second: a process must come back in it
-		}
+		const attempts = 7 // pauses of a quarter of a second together
 		fmt.Fprintf(&text, `kind: io.statefun.endpoints.v2/http
 spec:
   functions: %[1]s/*
@@ -74,7 +72,7 @@ spec:
   maxAttempts: %[3]d
   onFailure: dead-letter
 ---
-`, f.sdk.Name, f.port, attempts)
+`, f.sdk.Name, cmp.Or(f.front, f.port), attempts)
 	}
 	fmt.Fprintf(&text, `kind: io.statefun.kafka.v1/ingress
 spec:

@@ -20,6 +20,7 @@ type function struct {
 	sdk     SDK
 	program program
 	port    string
+	front   string // the port for the worker, if that is another one
 	marks   string // folder for the command fail
 
 	mu         sync.Mutex
@@ -103,6 +104,9 @@ func fleet(t *testing.T, sdks []SDK, programs map[string]program) map[string]*fu
 			t.Fatal(err)
 		}
 		t.Cleanup(f.retire)
+		if sdk.Restarts {
+			f.front = front(t, f.port)
+		}
 		functions[sdk.Name] = f
 	}
 	return functions
