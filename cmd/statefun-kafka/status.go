@@ -66,7 +66,7 @@ func (s *session) printStatus(o *adminapi.Status) error {
 	fmt.Fprintf(s.out, "application %s, %s on %s: %s\n", shellWord(o.Application), count(int(o.Partitions), "partition"), count(len(names), "worker"),
 		strings.Join(names, " "))
 	if len(unasked) > 0 {
-		fmt.Fprintf(s.out, "not checked, because workers without partitions have no known admin address: %s\n", strings.Join(unasked, " "))
+		fmt.Fprintf(s.out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))
 	}
 	fmt.Fprintln(s.out, backlogText(&o.Backlog))
 	return nil

@@ -35,7 +35,7 @@ func TestStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	spare := serveWorker(t, app.Join("spare"), access.Config{})
 	out, _ := app.run(exitOK, "status", "--check")
-	has(t, out, "not checked, because workers without partitions have no known admin address: spare\n")
+	has(t, out, "without partitions, and not checked from here (ask each with --admin): spare\n")
 	if out, _ = run(t, exitOK, []string{"status", "--admin", spare}); strings.Contains(out, "not checked") {
 		t.Errorf("the spare worker itself says %q", out)
 	}
