@@ -49,9 +49,9 @@ If the topic has the format registry, give JSON: it is written with the latest s
 and the key with that of TOPIC-key. The same holds for an egress topic that has such a subject. Without a module, give --registry:
 then keys have a schema if their subject exists. No schema is registered.
 
-The records go to the brokers of --brokers. Without it they go to the "dev" that runs the module on this machine, if there is
-one, else to the brokers in the module. Without --module too, they go to the only "dev" on this machine. The output names the
-brokers. If a "dev" that may be meant does not answer within 5 s, nothing is sent.
+The records go to the brokers of --brokers. Without it they go to the "dev" on this machine that has the same application id
+as the module, if there is one, else to the brokers in the module. Without --module too, they go to the only "dev" on this
+machine. The output names the brokers. If a "dev" that may be meant does not answer within 5 s, nothing is sent.
 
 The lines of "tail --output json" can be sent as they are.`,
 		Example: `  statefun-kafka send ada=hello     # to the dev that runs

@@ -123,7 +123,7 @@ func TestTailPrintsOnlyWhatComesAfterItsStart(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2})
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "before=1"})
 	c := start(t, []string{"tail", "-b", addr, "-t", "names"})
-	c.err.await(t, "reading")
+	c.err.await(t, "reading.*brokers.*"+addr)
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "after=2"})
 	c.out.await(t, "after=2")
 	c.stop()

@@ -110,7 +110,7 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	if asJSON {
 		print = printJSON(p.out, from.valueType)
 	}
-	t := &tailer{cl: cl, topic: from.topic, max: flags.max, wait: wait, print: func(r *kgo.Record) error { return print(decoder.show(r)) }}
+	t := &tailer{cl: cl, brokers: from.brokers, topic: from.topic, max: flags.max, wait: wait, print: func(r *kgo.Record) error { return print(decoder.show(r)) }}
 	err = t.run(bounded, p, flags.fromStart)
 	switch {
 	case ctx.Err() != nil:
@@ -175,10 +175,11 @@ func namedTopics(m *module.Module) []string {
 
 // tailer reads one topic and prints what it reads.
 type tailer struct {
-	cl    *kgo.Client
-	topic string
-	max   int // 0: no end
-	count int
+	cl      *kgo.Client
+	brokers []string
+	topic   string
+	max     int // 0: no end
+	count   int
 	// missing is set while the topic does not exist.
 	missing bool
 	// fault is why the topic cannot be read yet, if it exists.
@@ -201,7 +202,7 @@ func (t *tailer) run(ctx context.Context, p *program, fromStart bool) error {
 	}
 	t.began = true
 	t.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: offsets})
-	p.log.Info("reading", "topic", t.topic, "partitions", len(offsets), "from_start", fromStart)
+	p.log.Info("reading", "topic", t.topic, "partitions", len(offsets), "from_start", fromStart, "brokers", strings.Join(t.brokers, ","))
 	for {
 		fetches := t.cl.PollFetches(ctx)
 		if ctx.Err() != nil {
