@@ -44,6 +44,7 @@ func (w *runningWorker) answered(a *calls.Answer) {
 	w.metrics.answered(a)
 	if !w.partitions.runs(c.Task) || !c.Task.Current(c.Call) || w.end.stopping() {
 		w.dispatcher.Idle(c.Endpoint(), c.Queue)
+		w.forgetLateFailure(c)
 		traceFailed(a, errDropped, w.now)
 		return
 	}

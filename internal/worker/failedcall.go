@@ -109,6 +109,17 @@ func (w *Worker) attemptFailed(a protocol.Address, err *invoker.Error, next time
 	w.book.Failed(a, router.Partition(a.ID, w.running.Load().plan.Partitions), attempt(err, time.Now(), next))
 }
 
+// forgetLateFailure follows a call that was dropped. It may have reported a failed attempt after another call, or an operator, had ended its
+// messages, or after its partition had left. Then nothing else would take the address out of the book.
+func (w *runningWorker) forgetLateFailure(c *dispatch.Call) {
+	if _, failing := w.book.Of(c.Target); !failing {
+		return
+	}
+	if p := w.partitions[c.Task.Partition]; p == nil || p.task == nil || p.task.Standing(c.Target).Messages == 0 {
+		w.book.Ended(c.Target)
+	}
+}
+
 // attempt is a failed call as the book of failing addresses has it.
 func attempt(err error, now, next time.Time) failures.Attempt {
 	a := failures.Attempt{At: now, Kind: reason(err), Error: err.Error(), Next: next}

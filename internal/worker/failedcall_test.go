@@ -1,0 +1,55 @@
+package worker
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+)
+
+// An operator repairs a state while an attempt that failed over it is not yet reported: the inquiry after it is under way. The message
+// is done before the report comes.
+func TestAFailureThatIsReportedAfterTheRepairLeavesNoAddressFailing(t *testing.T) {
+	t.Parallel()
+	var failed, inquired atomic.Bool
+	held := make(chan struct{})
+	function := newRelease(t, "v", func(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+		if string(call.states["count"]) == "13" {
+			failed.Store(true)
+			http.Error(out, "an unlucky number", http.StatusInternalServerError)
+			return true
+		}
+		if failed.Load() && !inquired.Swap(true) {
+			<-held
+		}
+		return false
+	})
+	release := sync.OnceFunc(func() { close(held) })
+	defer release()
+	l := newLab(t, setting{module: replaced("http://localhost:1/", function.URL), change: func(c *Config) { c.Functions = nil }}, nil)
+	l.up()
+	l.put("in", 0, "K", "a")
+	l.expect("K", "1:a@v")
+	l.operator("K", control.Change{Action: control.ActionSetState, State: "count", Value: []byte("13")})
+	l.put("in", 0, "K", "b")
+	l.until("the function is asked why it fails", inquired.Load)
+	l.operator("K", control.Change{Action: control.ActionDeleteState, State: "count", Abandon: true})
+	l.expect("K", "1:a@v", "1:b@v")
+
+	release()
+	l.until("the abandoned call has ended", func() bool {
+		ended := true
+		l.loop(func(w *runningWorker) {
+			for range w.dispatcher.Calls() {
+				ended = false
+			}
+		})
+		return ended
+	})
+	functions, err := l.worker.Control().Functions(t.Context())
+	if err != nil || len(functions) != 1 || functions[0].FailingAddresses != 0 {
+		t.Errorf("%+v, %v", functions, err)
+	}
+}
