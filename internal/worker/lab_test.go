@@ -206,7 +206,7 @@ func (l *lab) start() {
 	l.t.Helper()
 	l.network, l.wake, l.metrics = &network{}, func() {}, prometheus.NewRegistry()
 	c := l.config("/state")
-	c.Functions, c.FileSystem, c.Registerer = l.invoke, l.disk, l.metrics
+	c.Functions, c.FileSystem, c.Registerer = l.invoke, crashable{l.disk}, l.metrics
 	c.SessionTimeout, c.TransactionTimeout = 4*time.Second, 4*time.Second
 	c.Logger = slog.New(slog.NewTextHandler(l.said, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	c.ClientOptions = []kgo.Opt{
@@ -266,7 +266,7 @@ func (l *lab) kill() {
 
 // crashed is the disk as a process leaves it that ends now: what the operating system had, and no lock.
 func (l *lab) crashed() *vfs.MemFS {
-	return l.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+	return crashable{l.disk}.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
 // dead notes that the process has ended by itself.

@@ -47,7 +47,7 @@ func (p *process) start() {
 		p.network.away = s.far.isAway
 	}
 	c := s.config("/state")
-	c.WorkerID, c.Functions, c.FileSystem = p.name, s.function, p.disk
+	c.WorkerID, c.Functions, c.FileSystem = p.name, s.function, crashable{p.disk}
 	c.SessionTimeout, c.TransactionTimeout = simSession, simTransaction
 	c.Logger = slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("process", p.name)
 	c.ClientOptions = []kgo.Opt{
@@ -115,7 +115,7 @@ func (p *process) kill() {
 	p.network.cut()
 	s.board.unplug(p.name, true)
 	p.wake()
-	clone := p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: s.rng.IntN(101), RNG: rand.New(rand.NewPCG(s.rng.Uint64(), 1))})
+	clone := crashable{p.disk}.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: s.rng.IntN(101), RNG: rand.New(rand.NewPCG(s.rng.Uint64(), 1))})
 	post(p.worker, func(w *runningWorker) { w.end.fail(errKilled) })
 	p.cancel()
 	<-p.ended
@@ -127,7 +127,7 @@ func (p *process) kill() {
 	case 1:
 		if p.old != nil {
 			s.count("disk put back from an older copy")
-			clone = p.old.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+			clone = crashable{p.old}.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 		}
 	case 2:
 		p.old = clone
@@ -159,7 +159,7 @@ func (s *sim) supervise() {
 				s.t.Fatalf("%s ended by itself: %v", p.name, err)
 			}
 			s.count("refused as a copy and started again")
-			p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+			p.disk = crashable{p.disk}.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 			p.closeAppends()
 			p.start()
 		default:
