@@ -140,7 +140,7 @@ func (m *moduleFlags) inUse(ctx context.Context, p *program) (*module.Module, er
 // out means that one, and not the cluster whose address stands in the module.
 func atDevelopment(ctx context.Context, p *program, m *module.Module) (*module.Module, error) {
 	found, err := runningDevelopments(ctx, p, m.Application.ID)
-	if err != nil || len(found) == 0 {
+	if len(found) == 0 {
 		return m, err
 	}
 	running := found[0] // the usual one, if there are several
@@ -154,9 +154,12 @@ func atDevelopment(ctx context.Context, p *program, m *module.Module) (*module.M
 // can choose.
 func onlyDevelopment(ctx context.Context, p *program, id string) (*module.Module, error) {
 	found, err := runningDevelopments(ctx, p, id)
+	if err != nil {
+		return nil, err
+	}
 	switch len(found) {
 	case 0:
-		return nil, err
+		return nil, nil
 	case 1:
 		p.useDevelopment(found[0])
 		return moduleOf(found[0])
@@ -193,7 +196,7 @@ func (p *program) useDevelopment(running control.Application) {
 // runningDevelopments are the applications with an id, or with any, that run with "dev" on this machine, the one at the usual address first.
 // If the environment names an admin address, only the one there counts.
 //
-// It fails if one that may be meant runs and is silent: its records must not go to the cluster of the module, or to another "dev".
+// It stops with an error, and those found before, at one that runs and is silent: records that are meant for it must not go elsewhere.
 func runningDevelopments(ctx context.Context, p *program, id string) (found []control.Application, err error) {
 	var places []string
 	chosen, _ := p.lookupEnv(variable("admin"))
@@ -213,7 +216,7 @@ func runningDevelopments(ctx context.Context, p *program, id string) (found []co
 	for _, base := range places {
 		running, err := askDevelopment(ctx, p, base, noted[base] || noted[strings.Replace(base, "//localhost:", "//127.0.0.1:", 1)])
 		if err != nil {
-			return nil, err
+			return found, err
 		}
 		known := func(a control.Application) bool { return a.DevelopmentBroker == running.DevelopmentBroker }
 		if running.DevelopmentBroker != "" && (id == "" || running.ID == id) && !slices.ContainsFunc(found, known) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"net/http"
@@ -128,23 +129,25 @@ func TestSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 	for name, c := range map[string]struct {
 		notes map[string]string // by application
 		admin string
+		usual string
 		flags []string
 		code  int
 		says  string
 	}{
-		"busy":                     {notes: map[string]string{"greeter": busy.URL}, flags: []string{"-m", path}, says: own},
-		"suspended":                {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
-		"of an older version":      {notes: map[string]string{"": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
-		"one of two":               {notes: map[string]string{"greeter": quick.URL, "shop": suspended}, code: exitFailure, says: silent},
-		"of another application":   {notes: map[string]string{"shop": suspended}, flags: []string{"-m", path}, says: cluster},
-		"with a cluster chosen":    {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path, "--brokers", cluster}, says: cluster},
-		"whose port has a new use": {notes: map[string]string{"greeter": stranger.URL}, flags: []string{"-m", path}, says: "a dev may run and is not used"},
+		"busy":                         {notes: map[string]string{"greeter": busy.URL}, flags: []string{"-m", path}, says: own},
+		"suspended":                    {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
+		"of an older version":          {notes: map[string]string{"": suspended}, flags: []string{"-m", path}, code: exitFailure, says: silent},
+		"one of two":                   {notes: map[string]string{"greeter": quick.URL, "shop": suspended}, code: exitFailure, says: silent},
+		"of another application":       {notes: map[string]string{"shop": suspended}, flags: []string{"-m", path}, says: cluster},
+		"with a cluster chosen":        {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path, "--brokers", cluster}, says: cluster},
+		"whose port has a new use":     {notes: map[string]string{"greeter": stranger.URL}, flags: []string{"-m", path}, says: "a dev may run and is not used"},
+		"after the one that is chosen": {notes: map[string]string{"": suspended, "greeter": quick.URL}, usual: quick.URL, flags: []string{"-m", path}, says: own},
 		"by the name localhost": {notes: map[string]string{"greeter": busy.URL}, admin: strings.Replace(busy.URL, "127.0.0.1", "localhost", 1),
 			flags: []string{"-m", path}, says: own},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", "127.0.0.1:1", "STATEFUN_ADMIN", c.admin)
+			home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", cmp.Or(strings.TrimPrefix(c.usual, "http://"), "127.0.0.1:1"), "STATEFUN_ADMIN", c.admin)
 			p := &program{}
 			home(p)
 			for application, admin := range c.notes {
