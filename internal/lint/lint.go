@@ -52,6 +52,7 @@ var rules = []rule{
 	{"wrapped-errors", wrappedErrors},
 	{"logging", logging},
 	{"leftovers", leftovers},
+	{"real-time", realTime},
 }
 
 // Rules lists the names of all rules.

@@ -103,7 +103,24 @@ var breaches = []breach{
 	{"work left for later", "docs/a.md", "TO" + "DO: write\n", "leftovers", "file an issue"},
 	{"a path of one machine", "docs/a.md", "see /ro" + "ot/x\n", "leftovers", "one person's machine"},
 	{"an address with the same words", "docs/a.md", "see https://example.org/work/x\n", "", ""},
+	{"a bound on a duration", "router/a_test.go", timed("if took := time.Since(began); took > short { t.Error(took) }"), "real-time", "upper bound"},
+	{"a deadline", "router/a_test.go", timed("if time.Now().After(began) { t.Fatal() }"), "real-time", "upper bound"},
+	{"a short wait", "router/a_test.go", timed("select { case <-time.After(short): t.Fatal() }"), "real-time", "a wait of less"},
+	{"a short context", "router/a_test.go", timed("context.WithTimeout(nil, short)"), "real-time", "a time-out of less"},
+	{"a wait of a minute, a lower bound, and a context that is meant to end", "router/a_test.go",
+		timed("select { case <-time.After(12 * short): t.Fatal() }; if time.Since(began) < short { t.Fatal() }; context.WithTimeout(nil, time.Millisecond)"), "", ""},
+	{"a bound on the virtual clock", "router/a_test.go", timed("synctest.Test(t, testA)") + bounded, "", ""},
+	{"a bound that a test on the real clock shares", "router/a_test.go",
+		timed("synctest.Test(t, testA)") + bounded + "func TestB(t *testing.T) { testA(t) }\n", "real-time", "upper bound"},
 }
+
+// timed is a file with one test.
+func timed(body string) string {
+	return "// Package router is.\npackage router\nimport (\n\"context\"\n\"testing/synctest\"\n\"time\"\n)\nconst short = 5 * time.Second\n" +
+		"func TestA(t *testing.T) { " + body + " }\n"
+}
+
+const bounded = "func testA(t *testing.T) { if time.Since(began) > short { t.Fatal() } }\n"
 
 func TestEachRuleFindsItsBreach(t *testing.T) {
 	for _, b := range breaches {
