@@ -234,7 +234,7 @@ func TestAnImportGoesOnWhenAWorkerDies(t *testing.T) {
 	folder := t.TempDir()
 	other := process.Run(t, folder, "other", exec.Command(d.program, "run", "--module", d.module, "--brokers", d.addr, "--log-format", "json",
 		"--worker-id", "other", "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(folder, "state")))
-	if other.Await(t.Context(), time.Minute, "partitions run") == "" {
+	if other.Await(t.Context(), "partitions run") == "" {
 		t.Fatal("the other worker did not start")
 	}
 	d.await([]string{"workers", "--output", "json"}, `"other"`, `"admin"`)

@@ -35,7 +35,7 @@ func startMeasured(cmd *exec.Cmd, log string) (*measured, error) {
 // stop ends the group: by SIGTERM first, so that a system may leave in order, then by force.
 func (m *measured) stop() {
 	_ = syscall.Kill(-m.PID(), syscall.SIGTERM)
-	m.AwaitEnd(stopGrace)
+	m.EndsWithin(stopGrace)
 	_ = syscall.Kill(-m.PID(), syscall.SIGKILL)
 	<-m.Done()
 }

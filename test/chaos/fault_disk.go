@@ -74,15 +74,15 @@ func diskFull(h *hazard) {
 // has to name the disk.
 func (h *hazard) endFull(s *slot) {
 	w := s.worker
-	byItself := w.AwaitEnd(fullFor)
+	byItself := w.EndsWithin(fullFor)
 	if !byItself {
 		w.signal(syscall.SIGTERM)
-		if !w.AwaitEnd(stopLimit) {
+		if !w.AwaitEnd() {
 			if !h.run.cluster.disturbed(time.Now().Add(-stopLimit - sessionTimeout)) {
 				h.run.violate("stop", "%s did not stop within %v on a full disk; its log is %s", s.name, stopLimit, w.Log)
 			}
 			w.signal(syscall.SIGQUIT)
-			w.AwaitEnd(5 * time.Second)
+			w.AwaitEnd()
 		}
 	}
 	w.kill()

@@ -190,10 +190,10 @@ func (f *fleet) stop(s *slot) {
 		return
 	}
 	w := s.worker
-	w.Await(context.Background(), startLimit, `"admin":`) // a process that has hardly begun ends by any signal
+	w.Await(context.Background(), `"admin":`) // a process that has hardly begun ends by any signal
 	began := time.Now()
 	w.told.Store(true)
-	err := w.Stop(stopLimit)
+	err := w.Stop()
 	if err != nil && !f.run.cluster.disturbed(began.Add(-sessionTimeout)) { // without a broker it may leave things behind
 		f.run.violate("stop", "%v", err)
 	}
@@ -201,7 +201,7 @@ func (f *fleet) stop(s *slot) {
 
 // awaitReady waits until the worker of a slot is ready, for as long as it lives.
 func (f *fleet) awaitReady(ctx context.Context, s *slot) bool {
-	return s.running() && s.worker.AwaitReady(ctx, readyLimit) == nil
+	return s.running() && s.worker.AwaitReady(ctx) == nil
 }
 
 // take picks a slot with a running worker that no other fault has, and holds it; nil when there is none for a while.

@@ -201,7 +201,7 @@ func (r *run) dumpWorkers() {
 		if s.running() {
 			s.worker.told.Store(true)
 			s.worker.signal(syscall.SIGQUIT)
-			s.worker.AwaitEnd(5 * time.Second)
+			s.worker.AwaitEnd()
 			r.note("the goroutines of %s are in %s", s.name, s.worker.Log)
 		}
 		r.fleet.retire(s)

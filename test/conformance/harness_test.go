@@ -78,7 +78,7 @@ func (b *bench) startBroker(kind string) error {
 		return err
 	}
 	b.end = broker.Kill
-	b.address, err = broker.AwaitAttribute(context.Background(), patience, "broker")
+	b.address, err = broker.AwaitAttribute(context.Background(), "broker")
 	return err
 }
 

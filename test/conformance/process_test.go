@@ -25,7 +25,7 @@ func launch(folder, path string, args ...string) (*child, error) {
 
 // logged waits for the last group of a pattern in a line of the log.
 func (p *child) logged(pattern string) (string, error) {
-	match := p.AwaitMatch(context.Background(), patience, regexp.MustCompile(pattern))
+	match := p.AwaitMatch(context.Background(), regexp.MustCompile(pattern))
 	switch {
 	case match != nil:
 		return match[len(match)-1], nil

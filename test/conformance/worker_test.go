@@ -45,7 +45,7 @@ func (w *worker) start() error {
 	if err := w.begin(); err != nil {
 		return err
 	}
-	return w.AwaitReady(context.Background(), patience)
+	return w.AwaitReady(context.Background())
 }
 
 // validate runs the command of that name on a module and returns its exit code and what it printed.

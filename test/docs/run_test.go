@@ -104,7 +104,7 @@ func (r *reader) do(c *command) {
 		r.await(p, c, func() bool { return says("=") && strings.HasSuffix(r.printed, "\n") })
 		r.must(p.Signal(syscall.SIGINT))
 	}
-	if !p.AwaitEnd(patience) {
+	if !p.AwaitEnd() {
 		p.Kill()
 		r.t.Fatalf("%s:%d: %s does not end:\n%s", c.page, c.line, c, p.Tail(20))
 	}
@@ -193,7 +193,7 @@ func (r *reader) stopLast() {
 	if err := syscall.Kill(-p.PID(), syscall.SIGINT); err != nil && !p.Ended() { // go run has a child
 		r.t.Errorf("stop %s: %v", p.Name, err)
 	}
-	if !p.AwaitEnd(patience) {
+	if !p.AwaitEnd() {
 		r.t.Errorf("%s does not stop:\n%s", p.Name, p.Tail(20))
 		p.Kill()
 	}

@@ -139,7 +139,7 @@ func (c *cluster) startEmbedded(program, addr string) (err error) {
 	if c.own, err = process.Start("broker", process.LogFile(shared.folder, "broker"), exec.Command(program, args...)); err != nil {
 		return err
 	}
-	c.listen, err = c.own.AwaitAttribute(context.Background(), 15*time.Second, "broker")
+	c.listen, err = c.own.AwaitAttribute(context.Background(), "broker")
 	return err
 }
 
@@ -175,7 +175,7 @@ func (c *cluster) end(t *testing.T, signal syscall.Signal) {
 	var err error
 	switch {
 	case c.real == nil:
-		if err = c.own.Signal(signal); err == nil && !c.own.AwaitEnd(stopLimit) {
+		if err = c.own.Signal(signal); err == nil && !c.own.AwaitEnd() {
 			err = fmt.Errorf("the broker still runs after %v", stopLimit)
 		}
 	case signal == syscall.SIGKILL:

@@ -31,7 +31,7 @@ func (c *child) signal(sig syscall.Signal) { _ = c.Signal(sig) }
 // exit waits for the process to end by itself and returns its exit code.
 func (c *child) exit(t *testing.T, limit time.Duration) int {
 	t.Helper()
-	if !c.AwaitEnd(limit) {
+	if !c.AwaitEnd() {
 		t.Fatalf("%s still runs after %v", c.Name, limit)
 	}
 	return c.Code()
@@ -40,7 +40,7 @@ func (c *child) exit(t *testing.T, limit time.Duration) int {
 // awaitLine waits for a log line that holds all the parts.
 func (c *child) awaitLine(t *testing.T, limit time.Duration, parts ...string) string {
 	t.Helper()
-	line := c.Await(t.Context(), limit, parts...)
+	line := c.Await(t.Context(), parts...)
 	if line == "" {
 		t.Fatalf("%s did not log %q within %v (ended: %v)", c.Name, parts, limit, c.Ended())
 	}

@@ -90,7 +90,7 @@ func (a *app) startReady(extra ...string) *worker {
 // address is where the worker's admin server listens; it waits for the line that says so.
 func (w *worker) address() string {
 	w.app.t.Helper()
-	admin, err := w.AwaitAttribute(w.app.t.Context(), 15*time.Second, "admin")
+	admin, err := w.AwaitAttribute(w.app.t.Context(), "admin")
 	if err != nil {
 		w.app.t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func (w *worker) address() string {
 // awaitReady waits until /readyz says yes.
 func (w *worker) awaitReady(limit time.Duration) {
 	w.app.t.Helper()
-	if err := w.AwaitReady(w.app.t.Context(), limit); err != nil {
+	if err := w.AwaitReady(w.app.t.Context()); err != nil {
 		w.app.t.Fatal(err)
 	}
 }
@@ -121,7 +121,7 @@ func (w *worker) metric(parts ...string) float64 {
 func (w *worker) stop() time.Duration {
 	w.app.t.Helper()
 	began := time.Now()
-	if err := w.Stop(stopLimit); err != nil {
+	if err := w.Stop(); err != nil {
 		w.app.t.Error(err)
 	}
 	return time.Since(began)

@@ -99,7 +99,7 @@ func start(t *testing.T, folder, name string, arguments ...string) (p *process.P
 		"--log-format", "json", "--admin-addr", "127.0.0.1:0", "--worker-id", name, "--state-dir", filepath.Join(folder, name))...)
 	cmd.Env = append(os.Environ(), "GOMEMLIMIT=900MiB")
 	p = process.Run(t, folder, name, cmd)
-	admin, err := p.AwaitAttribute(t.Context(), time.Minute, "admin")
+	admin, err := p.AwaitAttribute(t.Context(), "admin")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestDashboardsAndAlertsOfLiveWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, a := start(t, folder, "w1", "dev", "--broker-addr", "127.0.0.1:0")
-	broker := process.Attribute(first.Await(t.Context(), time.Minute, `"broker":`), "broker")
+	broker := process.Attribute(first.Await(t.Context(), `"broker":`), "broker")
 	second, b := start(t, folder, "w2", "run", "--brokers", broker)
 	p := startPrometheus(t, a, b)
 

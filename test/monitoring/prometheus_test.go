@@ -64,7 +64,7 @@ func startPrometheus(t *testing.T, workers ...string) *prometheus {
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	p := process.Run(t, folder, "prometheus", exec.Command(tool(t, "prometheus"),
 		"--config.file="+filepath.Join(folder, "prometheus.yaml"), "--storage.tsdb.path="+filepath.Join(folder, "data"), "--web.listen-address="+address))
-	if p.Await(t.Context(), time.Minute, "Server is ready to receive web requests") == "" {
+	if p.Await(t.Context(), "Server is ready to receive web requests") == "" {
 		t.Fatal("Prometheus did not start")
 	}
 	return &prometheus{t, "http://" + address}

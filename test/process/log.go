@@ -10,11 +10,9 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"time"
-)
 
-// lookAgain is how often a log is read for what was added to it.
-const lookAgain = 10 * time.Millisecond
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
+)
 
 // scan visits the whole lines of a log from an offset until visit says that it has seen enough, and returns the offset
 // behind the last one.
@@ -73,10 +71,10 @@ func (p *Process) Count(parts ...string) (n int) {
 	return n
 }
 
-// Await waits for a log line that holds all the parts; it is empty when the process ends or the limit passes before.
-func (p *Process) Await(ctx context.Context, limit time.Duration, parts ...string) string {
+// Await waits for a log line that holds all the parts; it is empty when the process ends or a minute passes before.
+func (p *Process) Await(ctx context.Context, parts ...string) string {
 	found := ""
-	p.await(ctx, limit, func(line string) bool {
+	p.await(ctx, func(line string) bool {
 		if HoldsAll(line, parts) {
 			found = line
 		}
@@ -85,10 +83,10 @@ func (p *Process) Await(ctx context.Context, limit time.Duration, parts ...strin
 	return found
 }
 
-// AwaitMatch waits for a log line that matches, and gives the match and its groups; nil when the process ends or the limit
+// AwaitMatch waits for a log line that matches, and gives the match and its groups; nil when the process ends or a minute
 // passes before.
-func (p *Process) AwaitMatch(ctx context.Context, limit time.Duration, pattern *regexp.Regexp) (match []string) {
-	p.await(ctx, limit, func(line string) bool {
+func (p *Process) AwaitMatch(ctx context.Context, pattern *regexp.Regexp) (match []string) {
+	p.await(ctx, func(line string) bool {
 		match = pattern.FindStringSubmatch(line)
 		return match != nil
 	})
@@ -96,34 +94,29 @@ func (p *Process) AwaitMatch(ctx context.Context, limit time.Duration, pattern *
 }
 
 // await shows the log's lines to found until that is true.
-func (p *Process) await(ctx context.Context, limit time.Duration, found func(line string) bool) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+func (p *Process) await(ctx context.Context, found func(line string) bool) {
 	next, done := int64(0), false
-	for {
-		over := p.Ended() || ctx.Err() != nil // asked before looking: the line may be the last one
+	wait.Poll(ctx, func() (struct{}, bool) {
+		ended := p.Ended() // asked before looking: the line may be the last one
 		next = scan(p.Log, next, func(line string) bool {
 			done = found(line)
 			return done
 		})
-		if done || over {
-			return
-		}
-		Pause(ctx, lookAgain)
-	}
+		return struct{}{}, done || ended
+	})
 }
 
 // AwaitAttribute waits for a line with a text attribute of that name, such as the address where something listens, and gives its value.
-func (p *Process) AwaitAttribute(ctx context.Context, limit time.Duration, name string) (string, error) {
+func (p *Process) AwaitAttribute(ctx context.Context, name string) (string, error) {
 	value := ""
-	p.await(ctx, limit, func(line string) bool {
+	p.await(ctx, func(line string) bool {
 		if strings.Contains(line, `"`+name+`":"`) {
 			value = Attribute(line, name)
 		}
 		return value != ""
 	})
 	if value == "" {
-		return "", fmt.Errorf("%s did not log %q within %v (ended: %v):\n%s", p.Name, name, limit, p.Ended(), p.Tail(shownLines))
+		return "", fmt.Errorf("%s did not log %q within %v (ended: %v):\n%s", p.Name, name, wait.Patience, p.Ended(), p.Tail(shownLines))
 	}
 	return value, nil
 }

@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // Process is one started program. Its methods are safe for concurrent use.
@@ -110,8 +112,11 @@ func (p *Process) Kill() {
 	<-p.done
 }
 
-// AwaitEnd is false when the process has not ended within the limit.
-func (p *Process) AwaitEnd(limit time.Duration) bool {
+// AwaitEnd waits for the end of the process. It is false when the process hangs.
+func (p *Process) AwaitEnd() bool { return p.EndsWithin(wait.Patience) }
+
+// EndsWithin lets time pass, but no more than the process lives. A test must pass with either result.
+func (p *Process) EndsWithin(limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {

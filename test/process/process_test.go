@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-const limit = 20 * time.Second
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
+)
 
 // shell starts a script and ends it with the test.
 func shell(t *testing.T, script string) *Process {
@@ -27,21 +27,21 @@ func shell(t *testing.T, script string) *Process {
 
 func TestALineIsAwaitedAndTheExitCodeIsKnown(t *testing.T) {
 	p := shell(t, `echo one; echo '{"admin":"there","n":1}' >&2; read line; echo never; exit 3`)
-	p2 := shell(t, `echo '{"admin":"there","n":1}'; echo other; sleep 60`)
-	if line := p2.Await(t.Context(), limit, `"admin":`, `"n"`); Attribute(line, "admin") != "there" || Attribute(line, "n") != "" {
+	p2 := shell(t, `echo '{"admin":"there","n":1}'; echo other; sleep 3600`)
+	if line := p2.Await(t.Context(), `"admin":`, `"n"`); Attribute(line, "admin") != "there" || Attribute(line, "n") != "" {
 		t.Errorf("the line is %q", line)
 	}
-	if p2.Ended() || p2.AwaitEnd(time.Millisecond) {
+	if p2.Ended() || p2.EndsWithin(time.Millisecond) {
 		t.Error("a process that sleeps has ended")
 	}
 	// Its input is empty, so that read ends at once: the line must be found though the process is gone.
-	if line := p.Await(t.Context(), limit, "never"); line != "never" {
+	if line := p.Await(t.Context(), "never"); line != "never" {
 		t.Errorf("the last line is %q", line)
 	}
-	if !p.AwaitEnd(limit) || p.Code() != 3 || p.Err() == nil {
+	if !p.AwaitEnd() || p.Code() != 3 || p.Err() == nil {
 		t.Errorf("ended: %v with code %d, %v", p.Ended(), p.Code(), p.Err())
 	}
-	if line := p.Await(t.Context(), limit, "nowhere"); line != "" {
+	if line := p.Await(t.Context(), "nowhere"); line != "" {
 		t.Errorf("found %q", line)
 	}
 	if n := p.Count("n"); n != 3 {
@@ -58,13 +58,13 @@ func TestALineIsAwaitedAndTheExitCodeIsKnown(t *testing.T) {
 // A line that is half written is no line yet.
 func TestAwaitGivesWholeLinesOnly(t *testing.T) {
 	p := shell(t, `printf 'admin=1'; sleep 0.3; echo 27`)
-	if line := p.Await(t.Context(), limit, "admin="); line != "admin=127" {
+	if line := p.Await(t.Context(), "admin="); line != "admin=127" {
 		t.Errorf("the line is %q", line)
 	}
 }
 
 func TestKillEndsAStoppedProcess(t *testing.T) {
-	p := shell(t, "sleep 60")
+	p := shell(t, "sleep 3600")
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestKillEndsAStoppedProcess(t *testing.T) {
 // The test runs itself as the parent, kills it with -9 and looks for the child.
 func TestAProcessDiesWithItsParent(t *testing.T) {
 	if file := os.Getenv("PROCESS_PARENT"); file != "" {
-		p := shell(t, "sleep 60")
+		p := shell(t, "sleep 3600")
 		if err := os.WriteFile(file+".part", []byte(strconv.Itoa(p.PID())), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestAProcessDiesWithItsParent(t *testing.T) {
 	}
 	t.Cleanup(parent.Kill)
 	var text []byte
-	eventually(t, "the child runs", func() bool {
+	wait.Until(t, "the child runs", func() bool {
 		text, err = os.ReadFile(file)
 		return err == nil
 	})
@@ -108,20 +108,10 @@ func TestAProcessDiesWithItsParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	parent.Kill()
-	eventually(t, "the child is gone", func() bool {
+	wait.Until(t, "the child is gone", func() bool {
 		status, err := os.ReadFile("/proc/" + string(text) + "/stat") // nobody may wait for it: a zombie is gone too
 		return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || err == nil && strings.Contains(string(status), ") Z ")
 	})
-}
-
-func eventually(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	for end := time.Now().Add(limit); !met(); {
-		if time.Now().After(end) {
-			t.Fatalf("waited %v until %s", limit, what)
-		}
-		Pause(t.Context(), lookAgain)
-	}
 }
 
 func TestThePeakOfMemoryIsRead(t *testing.T) {

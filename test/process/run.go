@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // shownLines is how much of a log a failure shows.
@@ -58,18 +59,15 @@ func RunWorker(t testing.TB, folder, name string, cmd *exec.Cmd) *Worker {
 // AwaitDev waits until a worker with its own broker runs, and gives the addresses of both.
 func (p *Process) AwaitDev(t testing.TB) (broker, admin string) {
 	t.Helper()
-	broker, err := p.AwaitAttribute(t.Context(), devLimit, "broker")
+	broker, err := p.AwaitAttribute(t.Context(), "broker")
 	if err == nil {
-		admin, err = p.AwaitAttribute(t.Context(), devLimit, "admin")
+		admin, err = p.AwaitAttribute(t.Context(), "admin")
 	}
-	if err == nil && p.Await(t.Context(), devLimit, "partitions run") == "" {
-		err = fmt.Errorf("%s runs no partitions after %v", p.Name, devLimit)
+	if err == nil && p.Await(t.Context(), "partitions run") == "" {
+		err = fmt.Errorf("%s runs no partitions after %v", p.Name, wait.Patience)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	return broker, admin
 }
-
-// devLimit is for a machine with much else to do.
-const devLimit = time.Minute

@@ -7,11 +7,14 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // A Worker is a process that runs an application: the command, or a program on package embedded, with a log in JSON.
@@ -42,7 +45,7 @@ func (w *Worker) Admin() string {
 }
 
 // probes never keep a connection: the worker may be killed at any time.
-var probes = &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var probes = &http.Client{Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Get asks the admin server; status 0 means no answer, and body says why.
 func (w *Worker) Get(path string) (status int, body string) {
@@ -62,31 +65,30 @@ func (w *Worker) Get(path string) (status int, body string) {
 	return answer.StatusCode, string(text)
 }
 
-// askAgain is how often a worker is asked whether it is ready: each time costs both sides a connection.
-const askAgain = 25 * time.Millisecond
-
 // Ready asks /readyz.
 func (w *Worker) Ready() bool {
 	status, _ := w.Get("/readyz")
 	return status == http.StatusOK
 }
 
-// AwaitReady waits until /readyz says yes, for as long as the worker lives.
-func (w *Worker) AwaitReady(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		status, body := w.Get("/readyz")
-		switch {
-		case status == http.StatusOK:
-			return nil
-		case w.Ended():
-			return fmt.Errorf("%s ended with code %d before it was ready:\n%s", w.Name, w.Code(), w.Tail(shownLines))
-		case !Pause(ctx, askAgain):
-			return fmt.Errorf("%s is not ready within %v: %s", w.Name, limit, body)
-		}
+// AwaitReady waits until /readyz says yes, for as long as the worker lives. Each new reason that /readyz gives counts as progress.
+func (w *Worker) AwaitReady(ctx context.Context) error {
+	status, body, reasons := 0, "", map[string]bool{}
+	wait.Poll(ctx, func() (int, bool) {
+		status, body = w.Get("/readyz")
+		reasons[numbers.ReplaceAllString(body, "")] = true // a reason may say how long it has held
+		return len(reasons), status == http.StatusOK || w.Ended()
+	})
+	switch {
+	case status == http.StatusOK:
+		return nil
+	case w.Ended():
+		return fmt.Errorf("%s ended with code %d before it was ready:\n%s", w.Name, w.Code(), w.Tail(shownLines))
 	}
+	return fmt.Errorf("%s does not get ready: %s", w.Name, body)
 }
+
+var numbers = regexp.MustCompile(`\d[\d.hms]*`)
 
 // Metric is the sum of all series whose name and labels hold all the parts; ok is false when there is none.
 func (w *Worker) Metric(parts ...string) (sum float64, ok bool) {
@@ -104,16 +106,18 @@ func (w *Worker) Metric(parts ...string) (sum float64, ok bool) {
 	return sum, ok
 }
 
-// Stop asks the worker to leave, which it has to do within the limit and with exit code 0. One that stays is killed.
-func (w *Worker) Stop(limit time.Duration) error {
+// Stop asks the worker to leave, which it has to do with exit code 0. One that hangs is killed.
+func (w *Worker) Stop() error { return w.stop(wait.Patience) }
+
+func (w *Worker) stop(patience time.Duration) error {
 	if err := w.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	if !w.AwaitEnd(limit) {
+	if !w.EndsWithin(patience) {
 		_ = w.Signal(syscall.SIGQUIT) // its goroutines go to its log
-		w.AwaitEnd(limit)
+		w.EndsWithin(patience)
 		w.Kill()
-		return fmt.Errorf("%s did not stop within %v; its goroutines are in %s", w.Name, limit, w.Log)
+		return fmt.Errorf("%s did not stop within %v; its goroutines are in %s", w.Name, patience, w.Log)
 	}
 	if code := w.Code(); code != 0 {
 		return fmt.Errorf("%s stopped with code %d, not 0:\n%s", w.Name, code, w.Tail(shownLines))

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // pretend is a process that says it has an admin server, which is this one.
@@ -22,31 +25,34 @@ func pretend(t *testing.T, script string, admin http.HandlerFunc) *Worker {
 
 func TestAWorkerIsReadyWhenItSaysSo(t *testing.T) {
 	var asked atomic.Int64
-	w := pretend(t, "sleep 20 & wait", func(w http.ResponseWriter, _ *http.Request) {
+	w := pretend(t, "while sleep 0.1; do :; done", func(w http.ResponseWriter, _ *http.Request) {
 		if asked.Add(1) < 3 {
 			http.Error(w, "restoring", http.StatusServiceUnavailable)
 		}
 	})
-	if err := w.AwaitReady(t.Context(), limit); err != nil || asked.Load() != 3 {
+	if err := w.AwaitReady(t.Context()); err != nil || asked.Load() != 3 {
 		t.Errorf("asked %d times: %v", asked.Load(), err)
 	}
-	never := pretend(t, "sleep 20 & wait", func(w http.ResponseWriter, _ *http.Request) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	never := pretend(t, "while sleep 0.1; do :; done", func(w http.ResponseWriter, _ *http.Request) {
+		giveUp()
 		http.Error(w, "restoring", http.StatusServiceUnavailable)
 	})
-	if err := never.AwaitReady(t.Context(), 500*time.Millisecond); err == nil || !strings.Contains(err.Error(), "restoring") {
+	if err := never.AwaitReady(ctx); err == nil || !strings.Contains(err.Error(), "restoring") {
 		t.Errorf("a worker that restores: %v", err)
 	}
 	gone := pretend(t, "exit 3", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "", http.StatusServiceUnavailable) })
-	if err := gone.AwaitReady(t.Context(), limit); err == nil || !strings.Contains(err.Error(), "code 3") {
+	if err := gone.AwaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), "code 3") {
 		t.Errorf("a worker that ended: %v", err)
 	}
 }
 
 func TestMetricsAreSummedOverTheirSeries(t *testing.T) {
-	w := pretend(t, "sleep 20 & wait", func(w http.ResponseWriter, _ *http.Request) {
+	w := pretend(t, "while sleep 0.1; do :; done", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, "# HELP records_total x\nrecords_total{topic=\"in\"} 2\nrecords_total{topic=\"side\"} 3\nother 4\n")
 	})
-	if _, err := w.AwaitAttribute(t.Context(), limit, "admin"); err != nil {
+	if _, err := w.AwaitAttribute(t.Context(), "admin"); err != nil {
 		t.Fatal(err)
 	}
 	if sum, ok := w.Metric("records_total"); !ok || sum != 5 {
@@ -60,17 +66,20 @@ func TestMetricsAreSummedOverTheirSeries(t *testing.T) {
 	}
 }
 
-func TestAWorkerHasToStopWellAndInTime(t *testing.T) {
-	for _, test := range []struct{ script, says string }{
-		{"trap 'exit 0' TERM; echo trapped; sleep 20 & wait", ""},
-		{"trap 'exit 4' TERM; echo trapped; sleep 20 & wait", "code 4"},
-		{"trap '' TERM; echo trapped; sleep 20 & wait", "did not stop within"},
+func TestAWorkerHasToStopWell(t *testing.T) {
+	for _, test := range []struct {
+		script, says string
+		patience     time.Duration
+	}{
+		{"trap 'exit 0' TERM; echo trapped; while sleep 0.1; do :; done", "", wait.Patience},
+		{"trap 'exit 4' TERM; echo trapped; while sleep 0.1; do :; done", "code 4", wait.Patience},
+		{"trap '' TERM; echo trapped; while sleep 0.1; do :; done", "did not stop within", time.Millisecond},
 	} {
 		w := pretend(t, test.script, func(http.ResponseWriter, *http.Request) {})
-		if w.Await(t.Context(), limit, "trapped") == "" {
+		if w.Await(t.Context(), "trapped") == "" {
 			t.Fatal("the process does not begin")
 		}
-		err := w.Stop(time.Second)
+		err := w.stop(test.patience)
 		if test.says == "" && err != nil || test.says != "" && (err == nil || !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("%s: %v, want %q", test.script, err, test.says)
 		}

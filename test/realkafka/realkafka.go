@@ -216,7 +216,7 @@ func (b *Broker) end(sig syscall.Signal) error {
 	if err := errors.Join(p.Signal(sig), p.Signal(syscall.SIGCONT)); err != nil {
 		return fmt.Errorf("stop Kafka: %w", err)
 	}
-	if !p.AwaitEnd(stopLimit) {
+	if !p.AwaitEnd() {
 		p.Kill()
 	}
 	return nil
@@ -253,7 +253,7 @@ func (b *Broker) await(ctx context.Context) error {
 // dumpThreads lets a JVM that hangs write its threads' stacks to the log, for whoever looks why.
 func (b *Broker) dumpThreads() {
 	if p := b.current(); !p.Ended() && p.Signal(syscall.SIGQUIT) == nil {
-		p.AwaitEnd(time.Second)
+		p.EndsWithin(time.Second)
 	}
 }
 

@@ -23,7 +23,7 @@ func record(ctx context.Context, version string, found install) error {
 	if err := b.current().Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	b.current().AwaitEnd(startLimit) // it writes the archive now, which takes longer than a stop may
+	b.current().EndsWithin(startLimit) // it writes the archive now, which takes longer than a stop may
 	return b.Stop()
 }
 

@@ -88,7 +88,7 @@ func TestRegistryIsAway(t *testing.T) {
 	s.seen.AwaitCount(t, limit, 300)
 	network.Set(proxy.Refusing)
 	awaitUnready(t, w, "and 1 more wait")
-	if err := w.Stop(limit); err != nil {
+	if err := w.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	w = s.start(network.Addr())
@@ -98,10 +98,10 @@ func TestRegistryIsAway(t *testing.T) {
 	}
 	network.Set(proxy.Working)
 	s.seen.AwaitCount(t, limit, written)
-	if err := w.AwaitReady(t.Context(), limit); err != nil {
+	if err := w.AwaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Stop(limit); err != nil {
+	if err := w.Stop(); err != nil {
 		t.Fatal(err)
 	}
 

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
@@ -47,7 +46,7 @@ func (a *app) start() {
 	a.t.Helper()
 	a.worker = process.RunWorker(a.t, folder, "worker-"+a.id, exec.Command(a.program, "run", "--module", a.modules, "--brokers", a.cluster.address,
 		"--application-id", a.id, "--state-dir", a.state, "--admin-addr", "127.0.0.1:0", "--worker-id", "worker-1", "--log-format", "json"))
-	if err := a.worker.AwaitReady(a.t.Context(), time.Minute); err != nil {
+	if err := a.worker.AwaitReady(a.t.Context()); err != nil {
 		a.t.Fatal(err)
 	}
 }
@@ -55,7 +54,7 @@ func (a *app) start() {
 // stop asks the worker to leave, which it must do well.
 func (a *app) stop() {
 	a.t.Helper()
-	if err := a.worker.Stop(20 * time.Second); err != nil {
+	if err := a.worker.Stop(); err != nil {
 		a.t.Error(err)
 	}
 }

@@ -29,7 +29,7 @@ func startCluster(t *testing.T, kind, worker string) *cluster {
 	if kind == embedded {
 		p := process.Run(t, folder, "broker", exec.Command(worker, "broker", "--addr", "127.0.0.1:0", "--log-format", "json"))
 		var err error
-		if c.address, err = p.AwaitAttribute(t.Context(), 30*time.Second, "broker"); err != nil {
+		if c.address, err = p.AwaitAttribute(t.Context(), "broker"); err != nil {
 			t.Fatal(err)
 		}
 	} else {

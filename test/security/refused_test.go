@@ -26,7 +26,7 @@ func refused(t *testing.T, c *cluster, folder, program, url string, f *files) {
 			a := &application{cluster: c, name: strings.ReplaceAll("refused-"+name, " ", "-"), folder: folder, program: program, url: url,
 				address: r.address, properties: r.properties}
 			p := a.start(t)
-			if line := p.Await(t.Context(), startLimit, r.says); line == "" {
+			if line := p.Await(t.Context(), r.says); line == "" {
 				t.Errorf("the worker does not say %q", r.says)
 			}
 			p.Kill()

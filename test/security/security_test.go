@@ -135,7 +135,7 @@ func (a *application) roundTrip(t *testing.T) {
 	if records := fetches.Records(); len(records) != 1 || string(records[0].Value) != "hello" {
 		t.Fatalf("%d records came out (%v)", len(records), fetches.Err0())
 	}
-	if err := p.Stop(20 * time.Second); err != nil {
+	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
 	text, err := os.ReadFile(p.Log)
