@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // away is how long a broker is away, for a worker that would say so again and again.
@@ -27,12 +28,12 @@ func TestBrokerAway(t *testing.T) {
 		c.send(t, s.input("one", 0))
 		c.end(t, ends[kind][0])
 		w := s.app.start()
-		line := w.awaitLine(t, 15*time.Second, c.addr(), `"level":"WARN"`)
+		line := w.awaitLine(t, c.addr(), `"level":"WARN"`)
 		t.Logf("says: %s", line)
 		w.awaitUnready(t)
 		checkAway(t, w, 0)
 		c.restart(t)
-		w.awaitReady(readyLimit)
+		w.awaitReady()
 		s.awaitProcessed(t, "one", 1)
 		for i, end := range ends[kind] {
 			c.send(t, s.input("one", 2*i+1))
@@ -42,7 +43,7 @@ func TestBrokerAway(t *testing.T) {
 			w.awaitUnready(t)
 			checkAway(t, w, said)
 			c.restart(t)
-			w.awaitReady(readyLimit)
+			w.awaitReady()
 			c.send(t, s.input("one", 2*i+2))
 			s.awaitProcessed(t, "one", 2*i+3)
 		}
@@ -75,7 +76,7 @@ func checkAway(t *testing.T, w *worker, before int) {
 
 func (w *worker) awaitUnready(t *testing.T) {
 	t.Helper()
-	await(t, 30*time.Second, "the worker to be unready", func() bool { return !w.Ready() })
+	wait.Until(t, "the worker to be unready", func() bool { return !w.Ready() })
 }
 
 // complaints are the lines of all warnings and errors in the log, but for what is said of the module.

@@ -92,8 +92,8 @@ func TestTheClusterIsLost(t *testing.T) {
 		}
 		return last
 	}
-	out.Await(t, readyLimit, "what waited, and one more for each id", func(records []*kgo.Record) bool { return total(counted(records)) >= total(want) })
-	if got := counted(out.AwaitCount(t, time.Second, relayIDs)); fmt.Sprint(got) != fmt.Sprint(want) {
+	out.Until(t, "what waited, and one more for each id", func(records []*kgo.Record) bool { return total(counted(records)) >= total(want) })
+	if got := counted(out.AwaitRecords(t, relayIDs)); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("counts after the restore:\n got %v\nwant %v", got, want)
 	}
 	w.stop()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestBadRecords sends records that no function can take: each goes to the dead-letter topic as it is, with the reason
@@ -34,7 +36,7 @@ func TestBadRecords(t *testing.T) {
 			bad.Headers = []kgo.RecordHeader{header}
 			c.send(t, s.input("good", i*2), &bad, s.input("good", i*2+1))
 			sent++
-			got := dead.AwaitCount(t, 20*time.Second, sent)[sent-1]
+			got := dead.AwaitRecords(t, sent)[sent-1]
 			checkDeadLetter(t, test.name, &bad, got, test.reason, s.app.id)
 		}
 		s.awaitProcessed(t, "good", 2*len(tests))
@@ -60,7 +62,7 @@ func TestTooLargeRecord(t *testing.T) {
 		large.Value = append(large.Value, noise(3_000_000)...)
 		large.Headers = []kgo.RecordHeader{{Key: "trace", Value: []byte("abc\x00\xff")}}
 		c.send(t, s.input("good", 0), large, s.input("good", 1))
-		checkDeadLetter(t, "too large", large, dead.AwaitCount(t, 20*time.Second, 1)[0], "too-large", s.app.id)
+		checkDeadLetter(t, "too large", large, dead.AwaitRecords(t, 1)[0], "too-large", s.app.id)
 		s.awaitProcessed(t, "good", 2)
 		w.stop()
 		s.checkLives()
@@ -135,7 +137,7 @@ func TestBadFunctions(t *testing.T) {
 		}
 		c.send(t, s.inputOf("away", "is-away", 0), s.inputOf("away", "is-away", 1))
 		for _, b := range cases {
-			await(t, 30*time.Second, "a call of "+b.id, func() bool { return s.faults.count(b.id) > 0 })
+			wait.Until(t, "a call of "+b.id, func() bool { return s.faults.count(b.id) > 0 })
 		}
 		// All else goes on, in rounds, so that a worker that stops and comes back again does not pass.
 		const rounds, ids = 10, 20

@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // The brokers that the suite runs on.
@@ -176,7 +177,7 @@ func (c *cluster) end(t *testing.T, signal syscall.Signal) {
 	switch {
 	case c.real == nil:
 		if err = c.own.Signal(signal); err == nil && !c.own.AwaitEnd() {
-			err = fmt.Errorf("the broker still runs after %v", stopLimit)
+			err = fmt.Errorf("the broker still runs after %v", wait.Patience)
 		}
 	case signal == syscall.SIGKILL:
 		err = c.real.Kill()
@@ -233,8 +234,7 @@ func (c *cluster) usable(name string, partitions int32) bool {
 // alterTopic changes one setting of a topic.
 func (c *cluster) alterTopic(t *testing.T, name, setting, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	responses, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: setting, Value: &value}}, name)
 	if err == nil {
 		_, err = responses.On(name, func(r *kadm.AlterConfigsResponse) error { return r.Err })
@@ -303,8 +303,7 @@ func (c *cluster) readToEnd(t *testing.T, topic string, each func(*kgo.Record)) 
 // send produces records and waits until the broker has them.
 func (c *cluster) send(t *testing.T, records ...*kgo.Record) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	if err := c.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatalf("produce %d records: %v", len(records), err)
 	}

@@ -4,9 +4,9 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // shownLines is how much of a log a failure shows.
@@ -29,20 +29,20 @@ func startCommand(t *testing.T, name string, cmd *exec.Cmd) *child {
 func (c *child) signal(sig syscall.Signal) { _ = c.Signal(sig) }
 
 // exit waits for the process to end by itself and returns its exit code.
-func (c *child) exit(t *testing.T, limit time.Duration) int {
+func (c *child) exit(t *testing.T) int {
 	t.Helper()
 	if !c.AwaitEnd() {
-		t.Fatalf("%s still runs after %v", c.Name, limit)
+		t.Fatalf("%s still runs after %v", c.Name, wait.Patience)
 	}
 	return c.Code()
 }
 
 // awaitLine waits for a log line that holds all the parts.
-func (c *child) awaitLine(t *testing.T, limit time.Duration, parts ...string) string {
+func (c *child) awaitLine(t *testing.T, parts ...string) string {
 	t.Helper()
 	line := c.Await(t.Context(), parts...)
 	if line == "" {
-		t.Fatalf("%s did not log %q within %v (ended: %v)", c.Name, parts, limit, c.Ended())
+		t.Fatalf("%s did not log %q within %v (ended: %v)", c.Name, parts, wait.Patience, c.Ended())
 	}
 	return line
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -36,14 +35,14 @@ func TestTwoClusters(t *testing.T) {
 				there(ingress("greeter.io/far-names", ingressTopic{"names", "greeter.types/visit", []string{"greeter.fns/person"}})),
 				there(egress("greeter.io/greetings")))
 			check := start(t, "validate", a.program, "validate", "--application-id", a.id, a.module)
-			check.awaitLine(t, 10*time.Second, "note: egress greeter.io/greetings writes to another cluster", "at least once")
+			check.awaitLine(t, "note: egress greeter.io/greetings writes to another cluster", "at least once")
 			greetings := far.read(t, a.topic("greetings"))
 			w := a.startReady()
-			w.awaitLine(t, 5*time.Second, "egress writes to another cluster: at least once")
+			w.awaitLine(t, "egress writes to another cluster: at least once")
 			sentHere, sentThere := visits(a.topic("names"), "here-"), visits(a.topic("names"), "there-")
 			home.send(t, sentHere...)
 			far.send(t, sentThere[:len(sentThere)/2]...)
-			greetings.AwaitCount(t, 30*time.Second, 1)
+			greetings.AwaitRecords(t, 1)
 			w.Kill()
 			far.send(t, sentThere[len(sentThere)/2:]...)
 			w = a.startReady()
@@ -78,7 +77,7 @@ func checkCopies(t *testing.T, greetings *reader.Reader, want int) {
 		return all
 	}
 	for n := want; len(first()) < want; n = len(records) + want - len(first()) {
-		records = greetings.AwaitCount(t, 30*time.Second, n)
+		records = greetings.AwaitRecords(t, n)
 	}
 	next := map[string]int{}
 	for _, r := range first() {

@@ -3,11 +3,7 @@ package e2e
 import (
 	"os"
 	"testing"
-	"time"
 )
-
-// copiedLimit is the session time-out, for which a folder put back from an older copy waits, and a start.
-const copiedLimit = 20 * time.Second
 
 // TestACopyOfALiveWorkersFolderIsRefused kills a worker, copies its folder and starts it again, so that it comes back to
 // its place in the group. Kafka then still calls that member by the client id of the killed process, which the copy
@@ -28,7 +24,7 @@ func TestACopyOfALiveWorkersFolderIsRefused(t *testing.T) {
 		w = s.app.startReady()
 
 		second := copied.start()
-		if code := second.exit(t, copiedLimit); code != 1 || second.Find("this folder is a copy") == "" {
+		if code := second.exit(t); code != 1 || second.Find("this folder is a copy") == "" {
 			t.Errorf("the worker on the copy ended with %d, want 1 and the reason", code)
 		}
 		c.send(t, s.input("a", 1))

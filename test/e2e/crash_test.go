@@ -18,12 +18,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/program"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
 	loadKeys      = 67 // three function types each: about 200 addresses
 	loadTick      = 20 * time.Millisecond
-	settleLimit   = 3 * time.Minute // from the last kill until every input is done
 	silenceBeyond = 3 * time.Second // how much longer than the latest cancelled message would wait the end is watched
 )
 
@@ -182,7 +182,7 @@ func (r *crashRun) killOften(kills, wipes int) {
 			starting++
 			pause(random, 0, 400*time.Millisecond)
 		} else {
-			w.awaitReady(readyLimit)
+			w.awaitReady()
 			if random.IntN(4) == 0 {
 				stalls++
 				pause(random, 0, 300*time.Millisecond)
@@ -284,23 +284,17 @@ func (e *entries) awaitAll(w *worker, inputs []history.Input) {
 			missing[entryKey(in.ID, in.Address)] = true
 		}
 	}
-	deadline := time.After(settleLimit)
-	for {
-		records, more := e.reader.All()
+	wait.Poll(e.t.Context(), func() (int, bool) {
+		records, _ := e.reader.All()
 		e.decode(records)
 		maps.DeleteFunc(missing, func(key string, _ bool) bool { return e.got[key] > 0 })
-		if len(missing) == 0 {
-			return
-		}
-		select {
-		case <-more:
-		case <-w.Done():
-			e.t.Fatalf("the worker ended by itself: %v", w.Err())
-		case <-deadline:
-			lost := slices.Sorted(maps.Keys(missing))
-			e.t.Errorf("%d inputs have no entry after %v, for example %v", len(lost), settleLimit, lost[:min(5, len(lost))])
-			return
-		}
+		return len(missing), len(missing) == 0 || w.Ended()
+	})
+	if w.Ended() {
+		e.t.Fatalf("the worker ended by itself: %v", w.Err())
+	}
+	if lost := slices.Sorted(maps.Keys(missing)); len(lost) > 0 {
+		e.t.Errorf("%d inputs have no entry, and none has got one for %v, for example %v", len(lost), wait.Patience, lost[:min(5, len(lost))])
 	}
 }
 

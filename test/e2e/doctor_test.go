@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"net"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // diagnosis is what one run of doctor said.
@@ -126,12 +126,11 @@ func TestDoctorFindsWhatBreaksAPromise(t *testing.T) {
 			a.examine().expectBroken(t, "topics.settings "+a.topic("changelog"), "cleanup.policy is delete, want compact", "kafka-configs.sh")
 			c.alterTopic(t, a.topic("changelog"), "cleanup.policy", "compact")
 
-			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-			defer cancel()
+			ctx := wait.Context(t)
 			if _, err := c.admin.DeleteTopic(ctx, a.topic("names")); err != nil {
 				t.Fatal(err)
 			}
-			await(t, 20*time.Second, "the topic to be gone", func() bool { return a.examine().code == 1 })
+			wait.Until(t, "the topic to be gone", func() bool { return a.examine().code == 1 })
 			a.examine().expectBroken(t, "ingress.topics "+a.topic("names"), "does not exist", "--create")
 		})
 	}
@@ -162,8 +161,7 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: a.topic("mailbox"), Partition: 2, Value: []byte("never committed")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +169,7 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 		t.Fatalf("a transaction within its time is taken for one that hangs:\n%s", d.text)
 	}
 	var d diagnosis
-	await(t, 10*time.Second, "doctor to find the transaction", func() bool {
+	wait.Until(t, "doctor to find the transaction", func() bool {
 		d = a.examine("--transaction-timeout", "1s")
 		return d.code == 1
 	})
@@ -182,8 +180,7 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 // topics are the names of all topics, the brokers' own too.
 func (c *cluster) topics(t *testing.T) (names []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	request := kmsg.NewPtrMetadataRequest() // what kadm answers may be from its cache
 	request.Topics = nil                    // all
 	answer, err := request.RequestWith(ctx, c.client)

@@ -49,7 +49,7 @@ func TestGreeter(t *testing.T) {
 		w.stop()
 		w = a.startReady()
 		c.send(t, &kgo.Record{Topic: a.topic("names"), Key: []byte("Ada"), Value: []byte(`{"name":"Ada"}`)})
-		records := greetings.AwaitCount(t, 20*time.Second, len(sent)+1)
+		records := greetings.AwaitRecords(t, len(sent)+1)
 		if got, want := string(records[len(sent)].Value), "Hello Ada, visit 21"; got != want {
 			t.Errorf("after a clean restart: %q, not %q", got, want)
 		}
@@ -60,7 +60,7 @@ func TestGreeter(t *testing.T) {
 // checkGreetings waits for one greeting a visit; those of a name must count up from 1.
 func checkGreetings(t *testing.T, greetings *reader.Reader, sent []*kgo.Record, text func(name string, n int) string) {
 	t.Helper()
-	records := greetings.AwaitCount(t, 30*time.Second, len(sent))
+	records := greetings.AwaitRecords(t, len(sent))
 	greetings.Quiet(t, 300*time.Millisecond, len(sent))
 	next := map[string]int{}
 	for _, r := range records {

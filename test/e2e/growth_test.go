@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
 	growthFrom, growthTo = 4, 6 // not a multiple of the application's four partitions, so that records cross
 	growthTick           = 5 * time.Millisecond
-	growthLimit          = 75 * time.Second // the workers look every 30 s
 )
 
 // TestGrowth gives an ingress topic more partitions while two workers are under load. Nobody restarts; every visit is
@@ -35,9 +36,9 @@ func TestGrowth(t *testing.T) {
 	first := a.start()
 	a.worker, a.folder = "worker-2", filepath.Join(t.TempDir(), "state")
 	second := a.start()
-	first.awaitReady(readyLimit)
-	second.awaitReady(readyLimit)
-	await(t, readyLimit, "each worker to run partitions", func() bool {
+	first.awaitReady()
+	second.awaitReady()
+	wait.Until(t, "each worker to run partitions", func() bool {
 		return first.metric("statefun_worker_partitions", "running") == 2 && second.metric("statefun_worker_partitions", "running") == 2
 	})
 
@@ -54,7 +55,7 @@ func TestGrowth(t *testing.T) {
 	}
 	for p := growthFrom; p < growthTo; p++ {
 		name := fmt.Sprintf("new%d", p)
-		await(t, growthLimit, "a greeting from partition "+name, func() bool {
+		wait.Until(t, "a greeting from partition "+name, func() bool {
 			records, _ := seen.All()
 			for _, r := range records {
 				if strings.HasPrefix(string(r.Value), "Hello "+name+",") {
@@ -67,11 +68,11 @@ func TestGrowth(t *testing.T) {
 	}
 	stopNew := visits.often(growthTo)
 	defer stopNew()
-	await(t, 20*time.Second, "records to cross", func() bool {
+	wait.Until(t, "records to cross", func() bool {
 		return first.metric("statefun_worker_crossings_total")+second.metric("statefun_worker_crossings_total") > 100
 	})
 	first.Kill() // the other one goes on with all six partitions
-	await(t, readyLimit, "the other worker to run all", func() bool {
+	wait.Until(t, "the other worker to run all", func() bool {
 		return second.Ready() && second.metric("statefun_worker_partitions", "running") == 4
 	})
 	stop()
@@ -84,8 +85,7 @@ func TestGrowth(t *testing.T) {
 // grow gives a topic more partitions and waits until they have leaders.
 func (c *cluster) grow(t *testing.T, topic string, partitions int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	answers, err := c.admin.UpdatePartitions(ctx, partitions, topic)
 	if err == nil {
 		err = answers.Error()
@@ -93,7 +93,7 @@ func (c *cluster) grow(t *testing.T, topic string, partitions int) {
 	if err != nil {
 		t.Fatalf("give topic %s %d partitions: %v", topic, partitions, err)
 	}
-	await(t, 20*time.Second, "the new partitions to have leaders", func() bool { return c.usable(topic, int32(partitions)) })
+	wait.Until(t, "the new partitions to have leaders", func() bool { return c.usable(topic, int32(partitions)) })
 }
 
 // visitor sends visits and remembers them. A name keeps to its partition.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/binary"
 	"hash/crc32"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestTransactionsThatKafkaForgets starts a worker whose changelog has transactions that their coordinator has ended, and the partition has
@@ -27,7 +27,7 @@ func TestTransactionsThatKafkaForgets(t *testing.T) {
 			c := sharedBroker(t, kind, unverified)
 			s := newScripted(t, c)
 			w := s.app.start()
-			w.awaitReady(readyLimit)
+			w.awaitReady()
 			for _, id := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} { // over all partitions
 				c.send(t, s.input(id, 0))
 				s.awaitProcessed(t, id, 1)
@@ -52,7 +52,7 @@ func TestTransactionsThatKafkaForgets(t *testing.T) {
 				t.Fatalf("%d partitions have progress, want 4", len(want))
 			}
 			w = s.app.start()
-			w.awaitReady(readyLimit)
+			w.awaitReady()
 			c.send(t, s.input("a", 1))
 			s.awaitProcessed(t, "a", 2)
 			w.stop()
@@ -88,8 +88,7 @@ func lastProgress(t *testing.T, c *cluster, changelog, topic string) map[int32]*
 // forget writes records in a transaction that its coordinator knows nothing of.
 func forget(t *testing.T, c *cluster, id, topic string, partition int32, rows map[string][]byte) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.Produce), 11) // a later one adds the partition to the transaction, and wants the topic's id
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()), kgo.TransactionalID(id), kgo.MaxVersions(versions))

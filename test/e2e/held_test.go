@@ -20,7 +20,7 @@ func TestOffsetsHeldForNothing(t *testing.T) {
 			c := sharedBroker(t, kind, unverified)
 			s := newScripted(t, c)
 			w := s.app.start()
-			w.awaitReady(readyLimit)
+			w.awaitReady()
 			for i := range 3 {
 				c.send(t, s.input("one", i))
 				s.awaitProcessed(t, "one", i+1)
@@ -31,7 +31,7 @@ func TestOffsetsHeldForNothing(t *testing.T) {
 			}
 			for i := range 4 {
 				w = s.app.start()
-				w.awaitReady(readyLimit)
+				w.awaitReady()
 				c.send(t, s.input("one", 3+i))
 				s.awaitProcessed(t, "one", 4+i)
 				w.stop()

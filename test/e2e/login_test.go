@@ -1,16 +1,15 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // loginProperties are what the module says of the log-in.
@@ -91,8 +90,7 @@ func brokerWithLogIn(t *testing.T) (c *cluster, login string) {
 // grant gives the worker's user the rights to an application that has its topics.
 func (c *cluster) grant(t *testing.T, application string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	allow := func() *kadm.ACLBuilder {
 		return kadm.NewACLs().Allow("User:worker").AllowHosts("*").ResourcePatternType(kadm.ACLPatternPrefixed)
 	}

@@ -93,16 +93,3 @@ var buildProgram = sync.OnceValues(func() (string, error) {
 	}
 	return path, nil
 })
-
-// await asks met again and again until it says yes; it fails the test when limit has passed. The pause grows with the time that a question
-// took, which is work for a worker or a broker.
-func await(t *testing.T, limit time.Duration, what string, met func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(limit)
-	for asked := time.Now(); !met(); asked = time.Now() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for: %s", limit, what)
-		}
-		time.Sleep(min(10*time.Millisecond+4*time.Since(asked), 200*time.Millisecond))
-	}
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/bank"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
@@ -85,7 +86,7 @@ func (a *app) pay() (check func(counts func() bank.Counts)) {
 	a.cluster.send(a.t, records...)
 	return func(counts func() bank.Counts) {
 		a.t.Helper()
-		came := receipts.AwaitCount(a.t, settleLimit, payments)
+		came := receipts.AwaitRecords(a.t, payments)
 		receipts.Quiet(a.t, time.Second, payments)
 		seen := map[string]bool{}
 		for _, r := range came {
@@ -137,12 +138,15 @@ func TestPaymentsAreChargedOnceWhileWorkersDie(t *testing.T) {
 		begin(i)
 	}
 	for _, w := range workers {
-		w.awaitReady(readyLimit)
+		w.awaitReady()
 	}
 	check := a.pay()
 	for i := range kills {
 		before := b.Counts().Charged
-		await(t, settleLimit, "payments go on", func() bool { n := b.Counts().Charged; return n >= min(before+payments/(2*kills), payments) })
+		wait.WithProgress(t, "payments to go on", func() (int, bool) {
+			n := b.Counts().Charged
+			return n, n >= min(before+payments/(2*kills), payments)
+		})
 		workers[i%len(workers)].Kill()
 		begin(i % len(workers))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // modulePath is the name of this project's Go module.
@@ -176,7 +177,7 @@ func (n *newcomer) start(command string) {
 			n.t.Logf("end of the log of %s:\n%s", command, p.Tail(shownLines))
 		}
 	})
-	await(n.t, readyLimit, command+" to say that it is ready", func() bool {
+	wait.Until(n.t, command+" to say that it is ready", func() bool {
 		if p.Ended() {
 			n.t.Fatalf("%s ended:\n%s", command, p.Tail(shownLines))
 		}

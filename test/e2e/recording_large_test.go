@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // serveHoarder serves a function that answers "fill" with 20 MiB of states that hardly compress. It writes how many bytes it was called with.
@@ -62,17 +63,17 @@ func TestRecordingOfCallsOfTwentyMegabytes(t *testing.T) {
 	a.setModule("kind: statefun-kafka.v1/application\nspec: {recording: {functions: [hoard/*]}}\n---\n", endpoint("hoard/*", serveHoarder(t, out).url()),
 		ingress("hoard/in", ingressTopic{"orders", "hoard/Order", []string{"hoard/keeper"}}), egress("hoard/out"))
 	w, sizes := a.startReady(), c.read(t, out)
-	await(t, readyLimit, "calls to be recorded", func() bool { return w.metric("statefun_recording_share_ratio") == 1 })
+	wait.Until(t, "calls to be recorded", func() bool { return w.metric("statefun_recording_share_ratio") == 1 })
 	for i, step := range []struct {
 		id, order string
 		had       int
 	}{{"large", "fill", 0}, {"large", "count", 20 << 20}, {"small", "count", 0}} {
 		c.send(t, &kgo.Record{Topic: in, Key: []byte(step.id), Value: fmt.Appendf(nil, "%q", step.order)})
-		if got := sizes.AwaitCount(t, readyLimit, i+1)[i]; string(got.Key) != step.id || string(got.Value) != fmt.Sprint(step.had) {
+		if got := sizes.AwaitRecords(t, i+1)[i]; string(got.Key) != step.id || string(got.Value) != fmt.Sprint(step.had) {
 			t.Fatalf("%s was called with %s bytes, want %s with %d", got.Key, got.Value, step.id, step.had)
 		}
 	}
-	await(t, readyLimit, "three recorded calls", func() bool { return w.metric("statefun_recording_calls_total") >= 3 })
+	wait.Until(t, "three recorded calls", func() bool { return w.metric("statefun_recording_calls_total") >= 3 })
 	if omitted := w.metric("statefun_recording_omitted_total"); omitted < 2 { // a call that is repeated counts again
 		t.Errorf("%v calls are recorded without their large values, want 2", omitted)
 	}

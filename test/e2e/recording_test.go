@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // recordedGreeter is the greeter under a steady load, with modules that do and do not record its persons.
@@ -51,7 +52,7 @@ func (g *recordedGreeter) records(on bool) {
 func (g *recordedGreeter) goesOn(what string) {
 	g.t.Helper()
 	before, _ := g.greetings.All()
-	g.greetings.Await(g.t, readyLimit, "greetings "+what, func(all []*kgo.Record) bool {
+	g.greetings.Until(g.t, "greetings "+what, func(all []*kgo.Record) bool {
 		counts, twice := map[string]int{}, 0
 		for _, r := range all[len(before):] {
 			if counts[string(r.Key)]++; counts[string(r.Key)] == 2 {
@@ -89,7 +90,7 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	recorder = run("new")
 	g.goesOn("after its kill")
 	old := run("old")
-	await(t, readyLimit, "both versions to run partitions", func() bool { return old.metric("statefun_worker_partitions", "running") == 2 })
+	wait.Until(t, "both versions to run partitions", func() bool { return old.metric("statefun_worker_partitions", "running") == 2 })
 	g.goesOn("by both versions")
 	recorder.Kill()
 	recorder = run("new")
@@ -97,7 +98,7 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	old = run("old")
 	g.goesOn("after a kill of each")
 	old.stop()
-	await(t, readyLimit, "the recording worker to have all", func() bool { return recorder.metric("statefun_worker_partitions", "running") == 4 })
+	wait.Until(t, "the recording worker to have all", func() bool { return recorder.metric("statefun_worker_partitions", "running") == 4 })
 	g.goesOn("by the recording worker alone")
 	g.checkGreetings()
 
@@ -106,7 +107,7 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 		greeted[string(r.Key)]++
 	}
 	var h *visitHistory
-	c.read(t, g.topic("recorded-calls")).Await(t, readyLimit, "the last visit of each name among the recorded calls", func(pages []*kgo.Record) bool {
+	c.read(t, g.topic("recorded-calls")).Until(t, "the last visit of each name among the recorded calls", func(pages []*kgo.Record) bool {
 		h = readVisits(t, pages)
 		return fmt.Sprint(h.visits) == fmt.Sprint(greeted)
 	})
@@ -191,9 +192,9 @@ func TestRecordingGivesWay(t *testing.T) {
 			g := newRecordedGreeter(t, c)
 			g.records(true)
 			w := g.startReady()
-			await(t, readyLimit, "recorded calls", func() bool { return w.metric("statefun_recording_calls_total") > 0 })
+			wait.Until(t, "recorded calls", func() bool { return w.metric("statefun_recording_calls_total") > 0 })
 			trouble(t, g.topic("recorded-calls"))
-			await(t, readyLimit, "recording to pause", func() bool { return w.metric("statefun_recording_paused") == 1 })
+			wait.Until(t, "recording to pause", func() bool { return w.metric("statefun_recording_paused") == 1 })
 			g.goesOn("while nothing is recorded")
 			g.checkGreetings()
 			if text, _ := w.command("status"); !strings.Contains(text, "records no calls") || !strings.Contains(text, name) {

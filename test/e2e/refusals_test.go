@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 )
 
 // The exit codes of the program.
@@ -17,7 +16,7 @@ const (
 func refused(t *testing.T, a *app, code int, parts ...string) {
 	t.Helper()
 	w := a.start()
-	if got := w.exit(t, 30*time.Second); got != code {
+	if got := w.exit(t); got != code {
 		t.Errorf("exit code %d, not %d", got, code)
 	}
 	if w.Count(parts...) == 0 {
@@ -144,7 +143,7 @@ func TestUsageRefusals(t *testing.T) {
 	})
 	t.Run("an unknown flag", func(t *testing.T) {
 		p := start(t, "usage", needProgram(t), "run", "--modul", "x")
-		if code := p.exit(t, 10*time.Second); code != exitInvalid {
+		if code := p.exit(t); code != exitInvalid {
 			t.Errorf("exit code %d, not %d", code, exitInvalid)
 		}
 	})

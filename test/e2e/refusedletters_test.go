@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestADeadLetterTopicThatRefusesRecords takes away what dead letters need, one thing after the other: the topic, its cleanup policy, the right to
@@ -36,7 +38,7 @@ func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	}
 	waiting := func(n float64) {
 		t.Helper()
-		await(t, 20*time.Second, fmt.Sprint(n, " letters to wait"), func() bool { return w.metric("statefun_outbox_waiting_rows", "dead-letters-without-key") == n })
+		wait.Until(t, fmt.Sprint(n, " letters to wait"), func() bool { return w.metric("statefun_outbox_waiting_rows", "dead-letters-without-key") == n })
 	}
 
 	if _, err := c.admin.DeleteTopic(context.Background(), topic); err != nil {
@@ -44,9 +46,9 @@ func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	}
 	c.awaitChanges(t) // else the broker may still take letters, and delete them with the topic
 	among(5)
-	await(t, 30*time.Second, "the topic to be there again", func() bool { return c.usable(topic, 1) })
+	wait.Until(t, "the topic to be there again", func() bool { return c.usable(topic, 1) })
 	dead := c.read(t, topic)
-	dead.AwaitCount(t, 30*time.Second, 5)
+	dead.AwaitRecords(t, 5)
 
 	c.alterTopic(t, topic, "cleanup.policy", "compact")
 	among(5)
@@ -61,14 +63,14 @@ func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	w.stop()
 	s.app.program = current
 	w = s.app.startReady()
-	dead.AwaitCount(t, 30*time.Second, 10)
+	dead.AwaitRecords(t, 10)
 
 	c.deny(t, topic, kadm.OpWrite)
 	among(5)
 	waiting(5)
 	c.allow(t, topic)
 	var got []string
-	for _, r := range dead.AwaitCount(t, 40*time.Second, 15) {
+	for _, r := range dead.AwaitRecords(t, 15) {
 		got = append(got, string(r.Value))
 	}
 	slices.Sort(got)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestWhatAReleaseHasStored lets the second release fill an application, drop a dead letter, and write a backup and an export. This
@@ -37,7 +39,7 @@ func TestWhatAReleaseHasStored(t *testing.T) {
 	sent := visits(a.topic("names"), "")
 	c.send(t, append(sent, &kgo.Record{Topic: a.topic("names"), Value: []byte(`{"name":"nobody"}`)})...)
 	checkGreetings(t, greetings, sent, greeting)
-	await(t, readyLimit, "the record without a key to be dropped as a dead letter", func() bool {
+	wait.Until(t, "the record without a key to be dropped as a dead letter", func() bool {
 		status, _ := w.ask(t, http.MethodPost, "/api/v1/dead-letters/0/0/drop")
 		return status == http.StatusOK
 	})

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestTooFewReplicasInSync takes two of three brokers away, so that the third refuses every write to topics that want two
@@ -26,7 +26,7 @@ func TestTooFewReplicasInSync(t *testing.T) {
 	c.send(t, s.input("one", 1), s.input("two", 0))
 	began := time.Now()
 	reason := []string{"topic " + s.app.id, "of 3 replicas in sync, min.insync.replicas wants 2"}
-	line := w.awaitLine(t, 20*time.Second, append(reason, `"level":"WARN"`)...)
+	line := w.awaitLine(t, append(reason, `"level":"WARN"`)...)
 	t.Logf("after %v: %s", time.Since(began).Round(time.Millisecond), line)
 	status, body := w.Get("/readyz")
 	t.Logf("/readyz: %d %s", status, body)
@@ -36,15 +36,15 @@ func TestTooFewReplicasInSync(t *testing.T) {
 	second := *s.app // a worker that starts meanwhile waits, and says what for
 	second.folder, second.worker = filepath.Join(t.TempDir(), "state"), "worker-2"
 	late := second.start()
-	late.awaitLine(t, 20*time.Second, "waiting for the brokers", "topic __transaction_state partition 0 has 1 of 3 replicas in sync")
+	late.awaitLine(t, "waiting for the brokers", "topic __transaction_state partition 0 has 1 of 3 replicas in sync")
 
 	each(t, others, func(b *realkafka.Broker) error { return b.Restart(t.Context()) })
 	began = time.Now()
-	w.awaitReady(30 * time.Second)
+	w.awaitReady()
 	t.Logf("ready %v after the brokers", time.Since(began).Round(time.Millisecond))
 	s.awaitProcessed(t, "one", 2)
 	s.awaitProcessed(t, "two", 1)
-	late.awaitReady(readyLimit)
+	late.awaitReady()
 	late.stop()
 	w.stop()
 	s.checkLives()
@@ -109,13 +109,12 @@ func each(t *testing.T, brokers []*realkafka.Broker, do func(*realkafka.Broker) 
 func newReplicated(t *testing.T, c *cluster) *scripted {
 	t.Helper()
 	s := &scripted{t: t, app: newApp(t, c), orders: map[string]order{}}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	for topic, least := range map[string]string{s.app.topic("in"): "1", s.app.topic("out"): "2"} {
 		if _, err := c.admin.CreateTopic(ctx, 2, -1, map[string]*string{"min.insync.replicas": &least}, topic); err != nil {
 			t.Fatal(err)
 		}
-		await(t, 20*time.Second, "topic "+topic+" to have leaders", func() bool { return c.usable(topic, 2) })
+		wait.Until(t, "topic "+topic+" to have leaders", func() bool { return c.usable(topic, 2) })
 	}
 	s.app.setModule(
 		endpoint("e2e.bad/fn", serve(t, s.handler()).url()),

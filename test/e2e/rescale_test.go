@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // rescale runs the command of the built program and wants it to end with the code.
@@ -105,7 +106,7 @@ func TestARescaleThatTheReleasedVersionBegan(t *testing.T) {
 	}
 	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: 2 * time.Second}) // so that the kill comes before the switch
 	killed := startCommand(t, "released-rescale", exec.Command(released, arguments("3")...))
-	await(t, readyLimit, "the rescale to write", func() bool { return c.usable(a.topic("changelog-g2"), 3) })
+	wait.Until(t, "the rescale to write", func() bool { return c.usable(a.topic("changelog-g2"), 3) })
 	killed.Kill()
 	way.Deliver(kmsg.EndTxn, proxy.Delivery{})
 	way.Deliver(kmsg.Fetch, proxy.Delivery{Delay: 3500 * time.Millisecond})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
@@ -22,8 +23,6 @@ const (
 	// a million states takes as long as slowerStart starts on none at most, and a replay as long as slowerReplay times a client only reads.
 	slowerStart  = 2
 	slowerReplay = 8
-	// fillLimit bounds the time to give all addresses a state.
-	fillLimit = 5 * time.Minute
 	// stateBytes is the size of each state; with a million of them the state is larger than what the worker may hold.
 	stateBytes = 300
 	// probeID is the address that shows that the worker serves.
@@ -49,9 +48,9 @@ func TestRestartWithManyAddresses(t *testing.T) {
 	empty := time.Since(w.startedAt)
 	probe := func() { c.send(t, &kgo.Record{Topic: a.topic("in"), Key: []byte(probeID), Value: []byte("x")}) }
 	began := time.Now()
-	await(t, fillLimit, "all states to be written", func() bool { return fn.stored.Load() >= int64(*addressesFlag) })
+	wait.WithProgress(t, "all states to be written", func() (int64, bool) { n := fn.stored.Load(); return n, n >= int64(*addressesFlag) })
 	probe()
-	out.AwaitCount(t, time.Minute, 1)
+	out.AwaitRecords(t, 1)
 	took := time.Since(began)
 	t.Logf("%d addresses filled in %v (%.0f/s), peak memory %d MiB", *addressesFlag, took.Round(time.Millisecond),
 		float64(*addressesFlag)/took.Seconds(), w.PeakMemory()>>20)
@@ -60,7 +59,7 @@ func TestRestartWithManyAddresses(t *testing.T) {
 	probe()
 	w = a.startReady()
 	ready := time.Since(w.startedAt)
-	out.AwaitCount(t, readyLimit, 2)
+	out.AwaitRecords(t, 2)
 	serving := time.Since(w.startedAt)
 	t.Logf("on its folder after kill -9: ready in %v, serving in %v", ready.Round(time.Millisecond), serving.Round(time.Millisecond))
 	if serving > max(servingLimit, slowerStart*empty) {
@@ -73,7 +72,7 @@ func TestRestartWithManyAddresses(t *testing.T) {
 	}
 	probe()
 	w = a.startReady()
-	out.AwaitCount(t, readyLimit, 3)
+	out.AwaitRecords(t, 3)
 	wiped := time.Since(w.startedAt)
 	took = restoreTime(t, w)
 	rate := float64(*addressesFlag) / took.Seconds()
@@ -96,7 +95,7 @@ func TestRestartWithManyAddresses(t *testing.T) {
 // restoreTime is how long the worker says that its partitions took from their assignment until they ran.
 func restoreTime(t *testing.T, w *worker) time.Duration {
 	t.Helper()
-	line := w.awaitLine(t, time.Second, `"msg":"partitions run"`)
+	line := w.awaitLine(t, `"msg":"partitions run"`)
 	took, err := time.ParseDuration(process.Attribute(line, "took"))
 	if err != nil {
 		t.Fatalf("the worker does not say how long its partitions took: %v: %s", err, line)

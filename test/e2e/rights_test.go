@@ -1,11 +1,11 @@
 package e2e
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestEgressTopicsThatMayNotBeWritten denies the worker topics that functions write to: one that it may not even see, one
@@ -25,12 +25,12 @@ func TestEgressTopicsThatMayNotBeWritten(t *testing.T) {
 	taken := c.read(t, s.app.topic("taken"))
 	c.send(t, s.input("writes-taken", 0))
 	s.awaitProcessed(t, "writes-taken", 1)
-	taken.AwaitCount(t, 20*time.Second, 1)
+	taken.AwaitRecords(t, 1)
 	c.deny(t, s.app.topic("taken"), kadm.OpWrite)
 
 	c.send(t, s.input("writes-unseen", 0), s.input("writes-seen", 0), s.input("writes-taken", 1))
 	for _, topic := range []string{"unseen", "seen", "taken"} {
-		w.awaitLine(t, 20*time.Second, `"msg":"call failed, address is parked"`, "writes-"+topic, s.app.topic(topic), "grant it Write")
+		w.awaitLine(t, `"msg":"call failed, address is parked"`, "writes-"+topic, s.app.topic(topic), "grant it Write")
 	}
 	const rounds = 10
 	for round := range rounds {
@@ -65,8 +65,7 @@ const everybody = "User:ANONYMOUS"
 // deny takes a right to a topic from everybody and leaves the others: Kafka denies what is not said as soon as something is.
 func (c *cluster) deny(t *testing.T, topic string, right kadm.ACLOperation) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	for _, rule := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Allow(everybody).AllowHosts("*").Operations(kadm.OpAll),
 		kadm.NewACLs().Deny(everybody).DenyHosts("*").Operations(right),
@@ -85,8 +84,7 @@ func (c *cluster) deny(t *testing.T, topic string, right kadm.ACLOperation) {
 // allow takes back all that was said about a topic.
 func (c *cluster) allow(t *testing.T, topic string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	rules := kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Allow().AllowHosts().Deny().DenyHosts().Operations()
 	if _, err := c.admin.DeleteACLs(ctx, rules); err != nil {
 		t.Fatalf("take back the rights to topic %s: %v", topic, err)

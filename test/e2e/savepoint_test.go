@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestAKilledSavepointImport kills an import before it has ended. No worker may start with what is there, of the released version
@@ -44,7 +45,7 @@ spec:
 	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: time.Minute}) // so that the import cannot end before the kill
 	killed := startCommand(t, "import",
 		exec.Command(a.program, "state", "import", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--savepoint", folder))
-	await(t, 30*time.Second, "the import to begin", func() bool { return c.usable(journal, 2) })
+	wait.Until(t, "the import to begin", func() bool { return c.usable(journal, 2) })
 	killed.Kill()
 
 	refused(t, a, exitFailure, journal, "the import of a savepoint is incomplete")

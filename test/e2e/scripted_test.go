@@ -163,10 +163,10 @@ func (s *scripted) processed(id string) int {
 	return len(s.lives(records)[id])
 }
 
-// awaitProcessed waits until n inputs of an id have come out. The limit leaves room for the pauses of a parked address.
+// awaitProcessed waits until n inputs of an id have come out.
 func (s *scripted) awaitProcessed(t *testing.T, id string, n int) {
 	t.Helper()
-	s.out.Await(t, 75*time.Second, fmt.Sprintf("%d inputs of %s", n, id), func(records []*kgo.Record) bool {
+	s.out.Until(t, fmt.Sprintf("%d inputs of %s", n, id), func(records []*kgo.Record) bool {
 		return len(s.lives(records)[id]) >= n
 	})
 }

@@ -94,7 +94,7 @@ func (s *situations) count(ctx *statefun.Context, m statefun.Message) error {
 func (s *situations) awaitCounts(t *testing.T, want map[string]int) {
 	t.Helper()
 	for address, n := range want {
-		s.out.Await(t, 30*time.Second, fmt.Sprintf("%d records of %s", n, address), func([]*kgo.Record) bool {
+		s.out.Until(t, fmt.Sprintf("%d records of %s", n, address), func([]*kgo.Record) bool {
 			return len(s.out.Of(s.app.topic("out"), address)) >= n
 		})
 		for i, r := range s.out.Of(s.app.topic("out"), address) {
@@ -142,7 +142,7 @@ func (s *situations) sameKeys(t *testing.T) {
 	}
 	s.app.cluster.send(t, records...)
 	s.awaitCounts(t, want)
-	s.dead.AwaitCount(t, 20*time.Second, 3*keyless)
+	s.dead.AwaitRecords(t, 3*keyless)
 }
 
 func (s *situations) binaryKeys(t *testing.T) {
@@ -167,7 +167,7 @@ func (s *situations) tooLarge(t *testing.T, w *worker) {
 	topic := s.app.topic("large")
 	s.app.cluster.send(t, &kgo.Record{Topic: topic, Key: []byte("too large"), Value: []byte("x")}, &kgo.Record{Topic: topic, Key: []byte("good"), Value: []byte("x")})
 	s.awaitCounts(t, map[string]int{"situations/large/good": 1})
-	w.awaitLine(t, 20*time.Second, "situations/large/too large", s.app.topic("small"), "max.message.bytes")
+	w.awaitLine(t, "situations/large/too large", s.app.topic("small"), "max.message.bytes")
 	s.app.cluster.alterTopic(t, s.app.topic("small"), "max.message.bytes", "1000000")
 	s.awaitCounts(t, map[string]int{"situations/large/too large": 1})
 }

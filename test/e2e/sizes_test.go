@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,12 +80,12 @@ spec:
 	large := orders(3 << 20)
 	send(input("large", large))
 	send(input("large", large))
-	checkLetterWithoutValue(t, dead.AwaitCount(t, 30*time.Second, 1)[0], "noise", len(noise))
-	last := plain.AwaitCount(t, 60*time.Second, 1)[0]
+	checkLetterWithoutValue(t, dead.AwaitRecords(t, 1)[0], "noise", len(noise))
+	last := plain.AwaitRecords(t, 1)[0]
 	if codec := last.Attrs.CompressionType(); codec != 0 || string(last.Value) != fmt.Sprint(smallRecords) {
 		t.Errorf("the record %s is compressed with codec %d", last.Value, codec)
 	}
-	for i, r := range zipped.AwaitCount(t, 30*time.Second, 2) {
+	for i, r := range zipped.AwaitRecords(t, 2) {
 		var got kept
 		if err := json.Unmarshal(r.Value, &got); err != nil || got.Count != i+1 || !bytes.Equal(got.Last, large) {
 			t.Errorf("record %d has count %d and %d bytes, not %d: %v", i, got.Count, len(got.Last), len(large), err)

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestStopWhileAFunctionHangs stops a worker that waits for an answer which will not come: it leaves in time and
@@ -18,7 +20,7 @@ func TestStopWhileAFunctionHangs(t *testing.T) {
 		for i := range 3 {
 			c.send(t, s.input("hangs", i), s.input("healthy", i))
 		}
-		await(t, 20*time.Second, "a hanging call", func() bool { return s.faults.count("hangs") > 0 })
+		wait.Until(t, "a hanging call", func() bool { return s.faults.count("hangs") > 0 })
 		s.awaitProcessed(t, "healthy", 3)
 		t.Logf("stopped in %v", w.stop())
 		s.faults.set("hangs", nil)
@@ -49,7 +51,7 @@ func TestStopWhileTheBrokerStandsStill(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.signal(syscall.SIGTERM)
-		w.awaitLine(t, stopLimit, `"msg":"stopping`)
+		w.awaitLine(t, `"msg":"stopping`)
 		return w
 	}
 	resume := func() {
@@ -60,7 +62,7 @@ func TestStopWhileTheBrokerStandsStill(t *testing.T) {
 
 	w := stalled()
 	at := time.Now()
-	if code, took := w.exit(t, stopLimit+5*time.Second), time.Since(at); code != 0 || took > stopLimit {
+	if code, took := w.exit(t), time.Since(at); code != 0 || took > stopLimit {
 		t.Errorf("one signal ended the worker with %d after %v, want 0 within %v", code, took, stopLimit)
 	}
 	resume()
@@ -73,7 +75,7 @@ func TestStopWhileTheBrokerStandsStill(t *testing.T) {
 	}
 	w.signal(syscall.SIGINT)
 	at = time.Now()
-	if code, took := w.exit(t, stopLimit), time.Since(at); code != exitInterrupted || took > time.Second {
+	if code, took := w.exit(t), time.Since(at); code != exitInterrupted || took > time.Second {
 		t.Errorf("the second signal ended the worker with %d after %v, want %d at once", code, took, exitInterrupted)
 	}
 	resume()
@@ -111,7 +113,7 @@ func TestStall(t *testing.T) {
 	for id := range ids {
 		s.awaitProcessed(t, fmt.Sprintf("id-%d", id), 3)
 	}
-	w.awaitReady(readyLimit)
+	w.awaitReady()
 	w.stop()
 	s.checkLives()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // purchase is what a customer of the shop sends.
@@ -64,7 +65,7 @@ func TestFromRehearsalToRevert(t *testing.T) {
 		a.setModule("kind: statefun-kafka.v1/application\nspec: {recording: {functions: [shop/*]}}\n---\n", endpoint("shop/*", version.url()),
 			ingress("shop/in", ingressTopic{"purchases", "shop/Purchase", []string{"shop/account"}}), egress("shop/out"))
 		w := a.startReady()
-		await(t, readyLimit, "calls to be recorded", func() bool { return w.metric("statefun_recording_share_ratio") == 1 })
+		wait.Until(t, "calls to be recorded", func() bool { return w.metric("statefun_recording_share_ratio") == 1 })
 		return w
 	}
 	buy := func(customer int, p purchase) *kgo.Record {
@@ -77,7 +78,7 @@ func TestFromRehearsalToRevert(t *testing.T) {
 		records = append(records, buy(customer, purchase{Cents: 1000, Voucher: int64(customer % 100 / 99 * 300)}))
 	}
 	c.send(t, records...)
-	totals.AwaitCount(t, readyLimit, 200)
+	totals.AwaitRecords(t, 200)
 
 	forgetful := serveAccounts(t, out, func(total int64, p purchase) int64 {
 		return rightTotal(total, purchase{Cents: p.Cents, Refund: p.Refund})
@@ -95,7 +96,7 @@ func TestFromRehearsalToRevert(t *testing.T) {
 	w = deploy(emptying)
 	refund := buy(7, purchase{Cents: 100, Refund: true})
 	c.send(t, refund)
-	totals.AwaitCount(t, readyLimit, 201)
+	totals.AwaitRecords(t, 201)
 
 	found := w.expectCommand(0, []string{"calls", "--wrote", out, "--key", "c7", "--limit", "1"},
 		"shop/account/c7", fmt.Sprintf("%s/%d/%d", in, refund.Partition, refund.Offset), `"refund":true`, "total 1000 → 0")
@@ -103,7 +104,7 @@ func TestFromRehearsalToRevert(t *testing.T) {
 	w.expectCommand(0, []string{"state", "get", "shop/account/c7", "--at", when}, "1000")
 	w.expectCommand(0, []string{"state", "revert", "shop/account/c7", "--to", when, "--yes"})
 	c.send(t, buy(7, purchase{Cents: 5}), buy(8, purchase{Cents: 5}))
-	totals.AwaitCount(t, readyLimit, 203)
+	totals.AwaitRecords(t, 203)
 	for customer, want := range map[string]string{"c7": "1000 0 1005", "c8": "1000 1005"} {
 		var got []string
 		for _, r := range totals.Of(out, customer) {

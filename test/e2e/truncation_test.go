@@ -14,10 +14,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-// electionLimit covers the brokers' session time-out, which a killed one has to outlast, and the start of another.
-const electionLimit = 60 * time.Second
 
 // TestRecordsAfterAnUncleanElectionAreReadOnce makes a broker that lacks ten records the leader of two ingress topics. New
 // records take the offsets of the lost ones. One application works meanwhile, the other one is stopped before the election
@@ -57,7 +55,7 @@ func TestRecordsAfterAnUncleanElectionAreReadOnce(t *testing.T) {
 		}
 	}
 	running.check()
-	running.worker.awaitLine(t, time.Second, "was cut off", "taken over again") // its reader has found it, not a new member of the group
+	running.worker.awaitLine(t, "was cut off", "taken over again") // its reader has found it, not a new member of the group
 	stopped.worker = stopped.app.startReady()
 	stopped.check()
 
@@ -116,13 +114,13 @@ func (c *cluster) createWithCopies(t *testing.T, name string, brokers ...int32) 
 	if err != nil {
 		t.Fatalf("create topic %s: %v", name, err)
 	}
-	await(t, electionLimit, "topic "+name+" to have a leader", func() bool { return c.usable(name, 1) })
+	wait.Until(t, "topic "+name+" to have a leader", func() bool { return c.usable(name, 1) })
 }
 
 // awaitInSync waits until the first of some brokers leads the only partition of a topic and these are in sync, no others.
 func (c *cluster) awaitInSync(t *testing.T, topic string, brokers ...int32) {
 	t.Helper()
-	await(t, electionLimit, fmt.Sprintf("brokers %v to be in sync with topic %s", brokers, topic), func() bool {
+	wait.Until(t, fmt.Sprintf("brokers %v to be in sync with topic %s", brokers, topic), func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		found, err := c.admin.ListTopics(ctx, topic)
@@ -139,7 +137,7 @@ func (c *cluster) awaitInSync(t *testing.T, topic string, brokers ...int32) {
 func (c *cluster) withCoordinator(t *testing.T, prefix string, broker int32) (group string) {
 	t.Helper()
 	n := 0
-	await(t, electionLimit, fmt.Sprintf("a group that broker %d has", broker), func() bool {
+	wait.Until(t, fmt.Sprintf("a group that broker %d has", broker), func() bool {
 		group = fmt.Sprint(prefix, n)
 		found := c.admin.FindGroupCoordinators(t.Context(), group)[group]
 		if found.Err == nil {
@@ -167,7 +165,7 @@ func newCounting(t *testing.T, c *cluster, program, name string) *counting {
 	if _, err := c.admin.CreateTopic(t.Context(), 1, -1, nil, a.app.topic("out")); err != nil {
 		t.Fatal(err)
 	}
-	await(t, electionLimit, "the topic of the outputs to have a leader", func() bool { return c.usable(a.app.topic("out"), 1) })
+	wait.Until(t, "the topic of the outputs to have a leader", func() bool { return c.usable(a.app.topic("out"), 1) })
 	count := statefun.ValueSpec{Name: "count", ValueType: statefun.Int64Type}
 	builder := statefun.StatefulFunctionsBuilder()
 	err := builder.WithSpec(statefun.StatefulFunctionSpec{
@@ -211,7 +209,7 @@ func (a *counting) write(prefix string, n int) (next int64) {
 // check waits until all that was written has come out, and compares.
 func (a *counting) check() {
 	a.t.Helper()
-	records := a.out.AwaitCount(a.t, electionLimit, len(a.want))
+	records := a.out.AwaitRecords(a.t, len(a.want))
 	var got []string
 	for _, r := range records {
 		got = append(got, string(r.Value))

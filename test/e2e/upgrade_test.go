@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // Each released version is built once a run.
@@ -65,7 +66,7 @@ func upgrade(t *testing.T, c *cluster, released string) {
 	more := func(what string) {
 		records, _ := seen.All()
 		before := len(records)
-		await(t, readyLimit, "greetings "+what, func() bool { records, _ := seen.All(); return len(records) >= before+300 })
+		wait.Until(t, "greetings "+what, func() bool { records, _ := seen.All(); return len(records) >= before+300 })
 	}
 
 	old := run(released, 0)
@@ -75,7 +76,7 @@ func upgrade(t *testing.T, c *cluster, released string) {
 	upgraded := run(current, 0)
 	more("by this version on the folder of the released one")
 	beside := run(released, 1)
-	await(t, readyLimit, "both versions to run partitions", func() bool {
+	wait.Until(t, "both versions to run partitions", func() bool {
 		return upgraded.metric("statefun_worker_partitions", "running") > 0 && beside.metric("statefun_worker_partitions", "running") > 0
 	})
 	more("by both versions")
@@ -104,7 +105,7 @@ func upgrade(t *testing.T, c *cluster, released string) {
 // to be of a partition that a worker with the API owns.
 func (w *worker) pauseOne(t *testing.T) (path string) {
 	t.Helper()
-	await(t, readyLimit, "an address to be paused", func() bool {
+	wait.Until(t, "an address to be paused", func() bool {
 		for i := range 20 {
 			path = fmt.Sprintf("/api/v1/addresses/greeter.fns/person/quiet-%d", i)
 			if status, _ := w.ask(t, "POST", path+"/pause"); status == http.StatusOK {

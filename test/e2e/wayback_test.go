@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // buyers is how many addresses each have an open request. The first has another one, for whose answer a web client waits.
@@ -49,9 +50,9 @@ func TestOpenRequestsOutliveTheWayBack(t *testing.T) {
 	s.visit("after the upgrade")
 	answer := s.ask(`{"web":true}`, http.StatusOK)
 	s.ask(`{"payment":"web"}`, http.StatusAccepted)
-	await(t, settleLimit, "the payment of the web client to reach the service", func() bool { return len(s.till.seen()) == 1 })
+	wait.Until(t, "the payment of the web client to reach the service", func() bool { return len(s.till.seen()) == 1 })
 	s.order()
-	await(t, settleLimit, "each request to reach the service", func() bool { return len(s.till.seen()) == buyers }) // the first one pays one after the other
+	wait.Until(t, "each request to reach the service", func() bool { return len(s.till.seen()) == buyers }) // the first one pays one after the other
 	keys := s.till.seen()
 	for _, list := range []string{"addresses", "functions"} {
 		if status, body := s.worker.ask(t, http.MethodGet, "/api/v1/"+list); status != http.StatusOK || strings.Contains(body, "statefun.http") {
@@ -124,7 +125,7 @@ func (s *stall) copied(backup string, keys map[string]string) {
 	calls := s.till.calls()
 	s.app.setModule(s.full + "  paused: true\n")
 	s.worker = s.app.startReady()
-	await(s.t, settleLimit, "the requests to wait", func() bool { return s.worker.metric("statefun_outbox_waiting_rows") == unpaid })
+	wait.Until(s.t, "the requests to wait", func() bool { return s.worker.metric("statefun_outbox_waiting_rows") == unpaid })
 	if more := s.till.calls() - calls; more > 0 {
 		s.t.Errorf("a paused egress has made %d requests", more)
 	}
@@ -135,7 +136,7 @@ func (s *stall) copied(backup string, keys map[string]string) {
 	if err := s.worker.Signal(syscall.SIGHUP); err != nil {
 		s.t.Fatal(err)
 	}
-	await(s.t, settleLimit, "the requests after the pause", func() bool { return s.till.calls() >= calls+buyers })
+	wait.Until(s.t, "the requests after the pause", func() bool { return s.till.calls() >= calls+buyers })
 	s.till.check(s.t, keys)
 	s.worker.stop()
 }
@@ -217,7 +218,7 @@ func (s *stall) paid(what string) { s.t.Helper(); s.await("paid 201", what) }
 // await waits for a receipt of each buyer.
 func (s *stall) await(receipt, what string) {
 	s.t.Helper()
-	s.receipts.Await(s.t, settleLimit, receipt+" "+what, func(records []*kgo.Record) bool {
+	s.receipts.Until(s.t, receipt+" "+what, func(records []*kgo.Record) bool {
 		of := map[string]bool{}
 		for _, r := range records {
 			if string(r.Value) == receipt {

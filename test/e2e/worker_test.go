@@ -12,10 +12,6 @@ import (
 	"time"
 )
 
-// readyLimit is how long a worker may take until it is ready: a wiped folder may leave a ghost of its former self in
-// the group, which goes with the session time-out.
-const readyLimit = 90 * time.Second
-
 // stopLimit is the promise: a clean stop takes 10 s at most.
 const stopLimit = 10 * time.Second
 
@@ -83,7 +79,7 @@ func (a *app) start(extra ...string) *worker {
 func (a *app) startReady(extra ...string) *worker {
 	a.t.Helper()
 	w := a.start(extra...)
-	w.awaitReady(readyLimit)
+	w.awaitReady()
 	return w
 }
 
@@ -98,7 +94,7 @@ func (w *worker) address() string {
 }
 
 // awaitReady waits until /readyz says yes.
-func (w *worker) awaitReady(limit time.Duration) {
+func (w *worker) awaitReady() {
 	w.app.t.Helper()
 	if err := w.AwaitReady(w.app.t.Context()); err != nil {
 		w.app.t.Fatal(err)

@@ -4,6 +4,7 @@ package reader
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // Options say what is read.
@@ -115,27 +118,32 @@ func (r *Reader) Keys(topic string) []string {
 	return slices.Sorted(maps.Keys(keys))
 }
 
-// Await waits until what was seen is enough, and fails the test when it is not within the limit.
-func (r *Reader) Await(t testing.TB, limit time.Duration, what string, enough func([]*kgo.Record) bool) []*kgo.Record {
+// Until waits until what was seen is enough, and returns it. The test fails when no record has come for wait.Patience.
+func (r *Reader) Until(t testing.TB, what string, enough func([]*kgo.Record) bool) (records []*kgo.Record) {
 	t.Helper()
-	deadline := time.After(limit)
-	for {
-		records, more := r.All()
-		if enough(records) {
-			return records
-		}
-		select {
-		case <-more:
-		case <-deadline:
-			t.Fatalf("waited %v for %s; %d records came", limit, what, len(records))
-		}
-	}
+	wait.WithProgress(t, what, func() (int, bool) {
+		records, _ = r.All()
+		return len(records), enough(records)
+	})
+	return records
 }
 
-// AwaitCount waits for n records and returns all.
-func (r *Reader) AwaitCount(t testing.TB, limit time.Duration, n int) []*kgo.Record {
+// AwaitRecords waits for n records and returns all.
+func (r *Reader) AwaitRecords(t testing.TB, n int) []*kgo.Record {
 	t.Helper()
-	return r.Await(t, limit, "records", func(records []*kgo.Record) bool { return len(records) >= n })
+	return r.Until(t, fmt.Sprint(n, " records"), func(records []*kgo.Record) bool { return len(records) >= n })
+}
+
+// Await is Until. It ignores the limit.
+func (r *Reader) Await(t testing.TB, _ time.Duration, what string, enough func([]*kgo.Record) bool) []*kgo.Record {
+	t.Helper()
+	return r.Until(t, what, enough)
+}
+
+// AwaitCount is AwaitRecords. It ignores the limit.
+func (r *Reader) AwaitCount(t testing.TB, _ time.Duration, n int) []*kgo.Record {
+	t.Helper()
+	return r.AwaitRecords(t, n)
 }
 
 // Quiet watches for the given time that nothing more than n records comes.
