@@ -8,18 +8,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A producer has died with a transaction open, and somebody else has written behind it.
 func TestATransactionThatReadersWaitForIsNamed(t *testing.T) {
-	t.Parallel()
-	brokers, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
+	virtual.Test(t, testATransactionThatReadersWaitForIsNamed)
+}
+
+func testATransactionThatReadersWaitForIsNamed(t *testing.T) {
+	brokers, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(brokers.Close)
 	client := func(options ...kgo.Opt) *kgo.Client {
-		c, err := kgo.NewClient(append(options, kgo.SeedBrokers(brokers.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+		c, err := virtual.NewClient(append(options, kgo.SeedBrokers(brokers.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 		if err != nil {
 			t.Fatal(err)
 		}

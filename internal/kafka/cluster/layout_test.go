@@ -14,12 +14,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // developmentClient writes to a development broker of its own.
 func developmentClient(t *testing.T) *kgo.Client {
 	t.Helper()
-	b, err := broker.Start(broker.Config{})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +32,7 @@ func developmentClient(t *testing.T) *kgo.Client {
 // manualClient writes each record to the partition that it names.
 func manualClient(t *testing.T, addresses ...string) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := virtual.NewClient(kgo.SeedBrokers(addresses...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +42,9 @@ func manualClient(t *testing.T, addresses ...string) *kgo.Client {
 
 // Where partitions were added by hand, at least half of the rows are misplaced. One stray row says nothing, and must not keep an
 // application from starting.
-func TestALayoutIsJudgedByManyRows(t *testing.T) {
-	t.Parallel()
+func TestALayoutIsJudgedByManyRows(t *testing.T) { virtual.Test(t, testALayoutIsJudgedByManyRows) }
+
+func testALayoutIsJudgedByManyRows(t *testing.T) {
 	client := developmentClient(t)
 	const laidOutFor = 2
 	for partitions, stray := range map[int32]int{laidOutFor: 3, 3: 0, 4: 0} {
@@ -71,7 +74,10 @@ func TestALayoutIsJudgedByManyRows(t *testing.T) {
 
 // Each transaction writes read positions, which lie in the right place for any number of partitions, and a busy id has many rows.
 func TestALayoutIsJudgedByDifferentIDs(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testALayoutIsJudgedByDifferentIDs)
+}
+
+func testALayoutIsJudgedByDifferentIDs(t *testing.T) {
 	client := developmentClient(t)
 	for _, addedTo := range []int32{1, 2} {
 		topic := fmt.Sprint("changelog-", addedTo)
@@ -104,8 +110,11 @@ func TestALayoutIsJudgedByDifferentIDs(t *testing.T) {
 
 // The first partition decides if it has enough ids: a worker must start while another one has no leader.
 func TestALayoutIsJudgedByTheFirstPartition(t *testing.T) {
-	t.Parallel()
-	brokers, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "changelog"))
+	virtual.Test(t, testALayoutIsJudgedByTheFirstPartition)
+}
+
+func testALayoutIsJudgedByTheFirstPartition(t *testing.T) {
+	brokers, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "changelog"))
 	if err != nil {
 		t.Fatal(err)
 	}

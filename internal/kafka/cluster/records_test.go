@@ -9,19 +9,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A new broker with an old inter.broker.protocol.version takes requests with topic ids and tells none.
 func TestATopicIsReadWhereTheBrokersHideItsID(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testATopicIsReadWhereTheBrokersHideItsID)
+}
+
+func testATopicIsReadWhereTheBrokersHideItsID(t *testing.T) {
 	versions := kversion.FromString("v3.9")
 	versions.SetMaxKeyVersion(kmsg.Metadata.Int16(), 9)
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(versions), kfake.SeedTopics(1, "changelog"))
+	c, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(versions), kfake.SeedTopics(1, "changelog"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,14 +41,15 @@ func TestATopicIsReadWhereTheBrokersHideItsID(t *testing.T) {
 }
 
 // A partition whose brokers are down is no missing one, and its error says so.
-func TestAReadNamesAMissingLeader(t *testing.T) {
-	t.Parallel()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "changelog"))
+func TestAReadNamesAMissingLeader(t *testing.T) { virtual.Test(t, testAReadNamesAMissingLeader) }
+
+func testAReadNamesAMissingLeader(t *testing.T) {
+	c, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "changelog"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,138 +2,53 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"testing"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-// testGroup is a group of named members on one broker.
-type testGroup struct {
-	t        *testing.T
-	settings kafka.Settings
-	group    *Group
-}
-
-func openGroup(t *testing.T, address string, consumer bool) *testGroup {
-	settings, err := kafka.NewSettings([]string{address}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := settings.Open()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	return &testGroup{t, settings, &Group{Cluster: New(client), Name: "app", Consumer: consumer, Topic: "mail"}}
-}
-
-// join starts a member and returns it as the group tells of it.
-func (r *testGroup) join(name string) Member {
-	joined := make(chan string, 8)
-	options := []kgo.Opt{
-		kgo.ConsumerGroup(r.group.Name), kgo.ConsumeTopics("mail"), kgo.ClientID(ClientID(name, "n")), kgo.HeartbeatInterval(100 * time.Millisecond),
-		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, _ map[string][]int32) {
-			id, _ := cl.GroupMetadata()
-			joined <- id
-		}),
-	}
-	if r.group.Consumer {
-		options = append(options, kgo.ServerSideBalancer())
-	} else {
-		options = append(options, kgo.InstanceID(name))
-	}
-	client, err := r.settings.Open(options...)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(client.Close)
-	id := <-joined
-	members := r.members()
-	at := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
-	if at < 0 {
-		r.t.Fatalf("the group tells of %v, not of member %s", members, id)
-	}
-	return members[at]
-}
-
-func (r *testGroup) members() []Member {
-	members, err := r.group.Members(r.t.Context())
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	return members
-}
-
+// What only Kafka does at a removal is tested in test/realcluster.
 func TestAMemberIsRemovedOnce(t *testing.T) {
 	t.Parallel()
 	for name, consumer := range map[string]bool{"classic": false, "consumer": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b, err := broker.Start(broker.Config{Topics: []broker.Topic{{Name: "mail", Partitions: 2}}})
-			if err != nil {
-				t.Fatal(err)
+		virtual.Subtest(t, name, func(t *testing.T) {
+			group := groupOfOne(t, consumer)
+			members, err := group.Members(t.Context())
+			if err != nil || len(members) != 1 {
+				t.Fatalf("the group tells of %v: %v", members, err)
 			}
-			t.Cleanup(b.Close)
-			r := openGroup(t, b.Addr(), consumer)
-			m := r.join("w")
-			if removed, err := r.group.Remove(t.Context(), m, "a test"); !removed || err != nil {
+			if removed, err := group.Remove(t.Context(), members[0], "a test"); !removed || err != nil {
 				t.Errorf("removed: %v, %v", removed, err)
 			}
-			if removed, err := r.group.Remove(t.Context(), m, "a test"); removed && !consumer || err != nil { // with the consumer protocol it is back under its id
+			if removed, err := group.Remove(t.Context(), members[0], "a test"); removed && !consumer || err != nil { // with the consumer protocol it is back under its id
 				t.Errorf("removed again: %v, %v", removed, err)
 			}
 		})
 	}
 }
 
-// A real broker compares the member id, which the development broker does not.
-func TestARealBrokerRemovesOnlyTheProcessThatIsMeant(t *testing.T) {
-	t.Parallel()
-	kafka3 := func() (*realkafka.Broker, error) {
-		b, err := realkafka.Start(t.Context(), realkafka.Options{Version: realkafka.Version3})
-		if err == nil {
-			t.Cleanup(func() { _ = b.Stop() })
-		}
-		return b, err
+// groupOfOne is a group on a development broker, which one member has joined.
+func groupOfOne(t *testing.T, consumer bool) *Group {
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: []broker.Topic{{Name: "mail", Partitions: 2}}})
+	if err != nil {
+		t.Fatal(err)
 	}
-	for version, start := range map[string]func() (*realkafka.Broker, error){realkafka.Version4: kafka4, realkafka.Version3: kafka3} {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			b, err := start()
-			if err != nil {
-				t.Fatal(err)
-			}
-			r := openGroup(t, b.Addr(), false)
-			if _, err := kadm.NewClient(r.group.Cluster.Requests).CreateTopic(t.Context(), 2, 1, nil, "mail"); err != nil {
-				t.Fatal(err)
-			}
-			before := r.join("w")
-			now := r.join("w")
-			if removed, err := r.group.Remove(t.Context(), before, "a test"); removed || err != nil {
-				t.Errorf("the process before: removed %v, %v", removed, err)
-			}
-			if members := r.members(); len(members) != 1 || members[0].ID != now.ID {
-				t.Errorf("the group has %v, want %s", members, now.ID)
-			}
-			if removed, err := r.group.Remove(t.Context(), now, "a test"); !removed || err != nil {
-				t.Errorf("the process now: removed %v, %v", removed, err)
-			}
-			if version == realkafka.Version3 { // its consumer protocol is a preview
-				return
-			}
-			r = openGroup(t, b.Addr(), true)
-			r.group.Name = "app-2"
-			m := r.join("w")
-			if removed, err := r.group.Remove(t.Context(), m, "a test"); !removed || err != nil {
-				t.Errorf("with the consumer protocol: removed %v, %v", removed, err)
-			}
-		})
+	t.Cleanup(b.Close)
+	protocol, joined := kgo.InstanceID("w"), make(chan struct{}, 8)
+	if consumer {
+		protocol = kgo.ServerSideBalancer()
 	}
+	member, err := virtual.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("mail"), kgo.ClientID(ClientID("w", "n")), protocol,
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { joined <- struct{}{} }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(member.Close)
+	wait.Receive(t, "the member to join", joined)
+	return &Group{Cluster: New(manualClient(t, b.Addr())), Name: "app", Consumer: consumer, Topic: "mail"}
 }

@@ -1,4 +1,5 @@
-package cluster
+// Package realcluster tests the requests of internal/kafka/cluster on Kafka, which needs Java.
+package realcluster
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package cluster
+package realcluster
 
 import (
 	"fmt"
@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
 )
 
 // onBoth runs a test on the development broker and on Kafka, with a topic of that name.
-func onBoth(t *testing.T, topic string, test func(t *testing.T, p *proxy.Proxy, c *Client)) {
+func onBoth(t *testing.T, topic string, test func(t *testing.T, p *proxy.Proxy, c *cluster.Client)) {
 	t.Run("development broker", func(t *testing.T) {
 		t.Parallel()
 		b, err := broker.Start(broker.Config{})
@@ -38,7 +39,7 @@ func onBoth(t *testing.T, topic string, test func(t *testing.T, p *proxy.Proxy, 
 
 // ended gives a client behind a proxy to a partition that has two committed records, their marker, two aborted ones, and the marker
 // of these.
-func ended(t *testing.T, address, topic string) (*proxy.Proxy, *Client) {
+func ended(t *testing.T, address, topic string) (*proxy.Proxy, *cluster.Client) {
 	t.Helper()
 	producer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(topic))
 	if err != nil {
@@ -65,13 +66,13 @@ func ended(t *testing.T, address, topic string) (*proxy.Proxy, *Client) {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return p, New(client)
+	return p, cluster.New(client)
 }
 
 func TestARangeIsEmptyWithoutCommittedRecordsAndMarkers(t *testing.T) {
 	t.Parallel()
 	const topic = "ranges"
-	onBoth(t, topic, func(t *testing.T, p *proxy.Proxy, c *Client) {
+	onBoth(t, topic, func(t *testing.T, p *proxy.Proxy, c *cluster.Client) {
 		for _, quota := range []time.Duration{0, 100 * time.Millisecond} {
 			p.Deliver(kmsg.Fetch, proxy.Delivery{Quota: quota})
 			for offsets, want := range map[[2]int64]bool{{0, 0}: false, {1, 4}: false, {2, 2}: false, {3, 3}: true, {3, 4}: true, {4, 4}: true, {3, 5}: false} {
@@ -90,7 +91,7 @@ func TestARangeIsEmptyWithoutCommittedRecordsAndMarkers(t *testing.T) {
 func TestAPartIsReadAboveTheQuota(t *testing.T) {
 	t.Parallel()
 	const topic = "above-quota"
-	onBoth(t, topic, func(t *testing.T, p *proxy.Proxy, c *Client) {
+	onBoth(t, topic, func(t *testing.T, p *proxy.Proxy, c *cluster.Client) {
 		p.Deliver(kmsg.Fetch, proxy.Delivery{Quota: 100 * time.Millisecond})
 		part, err := c.Read(t.Context(), topic, 0, 0, 1<<20)
 		if err != nil || fmt.Sprint(len(part.Records), " ", part.Next) != "2 6" {
