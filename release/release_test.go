@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,6 +37,13 @@ func TestRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// pip takes what it needs from the folder that the set-up has filled.
+	links, err := command(ctx, "..", nil, "go", "run", "./test/sdks/setup", "-wheels")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PIP_NO_INDEX", "1")
+	t.Setenv("PIP_FIND_LINKS", (&url.URL{Scheme: "file", Path: links}).String()) // a space would part two links
 	work := t.TempDir()
 	// Built like the programs of the other tests, so that only the linker has to work. A release is compiled without cgo.
 	binaries := []binary{{runtime.GOOS, runtime.GOARCH, filepath.Join(work, "statefun-kafka")}}

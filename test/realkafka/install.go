@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/statefun-kafka/statefun-kafka/test/offline"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
@@ -60,6 +61,9 @@ func installed(ctx context.Context, version string) (_ install, err error) {
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	if !there(dir, resolved) {
+		if err := offline.Check("Kafka "+version, "kafka"); err != nil {
+			return install{}, err
+		}
 		if err := resolve(ctx, version, dir); err != nil {
 			return install{}, err
 		}

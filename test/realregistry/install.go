@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/statefun-kafka/statefun-kafka/test/offline"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
@@ -69,6 +70,9 @@ func fill(folder string, create func() error) error {
 	complete := filepath.Join(folder, "ready")
 	if _, err := os.Stat(complete); err == nil {
 		return nil
+	}
+	if err := offline.Check(filepath.Base(folder), "kafka"); err != nil {
+		return err
 	}
 	if err := os.RemoveAll(folder); err != nil {
 		return err

@@ -19,8 +19,14 @@ const (
 	ruff   = "ruff==0.17.8"
 )
 
-// pythonTools are installed beside the newest Python.
-var pythonTools = []string{ownNeeds, pytest, mypy, ruff, "hatchling==1.33.0"}
+// hatchling builds this project's Python package. The test of a release needs the version of release/wheels.go.
+const hatchling = "hatchling==1.33.0"
+
+// The packages with which this project's Python SDK is tested, and those with which it is also checked.
+var (
+	testPackages   = []string{ownNeeds, pytest, "pydantic==2.14.4"}
+	linterPackages = []string{ownNeeds, pytest, mypy, ruff, hatchling}
+)
 
 // adapterTools run the tests and the linters of the adapters.
 type adapterTools struct {
@@ -34,7 +40,7 @@ type adapterTools struct {
 
 // Adapters gets what the tests of the adapters need; sources is the folder functions of this package.
 func Adapters(ctx context.Context, sources string) (tools adapterTools, err error) {
-	err = withInstaller(ctx, sources, func(i *installer) error {
+	err = withInstaller(ctx, "sdks", sources, func(i *installer) error {
 		packages := append(officialPython[:len(officialPython):len(officialPython)], "starlette==1.11.2", "uvicorn==0.58.0", mypy, ruff)
 		if tools.python, err = i.interpreter(packages); err != nil {
 			return err
@@ -42,10 +48,10 @@ func Adapters(ctx context.Context, sources string) (tools adapterTools, err erro
 		if tools.fork, err = i.interpreter(forkPython); err != nil {
 			return err
 		}
-		if tools.oldest, err = i.interpreterOf(oldestPython, []string{ownNeeds, pytest, "pydantic==2.14.4"}); err != nil {
+		if tools.oldest, err = i.interpreterOf(oldestPython, testPackages); err != nil {
 			return err
 		}
-		if tools.newest, err = i.interpreterOf(newestPython, pythonTools); err != nil {
+		if tools.newest, err = i.interpreterOf(newestPython, linterPackages); err != nil {
 			return err
 		}
 		if tools.beside, err = i.interpreter(append(officialPython[:len(officialPython):len(officialPython)], ownNeeds, pytest)); err != nil {

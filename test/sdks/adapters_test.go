@@ -37,7 +37,7 @@ func TestAdapters(t *testing.T) {
 			{python, "-m", "mypy"}, {python, "-m", "ruff", "check"}, {python, "-m", "ruff", "format", "--check"},
 		}},
 		{"javascript", [][]string{{"node", "--test", "tests"}, {"node", node("eslint/bin/eslint.js"), "."}, {"node", node("typescript/bin/tsc")}}},
-		{"java", [][]string{{"mvn", "-q", "-B", "test", "-DargLine=" + quickJava}}},
+		{"java", [][]string{{"mvn", "--offline", "-q", "-B", "test", "-DargLine=" + quickJava}}},
 	} {
 		t.Run(adapter.name, func(t *testing.T) {
 			t.Parallel()
@@ -76,24 +76,17 @@ func TestOwnPythonSDK(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, command := range map[string][]string{
-		"oldest Python": {tools.oldest, "-m", "pytest", "--ignore", "tests/official"},
-		"newest Python": {tools.newest, "-m", "pytest", "--ignore", "tests/official"},
-		"official API":  {tools.beside, "-m", "pytest", "tests/official"},
+		"oldest Python": {tools.oldest, "--ignore", "tests/official"},
+		"newest Python": {tools.newest, "--ignore", "tests/official"},
+		"official API":  {tools.beside, "tests/official"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), command[0], append(command[1:len(command):len(command)], pytestFlags(t.TempDir())...)...)
-			cmd.Dir = filepath.Join("..", "..", "python")
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%s: %v\n%s", strings.Join(command, " "), err, out)
+			if err := Pytest(t.Context(), command[0], "../../python", t.TempDir(), command[1:]...); err != nil {
+				t.Error(err)
 			}
 		})
 	}
-}
-
-// pytestFlags keep pytest from writing beside the tests, and into the folder that all its runs share: each removes those of others.
-func pytestFlags(folder string) []string {
-	return []string{"-q", "-p", "no:cacheprovider", "--basetemp", folder}
 }
 
 // bundles shows that the worker sent many calls in a request to each server with an adapter.

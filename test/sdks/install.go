@@ -11,12 +11,14 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/statefun-kafka/statefun-kafka/test/offline"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
 // installer puts packages below one folder.
 type installer struct {
 	ctx     context.Context
+	tier    string // the tier of tests whose set-up installs this
 	cache   string // folder of all installs
 	sources string // the folder functions
 }
@@ -25,7 +27,7 @@ type installer struct {
 // Test packages and targets may run at once: the first takes the lock, the others wait for it.
 func Install(ctx context.Context, sources string) (map[string]program, error) {
 	programs := map[string]program{}
-	err := withInstaller(ctx, sources, func(i *installer) error {
+	err := withInstaller(ctx, "sdks", sources, func(i *installer) error {
 		for _, sdk := range All() {
 			if sdk.install == nil {
 				continue
@@ -41,65 +43,31 @@ func Install(ctx context.Context, sources string) (map[string]program, error) {
 	return programs, err
 }
 
-// Python is an interpreter that has the official Python SDK and aiohttp, installed if it is missing.
-func Python(ctx context.Context) (interpreter string, err error) {
-	return interpreterWith(ctx, officialPython)
-}
-
-// NewestPython is an interpreter of the newest Python that this project's SDK is for, with what that needs.
-func NewestPython(ctx context.Context) (interpreter string, err error) {
-	return PythonOf(ctx, newestPython)
-}
-
-// PythonOf is an interpreter of a version of Python, such as 3.14, with what this project's SDK needs.
-func PythonOf(ctx context.Context, version string) (interpreter string, err error) {
-	return interpreterOfWith(ctx, version, []string{ownNeeds})
-}
-
-// PythonTools is an interpreter of the newest Python with what this project's SDK needs, and with pytest, mypy and ruff.
-func PythonTools(ctx context.Context) (interpreter string, err error) {
-	return interpreterOfWith(ctx, newestPython, pythonTools)
-}
-
-func interpreterOfWith(ctx context.Context, version string, packages []string) (interpreter string, err error) {
-	err = withInstaller(ctx, "", func(i *installer) error {
-		interpreter, err = i.interpreterOf(version, packages)
-		return err
-	})
-	return interpreter, err
-}
-
-// Schemathesis is an interpreter that has the module schemathesis, which tries out an API by its OpenAPI document.
-func Schemathesis(ctx context.Context) (interpreter string, err error) {
-	return interpreterWith(ctx, []string{"schemathesis==4.32.5"})
-}
-
 // Axe is the file of axe-core, a script that looks for what keeps people from using a page.
 func Axe(ctx context.Context) (script string, err error) {
-	err = withInstaller(ctx, "", func(i *installer) error {
+	return get(ctx, "deploy", func(i *installer) (string, error) {
 		const recipe = "axe-core@4.14.1"
-		if err := need("npm", "installs axe-core"); err != nil {
-			return err
-		}
 		folder, err := i.folder("axe", recipe, func(folder string) error {
+			if err := need("npm", "installs axe-core"); err != nil {
+				return err
+			}
 			return i.run(folder, nil, "npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", folder, recipe)
 		})
-		script = filepath.Join(folder, "node_modules", "axe-core", "axe.min.js")
-		return err
+		return filepath.Join(folder, "node_modules", "axe-core", "axe.min.js"), err
 	})
-	return script, err
 }
 
-func interpreterWith(ctx context.Context, packages []string) (interpreter string, err error) {
-	err = withInstaller(ctx, "", func(i *installer) error {
-		interpreter, err = i.interpreter(packages)
+// get gives the path of one thing, which is installed if it is missing.
+func get(ctx context.Context, tier string, install func(i *installer) (string, error)) (path string, err error) {
+	err = withInstaller(ctx, tier, "", func(i *installer) error {
+		path, err = install(i)
 		return err
 	})
-	return interpreter, err
+	return path, err
 }
 
 // withInstaller holds the lock for as long as something is installed.
-func withInstaller(ctx context.Context, sources string, install func(i *installer) error) error {
+func withInstaller(ctx context.Context, tier, sources string, install func(i *installer) error) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return fmt.Errorf("find the cache folder for the SDKs: %w", err)
@@ -107,7 +75,7 @@ func withInstaller(ctx context.Context, sources string, install func(i *installe
 	if sources, err = filepath.Abs(sources); err != nil {
 		return fmt.Errorf("find the SDKs' programs: %w", err)
 	}
-	i := &installer{ctx: ctx, cache: filepath.Join(cache, "statefun-kafka", "sdks"), sources: sources}
+	i := &installer{ctx: ctx, tier: tier, cache: filepath.Join(cache, "statefun-kafka", "sdks"), sources: sources}
 	unlock, err := i.lock()
 	if err != nil {
 		return err
@@ -127,6 +95,9 @@ func (i *installer) folder(name, recipe string, fill func(folder string) error) 
 	final := filepath.Join(i.cache, fmt.Sprintf("%s-%x", name, sha256.Sum256([]byte(recipe)))[:len(name)+9])
 	if _, err := os.Stat(final); err == nil {
 		return final, nil
+	}
+	if err := offline.Check(name, i.tier); err != nil {
+		return "", err
 	}
 	unfinished := filepath.Join(i.cache, "unfinished-"+name)
 	if err := os.RemoveAll(unfinished); err != nil {

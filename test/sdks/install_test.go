@@ -9,11 +9,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/offline"
 )
 
 func testInstaller(t *testing.T) *installer {
 	t.Helper()
-	return &installer{ctx: t.Context(), cache: t.TempDir(), sources: "functions"}
+	t.Setenv(offline.Variable, "")
+	return &installer{ctx: t.Context(), tier: "sdks", cache: t.TempDir(), sources: "functions"}
 }
 
 func TestAnInterruptedInstallIsMadeAnew(t *testing.T) {
@@ -66,6 +69,22 @@ func TestAnotherRecipeGetsAFolderOfItsOwn(t *testing.T) {
 	second, err2 := i.folder("sdk", "1.1", nothing)
 	if err := errors.Join(err1, err2); err != nil || first == second {
 		t.Errorf("two recipes share %s (%v)", first, err)
+	}
+}
+
+func TestNothingIsInstalledOffline(t *testing.T) {
+	i := testInstaller(t)
+	if _, err := i.folder("sdk", "1.0", func(string) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(offline.Variable, "1")
+	download := func(string) error { return errors.New("a download has begun") }
+	if _, err := i.folder("sdk", "1.0", download); err != nil {
+		t.Errorf("what is installed gives %v", err)
+	}
+	const want = "tool is not installed, and STATEFUN_TEST_OFFLINE forbids downloads: run make setup-sdks"
+	if _, err := i.folder("tool", "1.0", download); err == nil || err.Error() != want {
+		t.Errorf("what is missing gives %v, want %s", err, want)
 	}
 }
 

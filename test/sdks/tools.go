@@ -64,7 +64,7 @@ func (i *installer) onOwnPython(source string) (program, error) {
 
 // interpreter is that of an environment which has aiohttp and some packages.
 func (i *installer) interpreter(packages []string) (string, error) {
-	if err := need("python3", "runs the Python SDKs (3.8 to 3.13, with venv and pip)"); err != nil {
+	if err := need("python3", "runs the Python SDKs (with venv)"); err != nil {
 		return "", err
 	}
 	return i.environment("python3", append([]string{aiohttp}, packages...), packages[0])
@@ -83,10 +83,10 @@ func (i *installer) interpreterOf(version string, packages []string) (string, er
 		err = exec.CommandContext(i.ctx, python, "-c", "").Run() // some managers of versions have a script for what is not there
 	}
 	if err != nil {
-		if err := need("micromamba", "installs python"+version+", which is not on this machine"); err != nil {
-			return "", err
-		}
 		folder, err := i.folder("python"+version, version, func(folder string) error {
+			if err := need("micromamba", "installs python"+version+", which is not on this machine"); err != nil {
+				return err
+			}
 			return i.run("", nil, "micromamba", "create", "--yes", "--quiet", "--prefix", filepath.Join(folder, "env"), "--channel", "conda-forge", "python="+version)
 		})
 		if err != nil {
@@ -105,7 +105,7 @@ func (i *installer) environment(python string, packages []string, name string) (
 		if err := i.run("", nil, python, "-m", "venv", folder); err != nil {
 			return err
 		}
-		return i.run("", nil, filepath.Join(folder, "bin", "python"), append([]string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check"}, packages...)...)
+		return i.pip(filepath.Join(folder, "bin", "python"), append([]string{"install"}, packages...)...)
 	})
 	return filepath.Join(folder, "bin", "python"), err
 }

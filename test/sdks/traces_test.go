@@ -50,7 +50,7 @@ func TestATraceGoesThroughTheOfficialSDKs(t *testing.T) {
 	}
 	sdks := slices.DeleteFunc(All(), func(s SDK) bool { return s.Name != "go" && s.Name != "python-sync" })
 	programs := map[string]program{}
-	err = withInstaller(t.Context(), "functions", func(i *installer) (err error) {
+	err = withInstaller(t.Context(), "sdks", "functions", func(i *installer) (err error) {
 		for _, sdk := range sdks {
 			if programs[sdk.Name], err = sdk.install(i); err != nil {
 				return err

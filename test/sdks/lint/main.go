@@ -31,7 +31,7 @@ func main() {
 func lint() error {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	python, err := sdks.PythonTools(ctx)
+	python, err := sdks.PythonLinters(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,14 @@
-// Command setup installs the SDKs of the suite, and what tests the admin API and the console, into the cache folder, so that no test's time limit
-// pays for it.
+// Command setup installs into the cache folder what the tests of some tiers take from package sdks. Run it in the top folder:
+//
+//	go run ./test/sdks/setup core programs kafka sdks deploy
+//
+// With -wheels it prints the folder of sdks.Wheels, for the tests of other Go modules.
 package main
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -12,21 +17,60 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
 )
 
+// A need installs one thing if it is missing, and gives its path.
+type need func(ctx context.Context) (string, error)
+
+// tiers are the needs of each tier. Those of core and programs take nothing but python3.
+var tiers = map[string][]need{
+	"core":     {sdks.Python, sdks.PythonTools, sdks.Wheels},
+	"programs": {sdks.Python, sdks.Schemathesis},
+	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient},
+	"sdks":     {allLanguages},
+	"deploy":   {sdks.Axe, sdks.Wheels},
+}
+
+func allLanguages(ctx context.Context) (string, error) {
+	const sources = "test/sdks/functions"
+	if _, err := sdks.Install(ctx, sources); err != nil {
+		return "", err
+	}
+	_, err := sdks.Adapters(ctx, sources)
+	return "", err
+}
+
 func main() {
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer cancel()
-	_, err := sdks.Install(ctx, "test/sdks/functions")
-	if err == nil {
-		_, err = sdks.Adapters(ctx, "test/sdks/functions")
-	}
-	if err == nil {
-		_, err = sdks.Schemathesis(ctx)
-	}
-	if err == nil {
-		_, err = sdks.Axe(ctx)
-	}
-	if err != nil {
+	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "setup:", err)
 		os.Exit(1)
 	}
 }
+
+func run() error {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	wheels := flag.Bool("wheels", false, "only print the folder of the wheels that pip needs to install ./python")
+	flag.Parse()
+	if *wheels {
+		folder, err := sdks.Wheels(ctx)
+		fmt.Println(folder)
+		return err
+	}
+	var needs []need
+	for _, tier := range flag.Args() {
+		if tiers[tier] == nil {
+			return fmt.Errorf("there is no tier %q: %w", tier, errTiers)
+		}
+		needs = append(needs, tiers[tier]...)
+	}
+	if needs == nil {
+		return errTiers
+	}
+	for _, install := range needs {
+		if _, err := install(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errTiers = errors.New("name one or more of core, programs, kafka, sdks and deploy")
