@@ -2,8 +2,6 @@ package module
 
 import (
 	"cmp"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // deadLetterEnd ends the name of the dead-letter topic that the worker makes of the application's id.
@@ -67,7 +65,7 @@ func (r *reader) programApplication(a Application) {
 
 // OwnTopic is the name of the topic in which a program keeps what it appends to an ingress. The namespace of the id is
 // not in it: an application's ingresses that the program fills differ in their names.
-func OwnTopic(applicationID string, id protocol.TypeName) string {
+func OwnTopic(applicationID string, id TypeName) string {
 	return OwnTopicPrefix(applicationID) + id.Name
 }
 

@@ -2,14 +2,12 @@ package module
 
 import (
 	"time"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // HTTPEgress is a service to which functions send HTTP requests. The worker makes them after the commit, and the function gets each answer
 // as a message.
 type HTTPEgress struct {
-	ID protocol.TypeName
+	ID TypeName
 	// URL is what all requests lie below: http or https, without user, query and fragment. It ends with a slash. It may have secrets in its
 	// path: people see Shown.
 	URL string
@@ -67,7 +65,7 @@ type HTTPIngress struct {
 
 // HTTPFunction is a function that web clients can send messages to.
 type HTTPFunction struct {
-	Function protocol.TypeName
+	Function TypeName
 	// ValueType is the type of a body that is JSON.
 	ValueType string
 	// Answer says that the client waits for an answer of the function, not only for the commit of its message.

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // Options say how modules are loaded.
@@ -40,7 +39,7 @@ type Options struct {
 	// others. It is kafka.Check.
 	Check func(*Module) []Problem
 	// Reader is who reads the problems: they name what that reader can set.
-	Reader wording.Reader
+	Reader Reader
 	// Now is the clock that start dates are compared with; nil: the wall clock.
 	Now func() time.Time
 }

@@ -7,15 +7,13 @@
 //
 // Where to look: load.go reads files, program.go takes what a Go program declares, rules.go says what a value may be. Each
 // document has a file: application.go with limits.go, recording.go and identity.go, functions.go with transport.go, ingress.go with records.go
-// and format.go, egress.go, httpegress.go and httpingress.go. The formats of StateFun 2.x are in legacy*.go.
+// and format.go, egress.go, httpegress.go and httpingress.go. The formats of StateFun 2.x are in legacy*.go. types.go names the types
+// that a module shares with the worker.
 package module
 
 import (
 	"fmt"
 	"time"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // A Module is everything that the given module files declare, checked and with all defaults filled in.
@@ -45,7 +43,7 @@ type Module struct {
 	// placeholders are those that stand for a value in what is printed.
 	placeholders []string
 	// Reader is who reads what others say about the module.
-	Reader wording.Reader
+	Reader Reader
 }
 
 // An Application is the document statefun-kafka.v1/application; a module without one has the defaults.
@@ -137,9 +135,9 @@ type Endpoint struct {
 	// OnFailure is FailureRetry, FailureDeadLetter or FailureSkip.
 	OnFailure string
 	// Generation is the protocol that the functions speak.
-	Generation protocol.Generation
+	Generation Generation
 	// States are those of the one function of a 2.x endpoint; a 3.x function tells its own.
-	States []protocol.StateSpec
+	States []StateSpec
 	// Canary is nil if the endpoint has none.
 	Canary *Canary
 	inPath []filling // of the URL's path, see Shown
@@ -177,7 +175,7 @@ type Transport struct {
 
 // An Ingress reads records from topics and routes them to functions.
 type Ingress struct {
-	ID protocol.TypeName
+	ID TypeName
 	// Address is the text of the bootstrap servers, as given.
 	Address string
 	// OtherCluster has the bootstrap addresses when it is read from another cluster than the application's; nil: from that.
@@ -194,7 +192,7 @@ type Ingress struct {
 	// Routed says that the program's own code makes the messages of the records, of all topics; those have no targets then.
 	Routed bool
 	// RoutesTo are all targets of a Routed ingress, where its code tells them; empty: only the records do.
-	RoutesTo   []protocol.TypeName
+	RoutesTo   []TypeName
 	Properties []Property
 	Position
 }
@@ -202,7 +200,7 @@ type Ingress struct {
 // An IngressTopic routes the records of one topic: each record becomes one message a target, in list order.
 type IngressTopic struct {
 	Topic, ValueType string
-	Targets          []protocol.TypeName
+	Targets          []TypeName
 	// Routes stand in the place of Targets where routers say where records go: one message a route.
 	Routes []Route
 	// ForwardHeaders says whether the headers of the records and where they lie travel with their messages.
@@ -264,7 +262,7 @@ const (
 
 // An Egress writes records to topics that the functions name.
 type Egress struct {
-	ID      protocol.TypeName
+	ID      TypeName
 	Address string
 	// OtherCluster has the bootstrap addresses when it writes to another cluster than the application's; nil: to that.
 	OtherCluster []string

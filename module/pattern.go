@@ -32,7 +32,7 @@ func ParsePattern(s string) (Pattern, error) {
 func (p Pattern) Whole() bool { return p.Name == "*" }
 
 // Matches reports whether the function type is one of the pattern's. Namespaces are compared as a whole.
-func (p Pattern) Matches(t protocol.TypeName) bool {
+func (p Pattern) Matches(t TypeName) bool {
 	return p.Namespace == t.Namespace && (p.Whole() || p.Name == t.Name)
 }
 
@@ -40,7 +40,7 @@ func (p Pattern) Matches(t protocol.TypeName) bool {
 func (p Pattern) String() string { return p.Namespace + "/" + p.Name }
 
 // URL returns where functions of type fn are called: the template with the type's name put in, unescaped as in StateFun.
-func (e *Endpoint) URL(fn protocol.TypeName) (*url.URL, error) {
+func (e *Endpoint) URL(fn TypeName) (*url.URL, error) {
 	return parseURL(strings.ReplaceAll(e.URLPathTemplate, functionName, fn.Name))
 }
 

@@ -25,7 +25,7 @@ type Parts struct {
 
 // A Sink is an egress that ends in the program's own code.
 type Sink struct {
-	ID protocol.TypeName
+	ID TypeName
 	Position
 }
 

@@ -14,7 +14,11 @@ import (
 const (
 	FirstRelease  = "093cce5"
 	SecondRelease = "3fec4ed"
+	ThirdRelease  = "44280b3"
 )
+
+// Releases are all released versions, the oldest first.
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease}
 
 // BuildReleased gives the program of a released commit, from the history of the repository at root. It never changes, so it is built once for
 // each version of Go and stays in the user's cache folder.

@@ -5,10 +5,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
-	"os/exec"
+	"maps"
+	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,54 +15,22 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
-const (
-	root       = "../.."
-	modulePath = "github.com/statefun-kafka/statefun-kafka/"
-)
-
-// TestProgramsOfReleasedVersionsBuild puts the examples of a release, and the tests that used its packages from outside, into a module of
-// their own, as users have them.
+// TestProgramsOfReleasedVersionsBuild compiles the examples of a release, and the tests that used its packages from outside.
 func TestProgramsOfReleasedVersionsBuild(t *testing.T) {
-	for _, release := range []string{process.FirstRelease, process.SecondRelease} {
+	for _, release := range process.Releases {
 		t.Run(release, func(t *testing.T) {
-			folder := t.TempDir()
-			files := programs(t, release, folder)
-			if len(files) < 25 {
-				t.Errorf("%d files of programs, want 25 or more: %q", len(files), files)
+			programs := filesOf(t, release).only(func(name, text string) bool { return isProgram(t, name, text) })
+			if len(programs) < 25 {
+				t.Errorf("%d files of programs, want 25 or more: %q", len(programs), slices.Sorted(maps.Keys(programs)))
 			}
-			makeModule(t, folder)
-			// vet compiles tests, too, and links nothing.
-			vet := exec.Command("go", "vet", "-unreachable", "./...")
-			vet.Dir = folder
-			if out, err := vet.CombinedOutput(); err != nil {
-				t.Errorf("programs written for %s do not build any more: %v\n%s", release, err, out)
-			}
+			programs["embedded/beside_test.go"] = besideExamples
+			compile(t, programs)
 		})
 	}
 }
 
-// programs writes the files of a release that import nothing of the module but what is public.
-func programs(t *testing.T, release, folder string) (names []string) {
-	t.Helper()
-	for _, name := range strings.Fields(git(t, "ls-tree", "-r", "--name-only", release, "examples", "embedded", "statefun", "module")) {
-		if !strings.HasSuffix(name, ".go") {
-			continue
-		}
-		source := git(t, "show", release+":"+name)
-		if !isProgram(t, name, source) {
-			continue
-		}
-		path := filepath.Join(folder, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(source), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		names = append(names, name)
-	}
-	// The examples of embedded take these from a test beside them, which needs what lies inside.
-	beside := `package embedded_test
+// besideExamples is what the examples of embedded take from a test beside them, which imports internal packages.
+const besideExamples = `package embedded_test
 
 import (
 	"time"
@@ -75,59 +42,47 @@ const patience = time.Minute
 
 var text = statefun.Bytes("example/text")
 `
-	if err := os.WriteFile(filepath.Join(folder, "embedded", "beside_test.go"), []byte(beside), 0o644); err != nil {
-		t.Fatal(err)
+
+// TestProgramsCanNameTheTypesOfAModule compiles one program with the deprecated import paths, and with package module in their place.
+func TestProgramsCanNameTheTypesOfAModule(t *testing.T) {
+	programs := filesToday(t, "test/programs/testdata/names")
+	if len(programs) == 0 {
+		t.Fatal("there is no program")
 	}
-	return names
+	renamed := strings.NewReplacer(
+		`"`+modulePath+`protocol"`, "", `"`+modulePath+`wording"`, "", "protocol.", "module.", "wording.", "module.")
+	for name, text := range maps.Clone(programs) {
+		delete(programs, name)
+		programs["old/"+path.Base(name)] = text
+		if path.Base(name) != "deprecated.go" {
+			programs["new/"+path.Base(name)] = renamed.Replace(text)
+		}
+	}
+	compile(t, programs)
 }
 
 // isProgram tells what users could have written from the project's own tests of what lies inside, and from those that need their helpers.
 func isProgram(t *testing.T, name, source string) bool {
 	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), name, source, parser.ImportsOnly)
-	if err != nil {
-		t.Fatal(err)
-	}
 	example := strings.HasPrefix(name, "examples/")
-	if !example && (!strings.HasSuffix(f.Name.Name, "_test") || !strings.HasPrefix(filepath.Base(name), "example")) {
+	if path.Ext(name) != ".go" || !example && !(slices.Contains(public, path.Dir(name)) && strings.HasPrefix(path.Base(name), "example")) {
 		return false
 	}
-	return !slices.ContainsFunc(f.Imports, func(spec *ast.ImportSpec) bool {
-		path, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), modulePath)
-		return own && !slices.Contains(public, path)
+	f, err := parser.ParseFile(token.NewFileSet(), name, source, parser.ImportsOnly)
+	must(t, err)
+	return (example || strings.HasSuffix(f.Name.Name, "_test")) && !slices.ContainsFunc(f.Imports, func(spec *ast.ImportSpec) bool {
+		folder, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), modulePath)
+		return own && !slices.Contains(public, folder)
 	})
 }
 
-// makeModule gives the programs a module that has this tree as a dependency, with the versions of everything else that this tree has.
-func makeModule(t *testing.T, folder string) {
+// compile compiles programs with their tests in a module of their own, as users have them. This tree is in the same workspace, because Go would
+// compile all of it again as a dependency with a version. Unlike go build, go list links nothing.
+func compile(t *testing.T, programs files) {
 	t.Helper()
-	here, err := filepath.Abs(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	own, err := os.ReadFile(filepath.Join(here, "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	name := strings.TrimSuffix(modulePath, "/")
-	text := regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(string(own), "module example.org/programs")
-	text += fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %s => %s\n", name, name, here)
-	sums, err := os.ReadFile(filepath.Join(here, "go.sum"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, content := range map[string][]byte{"go.mod": []byte(text), "go.sum": sums} {
-		if err := os.WriteFile(filepath.Join(folder, file), content, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-func git(t *testing.T, arguments ...string) string {
-	t.Helper()
-	out, err := exec.Command("git", append([]string{"-C", root}, arguments...)...).Output()
-	if err != nil {
-		t.Fatalf("git %s: %v: this needs the whole history (git fetch --unshallow)", strings.Join(arguments, " "), err)
-	}
-	return string(out)
+	version := strings.TrimSpace(run(t, root, nil, "go", "list", "-m", "-f", "{{.GoVersion}}"))
+	programs["go.mod"] = fmt.Sprintf("module example.org/programs\n\ngo %s\n", version)
+	programs["go.work"] = fmt.Sprintf("go %s\n\nuse .\nuse %q\n", version, absolute(t, root))
+	folder := programs.write(t)
+	run(t, folder, []string{"GOWORK=" + filepath.Join(folder, "go.work")}, "go", "list", "-export", "-test", "./...")
 }

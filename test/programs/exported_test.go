@@ -5,9 +5,8 @@ import (
 	"go/parser"
 	"go/printer"
 	"go/token"
-	"os"
-	"path"
-	"path/filepath"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,9 +17,28 @@ import (
 // TestNothingThatProgramsCouldNameIsGone compares the declarations: each exported name of a release is still there, with the same type.
 func TestNothingThatProgramsCouldNameIsGone(t *testing.T) {
 	for _, folder := range public {
-		now := exported(t, today(t, folder))
-		for _, release := range []string{process.FirstRelease, process.SecondRelease} {
-			t.Run(folder+" of "+release, func(t *testing.T) { compare(t, exported(t, released(t, release, folder)), now) })
+		now := exported(t, filesToday(t, folder).ofPackage(folder))
+		for _, release := range process.Releases {
+			t.Run(folder+" of "+release, func(t *testing.T) { compare(t, exported(t, filesOf(t, release).ofPackage(folder)), now) })
+		}
+	}
+}
+
+// TestAliasesKeepTheirFieldsAndMethods does the same for the internal declarations that programs reach through aliases.
+func TestAliasesKeepTheirFieldsAndMethods(t *testing.T) {
+	for _, folder := range deprecated {
+		inside := "internal/" + folder
+		aliases, now := exported(t, filesToday(t, folder).ofPackage(folder)), exported(t, filesToday(t, inside).ofPackage(inside))
+		for _, release := range process.Releases {
+			if folder == "wording" && release == process.FirstRelease {
+				continue // it has no such package
+			}
+			then := exported(t, filesOf(t, release).ofPackage(folder, inside))
+			maps.DeleteFunc(then, func(name, _ string) bool {
+				of, _, _ := strings.Cut(name, ".")
+				return aliases[of] == ""
+			})
+			t.Run(folder+" of "+release, func(t *testing.T) { compare(t, then, now) })
 		}
 	}
 }
@@ -42,44 +60,13 @@ func compare(t *testing.T, then, now names) {
 	}
 }
 
-func today(t *testing.T, folder string) (sources []string) {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sources = append(sources, string(text))
-	}
-	return sources
-}
-
-func released(t *testing.T, release, folder string) (sources []string) {
-	t.Helper()
-	for _, file := range strings.Fields(git(t, "ls-tree", "--name-only", release, folder+"/")) {
-		if path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") {
-			sources = append(sources, git(t, "show", release+":"+file))
-		}
-	}
-	return sources
-}
-
 // exported has the type of each exported name, also of fields, of methods, and of what an interface requires.
-func exported(t *testing.T, sources []string) names {
+func exported(t *testing.T, sources files) names {
 	t.Helper()
 	all := names{}
 	for _, source := range sources {
 		f, err := parser.ParseFile(token.NewFileSet(), "", source, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, d := range f.Decls {
 			all.add(d)
 		}
@@ -183,6 +170,9 @@ func signature(f *ast.FuncType) string {
 	return "func[" + kinds(f.TypeParams) + "](" + kinds(f.Params) + ") (" + kinds(f.Results) + ")"
 }
 
+// qualifier is left out of types, because protocol.TypeName and module's TypeName are the same type.
+var qualifier = regexp.MustCompile(`\b(` + strings.Join(deprecated, "|") + `)\.`)
+
 func text(node ast.Expr) string {
 	if node == nil {
 		return ""
@@ -191,5 +181,5 @@ func text(node ast.Expr) string {
 	if err := printer.Fprint(&b, token.NewFileSet(), node); err != nil {
 		panic(err)
 	}
-	return b.String()
+	return qualifier.ReplaceAllString(b.String(), "")
 }
