@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -106,38 +107,43 @@ func (s *sim) arrivals() (all []*arrivals) {
 	return all
 }
 
-// arrived counts what has come to all targets. The bank gets the requests of an address one by one, so on a slow machine it is still busy
-// long after the last output.
+// arrived counts what has come to all targets and web clients. The bank gets the requests of an address one by one, and a web client may
+// lose seconds at each worker that is not the owner, so both are still busy long after the last output.
 func (s *sim) arrived() (n int) {
 	for _, a := range s.arrivals() {
 		n += a.count()
 	}
 	if s.bank != nil {
-		n += s.bank.answers()
+		answers, _ := s.web.progress()
+		n += s.bank.answers() + answers
 	}
 	return n
 }
 
-// delivered reports whether nothing waits for a target any more.
-func (s *sim) delivered() bool {
+// undelivered says what still waits for a target; it is empty when nothing does.
+func (s *sim) undelivered() string {
 	all := s.arrivals()
 	for _, a := range all {
 		if a.count() < len(s.want) {
-			return false
+			return fmt.Sprintf("%s has %d of %d records", a.target, a.count(), len(s.want))
 		}
 	}
-	if s.bank != nil && (s.bank.answers() < len(s.want) || !s.web.done()) {
-		return false
-	}
-	if len(all) == 0 && s.bank == nil {
-		return true
+	if s.bank != nil {
+		if s.bank.answers() < len(s.want) {
+			return fmt.Sprintf("%d of %d answers of the bank have come", s.bank.answers(), len(s.want))
+		}
+		if _, open := s.web.progress(); open > 0 {
+			return fmt.Sprintf("%d web clients still ask", open)
+		}
+	} else if len(all) == 0 {
+		return ""
 	}
 	for _, p := range s.processes {
 		if !p.asked(func(w *runningWorker) bool { return w.outbox.Waiting() == 0 }) {
-			return false
+			return "the outbox of " + p.name + " is not empty"
 		}
 	}
-	return true
+	return ""
 }
 
 // asked puts a question to the loop of the process; one that does not turn has answered no.

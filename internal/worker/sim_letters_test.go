@@ -188,7 +188,7 @@ func (s *sim) orderLetter(at control.LetterPosition, action control.Action, pati
 
 // treatAll does everything about all these messages that is left to do. Those that were replayed are messages as any from now on.
 func (s *sim) treatAll() {
-	until := time.Now().Add(*simSettle)
+	until := time.Now().Add(simSettle)
 	for _, p := range s.operator.poisons {
 		for p.treated == "" {
 			if time.Now().After(until) {

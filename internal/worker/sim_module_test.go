@@ -120,7 +120,7 @@ func (s *sim) reloadAll() {
 	s.files.later = true
 	s.files.write(s)
 	for i := 0; i < len(s.processes); i++ {
-		for until := time.Now().Add(*simSettle); s.processes[i].module != s.files.now; {
+		for until := time.Now().Add(simSettle); s.processes[i].module != s.files.now; {
 			s.tend()
 			if err := s.processes[i].reload(time.Second); err != nil && time.Now().After(until) {
 				s.t.Fatalf("%s does not take its module: %v", s.processes[i].name, err)

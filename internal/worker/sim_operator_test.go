@@ -131,7 +131,7 @@ func (s *sim) sendAsOperator(a int, id string) {
 // resumeAll ends all pauses, so that what waits can be done.
 func (s *sim) resumeAll() {
 	for a := range simAddresses {
-		for until := time.Now().Add(*simSettle); ; {
+		for until := time.Now().Add(simSettle); ; {
 			_, err := s.orderOf(a, control.Change{Action: control.ActionResume}, time.Second)
 			if err == nil || errors.Is(err, control.ErrConflict) {
 				break

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -19,6 +20,8 @@ type simWeb struct {
 	s    *sim
 	rng  *rand.Rand // of its own, so that worlds without web clients stay as they are
 	sent int
+
+	answered atomic.Int64 // requests with status 200
 
 	mu      sync.Mutex
 	workers map[string]*Worker // by their names
@@ -53,12 +56,14 @@ func (c *simWeb) load(n int) {
 	}
 }
 
-// client asks until it has the same answer twice. Its pauses grow: a hundred clients that ask all the time take the processors from the workers
-// that they wait for, and from those of all other runs.
+// client asks until it has the same answer twice, or the run has failed. Its pauses grow, because each request costs processor time.
 func (c *simWeb) client(id string, a int) {
-	for answer, pause := "", 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for answer, pause := "", 10*time.Millisecond; c.s.t.Context().Err() == nil; pause = min(2*pause, time.Second) {
 		for name, w := range c.some() {
 			status, body := ask(w, id, a)
+			if status == http.StatusOK {
+				c.answered.Add(1)
+			}
 			switch {
 			case status != http.StatusOK && status != http.StatusAccepted && status < 500:
 				c.s.t.Errorf("the web client of %s got status %d from %s: %s", id, status, name, body)
@@ -114,11 +119,11 @@ func ask(w *Worker, id string, a int) (status int, body string) {
 	return answer.Code, answer.Body.String()
 }
 
-// done reports whether all clients have their answers.
-func (c *simWeb) done() bool {
+// progress counts the answers with status 200, and the clients that still ask.
+func (c *simWeb) progress() (answers, open int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.open == 0
+	return int(c.answered.Load()), c.open
 }
 
 // check holds the answers against the committed outputs, which have the same values.
