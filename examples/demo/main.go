@@ -1,4 +1,4 @@
-// Command demo shows the whole in under a minute: the development broker, a worker with the greeter module and the
+// Command demo shows the whole in under a minute, once it is compiled: the development broker, a worker with the greeter module and the
 // greeter function on the official Go SDK, each a process of its own; names go in through Kafka, greetings with counts come out, and the
 // counts go on without a gap after the worker is killed with -9.
 //
@@ -22,6 +22,8 @@ import (
 const (
 	// limit ends a demo that hangs; it takes about ten seconds.
 	limit = time.Minute
+	// notice is how often the demo says that it still compiles.
+	notice = 30 * time.Second
 	// rounds is how often each name comes by.
 	rounds = 20
 	// pace is the pause between two names, so that a person can follow and the kill hits in the middle.
@@ -56,15 +58,24 @@ func main() {
 	fmt.Printf("demo: OK, %s, in %.1f s\n", summary, time.Since(begin).Seconds())
 }
 
+// build compiles both programs with one command, so that no core is idle. Go says nothing meanwhile, so the demo does.
 func build(ctx context.Context, dir string) error {
-	say("building statefun-kafka and the greeter")
-	for name, source := range map[string]string{"statefun-kafka": "./cmd/statefun-kafka", "greeter": "./examples/greeter-official"} {
-		cmd := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(dir, name), source)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s: %w\n%s", source, err, out)
+	say("compiling statefun-kafka and the greeter: the first time, this takes about three minutes on 2 cores")
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", dir, "./cmd/statefun-kafka", "./examples/greeter-official")
+	cmd.Stderr = os.Stderr
+	done := make(chan error, 1)
+	go func() { done <- cmd.Run() }()
+	for begin := time.Now(); ; {
+		select {
+		case err := <-done:
+			if err != nil {
+				return fmt.Errorf("compile the programs: %w", err)
+			}
+			return nil
+		case <-time.After(notice):
+			say("still compiling after %s", time.Since(begin).Round(time.Second))
 		}
 	}
-	return nil
 }
 
 // run plays the demo with the programs in dir.
@@ -103,7 +114,7 @@ func (s *stage) open(ctx context.Context) error {
 	}
 	say("broker on %s with the topics names and greetings", brokers)
 
-	greeter, err := s.start("greeter", filepath.Join(s.dir, "greeter"), "--addr", "127.0.0.1:0")
+	greeter, err := s.start("greeter", filepath.Join(s.dir, "greeter-official"), "--addr", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
