@@ -6,7 +6,4 @@ type: application
 version: 0.1.0
 appVersion: latest
 kubeVersion: ">=1.27.0-0"
-home: https://github.com/statefun-kafka/statefun-kafka
-sources:
-  - https://github.com/statefun-kafka/statefun-kafka
 keywords: [kafka, stateful-functions, statefun, stream-processing]

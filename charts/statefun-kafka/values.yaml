@@ -23,8 +23,8 @@ terminationGracePeriodSeconds: 15
 logLevel: info
 
 image:
-  # Image without its tag
-  repository: ghcr.io/statefun-kafka/statefun-kafka
+  # Image without its tag. None is published: push one to your own registry
+  repository: statefun-kafka
   # Tag; empty: the chart's `appVersion`
   tag: ""
   # Digest, `sha256:…`; it wins over the tag

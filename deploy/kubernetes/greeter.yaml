@@ -150,7 +150,7 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: worker
-          image: "ghcr.io/statefun-kafka/statefun-kafka:latest"
+          image: "statefun-kafka:latest"
           args:
             - run
             - --module=/etc/statefun-kafka
@@ -281,7 +281,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: topics
-          image: "ghcr.io/statefun-kafka/statefun-kafka:latest"
+          image: "statefun-kafka:latest"
           args:
             - topics
             - --module=/etc/statefun-kafka

@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"bytes"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -13,11 +12,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
-// programs builds what pages run, each once.
+// programs asks the programs of this repository whether they understand commands.
 type programs struct {
-	t      *testing.T
-	folder string
-	flags  map[string]string // what a program run by go run says of its flags
+	t       *testing.T
+	answers map[string]string // by the command
 }
 
 // built is the command statefun-kafka.
@@ -52,15 +50,35 @@ func (p *programs) wrong(c *command) string {
 	return ""
 }
 
-// ask runs a program that only answers, and returns what it says if it fails.
+// ask runs a program that only answers, once for the same arguments, and returns what it says if it fails.
 func (p *programs) ask(program string, args ...string) string {
 	cmd := exec.CommandContext(p.t.Context(), program, args...)
 	cmd.Dir = root
+	answer, asked := p.answers[cmd.String()]
+	if asked {
+		return answer
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		first, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-		return fmt.Sprintf("%v: %s", err, first)
+		answer = fmt.Sprintf("%v: %s", err, first)
 	}
-	return ""
+	p.answers[cmd.String()] = answer
+	return answer
+}
+
+// usages are the answers of usageOf, by the folder.
+var usages = map[string]string{}
+
+// usageOf is what a program of this repository says of its flags, or what the compiler says of it. Unlike go build, go run keeps the program
+// in the build cache, so it is linked only after a change.
+func usageOf(folder string) string {
+	if _, asked := usages[folder]; !asked {
+		cmd := exec.CommandContext(run.ctx, "go", "run", folder, "-h")
+		cmd.Dir = root
+		out, _ := cmd.CombinedOutput() // programs differ in the exit code of their help
+		usages[folder] = string(out)
+	}
+	return usages[folder]
 }
 
 // flagLine is the line that package flag writes for a flag.
@@ -71,20 +89,12 @@ func (p *programs) wrongFlags(folder string, args []string) string {
 	if len(args) == 0 {
 		return p.ask("go", "list", folder)
 	}
-	if _, ok := p.flags[folder]; !ok {
-		binary := filepath.Join(p.folder, filepath.Base(folder))
-		if problem := p.ask("go", "build", "-o", binary, folder); problem != "" {
-			return problem
-		}
-		var usage bytes.Buffer
-		cmd := exec.CommandContext(p.t.Context(), binary, "-h")
-		cmd.Stdout, cmd.Stderr = &usage, &usage
-		_ = cmd.Run() // programs differ in the exit code of their help
-		p.flags[folder] = usage.String()
-	}
-	known := map[string]bool{}
-	for _, match := range flagLine.FindAllStringSubmatch(p.flags[folder], -1) {
+	usage, known := usageOf(folder), map[string]bool{}
+	for _, match := range flagLine.FindAllStringSubmatch(usage, -1) {
 		known[match[1]] = true
+	}
+	if len(known) == 0 {
+		return "the program lists no flags: " + usage
 	}
 	for _, arg := range args {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
@@ -96,14 +106,24 @@ func (p *programs) wrongFlags(folder string, args []string) string {
 }
 
 func newPrograms(t *testing.T) *programs {
-	return &programs{t: t, folder: t.TempDir(), flags: map[string]string{}}
+	return &programs{t: t, answers: map[string]string{}}
 }
 
-func TestCommandsAreUnderstood(t *testing.T) {
+// hasGoRunFlags tells whether a program must be linked to check a command. Those with flags in the manual have the whole worker in them.
+func hasGoRunFlags(c *command) bool {
+	return strings.HasPrefix(c.String(), "go run ./") && len(c.words) > 3
+}
+
+// checkCommands checks the chosen commands of the manual, of which at least some must be of this repository.
+func checkCommands(t *testing.T, atLeast int, chosen func(c *command) bool) {
+	t.Helper()
 	programs := newPrograms(t)
 	checked := 0
 	for _, p := range manual(t) {
 		for _, c := range commands(p) {
+			if !chosen(&c) {
+				continue
+			}
 			if why := programs.wrong(&c); why != "" {
 				t.Errorf("%s:%d: %s: %s", c.page, c.line, &c, why)
 			}
@@ -113,10 +133,16 @@ func TestCommandsAreUnderstood(t *testing.T) {
 		}
 	}
 	t.Logf("%d commands", checked)
-	if checked < 50 {
+	if checked < atLeast {
 		t.Errorf("only %d commands were found", checked)
 	}
 }
+
+func TestCommandsAreUnderstood(t *testing.T) {
+	checkCommands(t, 50, func(c *command) bool { return !hasGoRunFlags(c) })
+}
+
+func TestSlowFlagsOfGoRunAreUnderstood(t *testing.T) { checkCommands(t, 10, hasGoRunFlags) }
 
 func TestAWrongCommandIsFound(t *testing.T) {
 	programs := newPrograms(t)

@@ -18,15 +18,19 @@ func TestTheIndexHasEveryExample(t *testing.T) {
 }
 
 func TestTheShoppingCartRunsAsWritten(t *testing.T) {
-	newReader(t).follow(find(t, examplesPage), section(t, find(t, examplesPage), "## shoppingcart"))
+	p, r := find(t, examplesPage), newReader(t)
+	// Records of two topics have no order, and the cart must not ask for tea before it is in stock.
+	r.after = map[string]func(){"shop-restock": func() { r.awaitAnswer("statefun-kafka state get shop/stock/tea available", `^10\n`) }}
+	r.follow(p, section(t, p, "## shoppingcart"))
 }
 
 func TestTheGreeterRunsAsWritten(t *testing.T) {
 	newReader(t).follow(find(t, examplesPage), section(t, find(t, examplesPage), "## greeter"))
 }
 
-func TestTheCartOnTheOfficialSDKRunsAsWritten(t *testing.T) {
+func TestSlowTheCartOnTheOfficialSDKRunsAsWritten(t *testing.T) {
 	r := newReader(t)
 	r.linkPython("bin/venv")
+	r.holdTheCart()
 	r.follow(find(t, examplesPage), section(t, find(t, examplesPage), "## cart-official"))
 }

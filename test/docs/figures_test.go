@@ -31,26 +31,34 @@ func tableRow(t *testing.T, text, start string) []string {
 	return strings.Split(row, "|")
 }
 
-// TestTheFiguresOfTheReadmeWereMeasured compares the README's comparison with the table that it is rounded from.
+// TestTheFiguresOfTheReadmeWereMeasured compares each row of the README's comparison with the table of the one run that it is rounded from.
 func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
+	const loop = "Consumer loop, one HTTP call per record"
 	readme := find(t, "README.md").prose
-	_, measured, _ := strings.Cut(find(t, "docs/performance.md").prose, "\n## Other systems\n")
 	systems := map[string]string{
-		"Plain consumer": "bare loop", "Kafka Streams": "Kafka Streams", "Flink StateFun": "Apache Flink StateFun", "Restate": "Restate",
+		loop: "bare loop", "Kafka Streams": "Kafka Streams", "Flink StateFun": "Apache Flink StateFun", "Restate": "Restate",
 		"statefun-kafka": "**statefun-kafka**",
 	}
-	const throughput, latency = 1, 5 // columns of the measured table
-	for i, name := range tableRow(t, readme, "| Plain consumer")[1:] {
-		name = strings.Trim(name, " *")
-		if systems[name] == "" {
-			t.Fatalf("the README compares with %s, which was not measured", name)
-		}
-		row := tableRow(t, measured, systems[name])
-		if got, want := firstFigure(t, tableRow(t, readme, "Records/s")[i+1]), math.Round(firstFigure(t, row[throughput])/1000)*1000; got != want {
-			t.Errorf("the README has %v records/s for %s, docs/performance.md %v", got, name, want)
-		}
-		if got, want := firstFigure(t, tableRow(t, readme, "Median latency")[i+1]), math.Round(firstFigure(t, row[latency])); got != want {
-			t.Errorf("the README has a latency of %v ms for %s, docs/performance.md %v ms", got, name, want)
+	for _, source := range []struct {
+		row, page, title string
+		roundedTo        float64
+	}{
+		{"Records/s", "docs/performance.md", "## Other systems", 1000},
+		{"Median latency", "test/bench/README.md", "## Latency in a later run", 1},
+	} {
+		_, measured, _ := strings.Cut(find(t, source.page).prose, "\n"+source.title+"\n")
+		for i, name := range tableRow(t, readme, "| "+loop)[1:] {
+			system, shown := systems[strings.TrimSpace(name)], strings.TrimSpace(tableRow(t, readme, source.row)[i+1])
+			if system == "" {
+				t.Fatalf("the README compares with %s, which was not measured", name)
+			}
+			if shown == "not in this run" && !strings.Contains(measured, "\n| "+system) {
+				continue
+			}
+			want := math.Round(firstFigure(t, tableRow(t, measured, system)[1])/source.roundedTo) * source.roundedTo
+			if firstFigure(t, shown) != want {
+				t.Errorf("%s of %s: the README has %s, and %s has %v", source.row, system, shown, source.page, want)
+			}
 		}
 	}
 }

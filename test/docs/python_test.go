@@ -16,9 +16,11 @@ import (
 
 const (
 	pythonPage = "docs/python.md"
-	repository = "https://github.com/statefun-kafka/statefun-kafka"
-	install    = `pip install "git+` + repository + `#subdirectory=python"`
+	install    = "pip install ./python"
 )
+
+// preparations begin the commands that make and enter a virtual environment. Most tests have one already.
+var preparations = []string{"python3 -m venv ", ". ", "pip install ", "cd "}
 
 // fileName is the first line of a block that is a whole file.
 var fileName = regexp.MustCompile(`^# (\w+\.(?:py|yaml))\n`)
@@ -56,19 +58,27 @@ func (r *reader) activate() {
 	}
 }
 
-// installFromGit does what the pages say, with the last commit of this checkout in place of the public repository.
-func (r *reader) installFromGit() {
+// installAsWritten types the preparations of a page, in a folder that has python/ as a clone has. Pip takes other packages from a folder.
+func (r *reader) installAsWritten(p *page) {
 	r.t.Helper()
-	checkout, err := filepath.Abs(root)
+	source, err := filepath.Abs(filepath.Join(root, "python"))
+	r.must(err)
+	r.must(os.Symlink(source, filepath.Join(r.folder, "python")))
+	wheels, err := sdks.Wheels(r.t.Context())
 	r.must(err)
 	// With cgo as in the other tests, Go has compiled everything already, and only links.
-	script := "python3 -m venv venv && . venv/bin/activate && CGO_ENABLED=$(go env CGO_ENABLED) " + strings.Replace(install, repository, "file://"+checkout, 1)
-	cmd := exec.CommandContext(r.t.Context(), "sh", "-c", script)
-	cmd.Dir = r.folder
+	script := "export CGO_ENABLED=$(go env CGO_ENABLED)\n"
+	for _, c := range commands(p) {
+		if beginsWithOneOf(&c, preparations) {
+			script += c.String() + "\n"
+		}
+	}
+	cmd := exec.CommandContext(r.t.Context(), "sh", "-e", "-c", script)
+	cmd.Dir, cmd.Env = r.folder, append(os.Environ(), "PIP_NO_INDEX=1", "PIP_FIND_LINKS="+wheels)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		r.t.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	r.scripts = filepath.Join(r.folder, "venv", "bin")
+	r.scripts = filepath.Join(r.folder, "bin", "venv", "bin")
 	r.environment = append(r.environment, "PATH="+r.scripts) // so the runtime can only be that of the package
 }
 
@@ -99,10 +109,22 @@ func TestPagesInstallAsTheTestDoes(t *testing.T) {
 	}
 }
 
+// followTheReadme leaves out make, which would run these tests again.
+func (r *reader) followTheReadme(p *page) {
+	r.t.Helper()
+	r.follow(p, p.blocks, append([]string{"make "}, preparations...)...)
+}
+
 func TestTheReadmeRunsAsWritten(t *testing.T) {
+	r := newReader(t)
+	r.activate()
+	r.followTheReadme(find(t, "README.md"))
+}
+
+func TestSlowTheReadmeInstallsAndRunsAsWritten(t *testing.T) {
 	p, r := find(t, "README.md"), newReader(t)
-	r.installFromGit()
-	r.follow(p, p.blocks, "pip install ")
+	r.installAsWritten(p)
+	r.followTheReadme(p)
 }
 
 func TestThePythonQuickstartRunsAsWritten(t *testing.T) {
@@ -113,7 +135,8 @@ func TestThePythonQuickstartRunsAsWritten(t *testing.T) {
 	for _, name := range []string{"cart.py", "test_cart.py"} {
 		r.copy("examples/cart-python/"+name, name)
 	}
-	r.follow(p, p.blocks, "mkdir ", "python3 -m venv ", ". venv/bin/activate", "pip install ")
+	r.holdTheCart()
+	r.follow(p, p.blocks, preparations...)
 }
 
 // enter types one command that no page has.
@@ -200,6 +223,7 @@ func TestTheSagaIsBrokenAndRepairedUnderLoad(t *testing.T) {
 	)
 	p, r := find(t, examplesPage), newReader(t)
 	r.activate()
+	r.change(file, "timedelta(minutes=1)", "timedelta(days=1)") // no order is too late, however long the repair takes
 	r.follow(p, section(t, p, "## order-python"))
 	dev, sent := r.background[0], 0
 	order := func() {
@@ -213,15 +237,13 @@ func TestTheSagaIsBrokenAndRepairedUnderLoad(t *testing.T) {
 	await := func(text string, times int) {
 		r.await(dev, &command{words: []string{"dev, which should say", text}}, func() bool { return dev.Count(text) >= times })
 	}
-	good, err := os.ReadFile(filepath.Join(r.folder, file))
-	r.must(err)
 
 	order()
-	r.must(os.WriteFile(filepath.Join(r.folder, file), []byte(strings.Replace(string(good), "cents <= CARD_LIMIT", "cents <= CARD_LIMT", 1)), 0o644))
+	r.change(file, "cents <= CARD_LIMIT", "cents <= CARD_LIMT")
 	await("the new functions are in use", 1)
 	order()
 	await("status 500: NameError: name 'CARD_LIMT' is not defined", 1)
-	r.must(os.WriteFile(filepath.Join(r.folder, file), good, 0o644))
+	r.change(file, "CARD_LIMT", "CARD_LIMIT")
 	order()
 	await("the new functions are in use", 2)
 

@@ -5,19 +5,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-// patience is how long a command may take to be ready, or to end.
-const patience = time.Minute
 
 // reader types the commands of pages, in a folder that has the examples and the program where a checkout has them. Only the ports are
 // others than those of the pages: free ones.
@@ -30,6 +28,8 @@ type reader struct {
 	environment []string
 	printed     string // by the last command that ended
 	background  []*process.Process
+	// after is what happens behind a command that holds a text, where a page relies on the pace of a person.
+	after map[string]func()
 }
 
 func newReader(t *testing.T) *reader {
@@ -42,7 +42,8 @@ func newReader(t *testing.T) *reader {
 	r.ports = strings.NewReplacer("127.0.0.1:9092", broker, "kafka:9092", broker, "127.0.0.1:8000", functions, "port=8000", "port="+port,
 		"127.0.0.1:8001", bank, "127.0.0.1:8080", clients, "127.0.0.1:8081", registry,
 		`"127.0.0.1", 8001`, `"127.0.0.1", `+bankPort, "/var/lib", filepath.Join(r.folder, "var"))
-	r.environment = append(os.Environ(), "STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADDR="+broker, "STATEFUN_ADMIN_ADDR=127.0.0.1:0", "PYTHONDONTWRITEBYTECODE=1")
+	r.environment = append(os.Environ(), "STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADDR="+broker, "STATEFUN_ADMIN_ADDR="+realkafka.FreeAddress(t),
+		"STATEFUN_TIMEOUT="+wait.Patience.String(), "PYTHONDONTWRITEBYTECODE=1")
 	for _, file := range tracked(t, "examples/greeter", "examples/cart-official", "examples/order-python", "examples/own-requests", "examples/payments", "examples/payments-python", "examples/accounts-python", "examples/shoppingcart/module.yaml") {
 		r.copy(file, file)
 	}
@@ -78,6 +79,40 @@ func (r *reader) copy(from, to string) {
 	r.must(os.WriteFile(to, []byte(r.ports.Replace(string(text))), 0o644))
 }
 
+// change replaces a text in a file of the reader's folder.
+func (r *reader) change(file, from, to string) {
+	r.t.Helper()
+	path := filepath.Join(r.folder, file)
+	text, err := os.ReadFile(path)
+	r.must(err)
+	if !strings.Contains(string(text), from) {
+		r.t.Fatalf("%s does not have %q", file, from)
+	}
+	r.must(os.WriteFile(path, []byte(strings.Replace(string(text), from, to, 1)), 0o644))
+}
+
+// awaitAnswer asks a command that changes nothing until what it prints matches a pattern.
+func (r *reader) awaitAnswer(question, pattern string) {
+	r.t.Helper()
+	wanted := regexp.MustCompile(pattern)
+	wait.Until(r.t, question+" to print "+pattern, func() bool {
+		out, err := r.command(&shell(question)[0]).Output()
+		return err == nil && wanted.Match(out)
+	})
+}
+
+// holdTheCart keeps the cart of the quickstart from being called until both items wait for it. On a machine that stalls between the two, the
+// reminder of the first would rightly come before the second.
+func (r *reader) holdTheCart() {
+	r.after = map[string]func(){
+		"-kafka dev ": func() { r.enter("bin/statefun-kafka pause --function example/cart --yes") },
+		"-kafka send ": func() {
+			r.awaitAnswer("bin/statefun-kafka backlog", `example/cart +2 `)
+			r.enter("bin/statefun-kafka resume --function example/cart --yes")
+		},
+	}
+}
+
 // do types a command, and waits until it has ended, or until it is ready if it stays.
 func (r *reader) do(c *command) {
 	r.t.Helper()
@@ -85,6 +120,9 @@ func (r *reader) do(c *command) {
 	out, err := os.Create(printed)
 	r.must(err)
 	defer out.Close()
+	if c.words[0] == "go" {
+		usageOf(c.words[2]) // the compiler shows no progress, so its work is done before the wait begins
+	}
 	cmd := r.command(c)
 	cmd.Stdout = out
 	p, err := process.Start(c.String(), log, cmd)
@@ -171,10 +209,8 @@ func endless(c *command) bool {
 // await waits until a program that runs is where it should be.
 func (r *reader) await(p *process.Process, c *command, met func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(patience); !met(); process.Pause(r.t.Context(), 10*time.Millisecond) {
-		if p.Ended() || time.Now().After(deadline) {
-			r.t.Fatalf("%s:%d: %s is not ready (ended: %v):\n%s\n%s", c.page, c.line, c, p.Ended(), r.printed, p.Tail(20))
-		}
+	if _, done := wait.Poll(r.t.Context(), func() (struct{}, bool) { return struct{}{}, met() || p.Ended() }); !done || !met() {
+		r.t.Fatalf("%s:%d: %s is not ready (ended: %v):\n%s\n%s", c.page, c.line, c, p.Ended(), r.printed, p.Tail(20))
 	}
 }
 

@@ -12,23 +12,24 @@ const (
 	clientsPage  = "docs/web-clients.md"
 )
 
-// TestAnotherServiceIsCalledAsWritten follows the page up to the receipt, which the bank gives only after a failure and two delays.
-func TestAnotherServiceIsCalledAsWritten(t *testing.T) {
+// TestSlowAnotherServiceIsCalledAsWritten follows the page up to the receipt, which the bank gives only after a failure and two delays.
+func TestSlowAnotherServiceIsCalledAsWritten(t *testing.T) {
 	r := newReader(t)
 	r.linkPython("bin/venv")
 	r.follow(find(t, servicesPage), section(t, find(t, servicesPage), "## An example"), "make ", "python3 -m venv ", "bin/venv/bin/pip ")
 }
 
-// TestAFunctionAsksABankItself is the same for the example whose function makes the requests.
-func TestAFunctionAsksABankItself(t *testing.T) {
+// TestSlowAFunctionAsksABankItself is the same for the example whose function makes the requests.
+func TestSlowAFunctionAsksABankItself(t *testing.T) {
 	r := newReader(t)
 	r.linkPython("bin/venv")
 	r.follow(find(t, examplesPage), section(t, find(t, examplesPage), "## own-requests"))
 }
 
-func TestWebClientsAreAnsweredAsWritten(t *testing.T) {
+func TestSlowWebClientsAreAnsweredAsWritten(t *testing.T) {
 	r := newReader(t)
 	r.linkPython("bin/venv")
+	r.change("examples/accounts-python/module.yaml", "  listen:", "  wait: 1m\n  listen:") // as long as a test waits
 	p := find(t, clientsPage)
 	r.follow(p, section(t, p, "## An example"))
 	r.follow(p, section(t, p, "## Repeat a request"))

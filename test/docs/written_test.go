@@ -39,17 +39,36 @@ func (r *reader) follow(p *page, blocks []block, left ...string) {
 			continue
 		}
 		for _, c := range p.commandsAt(b.line, b.text) {
-			if slices.ContainsFunc(left, func(start string) bool { return strings.HasPrefix(c.String(), start) }) {
+			if beginsWithOneOf(&c, left) {
 				continue
 			}
 			r.do(&c)
 			if strings.Contains(c.comment, "=") {
 				show(c.comment)
 			}
+			r.goOnAfter(&c)
 		}
+	}
+	for text := range r.after {
+		r.t.Errorf("%s has no command with %q", p.path, text)
 	}
 	if shown == 0 {
 		r.t.Errorf("%s shows nothing that its commands print", p.path)
+	}
+}
+
+func beginsWithOneOf(c *command, starts []string) bool {
+	return slices.ContainsFunc(starts, func(start string) bool { return strings.HasPrefix(c.String(), start) })
+}
+
+// goOnAfter does what a test wants to happen behind a command.
+func (r *reader) goOnAfter(c *command) {
+	r.t.Helper()
+	for text, step := range r.after {
+		if strings.Contains(c.String(), text) {
+			delete(r.after, text)
+			step()
+		}
 	}
 }
 
