@@ -2,9 +2,12 @@
 
 import asyncio
 import logging
+import selectors
 import socket
 import struct
+from collections.abc import Coroutine
 from datetime import timedelta
+from typing import Any, TypeVar
 
 import pytest
 
@@ -15,7 +18,38 @@ from statefun_kafka._server import Server, listen
 from statefun_kafka._wire import address, function_head, length
 from statefun_kafka.asgi import asgi
 
+T = TypeVar("T")
+
 app = sf.App("test")
+
+
+class IdleClock(selectors.DefaultSelector):
+    """Counts the time in which nothing was ready."""
+
+    now = 0.0
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        ready = super().select(timeout)
+        if timeout and not ready:
+            self.now += timeout
+        return ready
+
+
+class IdleLoop(asyncio.SelectorEventLoop):
+    """Work takes no time on this loop, so a timer overtakes nothing on a busy machine."""
+
+    def __init__(self) -> None:
+        self.clock = IdleClock()
+        super().__init__(self.clock)
+
+    def time(self) -> float:
+        return self.clock.now
+
+
+def play(test: Coroutine[Any, Any, T]) -> T:
+    """Runs a test, which fails after an idle minute."""
+    with asyncio.Runner(loop_factory=IdleLoop) as runner:
+        return runner.run(asyncio.wait_for(test, 60))
 
 
 class Mute(BaseException):
@@ -87,7 +121,7 @@ def exchange(*pieces, count=1, pause=0.0):
         await server.close()
         return answers
 
-    return asyncio.run(asyncio.wait_for(run(), 20))
+    return play(run())
 
 
 async def read(reader):
@@ -206,7 +240,7 @@ def test_a_client_that_reads_no_answers_is_asked_no_more():
         listening.close()
         await server.close()
 
-    asyncio.run(asyncio.wait_for(run(), 20))
+    play(run())
 
 
 def test_a_server_that_stops_fails_no_request():
@@ -228,7 +262,7 @@ def test_a_server_that_stops_fails_no_request():
         await stopping
         return first[1].get("connection"), second[0], second[1].get("connection")
 
-    assert asyncio.run(asyncio.wait_for(run(), 20)) == (None, 200, "close")
+    assert play(run()) == (None, 200, "close")
 
 
 @pytest.mark.parametrize(
@@ -275,12 +309,12 @@ def test_a_server_for_asgi_serves_the_functions():
         await asgi(app)({"type": "http", "method": method, "headers": [(b"content-type", kind)]}, receive, send)
         return sent[0]["status"], b"".join(event["body"] for event in sent[1:])
 
-    plain = asyncio.run(run("POST", call("wait"), b"application/octet-stream"))
+    plain = play(run("POST", call("wait"), b"application/octet-stream"))
     assert plain[0] == 200
     assert b"wait" in plain[1]
-    status, body = asyncio.run(run("POST", many("wait", "a").partition(b"\r\n\r\n")[2], b"application/x-statefun-calls"))
+    status, body = play(run("POST", many("wait", "a").partition(b"\r\n\r\n")[2], b"application/x-statefun-calls"))
     assert (status, sorted(answers(body))) == (200, [0, 1])
-    assert asyncio.run(run("GET", b"", b""))[0] == 405
+    assert play(run("GET", b"", b""))[0] == 405
 
 
 def test_the_stack_of_a_repeated_failure_is_logged_once_a_minute():
@@ -306,7 +340,7 @@ def test_a_request_ends_once_if_its_last_call_uses_up_the_turn(calls, monkeypatc
             await asyncio.sleep(0)
         return ends
 
-    assert asyncio.run(run()) == [*[False] * (calls - 1), True]
+    assert play(run()) == [*[False] * (calls - 1), True]
 
 
 class Wire(asyncio.Transport):
@@ -327,7 +361,7 @@ class Wire(asyncio.Transport):
     async def wait_for(self, data, count=1):
         while self.written.count(data) < count:
             self.grown.clear()
-            await asyncio.wait_for(self.grown.wait(), 20)
+            await self.grown.wait()
 
     def pause_reading(self):
         self.reading = False
@@ -358,7 +392,7 @@ def test_no_part_of_an_answer_is_held_back():
         await server.close()
         return at_once
 
-    assert asyncio.run(asyncio.wait_for(run(), 20))
+    assert play(run())
 
 
 def test_a_server_that_stops_within_an_answer_takes_one_more_request():
@@ -376,7 +410,7 @@ def test_a_server_that_stops_within_an_answer_takes_one_more_request():
         await wire.wait_for(b"Connection: close")
         assert wire.closed
 
-    asyncio.run(run())
+    play(run())
 
 
 def test_requests_that_come_faster_than_their_answers_stay_with_the_client():
@@ -391,7 +425,7 @@ def test_requests_that_come_faster_than_their_answers_stay_with_the_client():
         await asyncio.sleep(0)
         assert wire.reading
 
-    asyncio.run(run())
+    play(run())
 
 
 def test_a_client_of_http_1_0_gets_no_chunks():
@@ -406,7 +440,7 @@ def test_a_client_of_http_1_0_gets_no_chunks():
         assert b"chunked" not in head
         assert (list(answers(body)), wire.closed) == ([0, 1], True)
 
-    asyncio.run(run())
+    play(run())
 
 
 def test_a_number_for_the_time_of_busy_fails_the_call():

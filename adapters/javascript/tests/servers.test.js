@@ -108,6 +108,7 @@ for (const [name, create] of Object.entries(servers)) {
       });
       statefun.bind({ typename: "test/blocking", fn: (context, message) => write(context, message.asString()) });
       server = create(statefun);
+      server.keepAliveTimeout = 0; // on a busy machine it would close a connection that the client is about to use
       agent = new http.Agent({ keepAlive: true });
       await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
     });

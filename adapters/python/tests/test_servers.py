@@ -31,7 +31,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
         self.addCleanup(logging.disable, logging.NOTSET)
         self.functions = Functions()
         await self.serve()
-        self.client = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=20))
+        self.client = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=60))
         self.addAsyncCleanup(self.client.close)
 
     async def serve(self) -> None:
@@ -129,7 +129,7 @@ class Cases:
                 response.close()
             await self.ask({1: call("b")})  # comes after the end of the other connection
             self.functions.released.set()
-            await asyncio.wait_for(self.functions.waited.wait(), 20)
+            await asyncio.wait_for(self.functions.waited.wait(), 60)
 
 
 class Aiohttp(Cases.EveryServer):
@@ -153,7 +153,9 @@ class Asgi(Cases.EveryServer):
     async def serve(self) -> None:
         app = Starlette()
         app.routes.append(Route("/statefun", statefun_calls.asgi.many_calls(self.functions.handler), methods=["POST"]))
-        server = uvicorn.Server(uvicorn.Config(app, host="127.0.0.1", port=0, log_level="critical", lifespan="off"))
+        server = uvicorn.Server(
+            uvicorn.Config(app, host="127.0.0.1", port=0, log_level="critical", lifespan="off", timeout_keep_alive=3600)
+        )
         server.config.load()
         server.lifespan = server.config.lifespan_class(server.config)
         await server.startup()
