@@ -18,6 +18,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const module = `kind: io.statefun.endpoints.v2/http
@@ -144,21 +145,19 @@ func (d *dev) try(args ...string) (out string, code int) {
 
 func (d *dev) send(id, text string) {
 	d.t.Helper()
-	d.run(0, "send", "--module", d.module, "--brokers", d.addr, id+"="+text)
+	d.run(0, "send", "--module", d.module, "--brokers", d.addr, "--timeout", "1m", id+"="+text)
 }
 
 // await runs a command until its output has all the parts.
-func (d *dev) await(args []string, parts ...string) string {
+func (d *dev) await(args []string, parts ...string) (out string) {
 	d.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; {
-		out, _ := d.try(args...)
-		if process.HoldsAll(out, parts) {
-			return out
-		}
-		if time.Now().After(deadline) {
-			d.t.Fatalf("%q does not come to say %q:\n%s", args, parts, out)
-		}
+	if _, says := wait.Poll(d.t.Context(), func() (struct{}, bool) {
+		out, _ = d.try(args...)
+		return struct{}{}, process.HoldsAll(out, parts)
+	}); !says {
+		d.t.Fatalf("%q does not come to say %q:\n%s", args, parts, out)
 	}
+	return out
 }
 
 func (d *dev) awaitTotal(id, want string) {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // imported is the total that the file of states has for each cart.
@@ -192,9 +193,7 @@ func TestStatesAreImportedUnderLoad(t *testing.T) {
 	defer stop()
 	sent := make(chan int)
 	go func() { sent <- d.load(loading, busy, perSecond) }()
-	for c.done() < perSecond/2 {
-		time.Sleep(10 * time.Millisecond) // orders come by themselves
-	}
+	wait.WithProgress(t, "the first orders", func() (int, bool) { return c.done(), c.done() >= perSecond/2 })
 	began := d.latencies()
 	time.Sleep(quiet)
 	before := d.latencies()
@@ -207,11 +206,10 @@ func TestStatesAreImportedUnderLoad(t *testing.T) {
 	if !strings.Contains(out, fmt.Sprint(carts, " states imported")) {
 		t.Error(out)
 	}
-	for deadline := time.Now().Add(time.Minute); c.seen() < busy && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond) // until an order has come for each imported cart
-	}
+	wait.WithProgress(t, "an order for each imported cart", func() (int, bool) { return c.seen(), c.seen() >= busy })
 	stop()
 	n := <-sent
+	wait.WithProgress(t, "a call for each order", func() (int, bool) { return c.done(), c.done() >= n })
 	d.await([]string{"backlog"}, "no message waits")
 	c.mu.Lock()
 	defer c.mu.Unlock()

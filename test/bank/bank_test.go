@@ -3,10 +3,12 @@ package bank
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 )
 
 func pay(t *testing.T, url, key, payment string) (status int) {
@@ -16,7 +18,8 @@ func pay(t *testing.T, url, key, payment string) (status int) {
 		t.Fatal(err)
 	}
 	r.Header.Set("Idempotency-Key", key)
-	client := &http.Client{Timeout: time.Second}
+	client := memnet.HTTPClient()
+	client.Timeout = time.Second
 	answer, err := client.Do(r)
 	if err != nil {
 		return 0
@@ -26,8 +29,12 @@ func pay(t *testing.T, url, key, payment string) (status int) {
 }
 
 func TestARepeatedKeyChargesOnceAndAnotherOneTwice(t *testing.T) {
+	synctest.Test(t, testARepeatedKeyChargesOnceAndAnotherOneTwice)
+}
+
+func testARepeatedKeyChargesOnceAndAnotherOneTwice(t *testing.T) {
 	b := New(1, Faults{})
-	server := httptest.NewServer(b)
+	server := memnet.NewServer(b)
 	defer server.Close()
 	for _, key := range []string{"k1", "k1", "k2"} {
 		if got := pay(t, server.URL, key, "p"); got != http.StatusCreated {
@@ -40,6 +47,10 @@ func TestARepeatedKeyChargesOnceAndAnotherOneTwice(t *testing.T) {
 }
 
 func TestTheBankFailsBeforeAndAfterTheEffect(t *testing.T) {
+	synctest.Test(t, testTheBankFailsBeforeAndAfterTheEffect)
+}
+
+func testTheBankFailsBeforeAndAfterTheEffect(t *testing.T) {
 	for _, c := range []struct {
 		faults Faults
 		status int
@@ -50,7 +61,7 @@ func TestTheBankFailsBeforeAndAfterTheEffect(t *testing.T) {
 		{Faults{Hangs: 1}, 0, Counts{Calls: 1, Failures: 1}},
 	} {
 		b := New(1, c.faults)
-		server := httptest.NewServer(b)
+		server := memnet.NewServer(b)
 		if got := pay(t, server.URL, "k", "p"); got != c.status {
 			t.Errorf("%+v: status %d, want %d", c.faults, got, c.status)
 		}
@@ -62,8 +73,12 @@ func TestTheBankFailsBeforeAndAfterTheEffect(t *testing.T) {
 }
 
 func TestTheBankNotesWhoComesBeforeRetryAfter(t *testing.T) {
+	synctest.Test(t, testTheBankNotesWhoComesBeforeRetryAfter)
+}
+
+func testTheBankNotesWhoComesBeforeRetryAfter(t *testing.T) {
 	b := New(1, Faults{PerSecond: 1})
-	server := httptest.NewServer(b)
+	server := memnet.NewServer(b)
 	defer server.Close()
 	for i, want := range []int{http.StatusCreated, http.StatusTooManyRequests, http.StatusTooManyRequests} {
 		if got := pay(t, server.URL, fmt.Sprint(i), fmt.Sprint(i)); got != want {

@@ -29,9 +29,10 @@ const (
 
 const (
 	appendsSuffix = ".appends"
-	// waitsOneIn is how many records there are to one whose Append is waited for, with waitLimit.
+	// waitsOneIn is how many records there are to one whose Append is waited for. That wait is meant to end early now and then, after
+	// waitLimit, which leaves the fate of the record unknown.
 	waitsOneIn = 5
-	waitLimit  = time.Second
+	waitLimit  = 900 * time.Millisecond
 	// appendShare is the share of the load's rate that each program appends.
 	appendShare = 0.25
 	appendFan   = 10

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func oldDisk(h *hazard) {
@@ -78,8 +79,8 @@ func (h *hazard) endFull(s *slot) {
 	if !byItself {
 		w.signal(syscall.SIGTERM)
 		if !w.AwaitEnd() {
-			if !h.run.cluster.disturbed(time.Now().Add(-stopLimit - sessionTimeout)) {
-				h.run.violate("stop", "%s did not stop within %v on a full disk; its log is %s", s.name, stopLimit, w.Log)
+			if !h.run.cluster.disturbed(time.Now().Add(-wait.Patience - sessionTimeout)) {
+				h.run.violate("stop", "%s did not stop within %v on a full disk; its log is %s", s.name, wait.Patience, w.Log)
 			}
 			w.signal(syscall.SIGQUIT)
 			w.AwaitEnd()
@@ -139,9 +140,6 @@ func copiedDisk(h *hazard) {
 	})
 }
 
-// contestLimit is how long two workers of one name may go on.
-const contestLimit = 15 * time.Second
-
 // contest starts a second worker for the slot, on a folder of its own, and waits until one of the two has ended.
 func (h *hazard) contest(f *fleet, s *slot, folder, name string) {
 	first, began := s.worker, time.Now()
@@ -152,14 +150,9 @@ func (h *hazard) contest(f *fleet, s *slot, folder, name string) {
 		return
 	}
 	defer first.told.Store(false)
-	for !first.Ended() && !second.Ended() && process.Pause(h.ctx, 20*time.Millisecond) {
-		if time.Since(began) > contestLimit && !h.run.cluster.disturbed(began) {
-			h.run.violate("name", "two workers called %s run side by side for %v; their logs are %s and %s", s.name, contestLimit, first.Log, second.Log)
-			break
-		}
-		if time.Since(began) > 3*contestLimit {
-			break
-		}
+	_, decided := wait.Poll(h.ctx, func() (struct{}, bool) { return struct{}{}, first.Ended() || second.Ended() })
+	if !decided && h.ctx.Err() == nil && !h.run.cluster.disturbed(began) {
+		h.run.violate("name", "two workers called %s run side by side for %v; their logs are %s and %s", s.name, wait.Patience, first.Log, second.Log)
 	}
 	process.Pause(h.ctx, sessionTimeout) // the one that is left must stay
 	h.settleContest(f, s, first, second, folder)

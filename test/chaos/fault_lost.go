@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // topicsLost kills all workers, makes a backup, and loses everything that the application has of its own: topics, group and disks. It
@@ -85,7 +86,7 @@ func (h *hazard) endTransactions() error {
 		if !strings.HasPrefix(id, h.run.id+"-") {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(h.ctx, 10*time.Second)
+		ctx, cancel := context.WithTimeout(h.ctx, wait.Patience)
 		err = errors.Join(err, transaction.Fence(ctx, settings, id, 10*time.Second))
 		cancel()
 	}

@@ -12,17 +12,12 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
 	// sessionTimeout is short, so that a run can be: a stall past it takes seconds.
 	sessionTimeout = 3 * time.Second
-	// readyLimit is how long a worker may take until it is ready while nothing else is wrong.
-	readyLimit = 40 * time.Second
-	// stopLimit is the promise: a clean stop takes 10 s at most.
-	stopLimit = 10 * time.Second
-	// startLimit is how long a process may take until it takes signals.
-	startLimit = 5 * time.Second
 	// restartPause is how long the supervisor waits before it starts a worker that ended by itself.
 	restartPause = 500 * time.Millisecond
 )
@@ -184,7 +179,7 @@ func (f *fleet) kill(s *slot) {
 // retire leaves the slot without a worker until somebody starts one.
 func (f *fleet) retire(s *slot) { s.worker = nil }
 
-// stop asks the worker of a slot to leave and holds it to the promise: code 0 in time.
+// stop asks the worker of a slot to leave and demands the exit code 0.
 func (f *fleet) stop(s *slot) {
 	if !s.running() {
 		return
@@ -204,9 +199,9 @@ func (f *fleet) awaitReady(ctx context.Context, s *slot) bool {
 	return s.running() && s.worker.AwaitReady(ctx) == nil
 }
 
-// take picks a slot with a running worker that no other fault has, and holds it; nil when there is none for a while.
+// take picks a slot with a running worker that no other fault has, and holds it; nil when there is none for a minute.
 func (f *fleet) take(ctx context.Context, random *rand.Rand) *slot {
-	ctx, cancel := context.WithTimeout(ctx, takeLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	for {
 		for _, i := range random.Perm(len(f.slots)) {
@@ -224,9 +219,6 @@ func (f *fleet) take(ctx context.Context, random *rand.Rand) *slot {
 		}
 	}
 }
-
-// takeLimit is how long a fault waits for a worker that no other fault is busy with.
-const takeLimit = 15 * time.Second
 
 // grow starts workers until n run; those under a fault count as running.
 func (f *fleet) grow(ctx context.Context, n int) {

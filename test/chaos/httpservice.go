@@ -141,7 +141,8 @@ func (r *run) troubleService(ctx context.Context) {
 	}
 	random := rand.New(rand.NewPCG(r.plan.Seed, 0x5e4))
 	load := r.options.Load
-	if !process.Pause(ctx, load/10+rand.N(load*7/10)) {
+	start := rand.New(rand.NewPCG(r.plan.Seed, 0x5e5)).Int64N(int64(load * 7 / 10))
+	if !process.Pause(ctx, load/10+time.Duration(start)) {
 		return
 	}
 	last := time.Second + time.Duration(random.Int64N(int64(3*time.Second)))

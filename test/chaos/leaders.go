@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // seat is one partition, whose leader may change.
@@ -95,13 +96,9 @@ func (w *watch) stop() moves {
 	return w.moves
 }
 
-// patience is how long the cluster may take over what the suite asks of it: a broker that is away keeps what it leads for
-// its session, and a busy machine adds to that.
-const patience = 40 * time.Second
-
 // persist does something again and again until it works.
 func (c *cluster) persist(ctx context.Context, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	for {
 		err := do(ctx)

@@ -84,6 +84,8 @@ type entries struct {
 	last time.Time // when the last one came
 	err  error
 
+	progress func() // told of the first entry of each input; may be nil
+
 	replies []load.Reply // what functions wrote there of the answers of the service
 }
 
@@ -126,8 +128,18 @@ func (e *entries) add(records []*kgo.Record) {
 			continue
 		}
 		e.list = append(e.list, is.Entry)
+		known := len(e.got)
 		e.got[delivery{is.Input, is.Address}] = is.Entry
+		if len(e.got) > known && e.progress != nil {
+			e.progress()
+		}
 	}
+}
+
+func (e *entries) onProgress(tell func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.progress = tell
 }
 
 func (e *entries) close() {

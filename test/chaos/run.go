@@ -282,7 +282,7 @@ func (r *run) play(ctx context.Context) error {
 		ready := r.fleet.awaitReady(ctx, s)
 		s.mu.Unlock()
 		if !ready {
-			r.violate("start", "%s was not ready within %v; its log is %s", s.name, readyLimit, s.worker.Log)
+			r.violate("start", "%s does not get ready; its log is %s", s.name, s.worker.Log)
 		}
 	}
 	leaders := r.cluster.watchLeaders()

@@ -13,12 +13,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
 	// hangLimit is how long nothing may come while something is due, once all faults are repaired. The longest waits by
 	// design are a parked address and a transaction that nobody but the broker's time-out ends.
-	hangLimit = 60 * time.Second
+	hangLimit = wait.Patience
 	// silence is how long the end is watched for what must not come.
 	silence = time.Second
 	// lateSlack is how long after its time a delayed message may come.

@@ -118,12 +118,12 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 	defer func() { o.TookMs = time.Since(began).Milliseconds() }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	limit := runLimit
+	limit := stillLimit
 	if p.Transfers {
 		limit *= 2
 	}
-	ctx, stop := context.WithTimeout(ctx, limit)
-	defer stop()
+	stuck := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no further input was done for %v", limit)) })
+	defer stuck.Stop()
 	r, err := newRun(ctx, s.options, p, c, o.Folder, s.worker)
 	if err != nil {
 		o.Error = err.Error()
@@ -131,6 +131,7 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 	}
 	defer r.close()
 	r.cancel = cancel
+	r.entries.onProgress(func() { stuck.Reset(limit) })
 	if err = r.play(ctx); err == nil {
 		o.Figures, err = r.settle(ctx)
 	}
@@ -146,5 +147,6 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 	return o
 }
 
-// runLimit bounds a run: the load, the longest fault, what settles and what hangs.
-const runLimit = 5 * time.Minute
+// stillLimit is how long a run may go on while no further input is done. It is longer than the longest fault, the audit, and the waits that say
+// what hangs.
+const stillLimit = 5 * time.Minute

@@ -16,6 +16,8 @@ import (
 	common "go.opentelemetry.io/proto/otlp/common/v1"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // A Collector keeps all spans that it is sent.
@@ -133,7 +135,7 @@ func (c *Collector) Requests() []http.Header {
 // Await waits until what came is enough, and returns it.
 func (c *Collector) Await(t testing.TB, what string, enough func([]Span) bool) []Span {
 	t.Helper()
-	late := time.After(30 * time.Second)
+	late := time.After(wait.Patience)
 	for {
 		c.mu.Lock()
 		changed := c.changed

@@ -18,24 +18,24 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 var shots = flag.String("shots", "", "folder for screenshots of all pages")
 
-// patience is how long a page may take to show something.
-const patience = 20 * time.Second
-
 // shared is the browser of all tests. Each has a window of its own in it, with its own cookies.
 var shared = sync.OnceValues(func() (context.Context, error) {
 	// Without the flag Chromium drops clicks and keys until it has drawn a page, which can be after the page has loaded.
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.Flag("allow-pre-commit-input", true))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.Flag("allow-pre-commit-input", true),
+		chromedp.WSURLReadTimeout(wait.Patience))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium does not start as root with it
 	}
 	allocated, _ := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ := chromedp.NewContext(allocated)
 	if err := chromedp.Do(ctx); err != nil {
-		return nil, fmt.Errorf("start Chromium, which make setup installs: %w", err)
+		return nil, fmt.Errorf("start Chromium, which make setup-deploy installs: %w", err)
 	}
 	return ctx, nil
 })
@@ -108,7 +108,7 @@ func (b *browser) watch(event any) {
 // do runs actions, which have to succeed.
 func (b *browser) do(actions ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, wait.Patience)
 	defer cancel()
 	if err := chromedp.Do(ctx, actions...); err != nil {
 		text, _ := chromedp.Run(b.ctx, chromedp.Text("body")) // what people would see then
@@ -119,7 +119,7 @@ func (b *browser) do(actions ...chromedp.Action[chromedp.Void]) {
 // ask runs an action that has a result.
 func ask[T any](b *browser, action chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, wait.Patience)
 	defer cancel()
 	found, err := chromedp.Run(ctx, action)
 	if err != nil {
@@ -139,7 +139,7 @@ func (b *browser) follow(actions ...chromedp.Action[chromedp.Void]) {
 // until waits until an expression is true, on whatever page is shown then.
 func (b *browser) until(expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, wait.Patience)
 	defer cancel()
 	for {
 		// A page that is being left has no answer.

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
-	"time"
 
 	official "github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/prometheus/client_golang/prometheus"
@@ -86,7 +85,7 @@ func (l *lab) send(ids, each int, headers func(id int) []kgo.RecordHeader) {
 func (l *lab) counted(ids, each int) {
 	l.t.Helper()
 	last := map[string]int{}
-	for _, r := range l.out.AwaitCount(l.t, time.Minute, ids*each) {
+	for _, r := range l.out.AwaitRecords(l.t, ids*each) {
 		last[string(r.Key)]++
 		if want := strconv.Itoa(last[string(r.Key)]); string(r.Value) != want {
 			l.t.Errorf("output %s of id %s is %s", want, r.Key, r.Value)

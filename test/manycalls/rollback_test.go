@@ -26,7 +26,7 @@ func TestADrainGoesOnWhileServersAreReplaced(t *testing.T) {
 		before, began := l.metric("statefun_invoker_bundles_total"), time.Now()
 		f.become(s.kinds...)
 		l.send(ids, 1, nil)
-		l.out.AwaitCount(t, time.Minute, ids*i+ids/2) // the next servers come while the other half waits
+		l.out.AwaitRecords(t, ids*i+ids/2) // the next servers come while the other half waits
 		got, answered := f.bundles(), l.metric("statefun_invoker_bundles_total")-before
 		t.Logf("%s: %v; requests with many calls: each server got %v, %v were answered", s.name, time.Since(began).Round(time.Millisecond), got, answered)
 		if len(s.kinds) == 1 && s.kinds[0] == shared && answered == 0 {

@@ -8,7 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // dashboard is what is checked of Grafana's format.
@@ -49,8 +50,8 @@ func dashboards(t *testing.T) (all []dashboard) {
 	return all
 }
 
-// chosen are the values of the variables, as Grafana puts them into queries.
-var chosen = strings.NewReplacer("$__rate_interval", "10s", "$__range", "1m", "$namespace", ".*", "$job", "greeter", "$function", "shop/cart", "$prefix", "shop")
+// chosen are the values of the variables, as Grafana puts them into queries. The ranges hold all of the test, however slow it is.
+var chosen = strings.NewReplacer("$__rate_interval", "1h", "$__range", "1h", "$namespace", ".*", "$job", "greeter", "$function", "shop/cart", "$prefix", "shop")
 
 var labelInLegend = regexp.MustCompile(`\{\{(\w+)\}\}`)
 
@@ -95,11 +96,11 @@ func (p *prometheus) checkPanels(all []dashboard) {
 			if panel.Description == "" || panel.FieldConfig.Defaults.Unit == "" || len(panel.Targets) == 0 {
 				p.t.Errorf("%s, panel %q lacks a description, a unit or a query", d.Title, panel.Title)
 			}
-			fault := p.fault(panel)
-			for end := time.Now().Add(15 * time.Second); fault != "" && time.Now().Before(end); fault = p.fault(panel) {
-				time.Sleep(200 * time.Millisecond)
-			}
-			if fault != "" {
+			fault := ""
+			if _, good := wait.Poll(p.t.Context(), func() (struct{}, bool) {
+				fault = p.fault(panel)
+				return struct{}{}, fault == ""
+			}); !good {
 				p.t.Errorf("%s, panel %q: %s", d.Title, panel.Title, fault)
 			}
 		}

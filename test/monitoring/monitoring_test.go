@@ -19,6 +19,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // module has a function that works, one that fails, one that is slow, one whose failures become dead letters, and one that is down.
@@ -153,11 +154,11 @@ func TestDashboardsAndAlertsOfLiveWorkers(t *testing.T) {
 			producer.Produce(ctx, &kgo.Record{Topic: "cart", Key: fmt.Append(nil, "k", i%50), Value: []byte("order")}, nil)
 		}
 	}()
-	until(t, "both workers run a partition and follow one", func() bool {
+	wait.Until(t, "both workers to run a partition and follow one", func() bool {
 		running, err := p.query(`count(statefun_worker_partitions{stage="running"} == 1) and count(statefun_standby_lag_rows) == 2`)
 		return err == nil && len(running) == 1 && running[0].Value[1] == "2"
 	})
-	until(t, "all rules were evaluated, and none has an alert", func() bool { return p.inactive() >= 11 && len(p.alerts()) == 0 })
+	wait.Until(t, "all rules to be evaluated without an alert", func() bool { return p.inactive() >= 11 && len(p.alerts()) == 0 })
 
 	for topic, keys := range map[string]int{"fails": 4, "slow": 4, "drops": 4, "down": 1} { // too few for a circuit
 		for i := range keys {

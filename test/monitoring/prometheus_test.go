@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // deploy is the folder with what is checked.
@@ -162,27 +162,17 @@ func (p *prometheus) inactive() (n int) {
 // awaitAlert waits until an alert fires, or is about to.
 func (p *prometheus) awaitAlert(name, state string) {
 	p.t.Helper()
-	until(p.t, name+" is "+state, func() bool {
+	wait.Until(p.t, "the alert "+name+" to be "+state, func() bool {
 		for _, a := range p.alerts() {
 			for _, text := range a.Annotations {
 				if strings.Contains(text, "<error") || strings.Contains(text, "<no value") {
 					p.t.Fatalf("%s: %s", a.Labels["alertname"], text)
 				}
 			}
-			if a.Labels["alertname"] == name && a.State == state {
+			if a.Labels["alertname"] == name && (a.State == state || a.State == "firing") { // a slow test may miss that it is pending
 				return true
 			}
 		}
 		return false
 	})
-}
-
-// until polls what has no event.
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("it did not come that %s", what)
-		}
-	}
 }

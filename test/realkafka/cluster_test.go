@@ -1,13 +1,14 @@
 package realkafka
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // runCluster starts three brokers and stops them with the test.
@@ -149,8 +150,7 @@ func commit(t *testing.T, cl *kgo.Client, value string) {
 func committed(t *testing.T, c *Cluster, n int) string {
 	t.Helper()
 	reader, _ := clusterClient(t, c, kgo.ConsumeTopics("events"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	var values []string
 	for len(values) < n && ctx.Err() == nil {
 		for _, r := range reader.PollFetches(ctx).Records() {
@@ -190,35 +190,20 @@ func checkCopies(t *testing.T, admin *kadm.Client) {
 // awaitAllInSync waits until each broker has all of the topic, so that any of them may lead it next.
 func awaitAllInSync(t *testing.T, admin *kadm.Client) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-	defer cancel()
-	for {
-		topics, err := admin.ListTopics(ctx, "events")
-		if err == nil && len(topics["events"].Partitions[0].ISR) == 3 {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("not all brokers are in sync: %v %v", topics, err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	wait.WithProgress(t, "three brokers in sync", func() (int, bool) {
+		topics, err := admin.ListTopics(wait.Context(t), "events")
+		inSync := len(topics["events"].Partitions[0].ISR)
+		return inSync, err == nil && inSync == 3
+	})
 }
 
 // awaitLeader waits until the topic has a leader that will do, for longer than a broker keeps its place after its end.
-func awaitLeader(t *testing.T, admin *kadm.Client, good func(int32) bool) int32 {
+func awaitLeader(t *testing.T, admin *kadm.Client, good func(int32) bool) (leader int32) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-	defer cancel()
-	for {
-		topics, err := admin.ListTopics(ctx, "events")
-		if leader := topics["events"].Partitions[0].Leader; err == nil && leader > 0 && good(leader) {
-			return leader
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("no such leader: %v %v", topics, err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	wait.WithProgress(t, "a leader that will do", func() (int32, bool) {
+		topics, err := admin.ListTopics(wait.Context(t), "events")
+		leader = topics["events"].Partitions[0].Leader
+		return leader, err == nil && leader > 0 && good(leader)
+	})
+	return leader
 }

@@ -40,9 +40,6 @@ func Versions() []string { return []string{Version4, Version41, Version3} }
 // than processors.
 const startLimit = 3 * time.Minute
 
-// stopLimit is how long a broker may take over a clean stop before it is killed.
-const stopLimit = 30 * time.Second
-
 // Options says which Kafka to run and where.
 type Options struct {
 	// Version is the Kafka version; empty means Version4.

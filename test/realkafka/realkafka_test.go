@@ -1,7 +1,6 @@
 package realkafka
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func needKafka(t *testing.T) {
@@ -91,9 +92,7 @@ func TestEachVersionCommitsTransactionsAndComesBackAfterKill(t *testing.T) {
 				t.Errorf("address changed from %s to %s", addr, b.Addr())
 			}
 			reader := client(t, b, kgo.ConsumeTopics("events"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			defer cancel()
-			records := reader.PollFetches(ctx).Records()
+			records := reader.PollFetches(wait.Context(t)).Records()
 			if len(records) != 1 || string(records[0].Value) != "before" {
 				t.Errorf("read %d records after the restart, want the one written before", len(records))
 			}
@@ -224,14 +223,7 @@ func TestBrokerDiesWithItsParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Both held the pipe's other end or not, the process table decides: signal 0 asks whether a process is there.
-	deadline := time.After(10 * time.Second)
-	for !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-		select {
-		case <-deadline:
-			t.Fatalf("process %d still runs after its parent was killed", pid)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	wait.Until(t, "the end of the broker whose parent was killed", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	// That the test's own child is a zombie until Wait does not matter: the broker is init's child by now.
 	if err := parent.Wait(); err == nil {
 		t.Error("the parent ended well after kill -9")

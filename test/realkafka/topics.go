@@ -9,14 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // CreateTopics creates topics with one replica, and waits until the broker shows their leaders. Kafka answers a creation before its brokers
 // have heard of it, and a worker that starts in between finds no ingress topic. The settings may be nil.
 func CreateTopics(ctx context.Context, client *kgo.Client, partitions int32, settings map[string]*string, names ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, 40*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
-	created, err := kadm.NewClient(client).CreateTopics(ctx, partitions, 1, settings, names...)
+	admin := kadm.NewClient(client)
+	admin.SetTimeoutMillis(int32(wait.Patience.Milliseconds()))
+	created, err := admin.CreateTopics(ctx, partitions, 1, settings, names...)
 	if err == nil {
 		err = created.Error()
 	}

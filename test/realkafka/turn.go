@@ -12,8 +12,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 )
 
-// patience is how long a start waits for its turn at most: brokers may have to wait for each other.
-const patience = 30 * time.Second
+// longestWait is when a start goes ahead without its turn: brokers may have to wait for each other.
+const longestWait = 30 * time.Second
 
 // turn waits until fewer brokers start than there are processors, in all tests of this user. A start is a few seconds of work for a processor.
 // When many begin at once, those that already run get so little time that their controllers take them for dead.
@@ -26,9 +26,7 @@ func turn(ctx context.Context) (over func(), err error) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return nil, fmt.Errorf("make the folder for the turns of brokers: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for {
+	for began := time.Now(); ; {
 		for place := range runtime.NumCPU() {
 			file, err := os.OpenFile(filepath.Join(folder, fmt.Sprintf("start-%d.lock", place)), os.O_CREATE|os.O_RDWR, 0o644)
 			if err != nil {
@@ -39,7 +37,7 @@ func turn(ctx context.Context) (over func(), err error) {
 			}
 			_ = file.Close()
 		}
-		if !process.Pause(ctx, 50*time.Millisecond) {
+		if time.Since(began) > longestWait || !process.Pause(ctx, 50*time.Millisecond) {
 			return func() {}, nil
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
 )
 
-// limit bounds each wait, on a machine with much else to do.
+// limit is how long client.py may run before a test takes it for hung.
 const limit = 2 * time.Minute
 
 // What all tests share.
@@ -190,5 +190,5 @@ func (s *shop) client(topic, command, input string) string {
 // await waits for committed records of the topic "in" or "out". A transaction ends in one partition after the other.
 func (s *shop) await(topic string, n int) []*kgo.Record {
 	s.t.Helper()
-	return reader.Start(s.t, reader.Options{Brokers: broker.Addr(), Topics: []string{s.name + "-" + topic}}).AwaitCount(s.t, limit, n)
+	return reader.Start(s.t, reader.Options{Brokers: broker.Addr(), Topics: []string{s.name + "-" + topic}}).AwaitRecords(s.t, n)
 }

@@ -1,16 +1,15 @@
 package realregistry_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestRecordsOfConfluentsClient has two orders of one customer. The second has new schemas for key and value, and finds the state of the first.
@@ -38,7 +37,7 @@ func TestRecordsOfConfluentsClient(t *testing.T) {
 			s := newShop(t, c.format, c.format)
 			s.start(registry.Addr())
 			s.client("in", "write", "1 7 1\n2 7 2\n")
-			for i, record := range s.seen.AwaitCount(t, limit, 2) {
+			for i, record := range s.seen.AwaitRecords(t, 2) {
 				if got, want := fmt.Sprintf("%s %s", record.Key, record.Value), fmt.Sprintf("7 %d shop/Order %s", i+1, c.seen[i]); got != want {
 					t.Errorf("the function has got\n%s, want\n%s", got, want)
 				}
@@ -80,12 +79,12 @@ func TestRegistryIsAway(t *testing.T) {
 	write(200, func(int) int { return 1 })
 	awaitUnready(t, w, "and 1 more wait")
 	network.Set(proxy.Working)
-	s.seen.AwaitCount(t, limit, 200)
+	s.seen.AwaitRecords(t, 200)
 
 	// The first hundred orders have the known schemas. After them each partition has new ones, and known ones behind these.
 	network.Set(proxy.Vanishing)
 	write(400, func(i int) int { return 1 + i/100%2 })
-	s.seen.AwaitCount(t, limit, 300)
+	s.seen.AwaitRecords(t, 300)
 	network.Set(proxy.Refusing)
 	awaitUnready(t, w, "and 1 more wait")
 	if err := w.Stop(); err != nil {
@@ -97,7 +96,7 @@ func TestRegistryIsAway(t *testing.T) {
 		t.Errorf("the function has got %d orders, and 300 are before the new schemas", len(seen))
 	}
 	network.Set(proxy.Working)
-	s.seen.AwaitCount(t, limit, written)
+	s.seen.AwaitRecords(t, written)
 	if err := w.AwaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +107,7 @@ func TestRegistryIsAway(t *testing.T) {
 	s.await("out", written)
 	wantEachOnce(t, "the client", strings.Split(strings.TrimSpace(s.client("out", "read", "")), "\n"), written, `%s {"number":%d,`)
 	var seen []string
-	for _, record := range s.seen.AwaitCount(t, limit, written) {
+	for _, record := range s.seen.AwaitRecords(t, written) {
 		seen = append(seen, fmt.Sprintf("%s %s", record.Key, record.Value))
 	}
 	wantEachOnce(t, "the function", seen, written, `%s %d shop/Order {"number":%[2]d,`)
@@ -133,15 +132,13 @@ func wantEachOnce(t *testing.T, who string, lines []string, n int, begin string)
 // awaitUnready waits until /readyz gives a reason.
 func awaitUnready(t *testing.T, w *process.Worker, reason string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	for {
-		status, body := w.Get("/readyz")
-		if status == http.StatusServiceUnavailable && strings.Contains(body, reason) {
-			return
-		}
-		if w.Ended() || !process.Pause(ctx, 50*time.Millisecond) {
-			t.Fatalf("/readyz says %d %s, want %q", status, body, reason)
-		}
+	status, body := 0, ""
+	says := func() bool { return status == http.StatusServiceUnavailable && strings.Contains(body, reason) }
+	wait.Poll(t.Context(), func() (struct{}, bool) {
+		status, body = w.Get("/readyz")
+		return struct{}{}, says() || w.Ended()
+	})
+	if !says() {
+		t.Fatalf("/readyz says %d %s, want %q", status, body, reason)
 	}
 }

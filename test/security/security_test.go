@@ -1,7 +1,6 @@
 package security
 
 import (
-	"context"
 	"fmt"
 	"net/http/httptest"
 	"os"
@@ -9,17 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-// startLimit is for a worker on a machine with much else to do.
-const startLimit = 60 * time.Second
 
 // secrets are what no log may hold.
 var secrets = []string{plainSecret, "secret\"of", `secret\"of`, "of\\sam", clientSecret, trustStoreSecret, keyStoreSecret, keySecret, "PRIVATE KEY"}
@@ -115,14 +111,12 @@ func echo(t *testing.T) string {
 // roundTrip sends a record through the worker and waits for what comes out, committed.
 func (a *application) roundTrip(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
-	defer cancel()
 	in, out := a.name+"-in", a.name+"-out"
-	if err := realkafka.CreateTopics(ctx, a.client, 2, nil, in, out); err != nil {
+	if err := realkafka.CreateTopics(t.Context(), a.client, 2, nil, in, out); err != nil {
 		t.Fatal(err)
 	}
 	p := a.start(t)
-	if err := a.client.ProduceSync(ctx, &kgo.Record{Topic: in, Key: []byte(out), Value: []byte("hello")}).FirstErr(); err != nil {
+	if err := a.client.ProduceSync(wait.Context(t), &kgo.Record{Topic: in, Key: []byte(out), Value: []byte("hello")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	reader, err := kgo.NewClient(kgo.SeedBrokers(a.Addr()), kgo.ConsumeTopics(out), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -131,7 +125,7 @@ func (a *application) roundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	fetches := reader.PollFetches(ctx)
+	fetches := reader.PollFetches(wait.Context(t))
 	if records := fetches.Records(); len(records) != 1 || string(records[0].Value) != "hello" {
 		t.Fatalf("%d records came out (%v)", len(records), fetches.Err0())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestRequestsThatBrokersLackAreNamedWithTheReleaseThatBringsThem(t *testing.T) {
@@ -17,7 +18,7 @@ func TestRequestsThatBrokersLackAreNamedWithTheReleaseThatBringsThem(t *testing.
 		{services.Kafka23, []string{"OffsetFetch v7", "TxnOffsetCommit v3", "Kafka 2.5"}},
 	} {
 		_, cl := start(t, c.service)
-		err := topics.CheckRequests(within(t), cl)
+		err := topics.CheckRequests(wait.Context(t), cl)
 		if !errors.Is(err, topics.ErrOldBrokers) {
 			t.Fatalf("%s: error %v", c.service.Name, err)
 		}
@@ -29,7 +30,7 @@ func TestRequestsThatBrokersLackAreNamedWithTheReleaseThatBringsThem(t *testing.
 	}
 	for _, service := range []services.Profile{{Name: "Kafka"}, services.WithoutTakeOver} {
 		_, cl := start(t, service)
-		if err := topics.CheckRequests(within(t), cl); err != nil {
+		if err := topics.CheckRequests(wait.Context(t), cl); err != nil {
 			t.Errorf("%s: %v", service.Name, err)
 		}
 	}

@@ -1,10 +1,8 @@
 package services_test
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func start(t *testing.T, p services.Profile, options ...kfake.Opt) (*kfake.Cluster, *kgo.Client) {
@@ -37,13 +36,6 @@ func application() *module.Module {
 		Application: module.Application{ID: "app"},
 		Ingresses:   []module.Ingress{{ID: protocol.TypeName{Namespace: "greeter", Name: "names"}, Topics: []module.IngressTopic{{Topic: "names"}}}},
 	}
-}
-
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 // settings of a topic as it was created.
@@ -80,11 +72,11 @@ func TestTopicsAreCreatedWithWhatTheClusterTakes(t *testing.T) {
 			if err := cluster.CreateTopic("names", 4, map[string]string{"max.message.bytes": c.ingress}); err != nil {
 				t.Fatal(err)
 			}
-			p, err := topics.New(within(t), cl, application(), topics.Options{})
+			p, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := p.Create(within(t), cl); err != nil {
+			if err := p.Create(wait.Context(t), cl); err != nil {
 				t.Fatal(err)
 			}
 			changelog, mailbox := settings(cluster, "app-changelog"), settings(cluster, "app-mailbox")
@@ -105,7 +97,7 @@ func TestTopicsAreCreatedWithWhatTheClusterTakes(t *testing.T) {
 					t.Errorf("warnings lack %q:\n%s", want, warnings)
 				}
 			}
-			again, err := topics.New(within(t), cl, application(), topics.Options{})
+			again, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 			if err != nil || len(again.Missing()) > 0 {
 				t.Fatalf("the next start: missing %v, %v", again.Missing(), err)
 			}
@@ -115,11 +107,11 @@ func TestTopicsAreCreatedWithWhatTheClusterTakes(t *testing.T) {
 
 func TestAReplicationFactorThatTheClusterWantsBeatsTheOneGiven(t *testing.T) {
 	cluster, cl := start(t, services.ConfluentCloud, kfake.SeedTopics(2, "names"))
-	p, err := topics.New(within(t), cl, application(), topics.Options{Replication: 1})
+	p, err := topics.New(wait.Context(t), cl, application(), topics.Options{Replication: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Create(within(t), cl); err != nil {
+	if err := p.Create(wait.Context(t), cl); err != nil {
 		t.Fatal(err)
 	}
 	if got := cluster.TopicInfo("app-changelog").NumReplicas; got != 3 || !strings.Contains(strings.Join(p.Warnings, "\n"), "replication factor is 3 (POLICY_VIOLATION") {
@@ -131,11 +123,11 @@ func TestAReplicationFactorThatTheClusterWantsBeatsTheOneGiven(t *testing.T) {
 // topics, and by every later one.
 func TestACompactedTopicThatTheClusterDoesNotGiveIsRefusedByName(t *testing.T) {
 	_, cl := start(t, services.EventHubsStandard, kfake.SeedTopics(2, "names"))
-	p, err := topics.New(within(t), cl, application(), topics.Options{})
+	p, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range []error{p.Create(within(t), cl), func() error { _, err := topics.New(within(t), cl, application(), topics.Options{}); return err }()} {
+	for _, err := range []error{p.Create(wait.Context(t), cl), func() error { _, err := topics.New(wait.Context(t), cl, application(), topics.Options{}); return err }()} {
 		if err == nil || !strings.Contains(err.Error(), "topic app-changelog: cleanup.policy is delete, want compact") {
 			t.Errorf("error %v, want one that names the changelog's policy", err)
 		}
@@ -146,25 +138,25 @@ func TestACompactedTopicThatTheClusterDoesNotGiveIsRefusedByName(t *testing.T) {
 // cluster gives no more, and a mistake where it does.
 func TestRetentionThatTheClusterCapsIsAWarning(t *testing.T) {
 	cluster, cl := start(t, services.Capped, kfake.SeedTopics(2, "names"))
-	p, err := topics.New(within(t), cl, application(), topics.Options{})
+	p, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Create(within(t), cl); err != nil {
+	if err := p.Create(wait.Context(t), cl); err != nil {
 		t.Fatal(err)
 	}
 	if got := settings(cluster, "app-mailbox")["retention.ms"]; got != "2592000000" {
 		t.Errorf("the mailbox keeps messages for %s ms, want the most that the cluster gives", got)
 	}
-	again, err := topics.New(within(t), cl, application(), topics.Options{})
+	again, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 	if err != nil || !strings.Contains(strings.Join(again.Warnings, "\n"), "topic app-mailbox: retention.ms is 2592000000, and the cluster refuses -1") {
 		t.Errorf("the next start: %v, warnings %q", err, again.Warnings)
 	}
 	_, free := start(t, services.Profile{Name: "Kafka"}, kfake.SeedTopics(2, "names"))
-	if p, err = topics.New(within(t), free, application(), topics.Options{}); err != nil {
+	if p, err = topics.New(wait.Context(t), free, application(), topics.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Create(within(t), free); err != nil {
+	if err := p.Create(wait.Context(t), free); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -174,11 +166,11 @@ func TestAUserWhoMayNotChangeTopicsRunsWithRetentionThatIsCapped(t *testing.T) {
 	p := services.Capped
 	p.Without = []kmsg.Key{kmsg.IncrementalAlterConfigs}
 	_, cl := start(t, p, kfake.SeedTopics(2, "names"))
-	plan, err := topics.New(within(t), cl, application(), topics.Options{})
+	plan, err := topics.New(wait.Context(t), cl, application(), topics.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := plan.Create(within(t), cl); err != nil {
+	if err := plan.Create(wait.Context(t), cl); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Join(plan.Warnings, "\n"); !strings.Contains(got, "where the cluster accepts -1: kafka-configs.sh") {

@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/collector"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
@@ -130,8 +131,7 @@ func (w *world) produce(parents ...string) {
 // output waits for a record of the egress.
 func (w *world) output() *kgo.Record {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := wait.Context(w.t)
 	for {
 		fetches := w.client.PollRecords(ctx, 1)
 		if ctx.Err() != nil {

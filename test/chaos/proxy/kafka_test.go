@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // through gives a broker as clients see it behind a filter.
@@ -33,9 +33,7 @@ func through(t *testing.T, f Filter, versions *kversion.Versions) (context.Conte
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	return ctx, client.SeedBrokers()[0]
+	return wait.Context(t), client.SeedBrokers()[0]
 }
 
 // clients are those whose requests have flexible headers, and those whose have not.
@@ -71,7 +69,7 @@ func TestRefusedTopicsAreNotCreatedAndOthersAre(t *testing.T) {
 			profile := services.RedpandaServerless
 			ctx, broker := through(t, Filter{Refuse: profile.Refuse}, versions)
 			create := kmsg.NewPtrCreateTopicsRequest()
-			create.TimeoutMillis = 5000
+			create.TimeoutMillis = int32(wait.Patience.Milliseconds())
 			for topic, setting := range map[string][2]string{
 				"good": {"retention.ms", "1000"}, "forbidden": {"segment.ms", "1000"}, "large": {"max.message.bytes", "50000000"},
 			} {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // echo is a server that answers every byte with itself.
@@ -63,10 +64,11 @@ func ask(conn net.Conn, limit time.Duration) error {
 	return err
 }
 
-const soon, patience = 50 * time.Millisecond, 5 * time.Second
+// soon is how long a test watches for a byte that must not come.
+const soon = 50 * time.Millisecond
 
 func TestAWorkingNetworkPassesBytes(t *testing.T) {
-	if err := ask(dial(t, start(t)), patience); err != nil {
+	if err := ask(dial(t, start(t)), wait.Patience); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -74,17 +76,17 @@ func TestAWorkingNetworkPassesBytes(t *testing.T) {
 func TestRefusingBreaksOpenConnectionsAndNewOnes(t *testing.T) {
 	p := start(t)
 	open := dial(t, p)
-	if err := ask(open, patience); err != nil {
+	if err := ask(open, wait.Patience); err != nil {
 		t.Fatal(err)
 	}
 	p.Set(Refusing)
 	for name, conn := range map[string]net.Conn{"open": open, "new": dial(t, p)} {
-		if err := ask(conn, patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := ask(conn, wait.Patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the %s connection: %v", name, err)
 		}
 	}
 	p.Set(Working)
-	if err := ask(dial(t, p), patience); err != nil {
+	if err := ask(dial(t, p), wait.Patience); err != nil {
 		t.Errorf("once the network works again: %v", err)
 	}
 }
@@ -92,7 +94,7 @@ func TestRefusingBreaksOpenConnectionsAndNewOnes(t *testing.T) {
 func TestVanishedBytesArriveOnceTheNetworkWorks(t *testing.T) {
 	p := start(t)
 	open := dial(t, p)
-	if err := ask(open, patience); err != nil {
+	if err := ask(open, wait.Patience); err != nil {
 		t.Fatal(err)
 	}
 	p.Set(Vanishing)
@@ -104,7 +106,7 @@ func TestVanishedBytesArriveOnceTheNetworkWorks(t *testing.T) {
 	}
 	p.Set(Working)
 	for name, conn := range conns {
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(wait.Patience))
 		if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 			t.Errorf("the %s connection after it: %v", name, err)
 		}
@@ -114,14 +116,14 @@ func TestVanishedBytesArriveOnceTheNetworkWorks(t *testing.T) {
 func TestBreakEndsWhatIsOpenOnly(t *testing.T) {
 	p := start(t)
 	open := dial(t, p)
-	if err := ask(open, patience); err != nil {
+	if err := ask(open, wait.Patience); err != nil {
 		t.Fatal(err)
 	}
 	p.Break()
-	if err := ask(open, patience); err == nil {
+	if err := ask(open, wait.Patience); err == nil {
 		t.Error("the connection is still open")
 	}
-	if err := ask(dial(t, p), patience); err != nil {
+	if err := ask(dial(t, p), wait.Patience); err != nil {
 		t.Error(err)
 	}
 }
@@ -135,7 +137,7 @@ func TestCloseEndsWhatWaits(t *testing.T) {
 	conn := dial(t, p)
 	_, _ = conn.Write([]byte{1})
 	p.Close()
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	_ = conn.SetReadDeadline(time.Now().Add(wait.Patience))
 	if _, err := conn.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("read: %v", err)
 	}
@@ -155,7 +157,7 @@ func TestAServerThatIsGoneResetsTheConnection(t *testing.T) {
 	conn, err := net.Dial("tcp", p.Addr())
 	if err == nil { // the reset may come before
 		t.Cleanup(func() { conn.Close() })
-		err = ask(conn, patience)
+		err = ask(conn, wait.Patience)
 	}
 	if !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("a connection to a server that is gone: %v", err)
@@ -195,7 +197,7 @@ func TestBytesWaitOnOneWayOnly(t *testing.T) {
 				}
 				limit := soon
 				if way.passes {
-					limit = patience
+					limit = wait.Patience
 				}
 				_ = way.to.SetReadDeadline(time.Now().Add(limit))
 				if _, err := io.ReadFull(way.to, make([]byte, 1)); (err == nil) != way.passes {
@@ -207,7 +209,7 @@ func TestBytesWaitOnOneWayOnly(t *testing.T) {
 				if (conn == client) == test.client {
 					continue
 				}
-				_ = conn.SetReadDeadline(time.Now().Add(patience))
+				_ = conn.SetReadDeadline(time.Now().Add(wait.Patience))
 				if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 					t.Errorf("the byte that waited: %v", err)
 				}
@@ -233,11 +235,11 @@ func asHost(t *testing.T, target string) *Proxy {
 func TestARefusalIsTheSystems(t *testing.T) {
 	p := asHost(t, echo(t))
 	open := dial(t, p)
-	if err := ask(open, patience); err != nil {
+	if err := ask(open, wait.Patience); err != nil {
 		t.Fatal(err)
 	}
 	p.Refuse()
-	if err := ask(open, patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := ask(open, wait.Patience); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the open connection: %v", err)
 	}
 	if _, err := net.Dial("tcp", p.Addr()); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -246,7 +248,7 @@ func TestARefusalIsTheSystems(t *testing.T) {
 	if err := p.Accept(); err != nil {
 		t.Fatal(err)
 	}
-	if err := ask(dial(t, p), patience); err != nil {
+	if err := ask(dial(t, p), wait.Patience); err != nil {
 		t.Errorf("a connection after it: %v", err)
 	}
 }
@@ -265,7 +267,7 @@ func TestAProxyAsHostRefusesOnceItsProcessIsGone(t *testing.T) {
 	}
 	listener.Close()
 	server.Close()
-	_ = client.SetReadDeadline(time.Now().Add(patience))
+	_ = client.SetReadDeadline(time.Now().Add(wait.Patience))
 	if _, err := client.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("the open connection: %v", err)
 	}

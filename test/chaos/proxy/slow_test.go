@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // filled gives a proxy to a broker with a topic that has ten records, and a client of the topic behind the proxy.
@@ -38,9 +40,7 @@ func filled(t *testing.T) (*Proxy, *kgo.Client) {
 // read polls until all records are there, and returns how long that took.
 func read(t *testing.T, client *kgo.Client) time.Duration {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	began := time.Now()
+	ctx, began := wait.Context(t), time.Now()
 	for n := 0; n < 10; {
 		if ctx.Err() != nil {
 			t.Fatalf("%d records came", n)
@@ -91,17 +91,13 @@ func TestCloseEndsAnAnswerThatIsHeldBack(t *testing.T) {
 		_, err := client.SeedBrokers()[0].Request(context.Background(), kmsg.NewPtrListGroupsRequest())
 		ended <- err
 	}()
-	for {
+	wait.Until(t, "an answer that is held back", func() bool {
 		p.mu.Lock()
-		held := p.delivery[kmsg.ListGroups].answers > 0
-		p.mu.Unlock()
-		if held {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
+		defer p.mu.Unlock()
+		return p.delivery[kmsg.ListGroups].answers > 0
+	})
 	p.Close()
-	if err := <-ended; err == nil {
+	if err := wait.Receive(t, "the end of the request", ended); err == nil {
 		t.Error("there was an answer")
 	}
 }
