@@ -54,7 +54,7 @@ func ask(ctx context.Context, say *voice, answers *embedded.GoIngress[Answer], q
 }
 
 // play sends the payments of the script and prints the decisions.
-func play(ctx context.Context, app *embedded.App, say *voice) error {
+func play(ctx context.Context, app *embedded.App, say *voice, script [][][]Payment) error {
 	brokers, err := app.Brokers(ctx)
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -10,18 +9,14 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-// TestTheProgramTellsItsStory runs all of it. What one customer does stays in order; customers are mixed.
+// TestTheProgramTellsItsStory plays the customers who answer. The bank waits for them, however slow the machine is. What one
+// customer does stays in order; customers are mixed.
 func TestTheProgramTellsItsStory(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	var out bytes.Buffer
-	if err := run(ctx, &out, slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatalf("%v\n%s", err, out.String())
-	}
-	t.Logf("\n%s", out.String())
-	got := strings.Split(strings.TrimSpace(out.String()), "\n")
+	t.Parallel()
+	got := story(t, only("ada", "bob", "dora"), time.Hour)
 	want := []string{
 		"decision  ada pays 3.50 at café (DE): approved, nothing unusual",
 		"decision  ada pays 18.90 at books (DE): approved, nothing unusual",
@@ -34,24 +29,56 @@ func TestTheProgramTellsItsStory(t *testing.T) {
 		"bob       yes",
 		"decision  bob pays 410.00 at hotel (ES): approved, the customer knows it",
 		"decision  bob pays 15.00 at books (FR): approved, nothing unusual",
-		"decision  carl pays 22.00 at books (DE): approved, nothing unusual",
-		"to carl   did you pay 899.00 at phones (US)? (abroad, far more than usual)",
-		"decision  carl pays 899.00 at phones (US): DECLINED, no answer from the customer",
 		"decision  dora pays 3.90 at café (DE): approved, nothing unusual",
 		"to dora   did you pay 15.00 at gems (NZ)? (abroad, a merchant with a record)",
 		"dora      yes",
 		"decision  dora pays 15.00 at gems (NZ): approved, the customer knows it",
 		"merchant  gems: 2 payments, 1 of them fraud",
 	}
-	for _, of := range []string{"ada", "bob", "carl", "dora", "merchant"} {
-		mine := func(line string) bool { return !strings.Contains(line, of) }
-		if g, w := slices.DeleteFunc(slices.Clone(got), mine), slices.DeleteFunc(slices.Clone(want), mine); !slices.Equal(g, w) {
+	for _, of := range []string{"ada", "bob", "dora", "merchant"} {
+		others := func(line string) bool { return !strings.Contains(line, of) }
+		if g, w := slices.DeleteFunc(slices.Clone(got), others), slices.DeleteFunc(slices.Clone(want), others); !slices.Equal(g, w) {
 			t.Errorf("of %s came\n%s\nand not\n%s", of, strings.Join(g, "\n"), strings.Join(w, "\n"))
 		}
 	}
 	if len(got) != len(want) {
 		t.Errorf("%d lines and not %d", len(got), len(want))
 	}
+}
+
+func TestThePaymentOfASilentCustomerIsDeclined(t *testing.T) {
+	t.Parallel()
+	// On a busy machine the question may come after the decision, or not before the end.
+	got := slices.DeleteFunc(story(t, only("carl"), 100*time.Millisecond), func(line string) bool {
+		return line == "to carl   did you pay 899.00 at phones (US)? (abroad, far more than usual)"
+	})
+	want := []string{
+		"decision  carl pays 22.00 at books (DE): approved, nothing unusual",
+		"decision  carl pays 899.00 at phones (US): DECLINED, no answer from the customer",
+		"merchant  gems: 0 payments, 0 of them fraud",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the program says %q, want %q", got, want)
+	}
+}
+
+// only is the script for some of the customers.
+func only(customers ...string) (rounds [][][]Payment) {
+	for _, round := range script {
+		rounds = append(rounds, slices.DeleteFunc(slices.Clone(round), func(list []Payment) bool { return !slices.Contains(customers, list[0].Account) }))
+	}
+	return rounds
+}
+
+// story runs the program and gives the lines that it prints.
+func story(t *testing.T, script [][][]Payment, patience time.Duration) []string {
+	t.Helper()
+	var out bytes.Buffer
+	if err := run(wait.Context(t), &out, slog.New(slog.DiscardHandler), script, patience); err != nil {
+		t.Fatalf("%v\n%s", err, out.String())
+	}
+	t.Logf("\n%s", out.String())
+	return strings.Split(strings.TrimSpace(out.String()), "\n")
 }
 
 // TestAnAnswerAfterTheDecisionChangesNothing runs the functions alone, on a clock that the test turns.

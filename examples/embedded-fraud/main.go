@@ -31,24 +31,24 @@ func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	if err := run(ctx, os.Stdout, log); err != nil {
+	if err := run(ctx, os.Stdout, log, script, 2*time.Second); err != nil {
 		fmt.Fprintln(os.Stderr, "embedded-fraud:", err)
 		os.Exit(1)
 	}
 }
 
-// run runs the bank and its customers until all of them are through.
-func run(ctx context.Context, out io.Writer, log *slog.Logger) error {
+// run runs the bank and its customers until all of them are through. Patience is how long the bank waits for an answer.
+func run(ctx context.Context, out io.Writer, log *slog.Logger, script [][][]Payment, patience time.Duration) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	say := &voice{out: out}
 	answers := embedded.Go("bank/answers", answerType, embedded.ByKey[Answer](accountType))
-	app := bank(embedded.Options{DevBroker: true, Logger: log}, answers, 2*time.Second, func(ctx context.Context, d embedded.Delivery[Question]) error {
+	app := bank(embedded.Options{DevBroker: true, Logger: log}, answers, patience, func(ctx context.Context, d embedded.Delivery[Question]) error {
 		return ask(ctx, say, answers, d.Value)
 	})
 	ended := make(chan error, 1)
 	go func() { ended <- app.Run(ctx) }()
-	err := play(ctx, app, say)
+	err := play(ctx, app, say, script)
 	stop()
 	return errors.Join(err, <-ended)
 }

@@ -6,21 +6,19 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestEachNameIsCountedForItself(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
 	app := greeter(embedded.Options{DevBroker: true, Logger: slog.New(slog.DiscardHandler)})
-	running, stop := context.WithCancel(ctx)
+	running, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- app.Run(running) }()
-	brokers, err := app.Brokers(ctx)
+	brokers, err := app.Brokers(wait.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,12 +29,12 @@ func TestEachNameIsCountedForItself(t *testing.T) {
 	}
 	defer client.Close()
 	for _, name := range []string{"Ada", "Grace", "Ada"} {
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "names", Key: []byte(name), Value: []byte("hello")}).FirstErr(); err != nil {
+		if err := client.ProduceSync(wait.Context(t), &kgo.Record{Topic: "names", Key: []byte(name), Value: []byte("hello")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var got []string
-	for len(got) < 3 && ctx.Err() == nil {
+	for ctx := wait.Context(t); len(got) < 3 && ctx.Err() == nil; {
 		for _, r := range client.PollFetches(ctx).Records() {
 			got = append(got, fmt.Sprintf("%s: %s", r.Key, r.Value))
 		}
@@ -46,7 +44,7 @@ func TestEachNameIsCountedForItself(t *testing.T) {
 		t.Errorf("greetings %q", got)
 	}
 	stop()
-	if err := <-ended; err != nil {
+	if err := wait.Receive(t, "the end of the application", ended); err != nil {
 		t.Error(err)
 	}
 }

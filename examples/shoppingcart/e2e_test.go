@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 	"net/http/httptest"
@@ -9,13 +8,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestTheShopRunsOnAWorker runs the example as it is: its module, a worker with the development broker as a process of
@@ -24,15 +23,13 @@ func TestTheShopRunsOnAWorker(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
 	shop, err := statefun.NewHandler(functions...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(shop)
 	defer server.Close()
-	broker := startWorker(ctx, t, server.URL+"/statefun")
+	broker := startWorker(t, server.URL+"/statefun")
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker))
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +41,7 @@ func TestTheShopRunsOnAWorker(t *testing.T) {
 	}
 	send := func(records ...*kgo.Record) {
 		t.Helper()
-		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		if err := client.ProduceSync(wait.Context(t), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,11 +69,11 @@ func TestTheShopRunsOnAWorker(t *testing.T) {
 }
 
 // startWorker builds the program and runs a worker with a broker, whose address it returns.
-func startWorker(ctx context.Context, t *testing.T, functions string) (broker string) {
+func startWorker(t *testing.T, functions string) (broker string) {
 	t.Helper()
 	folder := t.TempDir()
 	program := filepath.Join(folder, "statefun-kafka")
-	if err := process.Build(ctx, program); err != nil {
+	if err := process.Build(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(program, "dev", "--module", "module.yaml", "--topic", "shop-receipts:1", "--broker-addr", "127.0.0.1:0",
@@ -89,7 +86,7 @@ func startWorker(ctx context.Context, t *testing.T, functions string) (broker st
 // receipt waits for the receipt of that number, over all users.
 func receipt(t *testing.T, received *reader.Reader, number int) (r Receipt) {
 	t.Helper()
-	value := received.AwaitCount(t, time.Minute, number)[number-1].Value
+	value := received.AwaitRecords(t, number)[number-1].Value
 	if err := json.Unmarshal(value, &r); err != nil {
 		t.Fatalf("receipt %q: %v", value, err)
 	}
