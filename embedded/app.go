@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
@@ -21,6 +24,7 @@ type App struct {
 	id        string
 	options   Options
 	at        module.Position // of New
+	network   network
 	log       *slog.Logger
 	appender  *appender
 	callbacks *gate         // those of sinks
@@ -32,6 +36,13 @@ type App struct {
 
 	mu    sync.Mutex
 	draft *draft // nil once Run was called
+}
+
+// network is how an application reaches other programs and is reached by them. The zero value is the system's network; tests have one in memory.
+type network struct {
+	dial          func(ctx context.Context, network, address string) (net.Conn, error)
+	listen        func(network, address string) (net.Listener, error)
+	clientOptions []kgo.Opt
 }
 
 // New names an application: its topics, its consumer group and its transactions have the id in their names. Nothing

@@ -14,6 +14,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // greeterApp reads names and writes greetings.
@@ -26,7 +28,10 @@ func greeterApp(id string, o embedded.Options) *embedded.App {
 }
 
 func TestAProgramIsAWholeApplication(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAProgramIsAWholeApplication)
+}
+
+func testAProgramIsAWholeApplication(t *testing.T) {
 	app := greeterApp("greeter", quiet(t))
 	stop := start(t, app)
 	brokers := brokersOf(t, app)
@@ -46,7 +51,10 @@ func TestAProgramIsAWholeApplication(t *testing.T) {
 }
 
 func TestTwoApplicationsInOneProcessKnowNothingOfEachOther(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTwoApplicationsInOneProcessKnowNothingOfEachOther)
+}
+
+func testTwoApplicationsInOneProcessKnowNothingOfEachOther(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	addr := startBroker(t, "names", "greetings")
 	for _, id := range []string{"one", "two"} {
@@ -94,7 +102,10 @@ func applicationMetrics(t *testing.T, g prometheus.Gatherer, id string) (n int) 
 }
 
 func TestTheMetricsOfAnApplicationLeaveTheRegistererWithIt(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTheMetricsOfAnApplicationLeaveTheRegistererWithIt)
+}
+
+func testTheMetricsOfAnApplicationLeaveTheRegistererWithIt(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	addr := startBroker(t, "names", "greetings")
 	o := quiet(t, addr)
@@ -105,14 +116,17 @@ func TestTheMetricsOfAnApplicationLeaveTheRegistererWithIt(t *testing.T) {
 	}
 	start(t, greeterApp("greeter", o))
 	o.StateDir = t.TempDir()
-	err := greeterApp("greeter", o).Run(within(t))
+	err := run(t, greeterApp("greeter", o))
 	if err == nil || !strings.Contains(err.Error(), "register the metrics of application greeter") {
 		t.Errorf("two of the same metrics: %v", err)
 	}
 }
 
 func TestTheAdminAddressIsServedUntilTheEnd(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTheAdminAddressIsServedUntilTheEnd)
+}
+
+func testTheAdminAddressIsServedUntilTheEnd(t *testing.T) {
 	o := quiet(t)
 	o.AdminAddr = "127.0.0.1:0"
 	log := newLog()
@@ -122,7 +136,7 @@ func TestTheAdminAddressIsServedUntilTheEnd(t *testing.T) {
 	awaitReady(t, app)
 	addr := log.attribute("admin")
 	for path, want := range map[string]string{"/readyz": "ok", "/metrics": "statefun_worker_", "/api/v1/functions": "greeter"} {
-		response, err := http.Get("http://" + addr + path)
+		response, err := memnet.HTTPClient().Get("http://" + addr + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,14 +147,17 @@ func TestTheAdminAddressIsServedUntilTheEnd(t *testing.T) {
 		}
 	}
 	stop()
-	if response, err := http.Get("http://" + addr + "/healthz"); err == nil {
+	if response, err := memnet.HTTPClient().Get("http://" + addr + "/healthz"); err == nil {
 		response.Body.Close()
 		t.Error("the admin server answers after Run has returned")
 	}
 }
 
 func TestAModuleIsPartOfTheApplication(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAModuleIsPartOfTheApplication)
+}
+
+func testAModuleIsPartOfTheApplication(t *testing.T) {
 	file := write(t, "module.yaml", `
 kind: statefun-kafka.v1/application
 spec:
@@ -173,7 +190,10 @@ spec:
 }
 
 func TestADeclarationAfterRunIsToldAndHasNoEffect(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADeclarationAfterRunIsToldAndHasNoEffect)
+}
+
+func testADeclarationAfterRunIsToldAndHasNoEffect(t *testing.T) {
 	o, log := quiet(t), newLog()
 	o.Logger = log.logger()
 	app := greeterApp("greeter", o)
@@ -185,6 +205,10 @@ func TestADeclarationAfterRunIsToldAndHasNoEffect(t *testing.T) {
 }
 
 func TestTheStateFolderOfADevelopmentBrokerIsRemoved(t *testing.T) {
+	virtual.Serial(t, testTheStateFolderOfADevelopmentBrokerIsRemoved)
+}
+
+func testTheStateFolderOfADevelopmentBrokerIsRemoved(t *testing.T) {
 	o := quiet(t)
 	o.StateDir = ""
 	folder := t.TempDir()
@@ -196,11 +220,14 @@ func TestTheStateFolderOfADevelopmentBrokerIsRemoved(t *testing.T) {
 }
 
 func TestAnApplicationThatIsStoppedAtOnceEndsWithoutAnError(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnApplicationThatIsStoppedAtOnceEndsWithoutAnError)
+}
+
+func testAnApplicationThatIsStoppedAtOnceEndsWithoutAnError(t *testing.T) {
 	app, _ := counterApp(quiet(t))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := app.Run(ctx); err != nil {
+	if err := embedded.InMemory(app).Run(ctx); err != nil {
 		t.Error(err)
 	}
 }

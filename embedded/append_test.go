@@ -13,6 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // counterApp counts what is appended to names.
@@ -26,7 +28,10 @@ func counterApp(o embedded.Options) (*embedded.App, *embedded.GoIngress[[]byte])
 }
 
 func TestAnAppendBeforeRunWaitsForIt(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnAppendBeforeRunWaitsForIt)
+}
+
+func testAnAppendBeforeRunWaitsForIt(t *testing.T) {
 	app, names := counterApp(quiet(t))
 	short, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 	defer cancel()
@@ -34,7 +39,7 @@ func TestAnAppendBeforeRunWaitsForIt(t *testing.T) {
 		t.Errorf("without a Run: %v", err)
 	}
 	appended := make(chan error, 1)
-	go func() { appended <- names.Append(within(t), "Ada", nil) }()
+	go func() { appended <- names.Append(wait.Context(t), "Ada", nil) }()
 	start(t, app)
 	if err := <-appended; err != nil {
 		t.Error(err)
@@ -43,23 +48,29 @@ func TestAnAppendBeforeRunWaitsForIt(t *testing.T) {
 }
 
 func TestAnAppendAfterTheEndIsRefused(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnAppendAfterTheEndIsRefused)
+}
+
+func testAnAppendAfterTheEndIsRefused(t *testing.T) {
 	app, names := counterApp(quiet(t))
 	start(t, app)()
-	if err := names.Append(within(t), "Ada", nil); !errors.Is(err, embedded.ErrStopped) {
+	if err := names.Append(wait.Context(t), "Ada", nil); !errors.Is(err, embedded.ErrStopped) {
 		t.Errorf("after the end: %v", err)
 	}
 	broken, names := counterApp(embedded.Options{Logger: testLog()})
-	if err := broken.Run(within(t)); err == nil {
+	if err := run(t, broken); err == nil {
 		t.Error("an application without brokers runs")
 	}
-	if err := names.Append(within(t), "Ada", nil); !errors.Is(err, embedded.ErrStopped) {
+	if err := names.Append(wait.Context(t), "Ada", nil); !errors.Is(err, embedded.ErrStopped) {
 		t.Errorf("of an application that never ran: %v", err)
 	}
 }
 
 func TestAValueThatCannotBeAppendedIsRefusedAtOnce(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAValueThatCannotBeAppendedIsRefusedAtOnce)
+}
+
+func testAValueThatCannotBeAppendedIsRefusedAtOnce(t *testing.T) {
 	app := embedded.New("counter", quiet(t))
 	words := embedded.Go("example/words", statefun.String, embedded.ByKey[string](greeterType))
 	app.Ingress(words)
@@ -67,18 +78,21 @@ func TestAValueThatCannotBeAppendedIsRefusedAtOnce(t *testing.T) {
 	app.Egress("example/greets")
 	start(t, app)
 	for key, value := range map[string]string{"\xff": "text", "Ada": "\xff"} {
-		if err := words.Append(within(t), key, value); err == nil || !strings.Contains(err.Error(), "append to ingress example/words: ") {
+		if err := words.Append(wait.Context(t), key, value); err == nil || !strings.Contains(err.Error(), "append to ingress example/words: ") {
 			t.Errorf("%q=%q: %v", key, value, err)
 		}
 	}
-	if err := words.Append(within(t), "Ada", strings.Repeat("large", 1<<20)); err == nil || errors.Is(err, embedded.ErrUncertain) {
+	if err := words.Append(wait.Context(t), "Ada", strings.Repeat("large", 1<<20)); err == nil || errors.Is(err, embedded.ErrUncertain) {
 		t.Errorf("a record that no broker takes: %v", err)
 	}
 }
 
 // TestAppendsOfAKeyStayInOrderAndAllAreTold appends more than the buffer takes, from several goroutines.
 func TestAppendsOfAKeyStayInOrderAndAllAreTold(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAppendsOfAKeyStayInOrderAndAllAreTold)
+}
+
+func testAppendsOfAKeyStayInOrderAndAllAreTold(t *testing.T) {
 	const each, keys = 4_000, 4
 	app := embedded.New("counter", quiet(t))
 	numbers := embedded.Go("example/numbers", statefun.Int64, embedded.ByKey[int64](greeterType))
@@ -107,7 +121,7 @@ func TestAppendsOfAKeyStayInOrderAndAllAreTold(t *testing.T) {
 		appending.Go(func() {
 			key := fmt.Sprint("key-", k)
 			for n := int64(1); n <= each; n++ {
-				numbers.AppendAsync(within(t), key, n, func(err error) {
+				numbers.AppendAsync(t.Context(), key, n, func(err error) {
 					mu.Lock()
 					defer mu.Unlock()
 					if ended++; err != nil || order[key] != n-1 {
@@ -133,7 +147,10 @@ func TestAppendsOfAKeyStayInOrderAndAllAreTold(t *testing.T) {
 }
 
 func TestEveryAppendIsToldItsEndBeforeRunReturns(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testEveryAppendIsToldItsEndBeforeRunReturns)
+}
+
+func testEveryAppendIsToldItsEndBeforeRunReturns(t *testing.T) {
 	app, names := counterApp(quiet(t))
 	stop := start(t, app)
 	var mu sync.Mutex
@@ -144,7 +161,7 @@ func TestEveryAppendIsToldItsEndBeforeRunReturns(t *testing.T) {
 		defer close(done)
 		for stopped := false; !stopped; {
 			answered := make(chan error, 1)
-			names.AppendAsync(within(t), "Ada", nil, func(err error) {
+			names.AppendAsync(t.Context(), "Ada", nil, func(err error) {
 				mu.Lock()
 				defer mu.Unlock()
 				if ended++; err == nil {
@@ -162,6 +179,7 @@ func TestEveryAppendIsToldItsEndBeforeRunReturns(t *testing.T) {
 				stopped = errors.Is(err, embedded.ErrStopped)
 			default:
 			}
+			time.Sleep(10 * time.Microsecond) // the virtual clock stands still while a goroutine runs
 		}
 	}()
 	<-full
@@ -179,14 +197,17 @@ func TestEveryAppendIsToldItsEndBeforeRunReturns(t *testing.T) {
 
 // TestARecordIsAppendedToThePartitionOfItsOwner looks at the topic of the application's own.
 func TestARecordIsAppendedToThePartitionOfItsOwner(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARecordIsAppendedToThePartitionOfItsOwner)
+}
+
+func testARecordIsAppendedToThePartitionOfItsOwner(t *testing.T) {
 	o := quiet(t, startBroker(t, "greetings"))
 	o.Partitions = 7
 	app, names := counterApp(o)
 	start(t, app)
 	in := readerOf(t, o.Brokers, "counter-ingress-names")
 	for i := range 20 {
-		if err := names.Append(within(t), fmt.Sprint("name-", i), nil); err != nil {
+		if err := names.Append(wait.Context(t), fmt.Sprint("name-", i), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -203,10 +224,13 @@ func TestARecordIsAppendedToThePartitionOfItsOwner(t *testing.T) {
 }
 
 func TestAnAppendWhoseContextEndsSaysThatNobodyKnows(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnAppendWhoseContextEndsSaysThatNobodyKnows)
+}
+
+func testAnAppendWhoseContextEndsSaysThatNobodyKnows(t *testing.T) {
 	app, names := counterApp(quiet(t, startBroker(t, "greetings")))
 	start(t, app)
-	ctx, cancel := context.WithCancel(within(t))
+	ctx, cancel := context.WithCancel(wait.Context(t))
 	cancel()
 	err := names.Append(ctx, "Ada", nil)
 	if !errors.Is(err, context.Canceled) || !errors.Is(err, embedded.ErrUncertain) {
@@ -220,30 +244,32 @@ func TestRunDoesNotWaitForADoneThatDoesNotReturn(t *testing.T) {
 	for what, hang := range map[string]func(release chan struct{}){
 		"blocks": func(release chan struct{}) { <-release }, "ends its goroutine": func(chan struct{}) { runtime.Goexit() },
 	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, what, func(t *testing.T) {
 			release, called := make(chan struct{}), make(chan struct{})
 			t.Cleanup(func() { close(release) })
 			app, names := counterApp(quiet(t))
 			stop := start(t, app)
-			names.AppendAsync(within(t), "Ada", nil, func(error) {
+			names.AppendAsync(wait.Context(t), "Ada", nil, func(error) {
 				close(called)
 				hang(release)
 			})
 			<-called
-			names.AppendAsync(within(t), "Bob", nil, func(error) {})
+			names.AppendAsync(wait.Context(t), "Bob", nil, func(error) {})
 			stop()
 		})
 	}
 }
 
 func TestAppendsAreMadeWithTheShortestSettingsThatAreTaken(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAppendsAreMadeWithTheShortestSettingsThatAreTaken)
+}
+
+func testAppendsAreMadeWithTheShortestSettingsThatAreTaken(t *testing.T) {
 	o := quiet(t)
 	o.Properties = map[string]string{"metadata.max.age.ms": "50"}
 	app, names := counterApp(o)
 	start(t, app)
-	if err := names.Append(within(t), "Ada", nil); err != nil {
+	if err := names.Append(wait.Context(t), "Ada", nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +17,9 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // appending is an appender alone, on a broker of its own whose answers to it can be lost.
@@ -32,7 +34,7 @@ const appended = "appended"
 
 func newAppending(t *testing.T) *appending {
 	t.Helper()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, appended))
+	cluster, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, appended))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +53,7 @@ func newAppending(t *testing.T) *appending {
 }
 
 func (a *appending) dial(ctx context.Context, kind, host string) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, kind, host)
+	conn, err := memnet.Dial(ctx, kind, host)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +86,7 @@ func (c *losingConn) Read(b []byte) (int, error) {
 // append appends one record and gives what is told of it.
 func (a *appending) append(value string) error {
 	a.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
+	ctx := wait.Context(a.t)
 	if err := a.enter(ctx); err != nil {
 		return err
 	}
@@ -110,7 +111,10 @@ func (a *appending) refuse(err *kerr.Error, when func(kmsg.Request) bool) {
 }
 
 func TestARecordWhoseAnswerIsLostIsDurableOnce(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARecordWhoseAnswerIsLostIsDurableOnce)
+}
+
+func testARecordWhoseAnswerIsLostIsDurableOnce(t *testing.T) {
 	a := newAppending(t)
 	a.lose.Store(true)
 	if err := a.append("r0"); err != nil {
@@ -124,7 +128,7 @@ func TestARecordWhoseAnswerIsLostIsDurableOnce(t *testing.T) {
 func TestARecordThatTheBrokerRefusesIsNotDurable(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.PolicyViolation} {
-		t.Run(refusal.Message, func(t *testing.T) {
+		virtual.Subtest(t, refusal.Message, func(t *testing.T) {
 			a := newAppending(t)
 			a.refuse(refusal, nil)
 			if err := a.append("r0"); !errors.Is(err, refusal) || errors.Is(err, ErrUncertain) {
@@ -143,7 +147,10 @@ func TestARecordThatTheBrokerRefusesIsNotDurable(t *testing.T) {
 // The broker has written a record, its answer is lost, and the right to write is taken before the client asks again: it is
 // refused now, and durable all the same.
 func TestARefusalAfterALostAnswerLeavesOpenWhetherTheRecordIsDurable(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARefusalAfterALostAnswerLeavesOpenWhetherTheRecordIsDurable)
+}
+
+func testARefusalAfterALostAnswerLeavesOpenWhetherTheRecordIsDurable(t *testing.T) {
 	a := newAppending(t)
 	var first kmsg.Request // of which the broker asks more than once
 	a.refuse(kerr.TopicAuthorizationFailed, func(r kmsg.Request) bool {
@@ -163,7 +170,10 @@ func TestARefusalAfterALostAnswerLeavesOpenWhetherTheRecordIsDurable(t *testing.
 
 // Errors that do not say that the broker has not written the record: not retriable, and no refusal.
 func TestOnlyARefusalSaysThatARecordIsNotDurable(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testOnlyARefusalSaysThatARecordIsNotDurable)
+}
+
+func testOnlyARefusalSaysThatARecordIsNotDurable(t *testing.T) {
 	a := newAppending(t)
 	a.refuse(kerr.UnknownServerError, nil)
 	if err := a.append("r0"); !errors.Is(err, ErrUncertain) || !errors.Is(err, kerr.UnknownServerError) {

@@ -3,8 +3,8 @@ package embedded_test
 import (
 	"bufio"
 	"context"
-	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // children are the programs that tests kill: this test binary runs one of them when EMBEDDED_CHILD names it.
@@ -27,7 +28,6 @@ var children = map[string]func(o embedded.Options) error{
 func TestMain(m *testing.M) {
 	child := children[os.Getenv("EMBEDDED_CHILD")]
 	if child == nil {
-		_ = flag.Set("test.parallel", "4") // unless -parallel is given: the tests wait most of the time
 		os.Exit(m.Run())
 	}
 	o := embedded.Options{Brokers: []string{os.Getenv("EMBEDDED_BROKER")}, StateDir: os.Getenv("EMBEDDED_STATE"), WorkerID: "w1", Partitions: 2, Logger: testLog()}
@@ -110,35 +110,31 @@ func spawn(t *testing.T, name, broker, state string) (says <-chan string, kill f
 // TestARecordThatWasAppendedOutlivesTheProcess kills the process between the end of Append and the effects of the record.
 func TestARecordThatWasAppendedOutlivesTheProcess(t *testing.T) {
 	t.Parallel()
-	broker, state := startBroker(t, "greetings"), t.TempDir()
+	broker, state := startBrokerOn(t, net.Listen, "greetings"), t.TempDir()
 	says, kill := spawn(t, "append", broker, state)
-	heard, limit := map[string]bool{}, within(t)
+	heard := map[string]bool{}
 	for !heard["appended"] || !heard["called"] {
-		select {
-		case line, open := <-says:
-			if !open {
-				t.Fatal("the child has ended")
-			}
-			heard[line] = true
-		case <-limit.Done():
-			t.Fatalf("the child has only said %v", heard)
+		line := wait.Receive(t, fmt.Sprint("the child, which has only said ", heard), says)
+		if line == "" {
+			t.Fatal("the child has ended")
 		}
+		heard[line] = true
 	}
 	kill()
 
 	o := quiet(t, broker)
 	o.StateDir, o.Partitions = state, 2
 	app, _ := counterApp(o)
-	stop := start(t, app)
-	out := readerOf(t, o.Brokers, "greetings")
+	stop := launch(t, app)
+	out := readerWith(t, kgo.NewClient, o.Brokers, "greetings")
 	if got := texts(out.next(1)); !slices.Equal(got, []string{"Ada=1"}) {
 		t.Errorf("greetings %v", got)
 	}
 	stop()
 
 	again, names := counterApp(o)
-	start(t, again)
-	if err := names.Append(within(t), "Ada", nil); err != nil {
+	launch(t, again)
+	if err := names.Append(wait.Context(t), "Ada", nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := texts(out.next(1)); !slices.Equal(got, []string{"Ada=2"}) {
@@ -151,21 +147,21 @@ func TestARecordThatWasAppendedOutlivesTheProcess(t *testing.T) {
 func TestAProgramThatIsKilledCountsEachRecordOnce(t *testing.T) {
 	t.Parallel()
 	const rounds, each, keys = 4, 2000, 10
-	broker, state := startBroker(t, "names", "greetings"), t.TempDir()
+	broker, state := startBrokerOn(t, net.Listen, "names", "greetings"), t.TempDir()
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	out := readerOf(t, []string{broker}, "greetings")
+	out := readerWith(t, kgo.NewClient, []string{broker}, "greetings")
 	var got []string
 	for range rounds {
 		_, kill := spawn(t, "counter", broker, state)
 		for n := range each {
-			client.Produce(within(t), &kgo.Record{Topic: "names", Key: fmt.Appendf(nil, "key-%d", n%keys), Value: []byte("x")}, nil)
+			client.Produce(t.Context(), &kgo.Record{Topic: "names", Key: fmt.Appendf(nil, "key-%d", n%keys), Value: []byte("x")}, nil)
 		}
 		for before := len(got); len(got) < before+each/2; {
-			fetches := out.client.PollRecords(within(t), 50)
+			fetches := out.client.PollRecords(wait.Context(t), 50)
 			got = append(got, texts(fetches.Records())...)
 			if err := fetches.Err(); err != nil {
 				t.Fatal(err)
@@ -175,7 +171,7 @@ func TestAProgramThatIsKilledCountsEachRecordOnce(t *testing.T) {
 	}
 	spawn(t, "counter", broker, state)
 	for len(got) < rounds*each {
-		fetches := out.client.PollFetches(within(t))
+		fetches := out.client.PollFetches(wait.Context(t))
 		if err := fetches.Err(); err != nil {
 			t.Fatalf("%d of %d came: %v", len(got), rounds*each, err)
 		}

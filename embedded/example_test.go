@@ -20,7 +20,7 @@ func dev() embedded.Options {
 
 // during runs an application for as long as main runs.
 func during(app *embedded.App, main func(ctx context.Context)) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	ended := make(chan error, 1)
 	go func() { ended <- app.Run(ctx) }()
 	main(ctx)

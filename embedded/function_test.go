@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +15,9 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
@@ -46,7 +48,10 @@ func hit(ctx *statefun.Context, m statefun.Message) error {
 }
 
 func TestFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testFunctionsHereAndBehindHTTPSendToEachOther)
+}
+
+func testFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
 	var calls atomic.Int64
 	handler, err := statefun.NewHandler(statefun.Function{Type: "there/*", States: []statefun.State{visits}, Invoke: func(ctx *statefun.Context, m statefun.Message) error {
 		calls.Add(1)
@@ -55,7 +60,7 @@ func TestFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	remote := httptest.NewServer(handler)
+	remote := memnet.NewServer(handler)
 	defer remote.Close()
 
 	serve := embedded.Go("here/serve", statefun.Int64, embedded.ByKey[int64](herePing))
@@ -65,7 +70,7 @@ func TestFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
 	app.Remote("there/*", remote.URL+"/{function.name}", embedded.CallTimeout(10*time.Second), embedded.MaxBatch(500))
 	app.Egress("here/out")
 	start(t, app)
-	if err := serve.Append(within(t), "ball", 11); err != nil {
+	if err := serve.Append(wait.Context(t), "ball", 11); err != nil {
 		t.Fatal(err)
 	}
 	if got := texts(readerOf(t, brokersOf(t, app), "out").next(1)); !slices.Equal(got, []string{"there/pong=down"}) {
@@ -75,8 +80,8 @@ func TestFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
 		t.Errorf("the remote function was called %d times", calls.Load())
 	}
 	for _, of := range []statefun.Address{herePing.At("ball"), therePong.At("ball")} {
-		await(t, "six hits of "+of.String(), func() bool {
-			v, err := app.View(within(t), of)
+		wait.Until(t, "six hits of "+of.String(), func() bool {
+			v, err := app.View(wait.Context(t), of)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -87,7 +92,10 @@ func TestFunctionsHereAndBehindHTTPSendToEachOther(t *testing.T) {
 }
 
 func TestAFunctionThatPanicsOrHangsHoldsItsOwnAddressOnly(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAFunctionThatPanicsOrHangsHoldsItsOwnAddressOnly)
+}
+
+func testAFunctionThatPanicsOrHangsHoldsItsOwnAddressOnly(t *testing.T) {
 	log := newLog()
 	o := quiet(t)
 	registry := prometheus.NewRegistry()
@@ -118,15 +126,15 @@ func TestAFunctionThatPanicsOrHangsHoldsItsOwnAddressOnly(t *testing.T) {
 	app.Egress("example/greets")
 	stop := start(t, app)
 	for _, name := range []string{"panics", "fails", "heeds", "hangs", "Ada", "Ada"} {
-		if err := names.Append(within(t), name, nil); err != nil {
+		if err := names.Append(wait.Context(t), name, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := texts(readerOf(t, brokersOf(t, app), "greetings").next(2)); !slices.Equal(got, []string{"Ada=1", "Ada=2"}) {
 		t.Errorf("greetings %v", got)
 	}
-	await(t, "the stack of the panic is logged", func() bool { return strings.Contains(log.attribute("stack"), "function_test.go") })
-	await(t, "both failures are counted", func() bool { return slices.Equal(failureKinds(t, registry), []string{"function", "panic"}) })
+	wait.Until(t, "the stack of the panic is logged", func() bool { return strings.Contains(log.attribute("stack"), "function_test.go") })
+	wait.Until(t, "both failures are counted", func() bool { return slices.Equal(failureKinds(t, registry), []string{"function", "panic"}) })
 	<-begun
 	<-begun
 	stop() // does not wait for the one that hangs
@@ -155,7 +163,10 @@ func failureKinds(t *testing.T, g prometheus.Gatherer) (kinds []string) {
 }
 
 func TestAFailurePolicySendsMessagesToTheDeadLetterTopic(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAFailurePolicySendsMessagesToTheDeadLetterTopic)
+}
+
+func testAFailurePolicySendsMessagesToTheDeadLetterTopic(t *testing.T) {
 	app := embedded.New("greeter", quiet(t))
 	app.Ingress(embedded.Topics("example/names", text, embedded.ByKey[[]byte](greeterType), "names").FromEarliest())
 	app.Function(statefun.Function{Type: greeterType, Invoke: func(ctx *statefun.Context, m statefun.Message) error {
@@ -170,7 +181,10 @@ func TestAFailurePolicySendsMessagesToTheDeadLetterTopic(t *testing.T) {
 
 // Ada has no quota for a while. That is no failure: she waits, and others are greeted meanwhile.
 func TestABusyFunctionIsCalledLater(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testABusyFunctionIsCalledLater)
+}
+
+func testABusyFunctionIsCalledLater(t *testing.T) {
 	var quota atomic.Bool
 	app := embedded.New("greeter", quiet(t))
 	app.Ingress(embedded.Topics("example/names", text, embedded.ByKey[[]byte](greeterType), "names").FromEarliest())
@@ -196,7 +210,10 @@ func TestABusyFunctionIsCalledLater(t *testing.T) {
 
 // TestWhatAFunctionKeepsOfAMessageStaysAsItWas keeps views of messages beyond the call.
 func TestWhatAFunctionKeepsOfAMessageStaysAsItWas(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testWhatAFunctionKeepsOfAMessageStaysAsItWas)
+}
+
+func testWhatAFunctionKeepsOfAMessageStaysAsItWas(t *testing.T) {
 	type memory struct {
 		view []byte
 		was  string
@@ -212,7 +229,7 @@ func TestWhatAFunctionKeepsOfAMessageStaysAsItWas(t *testing.T) {
 	}})
 	start(t, app)
 	for i := range n {
-		if err := names.Append(within(t), "Ada", fmt.Appendf(nil, "message %3d", i)); err != nil {
+		if err := names.Append(wait.Context(t), "Ada", fmt.Appendf(nil, "message %3d", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -228,7 +245,10 @@ func TestWhatAFunctionKeepsOfAMessageStaysAsItWas(t *testing.T) {
 }
 
 func TestACallHasADeadline(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testACallHasADeadline)
+}
+
+func testACallHasADeadline(t *testing.T) {
 	deadlines := make(chan time.Duration, 10)
 	app := embedded.New("greeter", quiet(t))
 	names := embedded.Go("example/names", text, embedded.ByKey[[]byte](greeterType, "example/other"))
@@ -245,7 +265,7 @@ func TestACallHasADeadline(t *testing.T) {
 	app.Function(statefun.Function{Type: greeterType, Invoke: report}, embedded.CallTimeout(time.Hour))
 	app.Function(statefun.Function{Type: "example/other", Invoke: report}, embedded.CallTimeout(0))
 	start(t, app)
-	if err := names.Append(within(t), "Ada", nil); err != nil {
+	if err := names.Append(wait.Context(t), "Ada", nil); err != nil {
 		t.Fatal(err)
 	}
 	got := []time.Duration{<-deadlines, <-deadlines}
@@ -265,7 +285,7 @@ func TestTheBoundsOfACallAreThoseOfAModuleFile(t *testing.T) {
 	} {
 		app := embedded.New("greeter", quiet(t))
 		app.Function(greeter, option)
-		if err := app.Run(within(t)); err == nil || strings.Contains(err.Error(), "Max") || strings.Contains(err.Error(), "max") || !strings.Contains(err.Error(), "no ingress is declared") {
+		if err := run(t, app); err == nil || strings.Contains(err.Error(), "Max") || strings.Contains(err.Error(), "max") || !strings.Contains(err.Error(), "no ingress is declared") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // programs gives the Go code of docs/embedding.md, one text a block.
@@ -26,17 +28,8 @@ func programs(t *testing.T) (blocks []string) {
 	return blocks
 }
 
-func TestTheProgramOfTheGuideDoesWhatItSays(t *testing.T) {
-	t.Parallel()
-	source := write(t, "main.go", programs(t)[0])
-	out, err := exec.Command("go", slices.Concat([]string{"run"}, likeThisTest, []string{source})...).CombinedOutput()
-	if want := "Hello Ada, visit number 1\nHello Grace, visit number 1\nHello Ada, visit number 2\n"; err != nil || string(out) != want {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 // surroundings are what the other blocks of the guide speak of.
-const surroundings = `package guide
+const surroundings = `package main_test
 
 import (
 	"context"
@@ -87,13 +80,11 @@ var (
 )
 `
 
-// TestTheOtherBlocksOfTheGuideCompile puts each block that is not a whole program into a function, and runs the test among
-// them.
-func TestTheOtherBlocksOfTheGuideCompile(t *testing.T) {
-	t.Parallel()
+// otherBlocks is a test file that has each block that is not a whole program in a function.
+func otherBlocks(blocks []string) string {
 	var source strings.Builder
 	source.WriteString(surroundings)
-	for i, block := range programs(t)[1:] {
+	for i, block := range blocks {
 		if strings.HasPrefix(block, "func ") {
 			source.WriteString(block)
 			continue
@@ -106,9 +97,45 @@ func TestTheOtherBlocksOfTheGuideCompile(t *testing.T) {
 		}
 		fmt.Fprintf(&source, "\nfunc block%d(ctx context.Context, app *embedded.App) error {\n%s%sreturn nil\n}\n", i+1, block, uses)
 	}
-	file := write(t, "guide_test.go", source.String())
-	cmd := exec.Command("go", slices.Concat([]string{"test", "-vet=off"}, likeThisTest, []string{file})...)
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "ok") {
-		t.Errorf("%v\n%s\n%s", err, out, source.String())
+	return source.String()
+}
+
+// programOrTests lets a test binary be the program that it tests, when it has no arguments.
+const programOrTests = `package main
+
+import ("os"; "testing")
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 1 {
+		main()
+		return
+	}
+	m.Run()
+}
+`
+
+// The program of the guide does what the guide says, the other blocks compile, and the test among them passes. All are in one binary without
+// symbols, because linking costs more than the rest. It is built without tags and race detector, as a user's program is.
+func TestTheCodeOfTheGuideWorks(t *testing.T) {
+	t.Parallel()
+	blocks, folder := programs(t), t.TempDir()
+	binary, others := filepath.Join(folder, "guide.exe"), otherBlocks(blocks[1:])
+	build := []string{"test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary}
+	for name, source := range map[string]string{"main.go": blocks[0], "main_test.go": programOrTests, "others_test.go": others} {
+		path := filepath.Join(folder, name)
+		if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		build = append(build, path)
+	}
+	if out, err := exec.Command("go", build...).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s\n%s", err, out, others)
+	}
+	out, err := exec.CommandContext(wait.Context(t), binary).CombinedOutput()
+	if want := "Hello Ada, visit number 1\nHello Grace, visit number 1\nHello Ada, visit number 2\n"; err != nil || string(out) != want {
+		t.Errorf("the program: %v\n%s", err, out)
+	}
+	if out, err := exec.CommandContext(wait.Context(t), binary, "-test.v").CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+		t.Errorf("the test: %v\n%s", err, out)
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 type order struct {
@@ -58,7 +60,10 @@ func routeOrder(r embedded.Record[order], to *embedded.Router) error {
 }
 
 func TestARouteInGoSendsToAnyNumberOfTargets(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARouteInGoSendsToAnyNumberOfTargets)
+}
+
+func testARouteInGoSendsToAnyNumberOfTargets(t *testing.T) {
 	app := shop(quiet(t), embedded.Topics("shop/orders", orderType, routeOrder, "orders", "orders-eu").FromEarliest())
 	start(t, app)
 	brokers := brokersOf(t, app)
@@ -72,7 +77,10 @@ func TestARouteInGoSendsToAnyNumberOfTargets(t *testing.T) {
 }
 
 func TestARecordThatCannotBeDecodedOrRoutedIsADeadLetter(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARecordThatCannotBeDecodedOrRoutedIsADeadLetter)
+}
+
+func testARecordThatCannotBeDecodedOrRoutedIsADeadLetter(t *testing.T) {
 	app := shop(quiet(t), embedded.Topics("shop/orders", orderType, func(r embedded.Record[order], to *embedded.Router) error {
 		if r.Value.ID == "panic" {
 			panic("at the disco")
@@ -109,7 +117,10 @@ func header(r *kgo.Record, key string) string {
 }
 
 func TestForwardedHeadersTellWhereAMessageCameFrom(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testForwardedHeadersTellWhereAMessageCameFrom)
+}
+
+func testForwardedHeadersTellWhereAMessageCameFrom(t *testing.T) {
 	in := embedded.Topics("shop/text", text, embedded.ByKey[[]byte](shelfType), "text").FromEarliest().ForwardHeaders()
 	own := embedded.Go("shop/own", text, func(r embedded.Record[[]byte], to *embedded.Router) error {
 		trace, _ := r.Header("trace")
@@ -119,16 +130,16 @@ func TestForwardedHeadersTellWhereAMessageCameFrom(t *testing.T) {
 	app := shop(quiet(t), in, own)
 	start(t, app)
 	brokers := brokersOf(t, app)
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(brokers...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	r := &kgo.Record{Topic: "text", Key: []byte("tea"), Value: []byte("hot"), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("t-1")}}}
-	if err := client.ProduceSync(within(t), r).FirstErr(); err != nil {
+	if err := client.ProduceSync(wait.Context(t), r).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if err := own.Append(within(t), "k", []byte("v"), statefun.Header{Key: "trace", Value: []byte("t-2")}); err != nil {
+	if err := own.Append(wait.Context(t), "k", []byte("v"), statefun.Header{Key: "trace", Value: []byte("t-2")}); err != nil {
 		t.Fatal(err)
 	}
 	got := texts(readerOf(t, brokers, "out").next(2))
@@ -139,19 +150,22 @@ func TestForwardedHeadersTellWhereAMessageCameFrom(t *testing.T) {
 }
 
 func TestARecordWithoutAKeyIsRoutedInGoAndRefusedByKey(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARecordWithoutAKeyIsRoutedInGoAndRefusedByKey)
+}
+
+func testARecordWithoutAKeyIsRoutedInGoAndRefusedByKey(t *testing.T) {
 	app := shop(quiet(t),
 		embedded.Topics("shop/text", text, embedded.ByKey[[]byte](shelfType), "text").FromEarliest(),
 		embedded.Topics("shop/orders", orderType, routeOrder, "orders").FromEarliest())
 	start(t, app)
 	brokers := brokersOf(t, app)
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(brokers...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	for topic, value := range map[string]string{"text": "lost", "orders": `{"ID":"o1","Items":["tea"]}`} {
-		if err := client.ProduceSync(within(t), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(); err != nil {
+		if err := client.ProduceSync(wait.Context(t), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}

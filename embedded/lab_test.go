@@ -4,39 +4,32 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-const patience = 30 * time.Second
-
-// within is a context that ends a test which hangs.
-func within(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// startBroker is a broker that outlives the applications of a test: the development broker, or a real Kafka of the version
-// that EMBEDDED_TEST_KAFKA names.
+// startBroker is a development broker in memory that outlives the applications of a test.
 func startBroker(t *testing.T, topics ...string) string {
 	t.Helper()
-	if version := os.Getenv("EMBEDDED_TEST_KAFKA"); version != "" {
-		return startKafka(t, version, topics)
-	}
-	c := broker.Config{}
+	return startBrokerOn(t, memnet.Listen, topics...)
+}
+
+func startBrokerOn(t *testing.T, listen func(network, address string) (net.Listener, error), topics ...string) string {
+	t.Helper()
+	c := broker.Config{Listen: listen}
 	for _, name := range topics {
 		c.Topics = append(c.Topics, broker.Topic{Name: name, Partitions: 2})
 	}
@@ -46,24 +39,6 @@ func startBroker(t *testing.T, topics ...string) string {
 	}
 	t.Cleanup(b.Close)
 	return b.Addr()
-}
-
-func startKafka(t *testing.T, version string, topics []string) string {
-	t.Helper()
-	k, err := realkafka.Start(within(t), realkafka.Options{Version: version})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = k.Stop() })
-	client, err := kgo.NewClient(kgo.SeedBrokers(k.Addr()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	if _, err := kadm.NewClient(client).CreateTopics(within(t), 2, 1, nil, topics...); err != nil {
-		t.Fatal(err)
-	}
-	return k.Addr()
 }
 
 // quiet are options of a test: its own broker and folder, and a log that is shown when EMBEDDED_TEST_LOG is set.
@@ -78,8 +53,19 @@ func testLog() *slog.Logger {
 	return slog.New(slog.DiscardHandler)
 }
 
-// start runs an application until stop is called, or the test ends.
+// run runs an application in memory that is expected to end by itself.
+func run(t *testing.T, app *embedded.App) error {
+	return embedded.InMemory(app).Run(wait.Context(t))
+}
+
+// start runs an application in memory until stop is called, or the test ends.
 func start(t *testing.T, app *embedded.App) (stop func()) {
+	t.Helper()
+	return launch(t, embedded.InMemory(app))
+}
+
+// launch is start without the network in memory, for a test that shares a broker with other processes.
+func launch(t *testing.T, app *embedded.App) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -91,12 +77,12 @@ func start(t *testing.T, app *embedded.App) (stop func()) {
 			if err != nil {
 				t.Errorf("Run: %v", err)
 			}
-		case <-time.After(patience):
+		case <-time.After(wait.Patience):
 			t.Error("Run does not return")
 		}
 	})
 	t.Cleanup(stop)
-	if _, err := app.Brokers(within(t)); err != nil {
+	if _, err := app.Brokers(wait.Context(t)); err != nil {
 		stop()
 		t.FailNow()
 	}
@@ -106,7 +92,7 @@ func start(t *testing.T, app *embedded.App) (stop func()) {
 // brokersOf are the brokers of a running application.
 func brokersOf(t *testing.T, app *embedded.App) []string {
 	t.Helper()
-	brokers, err := app.Brokers(within(t))
+	brokers, err := app.Brokers(wait.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,32 +102,20 @@ func brokersOf(t *testing.T, app *embedded.App) []string {
 // awaitReady waits until an application has all its partitions.
 func awaitReady(t *testing.T, app *embedded.App) {
 	t.Helper()
-	await(t, "the application is ready", func() bool { return app.Ready() == nil })
-}
-
-// await looks again and again: it is for what nothing tells of. The pause grows with the time that a look took, which the worker needs.
-func await(t *testing.T, what string, met func() bool) {
-	t.Helper()
-	end := time.Now().Add(patience)
-	for looked := time.Now(); !met(); looked = time.Now() {
-		if looked.After(end) {
-			t.Fatalf("not met: %s", what)
-		}
-		time.Sleep(min(5*time.Millisecond+4*time.Since(looked), 100*time.Millisecond))
-	}
+	wait.Until(t, "the application is ready", func() bool { return app.Ready() == nil })
 }
 
 // produce writes records of the form key=value.
 func produce(t *testing.T, brokers []string, topic string, records ...string) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	client, err := virtual.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	for _, r := range records {
 		key, value, _ := strings.Cut(r, "=")
-		if err := client.ProduceSync(within(t), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr(); err != nil {
+		if err := client.ProduceSync(wait.Context(t), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -155,7 +129,12 @@ type reader struct {
 
 func readerOf(t *testing.T, brokers []string, topic string) *reader {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	return readerWith(t, virtual.NewClient, brokers, topic)
+}
+
+func readerWith(t *testing.T, newClient func(...kgo.Opt) (*kgo.Client, error), brokers []string, topic string) *reader {
+	t.Helper()
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MetadataMinAge(50*time.Millisecond), kgo.MetadataMaxAge(500*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
@@ -167,7 +146,7 @@ func readerOf(t *testing.T, brokers []string, topic string) *reader {
 // next waits for n records, which are all that may come.
 func (r *reader) next(n int) (records []*kgo.Record) {
 	r.t.Helper()
-	ctx := within(r.t)
+	ctx := wait.Context(r.t)
 	for len(records) < n {
 		fetches := r.client.PollFetches(ctx)
 		if ctx.Err() != nil {

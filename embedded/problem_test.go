@@ -27,7 +27,7 @@ func TestAllProblemsAreToldTogetherWithTheirLines(t *testing.T) {
 	embedded.Sink[[]byte](app, "example/greets", text, nil)
 	embedded.Sink(app, "alarm", text, func(context.Context, embedded.Delivery[[]byte]) error { return nil })
 
-	err := app.Run(within(t))
+	err := app.Run(t.Context())
 	if err == nil {
 		t.Fatal("no error")
 	}
@@ -63,14 +63,14 @@ func TestAllProblemsAreToldTogetherWithTheirLines(t *testing.T) {
 
 func TestAnIngressBelongsToOneApplication(t *testing.T) {
 	clicks := embedded.Go("example/clicks", text, embedded.ByKey[[]byte](greeterType))
-	if err := clicks.Append(within(t), "k", nil); err == nil || !strings.Contains(err.Error(), "give it to App.Ingress") {
+	if err := clicks.Append(t.Context(), "k", nil); err == nil || !strings.Contains(err.Error(), "give it to App.Ingress") {
 		t.Errorf("of no application: %v", err)
 	}
 	one, two := embedded.New("one", quiet(t)), embedded.New("two", quiet(t))
 	one.Ingress(clicks)
 	two.Ingress(clicks)
 	two.Function(greeter)
-	if err := two.Run(within(t)); err == nil || !strings.Contains(err.Error(), `ingress "example/clicks" is added a second time`) {
+	if err := two.Run(t.Context()); err == nil || !strings.Contains(err.Error(), `ingress "example/clicks" is added a second time`) {
 		t.Errorf("of two applications: %v", err)
 	}
 }

@@ -78,6 +78,7 @@ func (a *App) newWorker(d *draft, m *module.Module, dir string, metrics *registr
 		Module: m, Brokers: m.Brokers, ApplicationID: m.Application.ID, StateDir: dir, WorkerID: a.options.WorkerID,
 		AcceptOffsetReset: a.options.AcceptOffsetReset, WipeOtherCluster: a.options.DevBroker, CreateTopics: a.options.DevBroker || a.options.CreateTopics,
 		Functions: functions, Routes: d.routes, Sinks: d.sinks, Logger: a.log, Registerer: metrics, Tracer: tracer,
+		Dial: a.network.dial, Listen: a.network.listen, ClientOptions: a.network.clientOptions,
 	})
 	return w, errors.Join(err, metrics.err(a.id))
 }
@@ -120,7 +121,7 @@ func (a *App) serve(ctx context.Context, metrics *registry, stop func()) (end fu
 	}
 	o := &a.options
 	server, err := admin.New(admin.Config{
-		Addr: o.AdminAddr, Gatherer: metrics.gatherer, Logger: a.log,
+		Addr: o.AdminAddr, Gatherer: metrics.gatherer, Logger: a.log, Listen: a.network.listen, Dial: a.network.dial,
 		Checks: []admin.Check{{Name: "worker", Ready: a.worker.Ready}},
 		Worker: a.worker.Control(), Web: a.worker.Web(), Version: version(), Masked: o.AdminMask, Descriptors: o.AdminDescriptors, Advertise: o.AdminAdvertise,
 		Access: access.Config{Tokens: o.AdminTokens, TLSCert: o.AdminTLSCert, TLSKey: o.AdminTLSKey, ClientCA: o.AdminClientCA},
@@ -170,5 +171,5 @@ func (a *App) beginAppends(d *draft, m *module.Module) error {
 		return err
 	}
 	_, batching := a.options.Properties["linger.ms"]
-	return a.appender.begin(writing, batching)
+	return a.appender.begin(writing.With(a.network.clientOptions...), batching)
 }

@@ -1,22 +1,20 @@
+//go:build unix
+
 package embedded_test
 
 import (
-	"bufio"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestWhatAKilledDevelopmentRunLeavesIsSweptAndWhatALivingOneHasIsNot(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("nothing is swept where no lock ends with its process")
-	}
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	folders := func() []string {
@@ -26,14 +24,12 @@ func TestWhatAKilledDevelopmentRunLeavesIsSweptAndWhatALivingOneHasIsNot(t *test
 		}
 		return found
 	}
-	living, killed := devChild(t), devChild(t)
+	living, _ := devChild(t)
+	_, kill := devChild(t)
 	if n := len(folders()); n != 2 {
 		t.Fatalf("two processes have %d folders: %v", n, folders())
 	}
-	if err := killed.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	_ = killed.Wait()
+	kill()
 	if n := len(folders()); n != 2 {
 		t.Fatalf("a killed process cannot remove its folder, and there are %d", n)
 	}
@@ -51,35 +47,28 @@ func TestWhatAKilledDevelopmentRunLeavesIsSweptAndWhatALivingOneHasIsNot(t *test
 	if _, err := os.Stat(filepath.Join(left[0], "state", "identity.json")); err != nil {
 		t.Errorf("the state of the living one: %v", err)
 	}
-	if living.ProcessState != nil {
+	select {
+	case <-living:
 		t.Error("the living one has ended")
+	default:
 	}
 }
 
-// devChild is a process with an application on a development broker, that is killed at the end at the latest.
-func devChild(t *testing.T) *exec.Cmd {
+// devChild starts a process with an application on a development broker, and waits until that is ready.
+func devChild(t *testing.T) (says <-chan string, kill func()) {
 	t.Helper()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "EMBEDDED_CHILD=dev")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
+	says, kill = spawn(t, "dev", "", "")
+	if line := wait.Receive(t, "the child", says); line != "ready" {
+		t.Fatalf("the child says %q", line)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	if line, err := bufio.NewReader(out).ReadString('\n'); line != "ready\n" {
-		t.Fatalf("the process says %q: %v", line, err)
-	}
-	return cmd
+	return says, kill
 }
 
 func TestManyDevelopmentRunsAtOnceHaveFoldersOfTheirOwnAndLeaveNothing(t *testing.T) {
+	virtual.Serial(t, testManyDevelopmentRunsAtOnceHaveFoldersOfTheirOwnAndLeaveNothing)
+}
+
+func testManyDevelopmentRunsAtOnceHaveFoldersOfTheirOwnAndLeaveNothing(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	var running []func()
@@ -98,17 +87,21 @@ func TestManyDevelopmentRunsAtOnceHaveFoldersOfTheirOwnAndLeaveNothing(t *testin
 }
 
 func TestAFolderThatAnotherUserHasMadeIsLeftAlone(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can make a folder of another user")
-	}
+	virtual.Serial(t, testAFolderThatAnotherUserHasMadeIsLeftAlone)
+}
+
+func testAFolderThatAnotherUserHasMadeIsLeftAlone(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	theirs := filepath.Join(temporary, fmt.Sprintf("statefun-dev-%d", os.Getuid()))
 	if err := os.MkdirAll(filepath.Join(theirs, "trap"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chown(theirs, 54321, -1); err != nil {
-		t.Fatal(err)
+	// Only root can give a folder away. For other users the test has one that is open to all, which is not theirs alone either.
+	if os.Chown(theirs, os.Getuid()+1, -1) != nil {
+		if err := os.Chmod(theirs, 0o777); err != nil {
+			t.Fatal(err)
+		}
 	}
 	app, _ := counterApp(embedded.Options{DevBroker: true, Logger: testLog()})
 	stop := start(t, app)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 type alarm struct{ Card, Why string }
@@ -59,7 +61,10 @@ func (c *told) all() []embedded.Delivery[alarm] {
 }
 
 func TestASinkGetsEachValueInTheOrderOfItsSender(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testASinkGetsEachValueInTheOrderOfItsSender)
+}
+
+func testASinkGetsEachValueInTheOrderOfItsSender(t *testing.T) {
 	var got told
 	cards := cardIngress()
 	start(t, alarms(quiet(t), cards, func(_ context.Context, d embedded.Delivery[alarm]) error {
@@ -68,11 +73,11 @@ func TestASinkGetsEachValueInTheOrderOfItsSender(t *testing.T) {
 	}))
 	began := time.Now().Add(-time.Second)
 	for i := range 20 {
-		if err := cards.Append(within(t), "card-1", fmt.Sprint(i)); err != nil {
+		if err := cards.Append(wait.Context(t), "card-1", fmt.Sprint(i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	await(t, "20 alarms", func() bool { return len(got.all()) >= 20 })
+	wait.Until(t, "20 alarms", func() bool { return len(got.all()) >= 20 })
 	ids := map[string]bool{}
 	for i, d := range got.all() {
 		if d.Value != (alarm{"card-1", fmt.Sprint(i)}) || d.Sender != "card-1" || d.Since.Before(began) || ids[d.ID] ||
@@ -85,7 +90,10 @@ func TestASinkGetsEachValueInTheOrderOfItsSender(t *testing.T) {
 
 // TestADeliveryThatFailedComesAgainUnderItsID fails by an error, then by a panic; what is behind waits.
 func TestADeliveryThatFailedComesAgainUnderItsID(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADeliveryThatFailedComesAgainUnderItsID)
+}
+
+func testADeliveryThatFailedComesAgainUnderItsID(t *testing.T) {
 	var got told
 	cards := cardIngress()
 	start(t, alarms(quiet(t), cards, func(_ context.Context, d embedded.Delivery[alarm]) error {
@@ -98,11 +106,11 @@ func TestADeliveryThatFailedComesAgainUnderItsID(t *testing.T) {
 		return nil
 	}))
 	for _, why := range []string{"first", "second"} {
-		if err := cards.Append(within(t), "card-1", why); err != nil {
+		if err := cards.Append(wait.Context(t), "card-1", why); err != nil {
 			t.Fatal(err)
 		}
 	}
-	await(t, "4 deliveries", func() bool { return len(got.all()) >= 4 })
+	wait.Until(t, "4 deliveries", func() bool { return len(got.all()) >= 4 })
 	var order []string
 	for _, d := range got.all() {
 		order = append(order, d.Value.Why)
@@ -117,7 +125,10 @@ func TestADeliveryThatFailedComesAgainUnderItsID(t *testing.T) {
 
 // TestAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart is at least once: the first run ends inside the callback.
 func TestAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart)
+}
+
+func testAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart(t *testing.T) {
 	o := quiet(t, startBroker(t))
 	var first told
 	arrived := make(chan struct{})
@@ -129,7 +140,7 @@ func TestAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart(t *testing.T) 
 		<-ctx.Done()
 		return nil // too late for anybody to note it
 	}))
-	if err := cards.Append(within(t), "card-1", "once"); err != nil {
+	if err := cards.Append(wait.Context(t), "card-1", "once"); err != nil {
 		t.Fatal(err)
 	}
 	<-arrived
@@ -140,14 +151,17 @@ func TestAValueThatWasDeliveredAndNotNotedComesAgainAfterARestart(t *testing.T) 
 		second.add(d)
 		return nil
 	}))
-	await(t, "the alarm comes again", func() bool { return len(second.all()) == 1 })
+	wait.Until(t, "the alarm comes again", func() bool { return len(second.all()) == 1 })
 	if a, b := first.all()[0], second.all()[0]; a.ID != b.ID || a.Value != b.Value || !a.Since.Equal(b.Since) {
 		t.Errorf("first %+v, then %+v", a, b)
 	}
 }
 
 func TestRunReturnsAfterTheCallbacks(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRunReturnsAfterTheCallbacks)
+}
+
+func testRunReturnsAfterTheCallbacks(t *testing.T) {
 	arrived, returned := make(chan struct{}), false
 	cards := cardIngress()
 	stop := start(t, alarms(quiet(t), cards, func(ctx context.Context, _ embedded.Delivery[alarm]) error {
@@ -157,7 +171,7 @@ func TestRunReturnsAfterTheCallbacks(t *testing.T) {
 		returned = true
 		return ctx.Err()
 	}))
-	if err := cards.Append(within(t), "card-1", "why"); err != nil {
+	if err := cards.Append(wait.Context(t), "card-1", "why"); err != nil {
 		t.Fatal(err)
 	}
 	<-arrived
@@ -167,7 +181,10 @@ func TestRunReturnsAfterTheCallbacks(t *testing.T) {
 }
 
 func TestAValueThatASinkRefusesIsADeadLetter(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAValueThatASinkRefusesIsADeadLetter)
+}
+
+func testAValueThatASinkRefusesIsADeadLetter(t *testing.T) {
 	var got told
 	o := quiet(t)
 	cards := cardIngress()
@@ -180,11 +197,11 @@ func TestAValueThatASinkRefusesIsADeadLetter(t *testing.T) {
 	})
 	start(t, app)
 	for _, why := range []string{"bad", "other type", "good"} {
-		if err := cards.Append(within(t), "card-1", why); err != nil {
+		if err := cards.Append(wait.Context(t), "card-1", why); err != nil {
 			t.Fatal(err)
 		}
 	}
-	await(t, "the good one is delivered", func() bool { return len(got.all()) == 1 })
+	wait.Until(t, "the good one is delivered", func() bool { return len(got.all()) == 1 })
 	letters := readerOf(t, brokersOf(t, app), "bank-dead-letter").next(2)
 	if detail := header(letters[0], "statefun.dead-letter/detail"); !strings.Contains(detail, "no such card") {
 		t.Errorf("the first has the detail %q", detail)

@@ -9,10 +9,15 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestAViewShowsCommittedState(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAViewShowsCommittedState)
+}
+
+func testAViewShowsCommittedState(t *testing.T) {
 	app, names := counterApp(quiet(t))
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -21,7 +26,7 @@ func TestAViewShowsCommittedState(t *testing.T) {
 	}
 	early := make(chan error, 1)
 	go func() {
-		_, err := app.View(within(t), greeterType.At("Ada"))
+		_, err := app.View(wait.Context(t), greeterType.At("Ada"))
 		early <- err
 	}()
 	stop := start(t, app)
@@ -29,38 +34,38 @@ func TestAViewShowsCommittedState(t *testing.T) {
 		t.Errorf("asked for before Run: %v", err)
 	}
 	for range 3 {
-		if err := names.Append(within(t), "Ada", nil); err != nil {
+		if err := names.Append(wait.Context(t), "Ada", nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	readerOf(t, brokersOf(t, app), "greetings").next(3)
-	await(t, "Ada's three visits", func() bool {
-		v, err := app.View(within(t), greeterType.At("Ada"))
+	wait.Until(t, "Ada's three visits", func() bool {
+		v, err := app.View(wait.Context(t), greeterType.At("Ada"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		n, present, err := embedded.Read(v, visits)
 		return err == nil && present && n == 3 && !v.Empty() && v.Of() == greeterType.At("Ada")
 	})
-	v, err := app.View(within(t), greeterType.At("nobody"))
+	v, err := app.View(wait.Context(t), greeterType.At("nobody"))
 	if err != nil || !v.Empty() {
 		t.Errorf("of nobody: %v, %v", v, err)
 	}
 	if n, present, err := embedded.Read(v, visits); n != 0 || present || err != nil {
 		t.Errorf("of nobody: %d, %t, %v", n, present, err)
 	}
-	v, err = app.View(within(t), greeterType.At("Ada"))
+	v, err = app.View(wait.Context(t), greeterType.At("Ada"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := embedded.Read(v, statefun.Value[string]("visits")); err == nil || !strings.Contains(err.Error(), "holds a value of type io.statefun.types/long") {
 		t.Errorf("as another type: %v", err)
 	}
-	if _, err := app.View(within(t), statefun.TypeName("greeter").At("Ada")); err == nil || !strings.Contains(err.Error(), "namespace/name") {
+	if _, err := app.View(wait.Context(t), statefun.TypeName("greeter").At("Ada")); err == nil || !strings.Contains(err.Error(), "namespace/name") {
 		t.Errorf("without a namespace: %v", err)
 	}
 	stop()
-	if _, err := app.View(within(t), greeterType.At("Ada")); !errors.Is(err, embedded.ErrStopped) {
+	if _, err := app.View(wait.Context(t), greeterType.At("Ada")); !errors.Is(err, embedded.ErrStopped) {
 		t.Errorf("after the end: %v", err)
 	}
 }
@@ -70,10 +75,10 @@ func TestAViewIsToldThatRunEndedBeforeItBegan(t *testing.T) {
 	app := embedded.New("greeter", embedded.Options{})
 	asked := make(chan error, 1)
 	go func() {
-		_, err := app.View(within(t), greeterType.At("Ada"))
+		_, err := app.View(wait.Context(t), greeterType.At("Ada"))
 		asked <- err
 	}()
-	if err := app.Run(within(t)); err == nil {
+	if err := run(t, app); err == nil {
 		t.Error("an application of nothing runs")
 	}
 	if err := <-asked; !errors.Is(err, embedded.ErrStopped) {
@@ -82,7 +87,10 @@ func TestAViewIsToldThatRunEndedBeforeItBegan(t *testing.T) {
 }
 
 func TestAViewOfAnInstanceElsewhereNamesItsOwner(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAViewOfAnInstanceElsewhereNamesItsOwner)
+}
+
+func testAViewOfAnInstanceElsewhereNamesItsOwner(t *testing.T) {
 	addr := startBroker(t, "greetings")
 	var apps []*embedded.App
 	for _, name := range []string{"w1", "w2"} {
@@ -94,11 +102,11 @@ func TestAViewOfAnInstanceElsewhereNamesItsOwner(t *testing.T) {
 		apps = append(apps, app)
 	}
 	var elsewhere *embedded.NotOwned
-	await(t, "each has instances that the other has not", func() bool {
+	wait.Until(t, "each has instances that the other has not", func() bool {
 		other := [2]bool{}
 		for i, app := range apps {
 			for id := range 30 {
-				_, err := app.View(within(t), greeterType.At(fmt.Sprint(id)))
+				_, err := app.View(wait.Context(t), greeterType.At(fmt.Sprint(id)))
 				switch {
 				case err == nil || errors.Is(err, embedded.ErrRestoring):
 				case !errors.As(err, &elsewhere):

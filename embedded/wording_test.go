@@ -1,18 +1,22 @@
 package embedded_test
 
 import (
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // TestErrorsNameOptionsAndNoFlags provokes what asks the user to set something else.
 func TestErrorsNameOptionsAndNoFlags(t *testing.T) {
-	t.Parallel()
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	virtual.Test(t, testErrorsNameOptionsAndNoFlags)
+}
+
+func testErrorsNameOptionsAndNoFlags(t *testing.T) {
+	taken, err := memnet.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +46,7 @@ func TestErrorsNameOptionsAndNoFlags(t *testing.T) {
 		app := embedded.New(c.id, c.options)
 		app.Ingress(embedded.Go("example/names", text, embedded.ByKey[[]byte](greeterType)))
 		app.Function(greeter)
-		err := app.Run(within(t))
+		err := run(t, app)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: lacks %q: %v", c.what, c.want, err)
 			continue
@@ -67,7 +71,7 @@ func TestATargetThatNobodyServesIsToldBeforeTheFirstRecord(t *testing.T) {
 	}))
 	app.Function(greeter)
 	app.Remote("mail/*", "http://127.0.0.1:1")
-	got := app.Run(within(t)).Error()
+	got := run(t, app).Error()
 	for _, want := range []string{
 		`ingress example/names sends to example/greter, which no function of the application serves (did you mean "example/greeter"?)`,
 		`ingress example/hints sends to other/thing, which no function of the application serves (the functions are example/greeter, mail/*)`,
@@ -91,7 +95,7 @@ func TestAKeyedRouteOfTheProgramsOwnTellsNoTargets(t *testing.T) {
 		return nil
 	})))
 	app.Function(greeter)
-	if got := app.Run(within(t)).Error(); !strings.Contains(got, "partitions: -1") || strings.Contains(got, "other/thing") {
+	if got := run(t, app).Error(); !strings.Contains(got, "partitions: -1") || strings.Contains(got, "other/thing") {
 		t.Errorf("the error is %s", got)
 	}
 }
@@ -130,7 +134,7 @@ func TestOneMistakeIsOneProblem(t *testing.T) {
 		for _, part := range c.parts {
 			part(app)
 		}
-		got := app.Run(within(t)).Error()
+		got := run(t, app).Error()
 		if !strings.Contains(got, c.want) || strings.Contains(got, "\n") {
 			t.Errorf("want one problem, with %q:\n%s", c.want, got)
 		}
