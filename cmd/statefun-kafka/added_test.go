@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -20,6 +19,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // kept is a file in memory.
@@ -60,8 +61,7 @@ func TestAnApplicationWhosePartitionsWereAddedByHandIsRepaired(t *testing.T) {
 		"only the mailbox":       {[]string{"app-mailbox"}, 2},
 		"only the changelog":     {[]string{"app-changelog"}, 4},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, name, func(t *testing.T) {
 			f := newFlock(t)
 			visit := func() {
 				f.together(func() {
@@ -87,7 +87,7 @@ func TestAnApplicationWhosePartitionsWereAddedByHandIsRepaired(t *testing.T) {
 			}
 			var report *rescale.Report
 			var err error
-			f.until("the group has let go of the workers that refused", func() bool {
+			wait.Until(t, "the group has let go of the workers that refused", func() bool {
 				report, err = rescale.Run(t.Context(), f.config(c.to))
 				return err == nil || !strings.Contains(err.Error(), "its group has the members")
 			})
@@ -108,8 +108,7 @@ func TestAnApplicationWhosePartitionsWereAddedByHandIsRepaired(t *testing.T) {
 func TestAnInterruptedRepairOfAddedPartitionsLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, topics := range [][]string{{"app-mailbox", "app-changelog"}, {"app-mailbox"}} {
-		t.Run(strings.Join(topics, " and "), func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, strings.Join(topics, " and "), func(t *testing.T) {
 			f := newFlock(t)
 			ids := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 			visit := func(command string) { f.sendAll(ids, command) }
@@ -157,6 +156,10 @@ func TestAnInterruptedRepairOfAddedPartitionsLosesNothing(t *testing.T) {
 
 // A worker of an earlier version has run on such topics: a function has begun again. Neither of its states is lost.
 func TestStatesThatBeganAgainAreKeptInAFile(t *testing.T) {
+	virtual.Serial(t, testStatesThatBeganAgainAreKeptInAFile)
+}
+
+func testStatesThatBeganAgainAreKeptInAFile(t *testing.T) {
 	f := newFlock(t)
 	id := ""
 	for _, id = range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
@@ -173,7 +176,7 @@ func TestStatesThatBeganAgainAreKeptInAFile(t *testing.T) {
 	f.addPartitions("app-changelog", 4)
 	address := protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "f"}, ID: id}
 	again := state.AppendValue(nil, state.Value{Type: "io.statefun.types/int", Bytes: []byte{13, 1, 0, 0, 0}})
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +198,7 @@ func TestStatesThatBeganAgainAreKeptInAFile(t *testing.T) {
 		}
 	}
 	for command, file := range map[string]string{"import": writeStates(t, 1, "ada"), "export": filepath.Join(t.TempDir(), "states.jsonl")} {
-		_, said := run(t, exitFailure, []string{"state", command, "--module", writeModule(t, fmt.Sprintf(f.text, 4), f.addr), file})
+		_, said := run(t, exitFailure, []string{"state", command, "--module", f.module(4), file})
 		has(t, said, "app-changelog was given partitions by hand", "--partitions 4")
 	}
 	path, _ := f.backup(4)
@@ -239,7 +242,7 @@ func (f *flock) marks(letters protocol.Address) map[string]byte {
 func (f *flock) checkRestoredTwice(path, id string) {
 	f.t.Helper()
 	f.t.Chdir(f.t.TempDir())
-	command := []string{"restore", "--module", writeModule(f.t, fmt.Sprintf(f.text, 4), f.addr), "--application-id", "copy", path}
+	command := []string{"restore", "--module", f.module(4), "--application-id", "copy", path}
 	for _, dry := range []bool{true, false} {
 		args := command
 		if dry {

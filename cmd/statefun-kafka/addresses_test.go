@@ -11,10 +11,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestEveryIDCanBeListedAndAskedFor(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testEveryIDCanBeListedAndAskedFor)
+}
+
+func testEveryIDCanBeListedAndAskedFor(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for _, id := range strange {
 		app.SetState(cart(id), "name", values.String, encoded(t, values.String, "I am "+id))
@@ -36,7 +40,10 @@ func TestEveryIDCanBeListedAndAskedFor(t *testing.T) {
 }
 
 func TestALongListIsReadPageByPage(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testALongListIsReadPageByPage)
+}
+
+func testALongListIsReadPageByPage(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for i := range 2500 {
 		app.sendText(fmt.Sprintf("user-%d", i), "hello")
@@ -63,7 +70,10 @@ func TestALongListIsReadPageByPage(t *testing.T) {
 }
 
 func TestAListNamesTheWorkersThatAreMissing(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAListNamesTheWorkersThatAreMissing)
+}
+
+func testAListNamesTheWorkersThatAreMissing(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.sendText("ada", "hello")
 	app.Join("worker-1", 4, 5) // and does not tell where it can be asked
@@ -94,7 +104,10 @@ func TestABacklogThatCannotBeSeenIsNotCalledEmpty(t *testing.T) {
 }
 
 func TestAddressShowsWhyItFailsAndWhatWaits(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAddressShowsWhyItFailsAndWhatWaits)
+}
+
+func testAddressShowsWhyItFailsAndWhatWaits(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.sendText("ada", "one\ntwo")
 	app.Fail(cart("ada"), "status 500: no such user")
@@ -114,7 +127,10 @@ func TestAddressShowsWhyItFailsAndWhatWaits(t *testing.T) {
 }
 
 func TestListsOfAnApplication(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testListsOfAnApplication)
+}
+
+func testListsOfAnApplication(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.sendText("ada", "hello")
 	for command, wants := range map[string][]string{
@@ -130,7 +146,10 @@ func TestListsOfAnApplication(t *testing.T) {
 }
 
 func TestAShellIsToldFunctionsAddressesAndStates(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAShellIsToldFunctionsAddressesAndStates)
+}
+
+func testAShellIsToldFunctionsAddressesAndStates(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.SetState(cart("ada"), "total", values.Int, nil)
 	app.SetState(cart("a/b c"), "total", values.Int, nil)
@@ -154,7 +173,10 @@ func TestAShellIsToldFunctionsAddressesAndStates(t *testing.T) {
 
 // A shell waits for two seconds. A worker with very many addresses finds some of them by then.
 func TestAShellIsToldTheAddressesThatWereFoundInTime(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAShellIsToldTheAddressesThatWereFoundInTime)
+}
+
+func testAShellIsToldTheAddressesThatWereFoundInTime(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for i := range 100 {
 		app.SetState(cart(fmt.Sprint("user-", i)), "total", values.Int, nil)

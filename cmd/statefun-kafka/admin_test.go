@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"log/slog"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -46,13 +45,12 @@ func serveWorker(t *testing.T, w control.Worker, a access.Config) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := adminapi.New(adminapi.Config{Worker: w, Access: guard, Logger: logger, Masked: []string{"secret*"}, Descriptors: []string{describedTypes(t)}})
+	api, err := adminapi.New(adminapi.Config{Worker: w, Access: guard, Logger: logger, Dial: networkOf(t).dial,
+		Masked: []string{"secret*"}, Descriptors: []string{describedTypes(t)}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(api)
-	t.Cleanup(server.Close)
-	return server.URL
+	return serve(t, api).URL
 }
 
 // describedTypes is a descriptor set with the message google.protobuf.SourceContext.

@@ -39,11 +39,11 @@ func (f *adminFlags) addWithoutOutput(flags *pflag.FlagSet) {
 }
 
 // base is the URL that the API is at. Without --admin it is on this machine, where a worker with the same environment listens, or a "dev".
-func (f *adminFlags) base(lookupEnv func(string) (string, bool)) (string, error) {
+func (f *adminFlags) base(p *program) (string, error) {
 	text := f.url
 	if text == "" {
-		addr, hasAddr := lookupEnv(variable("admin-addr"))
-		cert, hasCert := lookupEnv(variable("admin-tls-cert"))
+		addr, hasAddr := p.lookupEnv(variable("admin-addr"))
+		cert, hasCert := p.lookupEnv(variable("admin-tls-cert"))
 		encrypted := hasCert && cert != ""
 		switch {
 		case hasAddr && addr != "":
@@ -52,7 +52,7 @@ func (f *adminFlags) base(lookupEnv func(string) (string, bool)) (string, error)
 			text = defaultAdmin
 		default:
 			var err error
-			if text, err = localAdmin(defaultAdmin, lookupEnv); err != nil {
+			if text, err = localAdmin(p); err != nil {
 				return "", err
 			}
 		}

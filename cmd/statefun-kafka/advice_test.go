@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // runAdvised runs the command of this program that a text advises, as it stands there.
@@ -19,7 +21,10 @@ func runAdvised(t *testing.T, text, pattern string) (out string) {
 }
 
 func TestAdvisedCommandsWorkAsTheyArePrinted(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAdvisedCommandsWorkAsTheyArePrinted)
+}
+
+func testAdvisedCommandsWorkAsTheyArePrinted(t *testing.T) {
 	addr := startBroker(t)
 	path := writeModule(t, greeter, "nowhere:1")
 	flags := []string{"--module", path, "--brokers", addr}

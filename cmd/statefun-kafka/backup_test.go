@@ -20,6 +20,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // loseCluster gives the application a new and empty cluster. What was heard on the old one is kept.
@@ -27,7 +29,7 @@ func (f *flock) loseCluster() {
 	f.t.Helper()
 	f.earlier, f.disks = f.heard(), f.t.TempDir()
 	f.addr = startBroker(f.t, broker.Topic{Name: "in", Partitions: 6}, broker.Topic{Name: "out", Partitions: 3})
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -39,7 +41,7 @@ func (f *flock) loseCluster() {
 func (f *flock) backup(n int) (path, said string) {
 	f.t.Helper()
 	path = filepath.Join(f.t.TempDir(), "app.backup.gz")
-	said, _ = run(f.t, exitOK, []string{"backup", "--module", writeModule(f.t, fmt.Sprintf(f.text, n), f.addr), path})
+	said, _ = run(f.t, exitOK, []string{"backup", "--module", f.module(n), path})
 	return path, said
 }
 
@@ -72,14 +74,17 @@ func (f *flock) restoreThroughCrashes(path string, n int) *rescale.Report {
 			f.t.Fatalf("at point %d, %s: %v", point, at, err)
 		}
 		if at == "write/1" || at == "done" {
-			_, said := run(f.t, exitFailure, []string{"topics", "--module", writeModule(f.t, fmt.Sprintf(f.text, n), f.addr)})
+			_, said := run(f.t, exitFailure, []string{"topics", "--module", f.module(n)})
 			has(f.t, said, "topic app-rescale-journal: rescale is incomplete", "an interrupted restore is finished by running it again")
 		}
 	}
 }
 
 func TestAnApplicationGoesOnFromItsBackupOnAnotherCluster(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnApplicationGoesOnFromItsBackupOnAnotherCluster)
+}
+
+func testAnApplicationGoesOnFromItsBackupOnAnotherCluster(t *testing.T) {
 	f := newFlock(t)
 	f.blocked.Store(true)
 	ids := make([]string, 30)
@@ -141,7 +146,10 @@ func (f *flock) checkGone(timer *kgo.Record) {
 
 // TestACopyReadsOnFromThePositions restores a backup beside the application, under another id: the ingress topic is the same one.
 func TestACopyReadsOnFromThePositions(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testACopyReadsOnFromThePositions)
+}
+
+func testACopyReadsOnFromThePositions(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.together(func() {
@@ -151,7 +159,7 @@ func TestACopyReadsOnFromThePositions(t *testing.T) {
 	})
 	f.await(func(string) bool { return true })
 	path, _ := f.backup(4) // while it runs
-	module := writeModule(t, fmt.Sprintf(f.text, 4), f.addr)
+	module := f.module(4)
 	_, said := run(t, exitFailure, []string{"restore", "--module", module, path})
 	has(t, said, "application app runs on this cluster", "--application-id")
 	stop()
@@ -160,7 +168,7 @@ func TestACopyReadsOnFromThePositions(t *testing.T) {
 
 	f.text = strings.NewReplacer("id: app", "id: other", "consumerGroupId: app", "consumerGroupId: other").Replace(f.text)
 	f.disks = t.TempDir()
-	other := writeModule(t, fmt.Sprintf(f.text, 3), f.addr)
+	other := f.module(3)
 	out, _ := run(t, exitOK, []string{"restore", "--module", other, "--dry-run", path})
 	has(t, out, "application other: dry run, 4 partitions to 3", "topic in resumes at its offsets in the backup")
 	out, _ = run(t, exitOK, []string{"restore", "--module", other, path})
@@ -179,7 +187,10 @@ func TestACopyReadsOnFromThePositions(t *testing.T) {
 // TestTheTopicsOfAnApplicationAreLost restores them on the same cluster, where the group has read on since the backup: what came after it is
 // processed again.
 func TestTheTopicsOfAnApplicationAreLost(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTheTopicsOfAnApplicationAreLost)
+}
+
+func testTheTopicsOfAnApplicationAreLost(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("id-1", "note")
@@ -192,9 +203,9 @@ func TestTheTopicsOfAnApplicationAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.disks = t.TempDir()
-	run(t, exitOK, []string{"restore", "--module", writeModule(t, fmt.Sprintf(f.text, 4), f.addr), path})
+	run(t, exitOK, []string{"restore", "--module", f.module(4), path})
 	stop = f.start(4)
-	f.until("the second note is processed again", func() bool { return len(f.heard()["f/id-1"]) == 3 })
+	wait.Until(t, "the second note is processed again", func() bool { return len(f.heard()["f/id-1"]) == 3 })
 	stop()
 	if got := fmt.Sprint(f.heard()["f/id-1"]); got != "[1 1 note 2 2 note 2 2 note]" {
 		t.Error(got)
@@ -202,7 +213,10 @@ func TestTheTopicsOfAnApplicationAreLost(t *testing.T) {
 }
 
 func TestADamagedBackupIsRefusedBeforeAnythingIsWritten(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADamagedBackupIsRefusedBeforeAnythingIsWritten)
+}
+
+func testADamagedBackupIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
 	path, _ := f.backup(4)
@@ -211,7 +225,7 @@ func TestADamagedBackupIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.loseCluster()
-	module := writeModule(t, fmt.Sprintf(f.text, 4), f.addr)
+	module := f.module(4)
 	if err := os.WriteFile(path, whole[:len(whole)-20], 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +246,10 @@ func TestADamagedBackupIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 
 // TestAnotherBackupDoesNotCompleteARestore interrupts a restore that lacks only its end, and goes on with another file.
 func TestAnotherBackupDoesNotCompleteARestore(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnotherBackupDoesNotCompleteARestore)
+}
+
+func testAnotherBackupDoesNotCompleteARestore(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("id-1", "note")
@@ -257,7 +274,7 @@ func TestAnotherBackupDoesNotCompleteARestore(t *testing.T) {
 	if _, err := rescale.Restore(t.Context(), c, file, false); !errors.Is(err, crash) {
 		t.Fatal(err)
 	}
-	module := writeModule(t, fmt.Sprintf(f.text, 4), f.addr)
+	module := f.module(4)
 	_, said := run(t, exitFailure, []string{"restore", "--module", module, second})
 	has(t, said, "another backup is restored already", "delete the topics app-changelog and app-mailbox")
 	f.start(4)() // from the first one
@@ -265,7 +282,10 @@ func TestAnotherBackupDoesNotCompleteARestore(t *testing.T) {
 
 // TestAnInterruptedRestoreIsUndone deletes what a restore has written, by the command that undoes a rescale.
 func TestAnInterruptedRestoreIsUndone(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnInterruptedRestoreIsUndone)
+}
+
+func testAnInterruptedRestoreIsUndone(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("id-1", "note")
@@ -305,11 +325,14 @@ func TestAnInterruptedRestoreIsUndone(t *testing.T) {
 
 // TestPausedFunctionsStayPaused carries a pause of a function, which each partition has a row of, through a rescale and a backup.
 func TestPausedFunctionsStayPaused(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testPausedFunctionsStayPaused)
+}
+
+func testPausedFunctionsStayPaused(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
 	fn := protocol.TypeName{Namespace: "t", Name: "f"}
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,7 +345,7 @@ func TestPausedFunctionsStayPaused(t *testing.T) {
 	f.command(exitOK, "--partitions", "6")
 	path, _ := f.backup(6)
 	f.loseCluster()
-	run(t, exitOK, []string{"restore", "--module", writeModule(t, fmt.Sprintf(f.text, 3), f.addr), path})
+	run(t, exitOK, []string{"restore", "--module", f.module(3), path})
 	paused := map[int32]bool{}
 	for _, r := range committed(t, f.addr, "app-changelog") {
 		if a, name, err := state.ParseValueKey(r.Key); err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // hasRun is a cluster on which the application greeter has run and stopped.
@@ -28,7 +29,10 @@ func hasRun(t *testing.T) (addr string) {
 }
 
 func TestAnApplicationWithoutAModuleIsLookedAtByItsIDAlone(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnApplicationWithoutAModuleIsLookedAtByItsIDAlone)
+}
+
+func testAnApplicationWithoutAModuleIsLookedAtByItsIDAlone(t *testing.T) {
 	addr := hasRun(t)
 	alone := []string{"--application-id", "greeter", "--brokers", addr}
 
@@ -54,7 +58,10 @@ func TestAnApplicationWithoutAModuleIsLookedAtByItsIDAlone(t *testing.T) {
 }
 
 func TestAnApplicationThatIsNotThereIsSaidWithAWayOut(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnApplicationThatIsNotThereIsSaidWithAWayOut)
+}
+
+func testAnApplicationThatIsNotThereIsSaidWithAWayOut(t *testing.T) {
 	addr := startBroker(t)
 	alone := []string{"--application-id", "shop", "--brokers", addr}
 	none, stderr := run(t, exitFailure, append([]string{"topics"}, alone...))
@@ -106,6 +113,7 @@ func TestWhatRunsNeedsAModule(t *testing.T) {
 
 func TestClientSettingsWithoutAModuleComeFromAFile(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	file := filepath.Join(t.TempDir(), "client.properties")
 	write := func(text string) {

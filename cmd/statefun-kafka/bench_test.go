@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,15 +12,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // topicsOf are the topics of a cluster, with the number of their records.
 func topicsOf(t *testing.T, addr string) map[string]int64 {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr)}, networkOf(t).clientOptions...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,6 +39,7 @@ func topicsOf(t *testing.T, addr string) map[string]int64 {
 
 func TestBenchMeasuresTheFunctionsAndLeavesNothing(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2}, broker.Topic{Name: "greetings", Partitions: 1})
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), addr)
 	run(t, exitOK, []string{"send", "-m", path, "-b", addr, "ada=hello", "bob=hi"})
@@ -70,12 +73,13 @@ func TestBenchMeasuresTheFunctionsAndLeavesNothing(t *testing.T) {
 
 func TestBenchCleansUpAfterItself(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "greeter-bench-1a2b3c-input", Partitions: 1},
 		broker.Topic{Name: "greeter-bench-results", Partitions: 1}, broker.Topic{Name: "greeter-bench-eu-changelog", Partitions: 1})
 	server, called := serveHanging(t)
 	path := writeModule(t, greeterAt(server.URL), addr)
 	c := start(t, []string{"bench", "-m", path, "-b", addr, "--records", "10", "ada=hello"})
-	<-called
+	wait.Receive(t, "a call of the function", called)
 	c.stop()
 	if code := c.wait(t); code == exitOK {
 		t.Errorf("an interrupted benchmark ended with 0:\n%s%s", c.out, c.err)
@@ -93,17 +97,17 @@ func TestBenchCleansUpAfterItself(t *testing.T) {
 // The latency is measured for a moment when somebody ends the benchmark.
 func TestAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	greeter := serveGreeter(t)
 	var calls atomic.Int64
 	measuring := make(chan struct{})
-	counting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	counting := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		greeter.Config.Handler.ServeHTTP(w, r)
 		if calls.Add(1) == 600 { // 100 of the backlog, then 100 each second; the first 300 are left out
 			close(measuring)
 		}
 	}))
-	defer counting.Close()
 	path := writeModule(t, greeterAt(counting.URL), addr)
 	c := start(t, []string{"bench", "-m", path, "-b", addr, "--records", "100", "--rate", "100", "--for", "10m", "-o", "json", "ada=hello"})
 	select {
@@ -131,8 +135,21 @@ func TestAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 	has(t, out.String(), "throughput", "missing     the latency was not measured")
 }
 
+// Nothing is said of a topic from which nothing came.
+func TestSilenceIsNoSampleOfATopic(t *testing.T) {
+	t.Parallel()
+	useSockets(t)
+	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
+	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "ada=hello"})
+	p := proxy.Start(t, addr)
+	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
+	_, said := run(t, exitFailure, []string{"bench", "-m", writeModule(t, greeter, p.Addr()), "-b", p.Addr(), "--sample", "10"})
+	has(t, said, "no record of topic names has come for 10s")
+}
+
 func TestBenchSaysWhatItNeeds(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeter, addr)
 	_, said := run(t, exitUsage, []string{"bench", "-m", path, "-b", addr})

@@ -29,7 +29,7 @@ func (b *brokerFlags) add(flags *pflag.FlagSet) {
 func (b *brokerFlags) config(p *program, addr string) broker.Config {
 	return broker.Config{
 		Addr: addr, Advertise: b.advertise, DataDir: b.dataDir, KafkaVersion: b.kafkaVersion, Topics: b.topics.list,
-		DefaultPartitions: topicPartitions, Logger: p.log,
+		DefaultPartitions: topicPartitions, Logger: p.log, Listen: p.network.listen,
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // ordered is a call of a cart, so many minutes ago, that raises its total by one.
@@ -55,7 +55,10 @@ func hasInOrder(t *testing.T, text string, parts ...string) {
 }
 
 func TestCallsAreListedWithTheirGaps(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testCallsAreListedWithTheirGaps)
+}
+
+func testCallsAreListedWithTheirGaps(t *testing.T) {
 	app := recordedShop(t)
 	out, _ := app.run(exitOK, "calls", "shop/cart/a/da", "--from", "48m")
 	app.run(exitOK, "calls", "--from", "1d")
@@ -77,7 +80,10 @@ func TestCallsAreListedWithTheirGaps(t *testing.T) {
 }
 
 func TestCallsAreSavedAndNoCallLeavesTheFileAlone(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testCallsAreSavedAndNoCallLeavesTheFileAlone)
+}
+
+func testCallsAreSavedAndNoCallLeavesTheFileAlone(t *testing.T) {
 	app, file := recordedShop(t), filepath.Join(t.TempDir(), "cart.jsonl")
 	out, _ := app.run(exitOK, "calls", "shop/cart/a/da", "--limit", "2", "--save", file)
 	hasInOrder(t, out, "saved 2 calls", "did not record", "There are older calls")
@@ -88,7 +94,10 @@ func TestCallsAreSavedAndNoCallLeavesTheFileAlone(t *testing.T) {
 }
 
 func TestAnEarlierStateIsShownAndBroughtBack(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnEarlierStateIsShownAndBroughtBack)
+}
+
+func testAnEarlierStateIsShownAndBroughtBack(t *testing.T) {
 	app := recordedShop(t)
 	out, _ := app.run(exitOK, "state", "get", "shop/cart/a/da", "--at", "42m")
 	hasInOrder(t, out, "AS OF", "total", "after ", "12")
@@ -112,7 +121,10 @@ func TestAnEarlierStateIsShownAndBroughtBack(t *testing.T) {
 }
 
 func TestADryRunOfARevertNamesValuesThatAreTooLargeToShow(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADryRunOfARevertNamesValuesThatAreTooLargeToShow)
+}
+
+func testADryRunOfARevertNamesValuesThatAreTooLargeToShow(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for i, letter := range []string{"a", "b"} {
 		app.Called(echoCall("ada", strings.Repeat(letter, 4<<20+1), "", time.Duration(2-i)*time.Hour))
@@ -123,7 +135,10 @@ func TestADryRunOfARevertNamesValuesThatAreTooLargeToShow(t *testing.T) {
 
 // The server makes paths and a parameter unknown, as they are to an older version.
 func TestAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAWorkerThatIsTooOldToLookBackIsNamed)
+}
+
+func testAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
 	logger := slog.New(slog.DiscardHandler)
 	guard, err := access.New(access.Config{}, logger)
 	if err != nil {
@@ -133,11 +148,10 @@ func TestAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	older := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = strings.NewReplacer("/revert", "/unknown", "/calls", "/unknown", "/-/state", "/-/inputs").Replace(r.URL.Path)
 		api.ServeHTTP(w, r)
 	}))
-	t.Cleanup(older.Close)
 	for _, args := range [][]string{{"calls"}, {"state", "get", "shop/cart/a", "--at", "1m"}, {"state", "revert", "shop/cart/a", "--to", "1m", "--yes"}} {
 		_, said := run(t, exitNotFound, append(args, "--admin", older.URL))
 		hasInOrder(t, said, "older version", "nothing was changed")

@@ -10,10 +10,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestWithoutATerminalAChangeNeedsYes(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testWithoutATerminalAChangeNeedsYes)
+}
+
+func testWithoutATerminalAChangeNeedsYes(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.sendText("ada", "hello")
 	app.SetState(cart("ada"), "total", values.Int, encoded(t, values.Int, "12"))
@@ -38,7 +42,10 @@ func TestWithoutATerminalAChangeNeedsYes(t *testing.T) {
 }
 
 func TestAStateIsWrittenAsItIsRead(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAStateIsWrittenAsItIsRead)
+}
+
+func testAStateIsWrittenAsItIsRead(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.SetState(cart("ada"), "old", values.Int, encoded(t, values.Int, "12"))
 	file := filepath.Join(t.TempDir(), "value")
@@ -80,7 +87,10 @@ func TestAStateIsWrittenAsItIsRead(t *testing.T) {
 }
 
 func TestManyAddressesAreChangedAndFailuresNamed(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testManyAddressesAreChangedAndFailuresNamed)
+}
+
+func testManyAddressesAreChangedAndFailuresNamed(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for i := range 300 {
 		id := fmt.Sprintf("user-%d", i)
@@ -115,7 +125,10 @@ func TestManyAddressesAreChangedAndFailuresNamed(t *testing.T) {
 }
 
 func TestADelayedMessageIsCancelled(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADelayedMessageIsCancelled)
+}
+
+func testADelayedMessageIsCancelled(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.Delay(cart("ada"), "re/minder 7", time.Now().Add(90*time.Minute))
 	out, _ := app.run(exitOK, "timers", "shop/cart/ada")
@@ -127,7 +140,10 @@ func TestADelayedMessageIsCancelled(t *testing.T) {
 }
 
 func TestAWholeFunctionIsPausedAndRetried(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAWholeFunctionIsPausedAndRetried)
+}
+
+func testAWholeFunctionIsPausedAndRetried(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.sendText("ada", "hello")
 	out, _ := app.run(exitOK, "pause", "--function", "shop/cart", "--dry-run")

@@ -116,6 +116,7 @@ func (t target) propertiesPlace() string {
 func (t target) settings(p *program) (reads, writes kafka.Settings, err error) {
 	if t.module == nil {
 		reads, err = kafka.NewSettings(t.brokers, t.properties)
+		reads = reads.With(p.network.clientOptions...)
 		return reads, reads, err
 	}
 	reads, writes, err = kafka.ForModule(t.module, t.brokers)
@@ -125,5 +126,5 @@ func (t target) settings(p *program) (reads, writes kafka.Settings, err error) {
 	for _, w := range reads.Warnings() {
 		p.log.Debug("kafka client", "warning", w)
 	}
-	return reads, writes, nil
+	return reads.With(p.network.clientOptions...), writes.With(p.network.clientOptions...), nil
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +15,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // greeter is a module with an ingress of wrapped strings; BROKER stands for its address.
@@ -67,7 +71,7 @@ func (o *output) String() string {
 // await waits for a match and returns its first group, or the match.
 func (o *output) await(t *testing.T, pattern string) string {
 	t.Helper()
-	limit := time.After(20 * time.Second)
+	limit := time.After(wait.Patience)
 	re := regexp.MustCompile(pattern)
 	for {
 		if m := re.FindStringSubmatch(o.String()); m != nil {
@@ -92,28 +96,6 @@ type setting func(*program)
 
 func withInput(s string) setting { return func(p *program) { p.in = strings.NewReader(s) } }
 
-// startTail runs a tail whose --timeout is over when the test says so. That returns what it has written to stderr, and wants an exit code.
-func startTail(t *testing.T, args ...string) (c *command, timeIsOver func(want int) string) {
-	t.Helper()
-	over, end := context.WithCancel(context.Background())
-	t.Cleanup(end)
-	c = start(t, append([]string{"tail"}, args...), func(p *program) {
-		p.timeLimit = func(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
-			ctx, cancel := context.WithCancel(ctx)
-			context.AfterFunc(over, cancel)
-			return ctx, cancel
-		}
-	})
-	return c, func(want int) string {
-		t.Helper()
-		end()
-		if code := c.wait(t); code != want {
-			t.Fatalf("tail ended with %d, want %d:\n%s%s", code, want, c.out, c.err)
-		}
-		return c.err.String()
-	}
-}
-
 func withEnv(pairs ...string) setting {
 	return func(p *program) {
 		p.lookupEnv = func(name string) (string, bool) {
@@ -127,18 +109,26 @@ func withEnv(pairs ...string) setting {
 	}
 }
 
+// newProgram is the outside world of a command: no input, no environment, no output, and the network of the test.
+func newProgram(t *testing.T, settings ...setting) *program {
+	p := &program{in: strings.NewReader(""), out: io.Discard, err: io.Discard, log: slog.New(slog.DiscardHandler), network: networkOf(t)}
+	withEnv()(p)
+	for _, s := range settings {
+		s(p)
+	}
+	return p
+}
+
 func start(t *testing.T, args []string, settings ...setting) *command {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &command{out: newOutput(), err: newOutput(), stop: cancel, code: make(chan int, 1)}
-	p := program{in: strings.NewReader(""), out: c.out, err: c.err, lookupEnv: func(string) (string, bool) { return "", false }}
-	for _, s := range settings {
-		s(&p)
-	}
+	p := newProgram(t, settings...)
+	p.out, p.err = c.out, c.err
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		c.code <- execute(ctx, p, args)
+		c.code <- execute(ctx, *p, args)
 	}()
 	t.Cleanup(func() {
 		cancel()
@@ -147,14 +137,14 @@ func start(t *testing.T, args []string, settings ...setting) *command {
 	return c
 }
 
-// wait returns the exit code. A command that is slow tells of its progress: one that says nothing for 30 s hangs.
+// wait returns the exit code. A command that is slow tells of its progress: one that says nothing for a minute hangs.
 func (c *command) wait(t *testing.T) int {
 	t.Helper()
 	for said := ""; ; {
 		select {
 		case code := <-c.code:
 			return code
-		case <-time.After(30 * time.Second):
+		case <-time.After(wait.Patience):
 			now := c.out.String() + c.err.String()
 			if now == said {
 				t.Fatalf("the command did not end:\n%s", now)
@@ -176,7 +166,7 @@ func run(t *testing.T, want int, args []string, settings ...setting) (out, err s
 
 func startBroker(t *testing.T, topics ...broker.Topic) string {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: topics})
+	b, err := broker.Start(broker.Config{Topics: topics, Listen: networkOf(t).listen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,6 +182,13 @@ func writeModule(t *testing.T, text, brokerAddr string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// skipTo2027 moves the virtual clock, which begins in 2000, behind the dates in test data. Call it before anything runs that has a ticker.
+func skipTo2027() {
+	if now := time.Now(); now.Year() == 2000 {
+		time.Sleep(time.Until(now.AddDate(27, 0, 0)))
+	}
 }
 
 // has fails the test for each text that is not in s.
@@ -267,7 +264,10 @@ func TestHelpOfEveryCommandHasExamples(t *testing.T) {
 }
 
 func TestEnvironmentStandsForFlagsAndFlagsBeatIt(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testEnvironmentStandsForFlagsAndFlagsBeatIt)
+}
+
+func testEnvironmentStandsForFlagsAndFlagsBeatIt(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "other", Partitions: 1})
 	env := withEnv("STATEFUN_BROKERS", "127.0.0.1:1,"+addr, "STATEFUN_TOPIC", "names", "STATEFUN_TYPE", values.Int)
 	out, _ := run(t, exitOK, []string{"send", "ada=7"}, env)
@@ -295,7 +295,10 @@ func TestVersionNamesTheProgramAndThePlatform(t *testing.T) {
 }
 
 func TestLogIsJSONUnlessOnATerminal(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testLogIsJSONUnlessOnATerminal)
+}
+
+func testLogIsJSONUnlessOnATerminal(t *testing.T) {
 	for format, want := range map[string]string{"auto": `"broker":"127.0.0.1:`, "json": `"broker":"127.0.0.1:`, "text": "broker=127.0.0.1:"} {
 		c := start(t, []string{"broker", "--addr", "127.0.0.1:0", "--log-format", format})
 		c.err.await(t, regexp.QuoteMeta(want))
@@ -349,7 +352,10 @@ func TestModuleMayTakeItsAddressFromTheEnvironment(t *testing.T) {
 }
 
 func TestTopicsAreShownThenCreated(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTopicsAreShownThenCreated)
+}
+
+func testTopicsAreShownThenCreated(t *testing.T) {
 	addr := startBroker(t)
 	path := writeModule(t, greeter, addr)
 	out, stderr := run(t, exitFailure, []string{"topics", "-m", path})
@@ -366,7 +372,10 @@ func TestTopicsAreShownThenCreated(t *testing.T) {
 }
 
 func TestTopicsSaysWhatIsWrongBesideTheTable(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTopicsSaysWhatIsWrongBesideTheTable)
+}
+
+func testTopicsSaysWhatIsWrongBesideTheTable(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2}, broker.Topic{Name: "greeter-changelog", Partitions: 2})
 	out, stderr := run(t, exitFailure, []string{"topics", "-m", writeModule(t, greeter, addr), "--create"})
 	has(t, out, "greeter-changelog", "exists", "missing")

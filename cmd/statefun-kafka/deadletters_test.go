@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // giveUp adds a dead letter of an hour ago for each id.
@@ -22,7 +23,10 @@ func (a *live) giveUp(function string, ids ...string) {
 }
 
 func TestDeadLettersAreListedAndReplayedOnce(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDeadLettersAreListedAndReplayedOnce)
+}
+
+func testDeadLettersAreListedAndReplayedOnce(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.giveUp("shop/cart", "ada", "Bob 7", "carl")
 	out, _ := app.run(exitOK, "dead-letters", "--from", "2h")

@@ -63,8 +63,8 @@ func noteDevelopment(p *program, application, admin string) (forget func()) {
 }
 
 // developments are the notes of those that run.
-func developments(lookupEnv func(string) (string, bool)) (running []developmentNote) {
-	folder := notesFolder(lookupEnv)
+func developments(p *program) (running []developmentNote) {
+	folder := notesFolder(p.lookupEnv)
 	if folder == "" {
 		return nil
 	}
@@ -77,7 +77,7 @@ func developments(lookupEnv func(string) (string, bool)) (running []developmentN
 		}
 		u, err := url.Parse(string(text))
 		if err == nil {
-			err = connect(u.Host, developmentTimeout)
+			err = p.network.connect(u.Host, developmentTimeout)
 		}
 		if err != nil && !os.IsTimeout(err) {
 			_ = os.Remove(file) // it was killed
@@ -90,8 +90,13 @@ func developments(lookupEnv func(string) (string, bool)) (running []developmentN
 }
 
 // connect tries whether a process on this machine takes connections at an address.
-func connect(address string, limit time.Duration) error {
-	conn, err := net.DialTimeout("tcp", address, limit)
+func (n network) connect(address string, limit time.Duration) error {
+	if n.dial == nil {
+		n.dial = new(net.Dialer).DialContext
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	conn, err := n.dial(ctx, "tcp", address)
 	if err == nil {
 		conn.Close()
 	}
@@ -99,17 +104,17 @@ func connect(address string, limit time.Duration) error {
 }
 
 // localAdmin is the admin address of the worker on this machine: the usual one, or if nothing listens there that of the "dev" that runs.
-func localAdmin(usual string, lookupEnv func(string) (string, bool)) (string, error) {
-	if connect(usual, probeTimeout) == nil {
-		return usual, nil
+func localAdmin(p *program) (string, error) {
+	if p.network.connect(defaultAdmin, probeTimeout) == nil {
+		return defaultAdmin, nil
 	}
 	var running []string
-	for _, note := range developments(lookupEnv) {
+	for _, note := range developments(p) {
 		running = append(running, note.admin)
 	}
 	switch len(running) {
 	case 0:
-		return usual, nil
+		return defaultAdmin, nil
 	case 1:
 		return running[0], nil
 	default:
@@ -200,11 +205,11 @@ func (p *program) useDevelopment(running control.Application) {
 func runningDevelopments(ctx context.Context, p *program, id string) (found []control.Application, err error) {
 	var places []string
 	chosen, _ := p.lookupEnv(variable("admin"))
-	if base, err := (&adminFlags{url: chosen}).base(p.lookupEnv); err == nil {
+	if base, err := (&adminFlags{url: chosen}).base(p); err == nil {
 		places = append(places, base)
 	}
 	noted := map[string]bool{}
-	for _, note := range developments(p.lookupEnv) {
+	for _, note := range developments(p) {
 		if id != "" && note.application != "" && note.application != id {
 			continue
 		}
@@ -234,7 +239,7 @@ func askDevelopment(ctx context.Context, p *program, base string, noted bool) (c
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	running, err := client.New(client.Config{URL: base}).Application(ctx)
+	running, err := client.New(client.Config{URL: base, Dial: p.network.dial}).Application(ctx)
 	switch {
 	case err == nil:
 		return *running, nil

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,47 +15,55 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
-// A dev without a note has 300 ms to answer, so these tests run alone.
-
 func TestSendFindsTheRunningDevWhereTheEnvironmentSaysThatItIs(t *testing.T) {
+	virtual.Test(t, testSendFindsTheRunningDevWhereTheEnvironmentSaysThatItIs)
+}
+
+func testSendFindsTheRunningDevWhereTheEnvironmentSaysThatItIs(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
-	dev := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	dev := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(control.Application{ID: "greeter", DevelopmentBroker: addr}) // the command fails without it
 	}))
-	defer dev.Close()
 	path := writeModule(t, greeter, "127.0.0.1:1")
 	out, _ := run(t, exitOK, []string{"send", "-m", path, "ada=hello"}, withEnv("STATEFUN_ADMIN", dev.URL))
 	has(t, out, "sent 1 record to topic names", addr)
 }
 
 func TestCommandsFindADevOnAnotherPort(t *testing.T) {
+	virtual.Test(t, testCommandsFindADevOnAnotherPort)
+}
+
+func testCommandsFindADevOnAnotherPort(t *testing.T) {
 	home := withEnv("XDG_CACHE_HOME", t.TempDir())
-	var p program
-	home(&p)
+	p := newProgram(t, home)
 	path := writeModule(t, greeter, "127.0.0.1:1")
 	c := start(t, devArgs(t, path), home)
 	console := c.out.await(t, `browser: (http://\S+)\n`)
 	awaitReady(t, c, strings.TrimPrefix(console, "http://"))
-	const nobody = "127.0.0.1:1"
-	if found, err := localAdmin(nobody, p.lookupEnv); err != nil || found != console {
+	if found, err := localAdmin(p); err != nil || found != console {
 		t.Errorf("found %q, %v, and it is at %s", found, err, console)
 	}
 	out, _ := run(t, exitOK, []string{"send", "-m", path, "ada=hello"}, home)
 	has(t, out, "sent 1 record to topic names")
 	c.stop()
 	c.wait(t)
-	if found, err := localAdmin(nobody, p.lookupEnv); err != nil || found != nobody {
+	if found, err := localAdmin(p); err != nil || found != defaultAdmin {
 		t.Errorf("found %q, %v, and none runs", found, err)
 	}
 }
 
 func TestOfSeveralDevsOneHasToBeChosen(t *testing.T) {
-	cache := t.TempDir()
-	lookup := func(name string) (string, bool) { return cache, name == "XDG_CACHE_HOME" }
-	folder := notesFolder(lookup)
+	virtual.Test(t, testOfSeveralDevsOneHasToBeChosen)
+}
+
+func testOfSeveralDevsOneHasToBeChosen(t *testing.T) {
+	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir()))
+	folder := notesFolder(p.lookupEnv)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -65,39 +72,42 @@ func TestOfSeveralDevsOneHasToBeChosen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	one, two := httptest.NewServer(http.NotFoundHandler()), httptest.NewServer(http.NotFoundHandler())
-	defer one.Close()
+	one, two := serve(t, http.NotFoundHandler()), serve(t, http.NotFoundHandler())
 	note("1", one.URL)
 	note("2", two.URL)
-	if _, err := localAdmin("127.0.0.1:1", lookup); err == nil || !strings.Contains(err.Error(), "--admin "+one.URL+" or --admin "+two.URL) {
+	if _, err := localAdmin(p); err == nil || !strings.Contains(err.Error(), "--admin "+one.URL+" or --admin "+two.URL) {
 		t.Errorf("of two: %v", err)
 	}
 	two.Close() // it was killed
-	if found, err := localAdmin("127.0.0.1:1", lookup); err != nil || found != one.URL {
+	if found, err := localAdmin(p); err != nil || found != one.URL {
 		t.Errorf("found %q, %v, and one runs", found, err)
 	}
 }
 
 // A supervisor asks for the health of the worker on this machine. If that is gone, something else that runs here is no answer.
 func TestHealthIsNotThatOfADev(t *testing.T) {
-	cache := t.TempDir()
-	lookup := func(name string) (string, bool) { return cache, name == "XDG_CACHE_HOME" }
-	dev := httptest.NewServer(http.NotFoundHandler())
-	defer dev.Close()
-	p := &program{lookupEnv: lookup}
+	virtual.Test(t, testHealthIsNotThatOfADev)
+}
+
+func testHealthIsNotThatOfADev(t *testing.T) {
+	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir()))
+	dev := serve(t, http.NotFoundHandler())
 	defer noteDevelopment(p, "greeter", dev.URL)()
-	if found, err := (&adminFlags{noDev: true}).base(lookup); err != nil || found != "http://"+defaultAdmin {
+	if found, err := (&adminFlags{noDev: true}).base(p); err != nil || found != "http://"+defaultAdmin {
 		t.Errorf("health asks %s, %v", found, err)
 	}
 }
 
 // Two developments of one application may run: then records go where they always went.
 func TestSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
+	virtual.Test(t, testSendPrefersTheDevThatTheEnvironmentNames)
+}
+
+func testSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 	cache := t.TempDir()
 	one, two := developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: "one:1"}), developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: "two:1"})
 	for want, pair := range map[string][2]*httptest.Server{"one:1": {one, two}, "two:1": {two, one}} {
-		p := &program{log: slog.New(slog.DiscardHandler)}
-		withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://"))(p)
+		p := newProgram(t, withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://")))
 		forget := noteDevelopment(p, "greeter", pair[1].URL)
 		m, err := atDevelopment(t.Context(), p, &module.Module{Application: module.Application{ID: "greeter"}})
 		forget()
@@ -109,19 +119,20 @@ func TestSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 
 // Records that are meant for a dev do not go elsewhere because that dev is busy, or suspended.
 func TestSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSendDoesNotPassOverADevThatIsSlow)
+}
+
+func testSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 	topic := broker.Topic{Name: "names", Partitions: 1}
 	own, cluster := startBroker(t, topic), startBroker(t, topic)
 	path := writeModule(t, greeter, cluster)
 	quick := developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: own})
-	busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	busy := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(2 * probeTimeout)
 		quick.Config.Handler.ServeHTTP(w, r)
 	}))
-	t.Cleanup(busy.Close)
-	stranger := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(stranger.Close)
-	never := httptest.NewUnstartedServer(nil) // the system takes its connections
+	stranger := serve(t, http.NotFoundHandler())
+	never := memnet.NewUnstartedServer(nil) // the network takes its connections
 	t.Cleanup(never.Close)
 	suspended := "http://" + never.Listener.Addr().String()
 	silent := "the dev at " + suspended + " does not answer within 5s"
@@ -145,32 +156,31 @@ func TestSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 		"by the name localhost": {notes: map[string]string{"greeter": busy.URL}, admin: strings.Replace(busy.URL, "127.0.0.1", "localhost", 1),
 			flags: []string{"-m", path}, says: own},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", cmp.Or(strings.TrimPrefix(c.usual, "http://"), "127.0.0.1:1"), "STATEFUN_ADMIN", c.admin)
-			p := &program{}
-			home(p)
-			for application, admin := range c.notes {
-				noteDevelopment(p, application, admin)
-			}
-			out, said := run(t, c.code, append([]string{"send", "ada=hello"}, c.flags...), home)
-			has(t, out+said, c.says)
-		})
+		t.Log(name)
+		home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", cmp.Or(strings.TrimPrefix(c.usual, "http://"), "127.0.0.1:1"), "STATEFUN_ADMIN", c.admin)
+		for application, admin := range c.notes {
+			noteDevelopment(newProgram(t, home), application, admin)
+		}
+		out, said := run(t, c.code, append([]string{"send", "ada=hello"}, c.flags...), home)
+		has(t, out+said, c.says)
 	}
 }
 
 // developmentOf answers as the admin address of a "dev" does.
 func developmentOf(t *testing.T, running control.Application) *httptest.Server {
-	dev := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	dev := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(running) // the test fails without it
 	}))
-	t.Cleanup(dev.Close)
 	return dev
 }
 
 // Who runs one application with dev needs no flags to send records to it and to read its topics.
 func TestWithoutAModuleTheOnlyDevIsMeant(t *testing.T) {
+	virtual.Test(t, testWithoutAModuleTheOnlyDevIsMeant)
+}
+
+func testWithoutAModuleTheOnlyDevIsMeant(t *testing.T) {
 	text := `kind: io.statefun.kafka.v1/ingress
 spec:
   id: example/topics
@@ -182,8 +192,7 @@ kind: io.statefun.endpoints.v2/http
 spec: {functions: example/*, urlPathTemplate: "http://127.0.0.1:8000/"}
 `
 	one := developmentOf(t, control.Application{ID: "example", DevelopmentBroker: "one:1", Module: text})
-	p := &program{log: slog.New(slog.DiscardHandler)}
-	withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://"))(p)
+	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://")))
 
 	to, err := (&sendFlags{}).target(t.Context(), p)
 	if err != nil || !slices.Equal(to.brokers, []string{"one:1"}) || to.topic != "names" || to.valueType != "io.statefun.types/long" {

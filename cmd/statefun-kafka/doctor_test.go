@@ -6,12 +6,16 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestDoctorEndsWithOneWhenAPromiseWouldNotHoldOrAFunctionIsAway(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDoctorEndsWithOneWhenAPromiseWouldNotHoldOrAFunctionIsAway)
+}
+
+func testDoctorEndsWithOneWhenAPromiseWouldNotHoldOrAFunctionIsAway(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2})
-	path := writeModule(t, strings.Replace(greeter, "types/string\n", "types/string\n      valueFormat: protobuf\n", 1), addr)
+	path := writeModule(t, strings.Replace(greeterAt("http://"+closedPort(t)), "types/string\n", "types/string\n      valueFormat: protobuf\n", 1), addr)
 	run(t, exitOK, []string{"topics", "-m", path, "--create", "--replication", "1"})
 	out, _ := run(t, exitFailure, []string{"doctor", "-m", path})
 	// Nothing listens at the endpoint, and one broker holds one copy.
@@ -28,9 +32,12 @@ func TestDoctorEndsWithOneWhenAPromiseWouldNotHoldOrAFunctionIsAway(t *testing.T
 }
 
 func TestDoctorPrintsForPrograms(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDoctorPrintsForPrograms)
+}
+
+func testDoctorPrintsForPrograms(t *testing.T) {
 	addr := startBroker(t)
-	out, _ := run(t, exitFailure, []string{"doctor", "-m", writeModule(t, greeter, addr), "--output", "json"})
+	out, _ := run(t, exitFailure, []string{"doctor", "-m", writeModule(t, greeterAt("http://"+closedPort(t)), addr), "--output", "json"})
 	var report struct {
 		Application string
 		Findings    []struct{ ID, Status, Subject, Advice string }
@@ -47,8 +54,11 @@ func TestDoctorPrintsForPrograms(t *testing.T) {
 }
 
 func TestDoctorSaysThatNobodyAnswers(t *testing.T) {
-	t.Parallel()
-	out, _ := run(t, exitFailure, []string{"doctor", "-m", writeModule(t, greeter, "127.0.0.1:1")})
+	virtual.Test(t, testDoctorSaysThatNobodyAnswers)
+}
+
+func testDoctorSaysThatNobodyAnswers(t *testing.T) {
+	out, _ := run(t, exitFailure, []string{"doctor", "-m", writeModule(t, greeterAt("http://"+closedPort(t)), "127.0.0.1:1")})
 	has(t, out, "broken   brokers.reachable", "no broker answers at 127.0.0.1:1", "connection refused")
 }
 

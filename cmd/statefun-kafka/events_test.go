@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"log/slog"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -11,11 +10,15 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A connection that breaks costs the watcher nothing: what happened meanwhile is printed, and nothing twice.
 func TestEventsArePrintedAsTheyHappen(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testEventsArePrintedAsTheyHappen)
+}
+
+func testEventsArePrintedAsTheyHappen(t *testing.T) {
 	worker := controltest.New(1).Join("worker-0", 0)
 	guard, err := access.New(access.Config{}, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -25,8 +28,7 @@ func TestEventsArePrintedAsTheyHappen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(api)
-	t.Cleanup(server.Close)
+	server := serve(t, api)
 	down := func(id string) {
 		worker.Log.Add(control.Event{Type: control.EventFailing, Address: "shop/cart/" + id, Error: "the price list\nis missing"})
 	}
@@ -65,7 +67,10 @@ func TestEventsArePrintedAsTheyHappen(t *testing.T) {
 }
 
 func TestChangesOfOperatorsAreListed(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testChangesOfOperatorsAreListed)
+}
+
+func testChangesOfOperatorsAreListed(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	out, _ := app.run(exitOK, "audit")
 	has(t, out, "no change")

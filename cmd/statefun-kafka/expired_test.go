@@ -7,12 +7,17 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // Whether a state is gone whose time is over depends on what its function declares now, which only the function knows. An export that
 // left it out would lose live states of functions that no longer expire them.
 func TestAnExportHasStatesWhoseTimeIsOver(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnExportHasStatesWhoseTimeIsOver)
+}
+
+func testAnExportHasStatesWhoseTimeIsOver(t *testing.T) {
+	skipTo2027()
 	module := writeModule(t, strings.Replace(rescaledModule, "%d", "2", 1), startBroker(t, broker.Topic{Name: "in", Partitions: 2}))
 	lines := `{"function":"t/f","id":"ada","state":"n","type":"io.statefun.types/int","value":7,"bytes":"DQcAAAA=","expires":"2020-01-31T12:00:00.000Z"}
 {"function":"t/f","id":"bob","state":"n","type":"io.statefun.types/int","value":7,"bytes":"DQcAAAA="}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,6 +23,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // tokenFile writes the worker's file with one token for each role; a token is called like its role.
@@ -60,7 +61,10 @@ func closedPort(t *testing.T) string {
 }
 
 func TestATokenDecidesWhatIsShownAndDone(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testATokenDecidesWhatIsShownAndDone)
+}
+
+func testATokenDecidesWhatIsShownAndDone(t *testing.T) {
 	app := serveApplication(t, access.Config{Tokens: tokenFile(t, "view", "operate")})
 	app.SetState(cart("ada"), "name", values.String, encoded(t, values.String, "Ada"))
 	_, stderr := app.run(exitForbidden, "status")
@@ -91,14 +95,14 @@ func TestATokenDecidesWhatIsShownAndDone(t *testing.T) {
 }
 
 func TestAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
-	t.Parallel()
-	web := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(web.Close)
-	elsewhere := httptest.NewServer(http.RedirectHandler(web.URL+"/login", http.StatusFound))
-	t.Cleanup(elsewhere.Close)
-	breaks := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
-	t.Cleanup(breaks.Close)
-	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
+	virtual.Test(t, testAFailureSaysWhatToDoAndIsOneDocument)
+}
+
+func testAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
+	web := serve(t, http.NotFoundHandler())
+	elsewhere := serve(t, http.RedirectHandler(web.URL+"/login", http.StatusFound))
+	breaks := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	secure := memnet.NewUnstartedServer(http.NotFoundHandler())
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0) // the test makes handshakes fail
 	secure.StartTLS()
 	t.Cleanup(secure.Close)
@@ -108,7 +112,7 @@ func TestAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no worker":              {exitUnavailable, []string{"status", "--admin", "http://" + closedPort(t)}, "is a worker running?"},
+		"no worker":              {exitUnavailable, []string{"status", "--admin", fmt.Sprint("http://127.0.0.1:", memnet.FreePort())}, "is a worker running?"},
 		"another program":        {exitUnavailable, []string{"status", "--admin", web.URL}, "it is another program"},
 		"a log-in page":          {exitUnavailable, []string{"status", "--admin", elsewhere.URL}, "it sends on to " + web.URL + "/login"},
 		"TLS without https":      {exitUnavailable, []string{"status", "--admin", strings.TrimPrefix(secure.URL, "https://")}, "write https:// in --admin"},
@@ -128,17 +132,16 @@ func TestAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 		"value that is negative": {exitUsage, []string{"state", "set", "a/b/c", "d", "-1"}, "after --"},
 		"group without command":  {exitUsage, []string{"state", "git"}, "want state get, state set, state delete, state revert, state export or state import"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			out, stderr := run(t, tt.code, append(tt.args, "--output", "json"))
-			has(t, stderr, tt.want)
-			found := document(t, out)
-			if detail, _ := found["detail"].(string); !strings.Contains(detail, tt.want) || found["title"] == "" || found["exitCode"] != float64(tt.code) {
-				t.Errorf("as JSON: %v", found)
-			}
-			if out, _ := run(t, tt.code, tt.args); out != "" {
-				t.Errorf("without --output json standard output has %q", out)
-			}
-		})
+		t.Log(name)
+		out, stderr := run(t, tt.code, append(tt.args, "--output", "json"))
+		has(t, stderr, tt.want)
+		found := document(t, out)
+		if detail, _ := found["detail"].(string); !strings.Contains(detail, tt.want) || found["title"] == "" || found["exitCode"] != float64(tt.code) {
+			t.Errorf("as JSON: %v", found)
+		}
+		if out, _ := run(t, tt.code, tt.args); out != "" {
+			t.Errorf("without --output json standard output has %q", out)
+		}
 	}
 }
 
@@ -153,27 +156,30 @@ func TestTheWorkerOfThisMachineIsFound(t *testing.T) {
 		"localhost:12345": "http://localhost:12345",
 	} {
 		flags := adminFlags{}
-		got, err := flags.base(func(name string) (string, bool) { return listens, name == "STATEFUN_ADMIN_ADDR" })
+		got, err := flags.base(newProgram(t, withEnv("STATEFUN_ADMIN_ADDR", listens)))
 		if err != nil || got != want {
 			t.Errorf("a worker that listens on %q is asked at %q (%v), want %q", listens, got, err, want)
 		}
 	}
 	flags := adminFlags{}
-	if got, err := flags.base(func(name string) (string, bool) { return "/cert.pem", name == "STATEFUN_ADMIN_TLS_CERT" }); err != nil || got != "https://127.0.0.1:9090" {
+	if got, err := flags.base(newProgram(t, withEnv("STATEFUN_ADMIN_TLS_CERT", "/cert.pem"))); err != nil || got != "https://127.0.0.1:9090" {
 		t.Errorf("a worker with TLS is asked at %q, %v", got, err)
 	}
 	flags = adminFlags{url: "worker-0:9090/behind/"}
-	if got, err := flags.base(func(string) (string, bool) { return "", false }); err != nil || got != "http://worker-0:9090/behind" {
+	if got, err := flags.base(newProgram(t)); err != nil || got != "http://worker-0:9090/behind" {
 		t.Errorf("%q, %v", got, err)
 	}
 }
 
 func TestCertificatesOfBothSidesAreChecked(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testCertificatesOfBothSidesAreChecked)
+}
+
+func testCertificatesOfBothSidesAreChecked(t *testing.T) {
 	authority := accesstest.New(t)
 	serves := authority.Issue(t, "worker-0", "")
 	serves.ClientCA = authority.File
-	server, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Worker: controltest.New(1).Join("worker-0", 0), Access: serves})
+	server, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Worker: controltest.New(1).Join("worker-0", 0), Access: serves, Listen: memnet.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // rescaledModule is for N = %d partitions.
@@ -73,7 +75,7 @@ func newFlock(t *testing.T) *flock {
 func newFlockAt(t *testing.T, addr string) *flock {
 	t.Helper()
 	f := &flock{t: t, addr: addr, disks: t.TempDir(), text: rescaledModule, next: map[string]int{}, want: map[string][]string{}}
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +210,7 @@ func (f *flock) mail(topic string, n int32, id, command string) {
 	e := protocol.Envelope{Target: protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "f"}, ID: id}, Invocation: protocol.AppendInvocation(nil, nil, value)}
 	key, data := router.Encode(e)
 	if f.mailer == nil {
-		client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -218,10 +220,16 @@ func (f *flock) mail(topic string, n int32, id, command string) {
 	f.produce(f.mailer, &kgo.Record{Topic: topic, Partition: router.Partition(id, n), Key: key, Value: data})
 }
 
+// module writes the module for n partitions and returns its path.
+func (f *flock) module(n int) string {
+	f.t.Helper()
+	return writeModule(f.t, fmt.Sprintf(f.text, n), f.addr)
+}
+
 // inProcess is the module for n partitions with its functions in this program.
 func (f *flock) inProcess(n int) *module.Module {
 	f.t.Helper()
-	m, err := module.Load([]string{writeModule(f.t, fmt.Sprintf(f.text, n), f.addr)}, module.Options{})
+	m, err := module.Load([]string{f.module(n)}, module.Options{})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -229,6 +237,21 @@ func (f *flock) inProcess(n int) *module.Module {
 		m.Endpoints[i].Transport = module.Transport{Kind: module.TransportInProcess}
 	}
 	return m
+}
+
+// newWorker makes a worker for n partitions.
+func (f *flock) newWorker(n int, stateDir, id string, log *slog.Logger) *worker.Worker {
+	f.t.Helper()
+	w, err := worker.New(worker.Config{
+		Module: f.inProcess(n), Brokers: []string{f.addr}, StateDir: stateDir, WorkerID: id, Logger: log, ClientOptions: virtual.ClientOptions(),
+		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+			return f.invoke(ctx, request)
+		},
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return w
 }
 
 // start runs a worker on n partitions until stop.
@@ -239,18 +262,12 @@ func (f *flock) start(n int) (stop func()) {
 	if os.Getenv("RESCALE_TEST_LOG") != "" {
 		logs = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
-	w, err := worker.New(worker.Config{Module: f.inProcess(n), Brokers: []string{f.addr}, StateDir: f.disks, WorkerID: "w1", Logger: logs,
-		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
-			return f.invoke(ctx, request)
-		}})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	w := f.newWorker(n, f.disks, "w1", logs)
 	f.worker = w
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(f.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- w.Run(ctx) }()
-	f.until("the worker is ready", func() bool {
+	wait.Until(f.t, "the worker is ready", func() bool {
 		select {
 		case err := <-ended:
 			f.t.Fatalf("the worker ended: %v", err)
@@ -263,19 +280,6 @@ func (f *flock) start(n int) (stop func()) {
 		if err := <-ended; err != nil {
 			f.t.Fatal(err)
 		}
-	}
-}
-
-const awaitLimit = 30 * time.Second
-
-func (f *flock) until(what string, met func() bool) {
-	f.t.Helper()
-	deadline := time.Now().Add(awaitLimit)
-	for pause := 5 * time.Millisecond; !met(); pause = min(2*pause, 100*time.Millisecond) { // a question may be a whole command
-		if time.Now().After(deadline) {
-			f.t.Fatalf("waited in vain: %s", what)
-		}
-		time.Sleep(pause)
 	}
 }
 
@@ -295,14 +299,13 @@ func (f *flock) heard() map[string][]string {
 // committed reads a topic to its end; what is behind an open transaction is not there.
 func committed(t *testing.T, addr, topic string) (records []*kgo.Record) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	client, err := virtual.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords()) // a marker may be the last record of a partition
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := wait.Context(t)
 	ends, err := kadm.NewClient(client).ListCommittedOffsets(ctx, topic)
 	if err == nil {
 		err = ends.Error()
@@ -347,14 +350,13 @@ func (f *flock) await(chosen func(address string) bool) {
 			missing -= len(values)
 		}
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(f.t.Context(), awaitLimit)
-	defer cancel()
+	ctx := wait.Context(f.t)
 	for missing > 0 {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			if chosen(string(r.Key)) {
@@ -403,7 +405,7 @@ func (f *flock) config(n int32) rescale.Config {
 		f.t.Fatal(err)
 	}
 	c := rescale.Config{ApplicationID: "app", Partitions: n, WorkDir: f.t.TempDir(), RowsAtOnce: 40}
-	if c.Reading, c.Producing, err = (target{brokers: m.Brokers, module: m}).settings(&program{log: slog.New(slog.DiscardHandler)}); err != nil {
+	if c.Reading, c.Producing, err = (target{brokers: m.Brokers, module: m}).settings(newProgram(f.t)); err != nil {
 		f.t.Fatal(err)
 	}
 	return c

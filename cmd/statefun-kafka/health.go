@@ -26,7 +26,7 @@ not checked, because it names the worker and not this machine.`,
   until statefun-kafka health --ready; do sleep 1; done`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			base, err := admin.base(p.lookupEnv)
+			base, err := admin.base(p)
 			if err != nil {
 				return usageError{err}
 			}

@@ -20,14 +20,14 @@ func TestHealthTellsByItsExitCode(t *testing.T) {
 	defer plain.Close()
 	defer encrypted.Close()
 
-	run(t, exitOK, []string{"health", "--admin", plain.URL})
-	run(t, exitOK, []string{"health", "--admin", encrypted.URL}) // its certificate is for another name
-	_, err := run(t, exitFailure, []string{"health", "--ready", "--admin", plain.URL})
+	run(t, exitOK, []string{"health", "--timeout", "1m", "--admin", plain.URL})
+	run(t, exitOK, []string{"health", "--timeout", "1m", "--admin", encrypted.URL}) // its certificate is for another name
+	_, err := run(t, exitFailure, []string{"health", "--timeout", "1m", "--ready", "--admin", plain.URL})
 	has(t, err, "503", "2 of 4 partitions run")
 	plain.Close()
-	_, err = run(t, exitFailure, []string{"health", "--admin", plain.URL})
+	_, err = run(t, exitFailure, []string{"health", "--timeout", "1m", "--admin", plain.URL})
 	has(t, err, "no worker answers")
-	run(t, exitUsage, []string{"health", "--admin", "ftp://worker"})
+	run(t, exitUsage, []string{"health", "--timeout", "1m", "--admin", "ftp://worker"})
 }
 
 func TestEachCommandHasAManualPage(t *testing.T) {

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // writeStates writes a file with the counts of some ids.
@@ -30,7 +30,10 @@ func writeStates(t *testing.T, count int, ids ...string) string {
 }
 
 func TestStatesAreImportedIntoARunningApplication(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatesAreImportedIntoARunningApplication)
+}
+
+func testStatesAreImportedIntoARunningApplication(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("ada", "send bob")
@@ -43,7 +46,7 @@ func TestStatesAreImportedIntoARunningApplication(t *testing.T) {
 	if err := os.WriteFile(mixed, []byte(wrong), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	module := writeModule(t, fmt.Sprintf(f.text, 4), f.addr)
+	module := f.module(4)
 	command := []string{"state", "import", "--module", module}
 	_, said := run(t, exitUsage, append(command, file, "--admin", url, "--application-id", "ap"))
 	has(t, said, "no worker of application ap runs", "is of application app")
@@ -68,11 +71,14 @@ func TestStatesAreImportedIntoARunningApplication(t *testing.T) {
 }
 
 func TestWorkersThatCannotImportAreNamed(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testWorkersThatCannotImportAreNamed)
+}
+
+func testWorkersThatCannotImportAreNamed(t *testing.T) {
 	f := newFlock(t)
 	defer f.start(4)()
 	id := "app"
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	old := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/application") {
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprintf(w, `{"id": %q}`, id)
@@ -82,8 +88,7 @@ func TestWorkersThatCannotImportAreNamed(t *testing.T) {
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, `{"status": 404, "detail": "there is no /api/v1/states"}`)
 	}))
-	t.Cleanup(old.Close)
-	command := []string{"state", "import", "--module", writeModule(t, fmt.Sprintf(f.text, 4), f.addr), writeStates(t, 1, "ada"), "--admin", old.URL}
+	command := []string{"state", "import", "--module", f.module(4), writeStates(t, 1, "ada"), "--admin", old.URL}
 	_, said := run(t, exitFailure, command)
 	has(t, said, "runs an older version", "stop them all")
 	id = "other"
@@ -93,9 +98,12 @@ func TestWorkersThatCannotImportAreNamed(t *testing.T) {
 
 // People rename files: what is compressed is known by its content, and a backup is named as what it is.
 func TestFilesOfOtherNamesAreRead(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testFilesOfOtherNamesAreRead)
+}
+
+func testFilesOfOtherNamesAreRead(t *testing.T) {
 	f := newFlock(t)
-	module := writeModule(t, fmt.Sprintf(f.text, 4), f.addr)
+	module := f.module(4)
 	plain := writeStates(t, 41, "ada", "bob")
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestOlderCommandsPrintJSONWhenTheFlagAsksForIt(t *testing.T) {
@@ -37,7 +38,10 @@ func TestOlderCommandsPrintJSONWhenTheFlagAsksForIt(t *testing.T) {
 }
 
 func TestTopicsPrintsOneDocumentAlsoWhenSomethingIsWrong(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTopicsPrintsOneDocumentAlsoWhenSomethingIsWrong)
+}
+
+func testTopicsPrintsOneDocumentAlsoWhenSomethingIsWrong(t *testing.T) {
 	args := []string{"topics", "--output", "json", "-m", writeModule(t, greeter, startBroker(t))}
 	out, stderr := run(t, exitFailure, args)
 	failure, _ := document(t, out)["error"].(map[string]any)
@@ -53,7 +57,10 @@ func TestTopicsPrintsOneDocumentAlsoWhenSomethingIsWrong(t *testing.T) {
 }
 
 func TestAFailedImportOrRestoreIsADocumentToo(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAFailedImportOrRestoreIsADocumentToo)
+}
+
+func testAFailedImportOrRestoreIsADocumentToo(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing.file")
 	flags := []string{missing, "--output", "json", "--module", writeModule(t, greeter, startBroker(t, broker.Topic{Name: "names", Partitions: 1}))}
 	for _, command := range [][]string{{"state", "import"}, {"restore"}} {

@@ -12,11 +12,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"runtime/debug"
-	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -42,11 +43,17 @@ type program struct {
 	out, err  io.Writer
 	lookupEnv func(string) (string, bool)
 	log       *slog.Logger // set before a command runs, from the flags
-	// timeLimit is context.WithTimeout if nil. A test says itself when the time of tail is over.
-	timeLimit func(context.Context, time.Duration) (context.Context, context.CancelFunc)
+	network   network
 	// chosen are the flags that chose the application, and bare is set when that was done without a module; see advice.
 	chosen string
 	bare   bool
+}
+
+// network is how a command reaches other programs and is reached by them. The zero value is the system's network; tests have one in memory.
+type network struct {
+	dial          func(ctx context.Context, network, address string) (net.Conn, error)
+	listen        func(network, address string) (net.Listener, error)
+	clientOptions []kgo.Opt
 }
 
 // errReported ends a command whose output has said already what is wrong.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // slow is a worker whose changes wait until the test lets them go on.
@@ -37,7 +37,10 @@ func serveSlowly(t *testing.T, addresses int) (*live, slow) {
 }
 
 func TestCtrlCCancelsAnOperation(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testCtrlCCancelsAnOperation)
+}
+
+func testCtrlCCancelsAnOperation(t *testing.T) {
 	app, worker := serveSlowly(t, 100)
 	c := start(t, []string{"pause", "--prefix", "user-", "--yes", "--admin", app.url})
 	c.err.await(t, "0 of 100 addresses found so far, 0 failed\n")
@@ -55,7 +58,10 @@ func TestCtrlCCancelsAnOperation(t *testing.T) {
 }
 
 func TestOperationsAreListedShownAndCancelled(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testOperationsAreListedShownAndCancelled)
+}
+
+func testOperationsAreListedShownAndCancelled(t *testing.T) {
 	app, worker := serveSlowly(t, 20)
 	out, _ := app.run(exitOK, "operations")
 	has(t, out, "no operation")
@@ -83,8 +89,11 @@ func TestOperationsAreListedShownAndCancelled(t *testing.T) {
 }
 
 func TestAnOperationThatIsLostIsSaid(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // a worker that restarts meanwhile
+	virtual.Test(t, testAnOperationThatIsLostIsSaid)
+}
+
+func testAnOperationThatIsLostIsSaid(t *testing.T) {
+	server := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // a worker that restarts meanwhile
 		if r.Method == http.MethodPost {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusAccepted)
@@ -95,13 +104,15 @@ func TestAnOperationThatIsLostIsSaid(t *testing.T) {
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, `{"status": 404, "detail": "there is no such operation"}`)
 	}))
-	defer server.Close()
 	_, stderr := run(t, exitUnknown, []string{"retry", "--status", "failing", "--yes", "--admin", server.URL})
 	has(t, stderr, "operation worker-0-1 was begun", "there is no such operation", "the same command finds what is left to do")
 }
 
 func TestAnOperationTakesSoManyNames(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnOperationTakesSoManyNames)
+}
+
+func testAnOperationTakesSoManyNames(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	_, stderr := app.run(exitUsage, append([]string{"pause", "--yes"}, slices.Repeat([]string{"shop/cart/ada"}, 1001)...)...)
 	has(t, stderr, "xargs -n 1000")
@@ -123,7 +134,10 @@ func (r *retrying) ChangeFunction(ctx context.Context, fn protocol.TypeName, c c
 }
 
 func TestAFunctionIsRetriedInOneChangeOfItsWorker(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAFunctionIsRetriedInOneChangeOfItsWorker)
+}
+
+func testAFunctionIsRetriedInOneChangeOfItsWorker(t *testing.T) {
 	app := &live{Application: controltest.New(1), t: t}
 	worker := &retrying{Worker: app.Join("worker-0", 0)}
 	app.url = serveWorker(t, worker, access.Config{})
@@ -169,7 +183,10 @@ func TestAFunctionIsRetriedInOneChangeOfItsWorker(t *testing.T) {
 
 // The workers that can retry their addresses do it, and the command says how many that were.
 func TestAFunctionIsRetriedWithoutAWorkerThatIsDown(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAFunctionIsRetriedWithoutAWorkerThatIsDown)
+}
+
+func testAFunctionIsRetriedWithoutAWorkerThatIsDown(t *testing.T) {
 	app := &live{Application: controltest.New(2), t: t}
 	app.url = serveWorker(t, app.Join("worker-0", 0), access.Config{})
 	app.Join("worker-1", 1).Advertise("http://127.0.0.1:1")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // pasted is what a program gets as its argument when a word of an output is pasted into bash.
@@ -22,7 +23,10 @@ func pasted(t *testing.T, word string) string {
 
 // Avro keys have zero bytes, where a shell ends the argument: the address before them is another one.
 func TestAnAddressAsPrintedIsTheSameAddress(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnAddressAsPrintedIsTheSameAddress)
+}
+
+func testAnAddressAsPrintedIsTheSameAddress(t *testing.T) {
 	const id = "\x00\x00\x00\x00\x07abc"
 	app := serveApplication(t, access.Config{})
 	app.sendText("", "of another address")
@@ -40,7 +44,10 @@ func TestAnAddressAsPrintedIsTheSameAddress(t *testing.T) {
 }
 
 func TestATableCutsAnEndlessID(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testATableCutsAnEndlessID)
+}
+
+func testATableCutsAnEndlessID(t *testing.T) {
 	id := strings.Repeat("x", 100_000)
 	app := serveApplication(t, access.Config{})
 	app.sendText(id, "hello")

@@ -77,6 +77,7 @@ func savedCalls(t *testing.T, calls ...recording.Call) string {
 
 func TestRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	app, url := serveApplication(t, access.Config{}), serveEcho(t)
 	function := cart("").Type.String()
 	rehearse := func(want int, more ...string) string {
@@ -112,6 +113,7 @@ func TestRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing(t *testing.T)
 
 func TestRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	file := filepath.Join(t.TempDir(), "cart.jsonl")
 	args := []string{"rehearse", "--calls", file, "--url", serveEcho(t), "--pause", "0s"}
 	write := func(text string) {
@@ -137,6 +139,7 @@ func TestRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
 
 func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	url, call := serveEcho(t), echoCall("ada", "a", "a", 0)
 	good := savedCalls(t, call)
 	call.Omit(0)
@@ -168,6 +171,7 @@ func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 
 func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	authority := accesstest.New(t)
 	serves, shows := authority.Issue(t, "cart", ""), authority.Issue(t, "pipeline", "")
 	stranger := accesstest.New(t).Issue(t, "stranger", "")

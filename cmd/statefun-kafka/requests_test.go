@@ -7,10 +7,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestHTTPRequestsOfFunctionsAreListedRetriedAndEnded(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testHTTPRequestsOfFunctionsAreListedRetriedAndEnded)
+}
+
+func testHTTPRequestsOfFunctionsAreListedRetriedAndEnded(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	out, _ := app.run(exitOK, "requests")
 	has(t, out, "no open request")
@@ -58,7 +62,10 @@ func TestHTTPRequestsOfFunctionsAreListedRetriedAndEnded(t *testing.T) {
 }
 
 func TestStatusNamesAServiceThatIsDown(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatusNamesAServiceThatIsDown)
+}
+
+func testStatusNamesAServiceThatIsDown(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.worker.Services = []control.HTTPEgress{
 		{Egress: "shop/bank", OpenRequests: 12, Down: &control.ServiceDown{Since: time.Now().Add(-5 * time.Minute), Why: "connection refused"}},

@@ -15,12 +15,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // interruptedRescale is an application that has run, with a rescale to three partitions that ended at a point.
 func interruptedRescale(t *testing.T, point string) (*flock, *kfake.Cluster) {
 	t.Helper()
-	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(6, "in"), kfake.SeedTopics(3, "out"))
+	cluster := kfake.MustCluster(kfake.ListenFn(memnet.Listen), kfake.NumBrokers(1), kfake.SeedTopics(6, "in"), kfake.SeedTopics(3, "out"))
 	t.Cleanup(cluster.Close)
 	broker.WantNoMetrics(cluster)
 	f := newFlockAt(t, cluster.ListenAddrs()[0])
@@ -39,7 +41,7 @@ func interruptedRescale(t *testing.T, point string) (*flock, *kfake.Cluster) {
 // forget leaves a record in an open transaction of which no coordinator tells.
 func forget(t *testing.T, cluster *kfake.Cluster, r *kgo.Record) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.TransactionalID("forgotten-"+r.Topic),
+	client, err := virtual.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.TransactionalID("forgotten-"+r.Topic),
 		kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +70,10 @@ func journalEntry(t *testing.T, switched bool) *kgo.Record {
 }
 
 func TestARescaleEndsItsFirstTransactionsThatKafkaHasForgotten(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARescaleEndsItsFirstTransactionsThatKafkaHasForgotten)
+}
+
+func testARescaleEndsItsFirstTransactionsThatKafkaHasForgotten(t *testing.T) {
 	f, cluster := interruptedRescale(t, "journal/created")
 	forget(t, cluster, journalEntry(t, false))
 	barrier := state.AppendBarrier(nil, state.Barrier{Owner: "rescale", Time: time.Now()})
@@ -89,7 +94,10 @@ func TestARescaleEndsItsFirstTransactionsThatKafkaHasForgotten(t *testing.T) {
 }
 
 func TestARescaleDoesNotGuessTheEndOfAForgottenTransactionThatMatters(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARescaleDoesNotGuessTheEndOfAForgottenTransactionThatMatters)
+}
+
+func testARescaleDoesNotGuessTheEndOfAForgottenTransactionThatMatters(t *testing.T) {
 	for _, r := range []*kgo.Record{journalEntry(t, true), {Topic: "app-changelog", Key: []byte{state.KindValue}, Value: []byte("a state")}} {
 		f, cluster := interruptedRescale(t, "switch")
 		forget(t, cluster, r)

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // command is a rescale of the application by the command line.
@@ -36,7 +36,10 @@ func TestRescaleWantsToKnowWhatToDo(t *testing.T) {
 }
 
 func TestARunningApplicationIsNotRescaled(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARunningApplicationIsNotRescaled)
+}
+
+func testARunningApplicationIsNotRescaled(t *testing.T) {
 	f := newFlock(t)
 	_, said := f.command(exitFailure, "--partitions", "3")
 	has(t, said, "there is no application app on this cluster")
@@ -68,7 +71,10 @@ func TestARunningApplicationIsNotRescaled(t *testing.T) {
 }
 
 func TestAnotherCountInTheModuleNamesTheRescale(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnotherCountInTheModuleNamesTheRescale)
+}
+
+func testAnotherCountInTheModuleNamesTheRescale(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
 	_, said := run(t, exitFailure, []string{"topics", "--module", writeModule(t, fmt.Sprintf(rescaledModule, 6), f.addr)})
@@ -76,7 +82,10 @@ func TestAnotherCountInTheModuleNamesTheRescale(t *testing.T) {
 }
 
 func TestAnIncompleteRescaleIsAborted(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnIncompleteRescaleIsAborted)
+}
+
+func testAnIncompleteRescaleIsAborted(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("id-1", "note")
@@ -123,40 +132,21 @@ func TestAnIncompleteRescaleIsAborted(t *testing.T) {
 // startError runs a worker that is expected to refuse.
 func (f *flock) startError(n int) error {
 	f.t.Helper()
-	w, err := worker.New(worker.Config{Module: f.inProcess(n), Brokers: []string{f.addr}, StateDir: f.t.TempDir(), WorkerID: "w2", Logger: slog.New(slog.DiscardHandler),
-		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
-			return f.invoke(ctx, request)
-		}})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
-	defer cancel()
-	return w.Run(ctx)
+	return f.newWorker(n, f.t.TempDir(), "w2", slog.New(slog.DiscardHandler)).Run(wait.Context(f.t))
 }
 
 // TestAWorkerThatWasStartedBeforeTheRescaleRefuses stops a worker, as SIGSTOP does, between its look at the topics and its
 // joining the group, until the rescale is over.
 func TestAWorkerThatWasStartedBeforeTheRescaleRefuses(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAWorkerThatWasStartedBeforeTheRescaleRefuses)
+}
+
+func testAWorkerThatWasStartedBeforeTheRescaleRefuses(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
-	held, release := make(chan struct{}), make(chan struct{})
-	w, err := worker.New(worker.Config{Module: f.inProcess(4), Brokers: []string{f.addr}, StateDir: t.TempDir(), WorkerID: "w2",
-		Logger: slog.New(holdAt{slog.DiscardHandler, "worker starts", held, release}),
-		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
-			return f.invoke(ctx, request)
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	ended := make(chan error, 1)
-	go func() { ended <- w.Run(ctx) }()
+	held, release, ended := f.sleeper(4)
 	<-held
-	if _, err := rescale.Run(ctx, f.config(3)); err != nil {
+	if _, err := rescale.Run(t.Context(), f.config(3)); err != nil {
 		t.Fatal(err)
 	}
 	close(release)
@@ -188,10 +178,13 @@ func (h holdAt) Handle(_ context.Context, r slog.Record) error {
 }
 
 func TestAnOpenTransactionIsNotSwept(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnOpenTransactionIsNotSwept)
+}
+
+func testAnOpenTransactionIsNotSwept(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("app-w9-0"), kgo.TransactionTimeout(time.Minute),
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("app-w9-0"), kgo.TransactionTimeout(time.Minute),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +205,10 @@ func TestAnOpenTransactionIsNotSwept(t *testing.T) {
 }
 
 func TestAnOffsetThatSomebodyChangedIsNotOverwritten(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnOffsetThatSomebodyChangedIsNotOverwritten)
+}
+
+func testAnOffsetThatSomebodyChangedIsNotOverwritten(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(4)
 	f.send("id-1", "note")

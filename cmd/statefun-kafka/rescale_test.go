@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // rescaleThroughCrashes is cut short at every point in turn, by an error that ends it or by its context, and run again. A run
@@ -52,7 +53,10 @@ func (f *flock) rescaleThroughCrashes(n int32) *rescale.Report {
 }
 
 func TestARescaledApplicationDoesEverythingOnceAndInOrder(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARescaledApplicationDoesEverythingOnceAndInOrder)
+}
+
+func testARescaledApplicationDoesEverythingOnceAndInOrder(t *testing.T) {
 	f := newFlock(t)
 	f.blocked.Store(true)
 	ids := make([]string, 40)

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -15,10 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // moveTo lets the application run on another cluster, whose brokers tell no topic ids.
@@ -31,14 +30,14 @@ func (f *flock) moveTo(service services.Profile, lacking ...kmsg.Key) {
 	for _, key := range lacking {
 		v.SetMaxKeyVersion(key.Int16(), -1)
 	}
-	c, err := services.Start(service, kfake.MaxVersions(v), kfake.SeedTopics(6, "in"), kfake.SeedTopics(3, "out"),
+	c, err := services.Start(service, kfake.ListenFn(memnet.Listen), kfake.MaxVersions(v), kfake.SeedTopics(6, "in"), kfake.SeedTopics(3, "out"),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "315360000000", "group.initial.rebalance.delay.ms": "0"}))
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(c.Close)
 	f.addr = c.ListenAddrs()[0]
-	if f.client, err = kgo.NewClient(kgo.SeedBrokers(f.addr)); err != nil {
+	if f.client, err = virtual.NewClient(kgo.SeedBrokers(f.addr)); err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(f.client.Close)
@@ -54,8 +53,7 @@ func TestAnApplicationIsRescaledWithoutTopicIDs(t *testing.T) {
 		{service: services.ConfluentCloud}, // the new changelog would need more than the largest record there
 		{service: services.Profile{Name: "open transactions are not told"}, lacking: services.WithoutTakeOver.Without},
 	} {
-		t.Run(c.service.Name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, c.service.Name, func(t *testing.T) {
 			f := newFlock(t)
 			f.moveTo(c.service, c.lacking...)
 			everybody := func(string) bool { return true }
@@ -107,17 +105,8 @@ func TestAnApplicationIsRescaledWithoutTopicIDs(t *testing.T) {
 func (f *flock) sleeper(n int) (asleep, wake chan struct{}, ended chan error) {
 	f.t.Helper()
 	asleep, wake, ended = make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	w, err := worker.New(worker.Config{Module: f.inProcess(n), Brokers: []string{f.addr}, StateDir: f.t.TempDir(), WorkerID: "w2",
-		Logger: slog.New(holdAt{slog.DiscardHandler, "worker starts", asleep, wake}),
-		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
-			return f.invoke(ctx, request)
-		},
-	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
-	f.t.Cleanup(cancel)
+	w := f.newWorker(n, f.t.TempDir(), "w2", slog.New(holdAt{slog.DiscardHandler, "worker starts", asleep, wake}))
+	ctx := wait.Context(f.t)
 	go func() { ended <- w.Run(ctx) }()
 	return asleep, wake, ended
 }

@@ -85,6 +85,7 @@ func runWorker(ctx context.Context, p *program, a *adminServer, c worker.Config,
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	c.Logger, c.Registerer = p.log, registry
+	c.Dial, c.Listen, c.ClientOptions = p.network.dial, p.network.listen, p.network.clientOptions
 	build, _ := debug.ReadBuildInfo()
 	c.Tracer = traces.FromEnvironment(traces.Config{
 		Application: c.Module.Application.ID, Version: versionText(version, build), LookupEnv: p.lookupEnv, Logger: p.log, Registerer: registry,

@@ -16,6 +16,8 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // serveGreeter serves a function of the official SDK that counts how often each name came and greets it.
@@ -41,9 +43,7 @@ func serveGreeter(t *testing.T) *httptest.Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(builder.AsHandler())
-	t.Cleanup(server.Close)
-	return server
+	return serve(t, builder.AsHandler())
 }
 
 // serveHanging serves functions that never answer; called has a value once one was called.
@@ -51,7 +51,7 @@ func serveHanging(t *testing.T) (server *httptest.Server, called chan struct{}) 
 	t.Helper()
 	called = make(chan struct{}, 1)
 	release := make(chan struct{})
-	server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server = serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		select {
 		case called <- struct{}{}:
@@ -59,10 +59,7 @@ func serveHanging(t *testing.T) (server *httptest.Server, called chan struct{}) 
 		}
 		<-release
 	}))
-	t.Cleanup(func() {
-		close(release)
-		server.Close()
-	})
+	t.Cleanup(func() { close(release) })
 	return server, called
 }
 
@@ -72,7 +69,7 @@ func greeterAt(url string) string {
 
 func get(t *testing.T, url string) (int, string) {
 	t.Helper()
-	resp, err := http.Get(url)
+	resp, err := (&http.Client{Transport: &http.Transport{DialContext: networkOf(t).dial, DisableKeepAlives: true}}).Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,16 +84,13 @@ func get(t *testing.T, url string) (int, string) {
 // awaitReady waits until the admin server answers ready.
 func awaitReady(t *testing.T, c *command, adminAddr string) {
 	t.Helper()
-	limit := time.Now().Add(20 * time.Second)
-	for {
-		code, body := get(t, "http://"+adminAddr+"/readyz?verbose")
-		if code == http.StatusOK {
-			return
-		}
-		if time.Now().After(limit) {
-			t.Fatalf("not ready: %s\n%s", body, c.err)
-		}
-		time.Sleep(20 * time.Millisecond)
+	var answer string
+	_, ready := wait.Poll(t.Context(), func() (code int, _ bool) {
+		code, answer = get(t, "http://"+adminAddr+"/readyz?verbose")
+		return code, code == http.StatusOK
+	})
+	if !ready {
+		t.Fatalf("not ready: %s\n%s", answer, c.err)
 	}
 }
 
@@ -108,8 +102,12 @@ func devArgs(t *testing.T, path string, more ...string) []string {
 		"--state-dir", filepath.Join(t.TempDir(), "state"), "--log-format", "text"}, more...)
 }
 
+// The console answers 503 if the broker takes more than a second to describe the group, so this test needs the virtual clock.
 func TestDevGreetsWithAFunctionOfTheOfficialSDK(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDevGreetsWithAFunctionOfTheOfficialSDK)
+}
+
+func testDevGreetsWithAFunctionOfTheOfficialSDK(t *testing.T) {
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), "nowhere:1")
 	c := start(t, devArgs(t, path, "--topic", "greetings:1"))
 	brokerAddr := c.err.await(t, `broker=(127\.0\.0\.1:\d+)`)
@@ -133,6 +131,10 @@ func TestDevGreetsWithAFunctionOfTheOfficialSDK(t *testing.T) {
 }
 
 func TestDevKeepsItsStateApartFromThatOfRun(t *testing.T) {
+	virtual.Serial(t, testDevKeepsItsStateApartFromThatOfRun)
+}
+
+func testDevKeepsItsStateApartFromThatOfRun(t *testing.T) {
 	path := writeModule(t, greeter, "nowhere:1")
 	t.Chdir(t.TempDir())
 	c := start(t, []string{"dev", "-m", path, "--broker-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0", "--log-format", "text"})
@@ -150,7 +152,10 @@ func TestDevKeepsItsStateApartFromThatOfRun(t *testing.T) {
 }
 
 func TestDevStartsAfreshOnAnOldStateFolder(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDevStartsAfreshOnAnOldStateFolder)
+}
+
+func testDevStartsAfreshOnAnOldStateFolder(t *testing.T) {
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), "nowhere:1")
 	args := devArgs(t, path, "--topic", "greetings:1", "--ingress-partitions", "2")
 	for range 2 {
@@ -170,7 +175,10 @@ func TestDevStartsAfreshOnAnOldStateFolder(t *testing.T) {
 }
 
 func TestRunGoesOnWhereItWasStopped(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRunGoesOnWhereItWasStopped)
+}
+
+func testRunGoesOnWhereItWasStopped(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2}, broker.Topic{Name: "greetings", Partitions: 1})
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), addr)
 	args := []string{"run", "-m", path, "--state-dir", filepath.Join(t.TempDir(), "state"), "--log-format", "text"}
@@ -189,18 +197,17 @@ func TestRunGoesOnWhereItWasStopped(t *testing.T) {
 }
 
 func TestRunStopsWithinTenSecondsWhileAFunctionHangs(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRunStopsWithinTenSecondsWhileAFunctionHangs)
+}
+
+func testRunStopsWithinTenSecondsWhileAFunctionHangs(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2})
 	server, called := serveHanging(t)
 	path := writeModule(t, greeterAt(server.URL), addr)
 	c := start(t, []string{"run", "-m", path, "--state-dir", filepath.Join(t.TempDir(), "state"), "--admin-addr", "127.0.0.1:0", "--log-format", "text"})
 	awaitReady(t, c, c.err.await(t, adminPattern))
 	run(t, exitOK, []string{"send", "-m", path, "ada=hello"})
-	select {
-	case <-called:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("the function was not called:\n%s", c.err)
-	}
+	wait.Receive(t, "a call of the function", called)
 	began := time.Now()
 	c.stop()
 	if code := c.wait(t); code != exitOK {
@@ -212,7 +219,10 @@ func TestRunStopsWithinTenSecondsWhileAFunctionHangs(t *testing.T) {
 }
 
 func TestRunRefusesWhatItCannotRunWith(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRunRefusesWhatItCannotRunWith)
+}
+
+func testRunRefusesWhatItCannotRunWith(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2}, broker.Topic{Name: "greeter-changelog", Partitions: 2})
 	path := writeModule(t, greeter, addr)
 	base := []string{"run", "-m", path, "--state-dir", filepath.Join(t.TempDir(), "state")}
@@ -225,7 +235,10 @@ func TestRunRefusesWhatItCannotRunWith(t *testing.T) {
 }
 
 func TestAStateFolderIsRefusedBeforeTopicsAreCreated(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAStateFolderIsRefusedBeforeTopicsAreCreated)
+}
+
+func testAStateFolderIsRefusedBeforeTopicsAreCreated(t *testing.T) {
 	first, second := startBroker(t, broker.Topic{Name: "names", Partitions: 2}), startBroker(t, broker.Topic{Name: "names", Partitions: 2})
 	worker := []string{"run", "--module", writeModule(t, greeter, first), "--admin-addr", "127.0.0.1:0", "--state-dir",
 		filepath.Join(t.TempDir(), "state"), "--log-format", "text"}
@@ -262,7 +275,10 @@ func TestStopThatTakesTooLongIsGivenUp(t *testing.T) {
 }
 
 func TestDevCreatesTheEgressTopicThatAFunctionWritesTo(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testDevCreatesTheEgressTopicThatAFunctionWritesTo)
+}
+
+func testDevCreatesTheEgressTopicThatAFunctionWritesTo(t *testing.T) {
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), "nowhere:1")
 	c := start(t, devArgs(t, path))
 	brokerAddr := c.err.await(t, `broker=(127\.0\.0\.1:\d+)`)

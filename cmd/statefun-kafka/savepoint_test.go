@@ -20,6 +20,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // savepointModule is that of the application whose savepoint is in internal/transfer/savepoint/testdata.
@@ -59,9 +61,10 @@ func counting(t *testing.T) func(context.Context, []byte) ([]byte, error) {
 	return b.AsHandler().Invoke
 }
 
-// unpacked is a folder with a savepoint.
+// unpacked is a folder with a savepoint. It moves the virtual clock behind the time of the savepoint.
 func unpacked(t *testing.T, archive string) string {
 	t.Helper()
+	skipTo2027()
 	folder := t.TempDir()
 	if out, err := exec.Command("tar", "xzf", "../../internal/transfer/savepoint/testdata/"+archive, "-C", folder).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -102,7 +105,7 @@ func (f *flock) fillOrders(folder string) (total int64) {
 	if err != nil || len(positions) != 4 {
 		f.t.Fatalf("%v, %v", positions, err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -122,7 +125,10 @@ func (f *flock) fillOrders(folder string) (total int64) {
 
 // The import is cut short when all states are there, and messages and positions are not.
 func TestNoWorkerStartsWithAPartOfASavepoint(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testNoWorkerStartsWithAPartOfASavepoint)
+}
+
+func testNoWorkerStartsWithAPartOfASavepoint(t *testing.T) {
 	folder := unpacked(t, "statefun-3.3.tgz")
 	f := newFlock(t)
 	f.text, f.invoke = savepointModule, counting(t)
@@ -142,7 +148,7 @@ func TestNoWorkerStartsWithAPartOfASavepoint(t *testing.T) {
 		!strings.Contains(err.Error(), "run the same statefun-kafka state import --savepoint again") {
 		t.Fatalf("the worker ended with %v", err)
 	}
-	module := writeModule(t, strings.Replace(f.text, "%d", "3", 1), f.addr)
+	module := f.module(3)
 	_, said := run(t, exitFailure, []string{"topics", "--module", module})
 	has(t, said, incomplete)
 	_, said = run(t, exitFailure, []string{"state", "export", "--module", module, filepath.Join(t.TempDir(), "states.jsonl")})
@@ -164,7 +170,7 @@ func TestNoWorkerStartsWithAPartOfASavepoint(t *testing.T) {
 	stop := f.start(3)
 	defer stop()
 	file := filepath.Join(t.TempDir(), "states.jsonl")
-	f.until("all messages are counted", func() bool {
+	wait.Until(t, "all messages are counted", func() bool {
 		run(t, exitOK, []string{"state", "export", "--module", module, "--function", "shop/cart", file})
 		return counted(t, file) >= total
 	})
@@ -172,11 +178,14 @@ func TestNoWorkerStartsWithAPartOfASavepoint(t *testing.T) {
 
 // Flink has read so many records and counted some of them, the others wait. Here all are counted once, with the delayed messages and what came since.
 func TestAnApplicationGoesOnWhereFlinkStopped(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnApplicationGoesOnWhereFlinkStopped)
+}
+
+func testAnApplicationGoesOnWhereFlinkStopped(t *testing.T) {
 	folder := unpacked(t, "statefun-3.3.tgz")
 	f := newFlock(t)
 	f.text, f.invoke = savepointModule, counting(t)
-	module := func() string { return writeModule(t, strings.Replace(f.text, "%d", "3", 1), f.addr) }
+	module := func() string { return f.module(3) }
 	f.createTopic("orders")
 	_, said := run(t, exitFailure, []string{"state", "import", "--module", module(), "--savepoint", folder, "--dry-run"})
 	has(t, said, "here it has fewer records")
@@ -193,7 +202,7 @@ func TestAnApplicationGoesOnWhereFlinkStopped(t *testing.T) {
 
 	stop := f.start(3)
 	file := filepath.Join(t.TempDir(), "states.jsonl")
-	f.until("all messages are counted", func() bool {
+	wait.Until(t, "all messages are counted", func() bool {
 		run(t, exitOK, []string{"state", "export", "--module", module(), "--function", "shop/cart", file})
 		return counted(t, file) >= total
 	})
@@ -208,23 +217,26 @@ func TestAnApplicationGoesOnWhereFlinkStopped(t *testing.T) {
 
 // What an application has of a savepoint is known again: over a slow network, and after a rescale, before the application runs and after.
 func TestASavepointIsImportedOnce(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testASavepointIsImportedOnce)
+}
+
+func testASavepointIsImportedOnce(t *testing.T) {
 	folder := unpacked(t, "statefun-3.3.tgz")
 	f := newFlock(t)
 	f.text, f.invoke = savepointModule, counting(t)
 	f.createTopic("orders")
 	f.fillOrders(folder)
 	importInto := func(partitions, code int) string {
-		module := writeModule(t, strings.Replace(f.text, "%d", strconv.Itoa(partitions), 1), f.addr)
+		module := f.module(partitions)
 		_, said := run(t, code, []string{"state", "import", "--module", module, "--savepoint", folder})
 		return said
 	}
 	rescaleTo := func(partitions int) {
-		module := writeModule(t, strings.Replace(f.text, "%d", strconv.Itoa(partitions), 1), f.addr)
+		module := f.module(partitions)
 		run(t, exitOK, []string{"rescale", "--module", module, "--partitions", strconv.Itoa(partitions)})
 	}
 	importInto(3, exitOK)
-	_, said := run(t, exitFailure, []string{"state", "import", "--module", f.slowly(3), "--savepoint", folder})
+	_, said := run(t, exitFailure, []string{"state", "import", "--module", f.module(3), "--savepoint", folder}, slowly)
 	has(t, said, "application shop has this savepoint already: start it")
 	rescaleTo(4)
 	has(t, importInto(4, exitFailure), "application shop has this savepoint already: start it")
@@ -235,7 +247,10 @@ func TestASavepointIsImportedOnce(t *testing.T) {
 
 // Flink was drained, so the positions are old: that is refused, or accepted. Each of two ingresses goes on at its own position.
 func TestTwoIngressesOfOneTopicGoOnWhereEachStopped(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTwoIngressesOfOneTopicGoOnWhereEachStopped)
+}
+
+func testTwoIngressesOfOneTopicGoOnWhereEachStopped(t *testing.T) {
 	folder := unpacked(t, "statefun-3.2-drained.tgz")
 	f := newFlock(t)
 	f.text, f.invoke = savepointModule+`---
@@ -249,7 +264,7 @@ spec:
 `, counting(t)
 	f.createTopic("orders")
 	total := f.fillOrders(folder)
-	module := writeModule(t, strings.Replace(f.text, "%d", "3", 1), f.addr)
+	module := f.module(3)
 	arguments := []string{"state", "import", "--module", module, "--savepoint", folder}
 	_, said := run(t, exitFailure, arguments)
 	has(t, said, "the savepoint was taken by flink stop", "--accept-old-positions")
@@ -260,7 +275,7 @@ spec:
 	for function, want := range map[string]int64{ // 1,000 were counted, or wait
 		"shop/cart": 1000 + total - 109 - 106, "shop/audit": 1000 + total - 2*5155 - 2*5000,
 	} {
-		f.until(function+" has counted all records", func() bool {
+		wait.Until(t, function+" has counted all records", func() bool {
 			run(t, exitOK, []string{"state", "export", "--module", module, "--function", function, file})
 			got := counted(t, file)
 			if got > want {

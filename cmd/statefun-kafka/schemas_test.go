@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/devregistry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 const (
@@ -45,9 +45,7 @@ func startRegistry(t *testing.T, pairs ...string) string {
 
 // serveRefusal gives the URL of a registry that accepts no password.
 func serveRefusal(t *testing.T) string {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
-	t.Cleanup(server.Close)
-	return server.URL
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })).URL
 }
 
 func writeSchema(t *testing.T, name, text string) string {
@@ -67,6 +65,7 @@ func tailed(t *testing.T, topic string, n int, more ...string) (out, err string)
 
 func TestRecordsAreSentAndShownWithTheirSchemas(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "greetings", Partitions: 1}, broker.Topic{Name: "plain", Partitions: 1})
 	url := startRegistry(t, "names-key", idSchema, "names-value", orderSchema, "greetings-value", `"string"`)
 	path := writeModule(t, withRegistry(greeter, url), addr)
@@ -109,6 +108,7 @@ func TestRecordsAreSentAndShownWithTheirSchemas(t *testing.T) {
 
 func TestRecordsThatDoNotFitTheirSchemasAreNotSent(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, withRegistry(greeter, startRegistry(t, "names-key", idSchema, "names-value", orderSchema)), addr)
 	for _, tt := range []struct {
@@ -132,7 +132,10 @@ func TestRecordsThatDoNotFitTheirSchemasAreNotSent(t *testing.T) {
 }
 
 func TestRecordsOfKafkaConnectAreShownWithoutTheirSchema(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRecordsOfKafkaConnectAreShownWithoutTheirSchema)
+}
+
+func testRecordsOfKafkaConnectAreShownWithoutTheirSchema(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, strings.Replace(greeter, "  topics:\n", "  keyFormat: connect-json\n  valueFormat: connect-json\n  topics:\n", 1), addr)
 	const original = `{"schema":{},"payload":{"id":7}}={"schema":{},"payload":"hi"}`
@@ -153,20 +156,21 @@ func greeterWithRegistry(t *testing.T, url string) string {
 	return strings.Replace(withRegistry(greeterAt(serveGreeter(t).URL), url), "  valueFormat: registry\n---", "---", 1)
 }
 
-// It runs alone, because dev has 300 ms to answer.
 func TestDevHasARegistryThatCommandsFind(t *testing.T) {
-	home := withEnv("XDG_CACHE_HOME", t.TempDir())
+	t.Parallel()
+	useSockets(t)
+	cache := t.TempDir()
 	path := writeModule(t, greeterWithRegistry(t, "https://nowhere.invalid"), "127.0.0.1:1")
 	key, text := writeSchema(t, "id.avsc", idSchema), writeSchema(t, "text.avsc", `"string"`)
 	c := start(t, devArgs(t, path, "--registry-addr", "127.0.0.1:0", "--topic", "greetings:1", "--schema", "names-key="+key, "--schema", "names-value="+text,
-		"--schema", "orders="+writeSchema(t, "order.avsc", orderSchema)), home)
+		"--schema", "orders="+writeSchema(t, "order.avsc", orderSchema)), withEnv("XDG_CACHE_HOME", cache))
 	url := c.out.await(t, `Schema registry: (http://127\.0\.0\.1:\d+)\n`)
 	admin := c.err.await(t, adminPattern)
 	awaitReady(t, c, admin)
 	if _, subjects := get(t, url+"/subjects"); subjects != `["names-key","names-value","orders"]`+"\n" {
 		t.Errorf("it has %s", subjects)
 	}
-	there := withEnv("STATEFUN_ADMIN_ADDR", admin)
+	there := withEnv("STATEFUN_ADMIN_ADDR", admin, "XDG_CACHE_HOME", cache)
 	run(t, exitOK, []string{"send", "-m", path, "--value-subject", "orders", `7={"cents":5}`}, there) // which is no string
 	run(t, exitOK, []string{"send", "7=hello"}, there)
 	out, _ := run(t, exitOK, []string{"tail", "-t", "greetings", "--from-start", "--max", "1"}, there)
@@ -196,6 +200,7 @@ func TestDevChecksSchemasBeforeItStarts(t *testing.T) {
 
 func TestDoctorAsksTheRegistry(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	url, locked := startRegistry(t, "names-value", orderSchema), serveRefusal(t)
 	doctor := func(url string) string {
@@ -213,6 +218,7 @@ func TestDoctorAsksTheRegistry(t *testing.T) {
 
 func TestATopicWithSchemasBecomesAState(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "users", Partitions: 1})
 	url := startRegistry(t, "users-key", idSchema, "users-value", orderSchema)
 	run(t, exitOK, []string{"send", "-b", addr, "--registry", url, "-t", "users", `7={"cents":5}`, `8={"cents":1}`, `7={"cents":6}`, "8=null"})
@@ -232,6 +238,7 @@ func TestATopicWithSchemasBecomesAState(t *testing.T) {
 
 func TestBenchWritesKeysAndValuesWithTheirSchemas(t *testing.T) {
 	t.Parallel()
+	useSockets(t)
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeterWithRegistry(t, startRegistry(t, "names-key", idSchema, "names-value", `"string"`)), addr)
 	args := []string{"bench", "-m", path, "-b", addr, "--records", "20", "--ids", "5", "--rate", "20", "--for", "2s", "-o", "json", "7=hello"}

@@ -5,11 +5,15 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // What a module says of the keys and values of a topic holds for those who write to it and read it by hand, too.
 func TestRecordsAreSentAndShownInTheFormatOfTheirTopic(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRecordsAreSentAndShownInTheFormatOfTheirTopic)
+}
+
+func testRecordsAreSentAndShownInTheFormatOfTheirTopic(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	text := strings.Replace(greeter, "    - topic: names\n", "    - topic: names\n      keyFormat: long\n      valueFormat: text\n", 1)
 	path := writeModule(t, text, addr)

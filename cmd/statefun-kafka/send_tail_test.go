@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,10 +11,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestSentRecordsAreReadBackByTheirType(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSentRecordsAreReadBackByTheirType)
+}
+
+func testSentRecordsAreReadBackByTheirType(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "plain", Partitions: 1})
 	path := writeModule(t, greeter, addr)
 	out, _ := run(t, exitOK, []string{"send", "-m", path, "ada=hello=you", "bob="})
@@ -46,7 +49,10 @@ func TestSentRecordsAreReadBackByTheirType(t *testing.T) {
 }
 
 func TestNullInJSONIsNoValueAndNoKey(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testNullInJSONIsNoValueAndNoKey)
+}
+
+func testNullInJSONIsNoValueAndNoKey(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeter, addr)
 	run(t, exitOK, []string{"send", "-m", path, "--json", `{"key":"a","value":null}`, "--json", `{"key":null,"value":"x"}`,
@@ -61,7 +67,10 @@ func TestNullInJSONIsNoValueAndNoKey(t *testing.T) {
 }
 
 func TestRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent)
+}
+
+func testRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeter, addr)
 	tests := []struct {
@@ -79,10 +88,9 @@ func TestRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
 		{"topic of another ingress", []string{"--ingress", "greeter/names", "--topic", "x", "a=1"}, "does not read topic x: it reads names"},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			_, stderr := run(t, exitUsage, append([]string{"send", "-m", path}, tt.args...))
-			has(t, stderr, tt.want)
-		})
+		if _, stderr := run(t, exitUsage, append([]string{"send", "-m", path}, tt.args...)); !strings.Contains(stderr, tt.want) {
+			t.Errorf("%s: lacks %q:\n%s", tt.name, tt.want, stderr)
+		}
 	}
 	if out, _ := run(t, exitOK, []string{"tail", "-b", addr, "--topic", "names", "--from-start", "--timeout", "300ms"}); out != "" {
 		t.Errorf("sent after all: %q", out)
@@ -90,7 +98,10 @@ func TestRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
 }
 
 func TestBadLineIsNamedByNumberAndWhatCameBeforeIsSent(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testBadLineIsNamedByNumberAndWhatCameBeforeIsSent)
+}
+
+func testBadLineIsNamedByNumberAndWhatCameBeforeIsSent(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	out, stderr := run(t, exitFailure, []string{"send", "-b", addr, "--topic", "names"}, withInput("a=1\nb=2\nc\nd=4\n"))
 	has(t, out, "sent 2 records to topic names")
@@ -98,7 +109,10 @@ func TestBadLineIsNamedByNumberAndWhatCameBeforeIsSent(t *testing.T) {
 }
 
 func TestSeveralIngressTopicsNeedAChoice(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSeveralIngressTopicsNeedAChoice)
+}
+
+func testSeveralIngressTopicsNeedAChoice(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "orders", Partitions: 1})
 	text := strings.Replace(greeter, "    - topic: names\n", "    - topic: orders\n      valueType: shop/order\n      targets: [greeter/person]\n    - topic: names\n", 1)
 	path := writeModule(t, text, addr)
@@ -109,7 +123,10 @@ func TestSeveralIngressTopicsNeedAChoice(t *testing.T) {
 }
 
 func TestUnknownTopicIsSaidWithAWayOut(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testUnknownTopicIsSaidWithAWayOut)
+}
+
+func testUnknownTopicIsSaidWithAWayOut(t *testing.T) {
 	addr := startBroker(t)
 	out, stderr := run(t, exitFailure, []string{"send", "-b", addr, "--topic", "nowhere", "a=1"})
 	if out != "" {
@@ -119,7 +136,10 @@ func TestUnknownTopicIsSaidWithAWayOut(t *testing.T) {
 }
 
 func TestTailPrintsOnlyWhatComesAfterItsStart(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailPrintsOnlyWhatComesAfterItsStart)
+}
+
+func testTailPrintsOnlyWhatComesAfterItsStart(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2})
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "before=1"})
 	c := start(t, []string{"tail", "-b", addr, "-t", "names"})
@@ -133,7 +153,10 @@ func TestTailPrintsOnlyWhatComesAfterItsStart(t *testing.T) {
 }
 
 func TestTailWaitsForATopicAndReadsItFromItsFirstRecord(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailWaitsForATopicAndReadsItFromItsFirstRecord)
+}
+
+func testTailWaitsForATopicAndReadsItFromItsFirstRecord(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	c := start(t, []string{"tail", "-b", addr, "-t", "greeter-mailbox", "--max", "1"})
 	c.err.await(t, "does not exist yet")
@@ -145,22 +168,27 @@ func TestTailWaitsForATopicAndReadsItFromItsFirstRecord(t *testing.T) {
 }
 
 func TestTailOfATopicThatNobodyCreatesFails(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailOfATopicThatNobodyCreatesFails)
+}
+
+func testTailOfATopicThatNobodyCreatesFails(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
-	p := program{out: io.Discard, err: io.Discard, log: slog.New(slog.DiscardHandler), lookupEnv: func(string) (string, bool) { return "", false }}
-	err := runTail(t.Context(), &p, tailFlags{module: moduleFlags{brokers: []string{addr}}, output: outputFlag{"text"}, topic: "nmaes", wait: time.Millisecond})
+	err := runTail(t.Context(), newProgram(t), tailFlags{module: moduleFlags{brokers: []string{addr}}, output: outputFlag{"text"}, topic: "nmaes", wait: time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), "topic nmaes does not exist") {
 		t.Errorf("it ends with %v", err)
 	}
 }
 
 func TestTailThatMissesRecordsAtItsTimeOutFails(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailThatMissesRecordsAtItsTimeOutFails)
+}
+
+func testTailThatMissesRecordsAtItsTimeOutFails(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "a=1"})
-	c, timeIsOver := startTail(t, "-b", addr, "-t", "names", "--from-start", "--max", "2", "--timeout", "500ms")
-	c.out.await(t, "(a=1)")
-	has(t, timeIsOver(exitFailure), "topic names: only 1 of 2 records arrived within 500ms")
+	out, stderr := run(t, exitFailure, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "2", "--timeout", "500ms"})
+	has(t, out, "a=1")
+	has(t, stderr, "topic names: only 1 of 2 records arrived within 500ms")
 }
 
 func TestTailWithoutATopicNamesThoseOfTheModule(t *testing.T) {
@@ -170,7 +198,10 @@ func TestTailWithoutATopicNamesThoseOfTheModule(t *testing.T) {
 }
 
 func TestBrokerServesItsTopicsUntilStopped(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testBrokerServesItsTopicsUntilStopped)
+}
+
+func testBrokerServesItsTopicsUntilStopped(t *testing.T) {
 	c := start(t, []string{"broker", "--addr", "127.0.0.1:0", "--topic", "names:2", "--topic", "plain", "--log-format", "text"})
 	addr := c.err.await(t, `broker=(127\.0\.0\.1:\d+)`)
 	for _, topic := range []string{"names", "plain"} {
@@ -187,7 +218,10 @@ func TestBrokerServesItsTopicsUntilStopped(t *testing.T) {
 }
 
 func TestABrokerWhosePortIsTakenNamesTheFlagForAnother(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testABrokerWhosePortIsTakenNamesTheFlagForAnother)
+}
+
+func testABrokerWhosePortIsTakenNamesTheFlagForAnother(t *testing.T) {
 	addr := startBroker(t)
 	_, stderr := run(t, exitFailure, []string{"broker", "--addr", addr})
 	has(t, stderr, addr, "another program listens there", "with --addr\n")
@@ -196,7 +230,10 @@ func TestABrokerWhosePortIsTakenNamesTheFlagForAnother(t *testing.T) {
 }
 
 func TestBrokerKeepsItsFolder(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testBrokerKeepsItsFolder)
+}
+
+func testBrokerKeepsItsFolder(t *testing.T) {
 	dir := t.TempDir()
 	for i, want := range []string{"a=1\n", "a=1\na=1\n"} {
 		c := start(t, []string{"broker", "--addr", "127.0.0.1:0", "--data-dir", dir, "--topic", "names:1", "--log-format", "text"})
@@ -213,7 +250,10 @@ func TestBrokerKeepsItsFolder(t *testing.T) {
 }
 
 func TestStandardInputThatFailsIsAnError(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStandardInputThatFailsIsAnError)
+}
+
+func testStandardInputThatFailsIsAnError(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	broken := func(p *program) { p.in = io.MultiReader(strings.NewReader("a=1\n"), brokenReader{}) }
 	out, stderr := run(t, exitFailure, []string{"send", "-b", addr, "-t", "names"}, broken)
@@ -222,7 +262,10 @@ func TestStandardInputThatFailsIsAnError(t *testing.T) {
 }
 
 func TestSendFromAnOpenPipeEndsCleanlyWhenStopped(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSendFromAnOpenPipeEndsCleanlyWhenStopped)
+}
+
+func testSendFromAnOpenPipeEndsCleanlyWhenStopped(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	r, w := io.Pipe()
 	defer w.Close()
@@ -248,7 +291,10 @@ func (brokenReader) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
 // Records come from files as editors and shells save them, with byte order marks, in UTF-16, with blank lines.
 func TestSendTakesTextAsPeopleSaveIt(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSendTakesTextAsPeopleSaveIt)
+}
+
+func testSendTakesTextAsPeopleSaveIt(t *testing.T) {
 	utf16 := func(text string, low, high int) string {
 		var b strings.Builder
 		for _, c := range "\ufeff" + text {
@@ -283,9 +329,12 @@ func TestSendTakesTextAsPeopleSaveIt(t *testing.T) {
 
 // What tail has printed can be sent again, as it was: bytes that are no text, headers, and records without a key or a value.
 func TestSendTakesWhatTailHasPrinted(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSendTakesWhatTailHasPrinted)
+}
+
+func testSendTakesWhatTailHasPrinted(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "from", Partitions: 1}, broker.Topic{Name: "to", Partitions: 1})
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	client, err := virtual.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -314,15 +363,20 @@ func TestSendTakesWhatTailHasPrinted(t *testing.T) {
 }
 
 func TestTailOfATopicThatNeverComesFails(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailOfATopicThatNeverComesFails)
+}
+
+func testTailOfATopicThatNeverComesFails(t *testing.T) {
 	addr := startBroker(t)
-	c, timeIsOver := startTail(t, "-b", addr, "-t", "nowhere", "--timeout", "1h")
-	c.err.await(t, "(does not exist yet)")
-	has(t, timeIsOver(exitFailure), "topic nowhere does not exist")
+	_, stderr := run(t, exitFailure, []string{"tail", "-b", addr, "-t", "nowhere", "--timeout", "30s"})
+	has(t, stderr, "does not exist yet", "topic nowhere does not exist")
 }
 
 func TestTailWhoseTimeIsOverBeforeItBeginsSaysSo(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTailWhoseTimeIsOverBeforeItBeginsSaysSo)
+}
+
+func testTailWhoseTimeIsOverBeforeItBeginsSaysSo(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	_, stderr := run(t, exitOK, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--timeout", "1ns"})
 	has(t, stderr, "the time is over before all records were read")

@@ -37,7 +37,7 @@ func (f *adminFlags) open(p *program) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	base, err := f.base(p.lookupEnv)
+	base, err := f.base(p)
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -49,7 +49,7 @@ func (f *adminFlags) open(p *program) (*session, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
-	return &session{p, client.New(client.Config{URL: base, Token: token, TLS: encryption}), asJSON, f}, nil
+	return &session{p, client.New(client.Config{URL: base, Token: token, TLS: encryption, Dial: p.network.dial}), asJSON, f}, nil
 }
 
 // print writes the answer: as one JSON document, or as text.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestASignalStops(t *testing.T) {
@@ -17,11 +19,7 @@ func TestASignalStops(t *testing.T) {
 		if err := syscall.Kill(os.Getpid(), signal); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(10 * time.Second):
-			t.Fatalf("%v did not stop", signal)
-		}
+		wait.Receive(t, "the stop by "+signal.String(), ctx.Done())
 		release()
 	}
 }

@@ -14,24 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/benchmark"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
-	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
-// slowly is the module for n partitions, on a way to the broker on which each answer with records takes longer than commands once
-// waited for one.
-func (f *flock) slowly(n int) (module string) {
-	f.t.Helper()
-	p := proxy.Start(f.t, f.addr)
-	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: 3200 * time.Millisecond})
-	return writeModule(f.t, fmt.Sprintf(f.text, n), p.Addr())
-}
+// slowly is a network on which each answer with records takes longer than a command might be tempted to wait for one.
+var slowly = fetchesTake(3200 * time.Millisecond)
 
 // filledFlock is an application of two partitions that has stopped, with a state for each of its ids.
 func filledFlock(t *testing.T) (f *flock, ids []string) {
@@ -58,10 +49,10 @@ func (f *flock) goesOn(n int, ids []string) {
 }
 
 // states are the lines of an export, without the first, which says when it was made.
-func states(t *testing.T, module string) []string {
+func states(t *testing.T, module string, settings ...setting) []string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "states.jsonl")
-	run(t, exitOK, []string{"state", "export", "--module", module, file})
+	run(t, exitOK, []string{"state", "export", "--module", module, file}, settings...)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -72,26 +63,35 @@ func states(t *testing.T, module string) []string {
 }
 
 func TestAnExportOverASlowNetworkHasAllStates(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnExportOverASlowNetworkHasAllStates)
+}
+
+func testAnExportOverASlowNetworkHasAllStates(t *testing.T) {
 	f, ids := filledFlock(t)
-	want := states(t, writeModule(t, fmt.Sprintf(f.text, 2), f.addr))
-	if got := states(t, f.slowly(2)); len(want) != len(ids) || !slices.Equal(got, want) {
+	want := states(t, f.module(2))
+	if got := states(t, f.module(2), slowly); len(want) != len(ids) || !slices.Equal(got, want) {
 		t.Errorf("%d of %d states were exported", len(got), len(want))
 	}
 }
 
 func TestABackupOverASlowNetworkHasEverything(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testABackupOverASlowNetworkHasEverything)
+}
+
+func testABackupOverASlowNetworkHasEverything(t *testing.T) {
 	f, ids := filledFlock(t)
 	path := filepath.Join(t.TempDir(), "app.backup.gz")
-	run(t, exitOK, []string{"backup", "--module", f.slowly(2), path})
+	run(t, exitOK, []string{"backup", "--module", f.module(2), path}, slowly)
 	f.loseCluster()
-	run(t, exitOK, []string{"restore", "--module", f.slowly(3), path})
+	run(t, exitOK, []string{"restore", "--module", f.module(3), path}, slowly)
 	f.goesOn(3, ids)
 }
 
 func TestATopicIsImportedOverASlowNetwork(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testATopicIsImportedOverASlowNetwork)
+}
+
+func testATopicIsImportedOverASlowNetwork(t *testing.T) {
 	f := newFlock(t)
 	for i := range 10 {
 		if err := f.client.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Key: fmt.Append(nil, "id-", i), Value: []byte("7")}).FirstErr(); err != nil {
@@ -99,34 +99,27 @@ func TestATopicIsImportedOverASlowNetwork(t *testing.T) {
 		}
 	}
 	f.text = strings.Replace(f.text, "earliest", "latest", 1)
-	out, _ := run(t, exitOK, []string{"state", "import", "--module", f.slowly(2), "--topic", "in", "--function", "t/f", "--state", "n", "--type",
-		"io.statefun.types/int", "--value-format", "text"})
+	out, _ := run(t, exitOK, []string{"state", "import", "--module", f.module(2), "--topic", "in", "--function", "t/f", "--state", "n", "--type",
+		"io.statefun.types/int", "--value-format", "text"}, slowly)
 	has(t, out, "application app: 10 states imported")
 }
 
 // Nothing is said of a topic from which nothing came.
 func TestSilenceIsNotTheEndOfATopic(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testSilenceIsNotTheEndOfATopic)
+}
+
+func testSilenceIsNotTheEndOfATopic(t *testing.T) {
 	f := newFlock(t)
 	f.send("id-1", "note")
-	p := proxy.Start(t, f.addr)
-	tail := []string{"--brokers", p.Addr(), "--topic", "in", "--from-start", "--timeout", "2s"}
+	tail := []string{"tail", "--brokers", f.addr, "--topic", "in", "--from-start", "--timeout", "2s"}
 	const warning = "the time is over before all records were read"
-	c, timeIsOver := startTail(t, tail...)
-	c.out.await(t, "(id-1)")
-	if said := timeIsOver(exitOK); strings.Contains(said, warning) {
+	out, said := run(t, exitOK, tail)
+	if has(t, out, "id-1"); strings.Contains(said, warning) {
 		t.Error(said)
 	}
-	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
-	_, said := run(t, exitOK, append([]string{"tail"}, tail...))
+	_, said = run(t, exitOK, tail, fetchesTake(time.Hour))
 	has(t, said, warning)
-	m, err := module.Load([]string{writeModule(t, fmt.Sprintf(f.text, 2), p.Addr())}, module.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := benchmark.Sample(t.Context(), m, "in", 10); err == nil || !strings.Contains(err.Error(), "no record of topic in has come for 10s") {
-		t.Errorf("the sample ended with %v", err)
-	}
 }
 
 var errKilled = errors.New("killed")
@@ -156,13 +149,12 @@ func TestAKilledRescaleIsCompletedOrUndoneOverASlowNetwork(t *testing.T) {
 		"asked for what there was": {[]string{"--partitions", "2"}, 2, "nothing to do"},
 		"undone":                   {[]string{"--abort"}, 2, "aborted"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, name, func(t *testing.T) {
 			f, ids := filledFlock(t)
 			if _, err := rescale.Run(t.Context(), f.killedAt(3, "write/1")); !errors.Is(err, errKilled) {
 				t.Fatal(err)
 			}
-			out, _ := run(t, exitOK, append([]string{"rescale", "--module", f.slowly(test.partitions)}, test.args...))
+			out, _ := run(t, exitOK, append([]string{"rescale", "--module", f.module(test.partitions)}, test.args...), slowly)
 			has(t, out, test.said)
 			f.goesOn(test.partitions, ids)
 		})
@@ -170,12 +162,15 @@ func TestAKilledRescaleIsCompletedOrUndoneOverASlowNetwork(t *testing.T) {
 }
 
 func TestAKilledRestoreIsCompletedOverASlowNetwork(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAKilledRestoreIsCompletedOverASlowNetwork)
+}
+
+func testAKilledRestoreIsCompletedOverASlowNetwork(t *testing.T) {
 	f, ids := filledFlock(t)
 	path, _ := f.backup(2)
 	f.loseCluster()
 	f.killRestore(path, "write/1")
-	out, _ := run(t, exitOK, []string{"restore", "--module", f.slowly(2), path})
+	out, _ := run(t, exitOK, []string{"restore", "--module", f.module(2), path}, slowly)
 	has(t, out, "application app: restored")
 	f.goesOn(2, ids)
 }
@@ -209,7 +204,10 @@ func (f *flock) emptyJournal() {
 
 // Topics that are written in part stand beside a journal that does not say so. No command lets workers start with them.
 func TestAnEmptyJournalBesideNewTopicsIsRefused(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnEmptyJournalBesideNewTopicsIsRefused)
+}
+
+func testAnEmptyJournalBesideNewTopicsIsRefused(t *testing.T) {
 	f, ids := filledFlock(t)
 	if _, err := rescale.Run(t.Context(), f.killedAt(3, "write/1")); !errors.Is(err, errKilled) {
 		t.Fatal(err)
@@ -232,13 +230,16 @@ func TestAnEmptyJournalBesideNewTopicsIsRefused(t *testing.T) {
 }
 
 func TestAnEmptyJournalBesideARestoreIsRefused(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnEmptyJournalBesideARestoreIsRefused)
+}
+
+func testAnEmptyJournalBesideARestoreIsRefused(t *testing.T) {
 	f, ids := filledFlock(t)
 	path, _ := f.backup(2)
 	f.loseCluster()
 	f.killRestore(path, "write/1")
 	f.emptyJournal()
-	module := writeModule(t, fmt.Sprintf(f.text, 2), f.addr)
+	module := f.module(2)
 	_, said := run(t, exitFailure, []string{"restore", "--module", module, path})
 	has(t, said, "topic app-rescale-journal without an entry", "module.yaml --abort, which finds out whether they are complete")
 	_, said = f.command(exitFailure, "--abort")
@@ -252,7 +253,10 @@ func TestAnEmptyJournalBesideARestoreIsRefused(t *testing.T) {
 
 // An import of a savepoint was killed when some of its states were there. Its journal tells of which savepoint they are.
 func TestAKilledSavepointImportIsKnownOverASlowNetwork(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAKilledSavepointImportIsKnownOverASlowNetwork)
+}
+
+func testAKilledSavepointImportIsKnownOverASlowNetwork(t *testing.T) {
 	folder, other := unpacked(t, "statefun-3.3.tgz"), unpacked(t, "statefun-3.3.tgz")
 	f := newFlock(t)
 	f.text, f.invoke = savepointModule, counting(t)
@@ -267,8 +271,8 @@ func TestAKilledSavepointImportIsKnownOverASlowNetwork(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("the import ended with %v", err)
 	}
-	again := []string{"state", "import", "--module", f.slowly(3), "--savepoint"}
-	_, said := run(t, exitFailure, append(again, other))
+	again := []string{"state", "import", "--module", f.module(3), "--savepoint"}
+	_, said := run(t, exitFailure, append(again, other), slowly)
 	has(t, said, "the import of savepoint "+filepath.Base(folder)+" into application shop is incomplete")
 	admin := kadm.NewClient(f.client)
 	if _, err := admin.DeleteTopic(t.Context(), "shop-rescale-journal"); err != nil {
@@ -277,6 +281,6 @@ func TestAKilledSavepointImportIsKnownOverASlowNetwork(t *testing.T) {
 	if _, err := admin.CreateTopic(t.Context(), 2, 1, nil, "shop-rescale-journal"); err != nil {
 		t.Fatal(err)
 	}
-	_, said = run(t, exitFailure, append(again, other))
+	_, said = run(t, exitFailure, append(again, other), slowly)
 	has(t, said, "topic shop-rescale-journal does not show which savepoint the states in shop-changelog are from: delete both topics and run it again")
 }

@@ -12,15 +12,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // Each function counts its inputs, so a state that was lost on the way leaves a gap.
 func TestStatesGoToAnotherApplication(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatesGoToAnotherApplication)
+}
+
+func testStatesGoToAnotherApplication(t *testing.T) {
 	f := newFlock(t)
 	folder := t.TempDir()
 	states, some := filepath.Join(folder, "states.jsonl.gz"), filepath.Join(folder, "some.jsonl")
-	module := func() string { return writeModule(t, fmt.Sprintf(f.text, 4), f.addr) }
+	module := func() string { return f.module(4) }
 	_, said := run(t, exitFailure, []string{"state", "export", "--module", module(), some})
 	has(t, said, "there is no application app on this cluster")
 	stop := f.start(4)
@@ -41,7 +45,7 @@ func TestStatesGoToAnotherApplication(t *testing.T) {
 	}
 	f.text = strings.NewReplacer("id: app", "id: other", "consumerGroupId: app", "consumerGroupId: other", "earliest", "latest").Replace(f.text)
 	f.disks = t.TempDir()
-	other := writeModule(t, fmt.Sprintf(f.text, 3), f.addr)
+	other := f.module(3)
 	out, _ = run(t, exitOK, []string{"state", "import", "--module", other, "--dry-run", states})
 	has(t, out, "21 states checked")
 	for range 2 { // a second run changes nothing
@@ -58,7 +62,10 @@ func TestStatesGoToAnotherApplication(t *testing.T) {
 }
 
 func TestATopicBecomesAState(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testATopicBecomesAState)
+}
+
+func testATopicBecomesAState(t *testing.T) {
 	f := newFlock(t)
 	for _, r := range []*kgo.Record{
 		{Key: []byte("ada"), Value: []byte("6")}, {Key: []byte("bob"), Value: []byte("1")}, {Key: []byte("ada"), Value: []byte("7")},
@@ -86,9 +93,12 @@ func TestATopicBecomesAState(t *testing.T) {
 // A key whose topic was given more partitions lies in two of them. They are read beside each other, so for one of these keys the older
 // value is read last.
 func TestTheNewestValueOfAKeyBecomesTheState(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTheNewestValueOfAKeyBecomesTheState)
+}
+
+func testTheNewestValueOfAKeyBecomesTheState(t *testing.T) {
 	f := newFlock(t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +136,10 @@ func TestTheNewestValueOfAKeyBecomesTheState(t *testing.T) {
 }
 
 func TestADamagedFileIsRefusedWhereItBreaks(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testADamagedFileIsRefusedWhereItBreaks)
+}
+
+func testADamagedFileIsRefusedWhereItBreaks(t *testing.T) {
 	f := newFlock(t)
 	f.start(4)()
 	path := filepath.Join(t.TempDir(), "states.jsonl")
@@ -138,7 +151,7 @@ func TestADamagedFileIsRefusedWhereItBreaks(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		_, said := run(t, exitFailure, []string{"state", "import", "--module", writeModule(t, fmt.Sprintf(f.text, 4), f.addr), "--dry-run", path})
+		_, said := run(t, exitFailure, []string{"state", "import", "--module", f.module(4), "--dry-run", path})
 		has(t, said, want)
 	}
 	run(t, exitUsage, []string{"state", "import", "--module", "x.yaml"})
@@ -147,9 +160,12 @@ func TestADamagedFileIsRefusedWhereItBreaks(t *testing.T) {
 
 // A producer has a transaction open. What others have committed behind it cannot be read yet, and the import says so.
 func TestAnImportTellsOfRecordsBehindAnOpenTransaction(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testAnImportTellsOfRecordsBehindAnOpenTransaction)
+}
+
+func testAnImportTellsOfRecordsBehindAnOpenTransaction(t *testing.T) {
 	f := newFlock(t)
-	open, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("other"))
+	open, err := virtual.NewClient(kgo.SeedBrokers(f.addr), kgo.TransactionalID("other"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +182,7 @@ func TestAnImportTellsOfRecordsBehindAnOpenTransaction(t *testing.T) {
 	}
 	put(open, "2")
 	put(f.client, "3")
-	out, _ := run(t, exitOK, []string{"state", "import", "--module", writeModule(t, fmt.Sprintf(f.text, 2), f.addr),
+	out, _ := run(t, exitOK, []string{"state", "import", "--module", f.module(2),
 		"--topic", "in", "--function", "t/f", "--state", "n", "--type", "io.statefun.types/int", "--value-format", "text"})
 	has(t, out, "1 states imported", "2 records at the end of the topic are not read")
 }

@@ -7,10 +7,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatusTellsFirstWhatIsWrongAndWhatToDo)
+}
+
+func testStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	out, _ := app.run(exitOK, "status", "--check")
 	has(t, out, "all is well", "application test", "4 partitions on 1 worker: worker-0")
@@ -31,7 +35,10 @@ func TestStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
 
 // Such a worker may have missed a reload, and would take over with the old module.
 func TestStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatusNamesTheWorkersThatItCannotAsk)
+}
+
+func testStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	spare := serveWorker(t, app.Join("spare"), access.Config{})
 	out, _ := app.run(exitOK, "status", "--check")
@@ -43,7 +50,10 @@ func TestStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
 
 // One worker continues with an older module, which only its log said.
 func TestStatusTellsOfRefusedModuleFiles(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testStatusTellsOfRefusedModuleFiles)
+}
+
+func testStatusTellsOfRefusedModuleFiles(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.worker.Refused = &control.ModuleRefusal{Problem: "module.yaml:3: unknown kind\nmodule.yaml:5: no id", Since: time.Now().Add(-2 * time.Hour)}
 	out, _ := app.run(exitFailure, "status", "--check")

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"net"
 	"os"
 	"slices"
@@ -14,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // suspension stops a program, as SIGSTOP does, directly after its last look at its place in the group: its connections send nothing more
@@ -28,7 +29,7 @@ type suspension struct {
 
 // dial is kgo's dialer.
 func (s *suspension) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := new(net.Dialer).DialContext(ctx, network, address)
+	c, err := memnet.Dial(ctx, network, address)
 	return &suspendable{c, s}, err
 }
 
@@ -42,10 +43,7 @@ const clientIDAt = 4 + 2 + 2 + 4 + 2
 
 // Write sends a request, or waits. The look is the heartbeat of a client that is no member.
 func (c *suspendable) Write(request []byte) (int, error) {
-	key := kmsg.Key(-1)
-	if len(request) > 6 {
-		key = kmsg.Key(binary.BigEndian.Uint16(request[4:]))
-	}
+	key := requestKey(request)
 	if slices.Contains(c.s.holds, key) {
 		<-c.s.wake
 	}
@@ -68,8 +66,7 @@ func (c *suspendable) Write(request []byte) (int, error) {
 func TestAnImportThatWakesUpBesideAWorkerChangesNothing(t *testing.T) {
 	t.Parallel()
 	for name, holds := range map[string][]kmsg.Key{"its states are written": nil, "its states are not written yet": {kmsg.Produce}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, name, func(t *testing.T) {
 			f := newFlock(t)
 			stop := f.start(4)
 			f.send("ada", "send x")

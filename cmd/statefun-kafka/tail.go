@@ -94,12 +94,8 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 	}
 	bounded := ctx
 	if flags.timeout > 0 {
-		limit := p.timeLimit
-		if limit == nil {
-			limit = context.WithTimeout
-		}
 		var cancel context.CancelFunc
-		bounded, cancel = limit(ctx, flags.timeout)
+		bounded, cancel = context.WithTimeout(ctx, flags.timeout)
 		defer cancel()
 	}
 	wait := flags.wait

@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // openTerminal returns both ends of a new terminal: that of the person and that of the program.
@@ -53,7 +54,10 @@ func answerQuestion(t *testing.T, args []string, question string, meanwhile func
 }
 
 func TestOnATerminalAChangeIsShownAndAskedFor(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testOnATerminalAChangeIsShownAndAskedFor)
+}
+
+func testOnATerminalAChangeIsShownAndAskedFor(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	app.SetState(cart("ada"), "total", values.Int, encoded(t, values.Int, "12"))
 	ask := func(answer string, meanwhile func()) (string, int) {
@@ -119,7 +123,10 @@ func TestATerminalGetsTablesOfItsWidth(t *testing.T) {
 }
 
 func TestOnlyWhatWasAskedAboutIsChanged(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testOnlyWhatWasAskedAboutIsChanged)
+}
+
+func testOnlyWhatWasAskedAboutIsChanged(t *testing.T) {
 	app := serveApplication(t, access.Config{})
 	for _, id := range []string{"ada", "bob", "eve"} {
 		app.sendText(id, "hello")

@@ -3,11 +3,16 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // Somebody has given both topics of an application more partitions. They go together, and have the right settings, but no worker starts.
 func TestTopicsTellsOfPartitionsThatWereAddedByHand(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTopicsTellsOfPartitionsThatWereAddedByHand)
+}
+
+func testTopicsTellsOfPartitionsThatWereAddedByHand(t *testing.T) {
 	f := newFlock(t)
 	stop := f.start(2)
 	for _, id := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {

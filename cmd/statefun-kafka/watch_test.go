@@ -13,6 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // reloads counts how often a worker is told to read its files again.
@@ -30,7 +32,10 @@ func (r *reloads) Reload(context.Context, control.Reload) (control.Reloaded, err
 
 // The file is written, replaced as editors do, and swapped behind a symbolic link as in a ConfigMap of Kubernetes.
 func TestChangedModuleFilesAreReadAgain(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testChangedModuleFilesAreReadAgain)
+}
+
+func testChangedModuleFilesAreReadAgain(t *testing.T) {
 	folder := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
@@ -69,13 +74,8 @@ func TestChangedModuleFilesAreReadAgain(t *testing.T) {
 	go watch.run(ctx)
 	expect := func(what, text string) {
 		t.Helper()
-		select {
-		case got := <-worker.seen:
-			if got != text {
-				t.Errorf("%s: the worker read %q", what, got)
-			}
-		case <-time.After(10 * time.Second):
-			t.Fatalf("%s: nobody noticed", what)
+		if got := wait.Receive(t, "a reload after "+what, worker.seen); got != text {
+			t.Errorf("%s: the worker read %q", what, got)
 		}
 	}
 	link("..2", "..data")
@@ -92,7 +92,10 @@ func TestChangedModuleFilesAreReadAgain(t *testing.T) {
 }
 
 func TestReloadTellsWhatEachWorkerHasDone(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testReloadTellsWhatEachWorkerHasDone)
+}
+
+func testReloadTellsWhatEachWorkerHasDone(t *testing.T) {
 	app := controltest.New(2)
 	a, b := app.Join("a", 0), app.Join("b", 1)
 	a.Reloaded = control.Reloaded{Changes: []control.ModuleChange{{Part: "endpoint shop/cart", After: control.PartNew}}}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+)
+
+// inMemory is the network of all tests but those that call useSockets.
+var inMemory = network{dial: withoutDefaultAdmin(memnet.Dial), listen: memnet.Listen, clientOptions: virtual.ClientOptions()}
+
+// onSockets has the tests that have called useSockets.
+var onSockets sync.Map
+
+// useSockets gives the commands, brokers and servers of a test the system's network. Such a test runs on the machine's clock.
+func useSockets(t *testing.T) { onSockets.Store(t, true) }
+
+func networkOf(t *testing.T) network {
+	if _, is := onSockets.Load(t); is {
+		return network{dial: withoutDefaultAdmin(new(net.Dialer).DialContext), listen: net.Listen}
+	}
+	return inMemory
+}
+
+type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// withoutDefaultAdmin refuses the address at which commands look for a worker. What listens there belongs to another test, or to the user.
+func withoutDefaultAdmin(dial dialer) dialer {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == defaultAdmin {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
+		}
+		return dial(ctx, network, address)
+	}
+}
+
+// serve answers HTTP requests on the network of a test until the test ends.
+func serve(t *testing.T, h http.Handler) *httptest.Server {
+	t.Helper()
+	listener, err := networkOf(t).listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: h}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return server
+}
+
+// fetchesTake gives a command a network on which each fetch from a broker takes so long.
+func fetchesTake(d time.Duration) setting {
+	return func(p *program) {
+		p.network.clientOptions = virtual.ClientOptions(kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := memnet.Dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return slowFetches{conn, d}, nil
+		}))
+	}
+}
+
+type slowFetches struct {
+	net.Conn
+	delay time.Duration
+}
+
+// Write delays a fetch. No request overtakes it, because the client has a connection for fetches alone, and makes one at a time.
+func (c slowFetches) Write(request []byte) (int, error) {
+	if requestKey(request) != kmsg.Fetch {
+		return c.Conn.Write(request)
+	}
+	request = slices.Clone(request)
+	time.AfterFunc(c.delay, func() { _, _ = c.Conn.Write(request) }) // fails if the client has given up
+	return len(request), nil
+}
+
+// requestKey tells the kind of a request to a broker.
+func requestKey(request []byte) kmsg.Key {
+	if len(request) <= 6 {
+		return -1
+	}
+	return kmsg.Key(binary.BigEndian.Uint16(request[4:]))
+}
