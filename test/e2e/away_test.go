@@ -56,6 +56,8 @@ func TestBrokerAway(t *testing.T) {
 // are lost. It had complained of some things before.
 func checkAway(t *testing.T, w *worker, before int) {
 	t.Helper()
+	namesBroker := func(line string) bool { return strings.Contains(line, w.app.cluster.addr()) }
+	wait.Until(t, "the worker to complain of its broker", func() bool { return slices.ContainsFunc(w.complaints()[before:], namesBroker) })
 	for end := time.Now().Add(away); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if w.Ended() {
 			t.Fatalf("the worker ended (%v) because its broker is away", w.Err())
@@ -68,7 +70,7 @@ func checkAway(t *testing.T, w *worker, before int) {
 		}
 	}
 	lines := w.complaints()[before:]
-	named := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !strings.Contains(line, w.app.cluster.addr()) })
+	named := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !namesBroker(line) })
 	if len(named) != 1 || len(lines) > 2 {
 		t.Errorf("the worker complained %d times in %v, %d times of its broker, not once: %q", len(lines), away, len(named), lines)
 	}

@@ -164,6 +164,11 @@ func TestBadFunctions(t *testing.T) {
 			b.mend(s)
 		}
 		s.away.open()
+		// The longest pause of a parked address is longer than one wait, and nothing shows progress meanwhile.
+		wait.Poll(t.Context(), func() (float64, bool) {
+			parked := w.metric("statefun_worker_parked_addresses")
+			return parked, parked == 0
+		})
 		for _, b := range cases {
 			t.Run("mended/"+b.id, func(t *testing.T) { s.awaitProcessed(t, b.id, 2) })
 		}

@@ -30,6 +30,8 @@ const (
 	kafka39  = realkafka.Version3
 )
 
+var brokerKinds = []string{embedded, kafka44, kafka41, kafka39}
+
 // cluster is one running broker with clients of the tests.
 type cluster struct {
 	kind     string
@@ -226,7 +228,7 @@ func (c *cluster) createTopic(t *testing.T, name string, partitions int32, setti
 
 // usable says whether the broker knows the topic: Kafka answers a creation before its brokers have heard of it.
 func (c *cluster) usable(name string, partitions int32) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 	defer cancel()
 	return realkafka.HaveLeaders(ctx, c.client, partitions, name)
 }

@@ -3,6 +3,8 @@ package e2e
 import (
 	"os"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // TestACopyOfALiveWorkersFolderIsRefused kills a worker, copies its folder and starts it again, so that it comes back to
@@ -12,6 +14,7 @@ func TestACopyOfALiveWorkersFolderIsRefused(t *testing.T) {
 	t.Parallel()
 	onEachBroker(t, func(t *testing.T, c *cluster) {
 		s := newScripted(t, c)
+		s.app.setSession(wait.Patience / 2) // the worker on the copy waits for so long before it ends
 		w := s.app.startReady()
 		c.send(t, s.input("a", 0))
 		s.awaitProcessed(t, "a", 1)

@@ -3,17 +3,20 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
 	"github.com/statefun-kafka/statefun-kafka/test/e2e/program"
@@ -22,9 +25,10 @@ import (
 )
 
 const (
-	loadKeys      = 67 // three function types each: about 200 addresses
-	loadTick      = 20 * time.Millisecond
-	silenceBeyond = 3 * time.Second // how much longer than the latest cancelled message would wait the end is watched
+	loadKeys = 67 // three function types each: about 200 addresses
+	loadTick = 20 * time.Millisecond
+	// The load goes on for so long while a worker starts, and while it runs. Thus a slow machine gets no more to do than a fast one.
+	loadAtStart, loadInLife = time.Second, 3 * time.Second
 )
 
 // TestCrash kills the worker again and again under a random load, and holds all that it wrote against a model. A worker that is too slow for the
@@ -40,7 +44,6 @@ func TestCrash(t *testing.T) {
 	}
 	for _, plan := range plans {
 		t.Run(plan.broker, func(t *testing.T) {
-			t.Parallel()
 			r := newCrashRun(t, needBroker(t, plan.broker))
 			r.play(plan.kills, plan.wipes)
 		})
@@ -50,27 +53,23 @@ func TestCrash(t *testing.T) {
 // TestCrashOfAnEmbeddedProgram does the same to a program on package embedded, which calls two of three functions itself and
 // the third over HTTP.
 func TestCrashOfAnEmbeddedProgram(t *testing.T) {
-	const kills, wipes, late = 8, 2, 12 * time.Second
+	const kills, wipes = 8, 2
 	r := newCrashRun(t, needBroker(t, kafka41))
 	r.app.env = []string{program.EgressEnv + "=" + egressOfLoad, program.TopicEnv + "=" + r.app.topic("out")}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.app.program, r.app.mode, r.generator.Late = self, program.Mode, late
+	r.app.program, r.app.mode = self, program.Mode
 	r.play(kills, wipes)
 }
 
-// crashing is held by the run that is at work. While one waits for what must not come, the next one works.
-var crashing sync.Mutex
-
 func (r *crashRun) play(kills, wipes int) {
-	crashing.Lock()
-	defer crashing.Unlock()
 	r.feed()
 	r.killOften(kills, wipes)
 	r.settle()
 	r.check()
+	r.checkNoneDelayed()
 }
 
 // egressOfLoad is where the functions of the load write.
@@ -84,7 +83,7 @@ type crashRun struct {
 	generator *load.Generator
 	ingresses []load.Ingress
 	entries   *entries
-	lastRoot  time.Time
+	loadLeft  atomic.Int64 // ticks
 	stopFeed  func()
 }
 
@@ -115,18 +114,22 @@ func newCrashRun(t *testing.T, c *cluster) *crashRun {
 	}
 	c.createTopic(t, out, 3)
 	r.generator = load.NewGenerator(shared.seed, r.ingresses, loadKeys)
+	r.generator.Late = 24 * time.Hour // so that no cancellation comes too late; checkNoneDelayed shows that it worked
 	r.entries = &entries{t: t, reader: c.read(t, out), got: map[string]int{}}
 	return r
 }
 
-// feed produces roots at a steady rate with bursts until stopFeed is called.
+// feed produces roots at a steady rate with bursts, while loadLeft allows it, until stopFeed is called.
 func (r *crashRun) feed() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var fed sync.WaitGroup
 	fed.Go(func() {
 		tick := time.NewTicker(loadTick)
 		defer tick.Stop()
-		for ctx.Err() == nil {
+		for ; ctx.Err() == nil; <-tick.C {
+			if r.loadLeft.Add(-1) < 0 {
+				continue
+			}
 			n := int(time.Duration(*rateFlag) * loadTick / time.Second)
 			if r.random.IntN(100) == 0 {
 				n *= 30
@@ -134,7 +137,6 @@ func (r *crashRun) feed() {
 			for range n {
 				r.produce(r.generator.Next())
 			}
-			<-tick.C
 		}
 		for r.generator.Owes() {
 			r.produce(r.generator.Next())
@@ -143,7 +145,6 @@ func (r *crashRun) feed() {
 	r.stopFeed = sync.OnceFunc(func() {
 		cancel()
 		fed.Wait()
-		r.lastRoot = time.Now()
 		if err := r.app.cluster.manual.Flush(context.Background()); err != nil {
 			r.t.Errorf("flush the load: %v", err)
 		}
@@ -177,12 +178,14 @@ func (r *crashRun) killOften(kills, wipes int) {
 				r.t.Fatal(err)
 			}
 		}
+		r.loadLeft.Store(int64(loadAtStart / loadTick))
 		w := r.app.start()
 		if life > 0 && random.IntN(4) == 0 {
 			starting++
 			pause(random, 0, 400*time.Millisecond)
 		} else {
 			w.awaitReady()
+			r.loadLeft.Store(int64(loadInLife / loadTick))
 			if random.IntN(4) == 0 {
 				stalls++
 				pause(random, 0, 300*time.Millisecond)
@@ -213,7 +216,6 @@ func (r *crashRun) settle() {
 	w := r.app.startReady()
 	r.entries.awaitAll(w, r.generator.Inputs)
 	r.t.Logf("settled %v after the last kill", time.Since(began).Round(time.Millisecond))
-	r.awaitCancelled()
 	w.stop()
 	if err := os.RemoveAll(r.app.folder); err != nil {
 		r.t.Fatal(err)
@@ -229,20 +231,29 @@ func (r *crashRun) settle() {
 	w.stop()
 }
 
-// awaitCancelled lets the time pass in which cancelled messages would come, and another run work meanwhile.
-func (r *crashRun) awaitCancelled() {
-	crashing.Unlock()
-	defer crashing.Lock()
-	r.entries.awaitSilence(time.Until(r.lastRoot.Add(r.generator.Late + silenceBeyond)))
+// checkNoneDelayed reads the changelog. Each delayed message has come or was cancelled, so none may be left there.
+func (r *crashRun) checkNoneDelayed() {
+	waits := map[string]bool{}
+	r.app.cluster.readToEnd(r.t, r.app.topic("changelog"), func(row *kgo.Record) {
+		if len(row.Key) > 0 && row.Key[0] == state.KindTimer {
+			waits[fmt.Sprintf("%d/%q", row.Partition, row.Key)] = row.Value != nil
+		}
+	})
+	if len(waits) == 0 {
+		r.t.Error("the changelog has no row of a delayed message")
+	}
+	maps.DeleteFunc(waits, func(_ string, still bool) bool { return !still })
+	if left := slices.Sorted(maps.Keys(waits)); len(left) > 0 {
+		r.t.Errorf("%d delayed messages still wait, for example %s", len(left), left[0])
+	}
 }
 
 func (r *crashRun) check() {
 	report := history.Check(r.generator.Inputs, r.entries.list)
-	r.t.Logf("%d inputs over %d addresses, %d entries, %d orders compared, %d cancellations held (%d too late to say)",
-		report.Inputs, report.Addresses, report.Entries, report.Pairs, report.Cancelled, report.Undecided)
-	if report.Undecided*10 > report.Cancelled {
-		r.t.Errorf("%d cancellations came too late to be checked, %d were checked: the worker is too slow for this load",
-			report.Undecided, report.Cancelled)
+	r.t.Logf("%d inputs over %d addresses, %d entries, %d orders compared, %d cancellations held",
+		report.Inputs, report.Addresses, report.Entries, report.Pairs, report.Cancelled)
+	if report.Undecided > 0 {
+		r.t.Errorf("%d cancellations could not be checked", report.Undecided)
 	}
 	const shown = 30
 	for i, v := range report.Violations {

@@ -4,7 +4,7 @@
 // project is tested on, and those of onEachBroker on the oldest too; the growth of a topic, a stalled worker and the kills
 // of an embedded program run on 4.1. Package realkafka names the versions.
 //
-// Nothing here imports a part of the program; what the tests know of it is its command line, its log, its admin address
-// and what it writes to Kafka. With -short all of it is skipped. Flags (go test ./test/e2e -args …): -seed, -kills, -rate,
-// -brokers, -addresses.
+// What the tests know of the program is its command line, its log, its admin address and what it writes to Kafka. With -short
+// all of it is skipped. Flags (go test ./test/e2e -args …): -seed, -kills, -rate, -brokers. With -brokers embedded the tests
+// need only Go and python3, and -brokers with the three versions of Kafka runs all the others.
 package e2e

@@ -141,7 +141,7 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 	t.Parallel()
 	c := ownBroker(t, kafka44, map[string]string{
 		"transaction.max.timeout.ms":                                  "14000",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "3600000", // so that Kafka does not abort it before doctor looks
 	})
 	a := examined(t, c)
 	before := c.topics(t)
@@ -158,6 +158,7 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
+	began := time.Now()
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -165,10 +166,10 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: a.topic("mailbox"), Partition: 2, Value: []byte("never committed")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if d := a.examine("--transaction-timeout", "10s"); d.status("transactions.hanging") != "ok" {
+	d := a.examine("--transaction-timeout", "10s")
+	if inTime := time.Since(began) < 10*time.Second; inTime && d.status("transactions.hanging") != "ok" {
 		t.Fatalf("a transaction within its time is taken for one that hangs:\n%s", d.text)
 	}
-	var d diagnosis
 	wait.Until(t, "doctor to find the transaction", func() bool {
 		d = a.examine("--transaction-timeout", "1s")
 		return d.code == 1

@@ -116,7 +116,7 @@ func forget(t *testing.T, c *cluster, id, topic string, partition int32, rows ma
 	binary.BigEndian.PutUint32(encoded[17:], crc32.Checksum(encoded[checked:], crc32.MakeTable(crc32.Castagnoli)))
 
 	r := kmsg.NewPtrProduceRequest()
-	r.TransactionID, r.Acks, r.TimeoutMillis = &id, -1, 5000
+	r.TransactionID, r.Acks, r.TimeoutMillis = &id, -1, int32(wait.Patience.Milliseconds())
 	to := kmsg.NewProduceRequestTopic()
 	to.Topic = topic
 	on := kmsg.NewProduceRequestTopicPartition()

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,11 +20,10 @@ import (
 )
 
 var (
-	seedFlag      = flag.Uint64("seed", 0, "seed of the random load and of the kills; 0 takes one from the clock")
-	killsFlag     = flag.Int("kills", 32, "how often the long crash test kills the worker")
-	rateFlag      = flag.Int("rate", 250, "roots a second of the load of the crash test; each leads to some three inputs")
-	brokersFlag   = flag.String("brokers", strings.Join([]string{embedded, kafka44, kafka41, kafka39}, ","), "the brokers to run on")
-	addressesFlag = flag.Int("addresses", 1_000_000, "how many addresses the restart test gives a state to")
+	seedFlag    = flag.Uint64("seed", 1, "seed of the random load and of the kills; 0 takes one from the clock")
+	killsFlag   = flag.Int("kills", 32, "how often the long crash test kills the worker")
+	rateFlag    = flag.Int("rate", 250, "roots a second of the load of the crash test; each leads to some three inputs")
+	brokersFlag = flag.String("brokers", strings.Join(brokerKinds, ","), "the brokers to run on")
 )
 
 // shared is what all tests of one run use.
@@ -41,6 +41,12 @@ func TestMain(m *testing.M) {
 	program.RunIfAsked()
 	process.AtOnce(atOnce)
 	log.SetOutput(io.Discard) // the SDK logs every registration
+	for kind := range strings.SplitSeq(*brokersFlag, ",") {
+		if !slices.Contains(brokerKinds, kind) { // else the tests of the broker that was meant would be left out in silence
+			fmt.Fprintf(os.Stderr, "-brokers has %q, want some of %v\n", kind, brokerKinds)
+			os.Exit(2)
+		}
+	}
 	shared.seed = *seedFlag
 	if shared.seed == 0 {
 		shared.seed = uint64(time.Now().UnixNano())

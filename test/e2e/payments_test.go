@@ -56,8 +56,8 @@ func payer(t *testing.T, topic string) http.Handler {
 	return builder.AsHandler()
 }
 
-// shop is an application that charges payments at a bank.
-func shop(t *testing.T, c *cluster, b *bank.Bank) *app {
+// shop is an application that charges payments at a bank. It gives up an attempt after the time-out.
+func shop(t *testing.T, c *cluster, b *bank.Bank, timeout time.Duration) *app {
 	t.Helper()
 	a := newApp(t, c)
 	c.createTopic(t, a.topic("payments"), 6)
@@ -67,7 +67,7 @@ func shop(t *testing.T, c *cluster, b *bank.Bank) *app {
 		endpoint("shop/*", serve(t, payer(t, a.topic("receipts"))).url()),
 		ingress("shop/payments", ingressTopic{"payments", "shop/Payment", []string{"shop/customer"}}),
 		egress("shop/receipts"),
-		fmt.Sprintf("kind: statefun-kafka.v1/http-egress\nspec:\n  id: shop/bank\n  url: http://%s/\n  timeout: 2s\n---\n", charges.addr))
+		fmt.Sprintf("kind: statefun-kafka.v1/http-egress\nspec:\n  id: shop/bank\n  url: http://%s/\n  timeout: %dms\n---\n", charges.addr, timeout.Milliseconds()))
 	return a
 }
 
@@ -106,12 +106,13 @@ func (a *app) pay() (check func(counts func() bank.Counts)) {
 	}
 }
 
-// A bank that fails, hangs and drops connections after it has charged: one effect for each payment, and no call more than payments and
-// failures.
+// A bank that fails, and drops connections after it has charged: one effect for each payment, and no call more than payments and
+// failures. Its time-outs are long, because one that a busy machine exceeds would add calls.
 func TestPaymentsAreChargedOnce(t *testing.T) {
 	t.Parallel()
-	b := bank.New(random(t).Uint64(), bank.Faults{Fails: 0.02, Drops: 0.01, Hangs: 0.002})
-	a := shop(t, needBroker(t, kafka44), b)
+	b := bank.New(random(t).Uint64(), bank.Faults{Fails: 0.02, Drops: 0.01})
+	a := shop(t, needBroker(t, kafka44), b, wait.Patience)
+	a.setSession(wait.Patience)
 	check := a.pay()
 	w := a.startReady()
 	check(b.Counts)
@@ -121,12 +122,12 @@ func TestPaymentsAreChargedOnce(t *testing.T) {
 	w.stop()
 }
 
-// The same on three workers, of which one after the other is killed.
+// One effect for each payment also with a bank that hangs, and on three workers, of which one after the other is killed.
 func TestPaymentsAreChargedOnceWhileWorkersDie(t *testing.T) {
 	t.Parallel()
 	const kills = 6
 	b := bank.New(random(t).Uint64(), bank.Faults{Fails: 0.02, Drops: 0.01, Hangs: 0.002, PerSecond: 1500})
-	a := shop(t, needBroker(t, kafka44), b)
+	a := shop(t, needBroker(t, kafka44), b, 2*time.Second)
 	folders := t.TempDir()
 	var workers [3]*worker
 	begin := func(i int) {

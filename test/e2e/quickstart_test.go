@@ -66,9 +66,7 @@ type newcomer struct {
 // for himself: go.mod has a replace that points to this checkout, from which the program is installed too, and the ports are free ones.
 func TestQuickstartGo(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs processes; not with -short")
-	}
+	asked(t, embedded)
 	guide, err := os.ReadFile("../../docs/quickstart-go.md")
 	if err != nil {
 		t.Fatal(err)
@@ -89,6 +87,7 @@ func TestQuickstartGo(t *testing.T) {
 	n := &newcomer{t: t, folder: t.TempDir()}
 	bin := filepath.Join(n.folder, "bin")
 	n.environment = append(os.Environ(), "GOBIN="+bin, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "GOWORK=off",
+		"GOPROXY=off", "GOSUMDB=off", // the set-up has downloaded the modules, with go mod tidy -diff
 		"STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADMIN_ADDR=127.0.0.1:0")
 	for _, b := range blocks(text) {
 		n.follow(b)

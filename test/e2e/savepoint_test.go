@@ -42,7 +42,7 @@ spec:
 `)
 	journal := a.topic("rescale-journal")
 	way := proxy.Start(t, c.addr())
-	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: time.Minute}) // so that the import cannot end before the kill
+	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: time.Hour}) // so that the import cannot end before the kill
 	killed := startCommand(t, "import",
 		exec.Command(a.program, "state", "import", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--savepoint", folder))
 	wait.Until(t, "the import to begin", func() bool { return c.usable(journal, 2) })

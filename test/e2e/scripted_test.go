@@ -55,7 +55,7 @@ func newScripted(t *testing.T, c *cluster) *scripted {
 	functions := s.handler()
 	s.away = serve(t, functions)
 	s.away.close()
-	// The calls get a small budget, so that the failure policy is reached soon.
+	// The calls get a small budget, so that an address that fails is parked soon. A healthy call that exceeds it is only repeated.
 	s.app.setModule(
 		endpoint("e2e.bad/fn", serve(t, s.faults.before(functions)).url(), "call: 2s", "connect: 1s"),
 		endpoint("e2e.away/fn", s.away.url(), "call: 2s", "connect: 1s"),

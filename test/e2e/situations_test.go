@@ -53,7 +53,7 @@ func TestSituations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.app.setModule(endpoint("situations/*", serve(t, functions).url(), "call: 2s", "connect: 1s"), ingress("situations/in", topics...), egress("situations/out"))
+	s.app.setModule(endpoint("situations/*", serve(t, functions).url()), ingress("situations/in", topics...), egress("situations/out"))
 	named := filepath.Join(filepath.Dir(s.app.module), "staging.yml")
 	if err := os.Rename(s.app.module, named); err != nil {
 		t.Fatal(err)

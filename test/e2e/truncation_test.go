@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +17,7 @@ import (
 
 // TestRecordsAfterAnUncleanElectionAreReadOnce makes a broker that lacks ten records the leader of two ingress topics. New
 // records take the offsets of the lost ones. One application works meanwhile, the other one is stopped before the election
-// and started when the log has grown past its position. Its brokers take each other for dead after three seconds, so no other test runs beside it.
+// and started when the log has grown past its position. Three brokers are enough to do, so no other test runs beside it.
 func TestRecordsAfterAnUncleanElectionAreReadOnce(t *testing.T) {
 	program := asked(t, kafka44)
 	brokers, c := threeBrokers(t)
@@ -74,7 +72,7 @@ func threeBrokers(t *testing.T) (*realkafka.Cluster, *cluster) {
 	t.Helper()
 	nodes := make([]realkafka.Options, 3)
 	for i := range nodes {
-		nodes[i] = realkafka.Options{Dir: t.TempDir(), Properties: map[string]string{"broker.session.timeout.ms": "3000"}}
+		nodes[i] = realkafka.Options{Dir: t.TempDir(), Properties: map[string]string{"broker.heartbeat.interval.ms": "500"}}
 	}
 	brokers, err := realkafka.StartCluster(t.Context(), nodes...)
 	if err != nil {
@@ -121,9 +119,7 @@ func (c *cluster) createWithCopies(t *testing.T, name string, brokers ...int32) 
 func (c *cluster) awaitInSync(t *testing.T, topic string, brokers ...int32) {
 	t.Helper()
 	wait.Until(t, fmt.Sprintf("brokers %v to be in sync with topic %s", brokers, topic), func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		found, err := c.admin.ListTopics(ctx, topic)
+		found, err := c.admin.ListTopics(wait.Context(t), topic)
 		if err != nil {
 			return false
 		}
@@ -189,6 +185,7 @@ func newCounting(t *testing.T, c *cluster, program, name string) *counting {
 		endpoint("e2e.cut/fn", serve(t, builder.AsHandler()).url()),
 		ingress("e2e.cut/in", ingressTopic{"in", "e2e.cut/input", []string{"e2e.cut/fn"}}),
 		egress("e2e.cut/out"))
+	a.app.setSession(wait.Patience)
 	a.out = c.read(t, a.app.topic("out"))
 	return a
 }

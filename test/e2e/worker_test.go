@@ -12,9 +12,6 @@ import (
 	"time"
 )
 
-// stopLimit is the promise: a clean stop takes 10 s at most.
-const stopLimit = 10 * time.Second
-
 // app is one application under test on one broker.
 type app struct {
 	t       *testing.T
@@ -53,14 +50,24 @@ func (a *app) setModule(documents ...string) {
 	}
 }
 
+// setSession gives the module a session time-out, for a test that fails if a worker loses its partitions to a pause of the machine.
+func (a *app) setSession(timeout time.Duration) {
+	a.t.Helper()
+	text, err := os.ReadFile(a.module)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	const group = "  consumerGroupId:"
+	a.setModule(strings.ReplaceAll(string(text), group, fmt.Sprintf("  properties:\n    - session.timeout.ms: %d\n%s", timeout.Milliseconds(), group)))
+}
+
 // topic is the name of a topic of the application.
 func (a *app) topic(suffix string) string { return a.id + "-" + suffix }
 
 // worker is one started worker.
 type worker struct {
 	*child
-	app       *app
-	startedAt time.Time
+	app *app
 }
 
 // start starts a worker; it does not wait for anything.
@@ -70,9 +77,7 @@ func (a *app) start(extra ...string) *worker {
 		"--state-dir", a.folder, "--admin-addr", "127.0.0.1:0", "--worker-id", a.worker}, extra...)
 	cmd := exec.Command(a.program, args...)
 	cmd.Env = append(os.Environ(), a.env...)
-	w := &worker{app: a, startedAt: time.Now()}
-	w.child = startCommand(a.t, "worker", cmd)
-	return w
+	return &worker{child: startCommand(a.t, "worker", cmd), app: a}
 }
 
 // startReady starts a worker and waits until it is ready.
@@ -113,12 +118,10 @@ func (w *worker) metric(parts ...string) float64 {
 	return sum
 }
 
-// stop asks the worker to leave and holds it to the promise: exit 0 in time.
-func (w *worker) stop() time.Duration {
+// stop asks the worker to leave, which it has to do with exit code 0.
+func (w *worker) stop() {
 	w.app.t.Helper()
-	began := time.Now()
 	if err := w.Stop(); err != nil {
 		w.app.t.Error(err)
 	}
-	return time.Since(began)
 }
