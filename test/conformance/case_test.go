@@ -19,10 +19,6 @@ type Case struct {
 	Endpoint []string
 	// Alone gives the case a worker of its own, which is started by the case (lab.start) and not before.
 	Alone bool
-	// Holds is set for a case that keeps a call from being answered, which must not run out of time meanwhile.
-	Holds bool
-	// Quiet runs the case before the others of its section, and not beside them: it measures what its own load does to a worker, or races a time limit.
-	Quiet bool
 	// Plain keeps shared requests from the functions, for a case about what only an answer to a plain call has.
 	Plain bool
 	// Run is the case.
@@ -68,12 +64,4 @@ func everyCase() []Case {
 		all = append(all, s.cases...)
 	}
 	return slices.Clip(all)
-}
-
-// endpoint are the lines of the case's endpoint. Its calls give up soon, unless it holds them or has a transport of its own.
-func (c *Case) endpoint() []string {
-	if c.Holds || strings.Contains(strings.Join(c.Endpoint, "\n"), "transport:") {
-		return c.Endpoint
-	}
-	return slices.Concat(c.Endpoint, shortCall)
 }

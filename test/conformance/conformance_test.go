@@ -79,7 +79,7 @@ func conform(t *testing.T, broker string, shares bool, sections []section) {
 	})
 	for _, s := range sections {
 		t.Run(s.letter, func(t *testing.T) {
-			if s.letter != "X" { // its cases look at the clock, so they go first and by themselves
+			if s.letter != "X" { // its cases are much work, so they go first and by themselves
 				t.Parallel()
 			}
 			for i := range s.cases {
@@ -91,9 +91,7 @@ func conform(t *testing.T, broker string, shares bool, sections []section) {
 
 // run gives a case its lab and runs it.
 func (b *bench) run(t *testing.T, c *Case, cases []Case) {
-	if !c.Quiet {
-		t.Parallel()
-	}
+	t.Parallel()
 	b.ran.Add(1)
 	if c.Run == nil {
 		return // shown by another suite alone
@@ -109,7 +107,7 @@ func (b *bench) run(t *testing.T, c *Case, cases []Case) {
 	if err := b.createTopics(topics...); err != nil {
 		t.Fatal(err)
 	}
-	b.out.client.ForceMetadataRefresh() // so that it sees the first record at once: some cases look at the clock
+	b.out.client.ForceMetadataRefresh() // so that it sees the first record at once
 	if !c.Alone {
 		w, err := b.startCommon(cases)
 		if err != nil {

@@ -31,11 +31,10 @@ type functions struct {
 	mu      sync.Mutex
 	calls   []call
 	answers map[string]func(call) reply // by function name
-	changed chan struct{}               // closed and replaced at every call
 }
 
 func newFunctions() *functions {
-	return &functions{answers: map[string]func(call) reply{}, changed: make(chan struct{})}
+	return &functions{answers: map[string]func(call) reply{}}
 }
 
 // serve records a call and answers it. Bodies of the 2.2 generation are recorded without being read.
@@ -50,8 +49,6 @@ func (f *functions) serve(w http.ResponseWriter, r *http.Request, name string) {
 	f.mu.Lock()
 	f.calls = append(f.calls, c)
 	answer := f.answers[name]
-	close(f.changed)
-	f.changed = make(chan struct{})
 	f.mu.Unlock()
 	if answer == nil {
 		done().write(w)
@@ -66,11 +63,11 @@ func (f *functions) answer(name string, with func(call) reply) {
 	f.answers[name] = with
 }
 
-// all is what was called so far, and a channel that closes when there is more.
-func (f *functions) all() ([]call, <-chan struct{}) {
+// all is what was called so far.
+func (f *functions) all() []call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.calls[:len(f.calls):len(f.calls)], f.changed
+	return f.calls[:len(f.calls):len(f.calls)]
 }
 
 // host serves the functions of all cases under /namespace/function.

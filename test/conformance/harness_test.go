@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,10 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-// patience is how long anything may take that must come.
-const patience = 30 * time.Second
 
 // embedded is the program's own broker; the others are versions of Kafka.
 const embedded = "embedded"
@@ -98,7 +95,7 @@ func (b *bench) close() {
 }
 
 func (b *bench) createTopics(names ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 	defer cancel()
 	created, err := b.admin.CreateTopics(ctx, partitions, 1, nil, names...)
 	if err == nil {
@@ -159,7 +156,7 @@ func (b *bench) startCommon(cases []Case) (*worker, error) {
 			if c.Alone || c.Run == nil {
 				continue
 			}
-			documents = append(documents, endpoint(c.namespace()+"/*", b.host.url(c.namespace()), c.endpoint()...))
+			documents = append(documents, endpoint(c.namespace()+"/*", b.host.url(c.namespace()), c.Endpoint...))
 			routes = append(routes, route{c.in(), []string{c.namespace() + "/f"}})
 			topics = append(topics, c.in())
 		}
@@ -183,7 +180,6 @@ type reader struct {
 
 	mu      sync.Mutex
 	records map[string][]*kgo.Record // by topic
-	changed chan struct{}            // closed and replaced at every record
 }
 
 func newReader(broker string) (*reader, error) {
@@ -194,7 +190,7 @@ func newReader(broker string) (*reader, error) {
 		return nil, fmt.Errorf("open a reader: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &reader{client: client, cancel: cancel, ended: make(chan struct{}), records: map[string][]*kgo.Record{}, changed: make(chan struct{})}
+	r := &reader{client: client, cancel: cancel, ended: make(chan struct{}), records: map[string][]*kgo.Record{}}
 	go func() {
 		defer close(r.ended)
 		for ctx.Err() == nil {
@@ -210,41 +206,17 @@ func (r *reader) add(records []*kgo.Record) {
 	for _, one := range records {
 		r.records[one.Topic] = append(r.records[one.Topic], one)
 	}
-	if len(records) > 0 {
-		close(r.changed)
-		r.changed = make(chan struct{})
-	}
 }
 
-// of is what was seen so far of a topic, and a channel that closes when there is more of any.
-func (r *reader) of(topic string) ([]*kgo.Record, <-chan struct{}) {
+// of is what was seen so far of a topic.
+func (r *reader) of(topic string) []*kgo.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Clone(r.records[topic]), r.changed
+	return slices.Clone(r.records[topic])
 }
 
 func (r *reader) close() {
 	r.cancel()
 	<-r.ended
 	r.client.Close()
-}
-
-// await asks again and again, at each change at the latest, until met says yes.
-func await(t *testing.T, what string, met func() (bool, <-chan struct{})) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		ok, more := met()
-		if ok {
-			return
-		}
-		select {
-		case <-more:
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited %v for: %s", patience, what)
-		}
-	}
 }

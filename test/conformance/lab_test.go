@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // lab is what a case works with. Its functions are namespace/anything; records of its ingress topic go to namespace/f.
@@ -53,7 +54,7 @@ func (l *lab) start(documents ...string) {
 
 // documents are the module of a case on its own.
 func (l *lab) documents(lines ...string) []string {
-	return []string{application(lines...), endpoint(l.ns+"/*", l.url(), l.c.endpoint()...),
+	return []string{application(lines...), endpoint(l.ns+"/*", l.url(), l.c.Endpoint...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out")}
 }
 
@@ -78,8 +79,7 @@ func (l *lab) send(key string, values ...string) {
 
 func (l *lab) produce(records ...*kgo.Record) {
 	l.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := wait.Context(l)
 	if err := l.bench.client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		l.Fatalf("produce: %v", err)
 	}
@@ -94,27 +94,25 @@ func (l *lab) arrived(n int) {
 // committed waits until n records of the case's ingress topic are done and their effects committed.
 func (l *lab) committed(n int64) {
 	l.Helper()
-	await(l.T, fmt.Sprintf("%d records to be committed", n), func() (bool, <-chan struct{}) {
+	wait.WithProgress(l, fmt.Sprintf("%d records to be committed", n), func() (int64, bool) {
 		offsets, err := l.bench.admin.FetchOffsets(l.Context(), l.worker.app)
 		if err != nil {
-			return false, nil
+			return 0, false
 		}
 		sum := int64(0)
 		for _, p := range offsets[l.in()] {
 			sum += max(p.At, 0)
 		}
-		return sum == n, nil
+		return sum, sum == n
 	})
 }
 
 // awaitMetric waits until a metric has a value.
 func (l *lab) awaitMetric(want float64, parts ...string) {
 	l.Helper()
-	var last float64
-	await(l.T, fmt.Sprintf("%v to be %v", parts, want), func() (bool, <-chan struct{}) {
-		var ok bool
-		last, ok = l.worker.Metric(parts...)
-		return ok && last == want, nil
+	wait.WithProgress(l, fmt.Sprintf("%v to be %v", parts, want), func() (float64, bool) {
+		got, ok := l.worker.Metric(parts...)
+		return got, ok && got == want
 	})
 }
 
@@ -128,15 +126,14 @@ func (l *lab) called(n int) []call {
 func (l *lab) calledFor(name string, n int) []call {
 	l.Helper()
 	var of []call
-	await(l.T, fmt.Sprintf("call %d of %s/%s", n, l.ns, name), func() (bool, <-chan struct{}) {
-		all, more := l.all()
+	wait.WithProgress(l, fmt.Sprintf("call %d of %s/%s", n, l.ns, name), func() (int, bool) {
 		of = nil
-		for _, c := range all {
+		for _, c := range l.all() {
 			if name == "" || c.function == name {
 				of = append(of, c)
 			}
 		}
-		return len(of) >= n, more
+		return len(of), len(of) >= n
 	})
 	return of
 }
@@ -170,15 +167,14 @@ func header(r *kgo.Record, name string) string {
 func (l *lab) readFrom(topic string, n int, meant func(*kgo.Record) bool) []*kgo.Record {
 	l.Helper()
 	var found []*kgo.Record
-	await(l.T, fmt.Sprintf("record %d of %s", n, topic), func() (bool, <-chan struct{}) {
-		all, more := l.bench.out.of(topic)
+	wait.WithProgress(l, fmt.Sprintf("record %d of %s", n, topic), func() (int, bool) {
 		found = nil
-		for _, r := range all {
+		for _, r := range l.bench.out.of(topic) {
 			if meant(r) {
 				found = append(found, r)
 			}
 		}
-		return len(found) >= n, more
+		return len(found), len(found) >= n
 	})
 	return found
 }

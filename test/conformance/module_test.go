@@ -22,8 +22,18 @@ func endpoint(functions, url string, lines ...string) string {
 		append([]string{"functions: " + functions, "urlPathTemplate: " + url}, lines...)...)
 }
 
-// shortCall are the lines of a transport whose calls give up soon, so that the failure policy is reached.
-var shortCall = []string{"transport:", "  type: io.statefun.transports.v1/async", "  call: 3s", "  connect: 1s"}
+// async are the lines of an async transport with some settings.
+func async(settings ...string) []string {
+	lines := []string{"transport:", "  type: io.statefun.transports.v1/async"}
+	for _, setting := range settings {
+		lines = append(lines, "  "+setting)
+	}
+	return lines
+}
+
+// threeAttempts are the lines of an endpoint whose failing calls end as dead letters soon. They end by count, since a time that is
+// short enough for that could also end a healthy call on a busy machine.
+var threeAttempts = []string{"onFailure: dead-letter", "maxAttempts: 3"}
 
 // route is what an ingress does with one topic.
 type route struct {

@@ -37,10 +37,10 @@ module:
           spec:
             endpoint: URL
             onFailure: dead-letter
-            timeout: 3s
-            connectTimeout: 1s
-            readTimeout: 3s
-            writeTimeout: 3s
+            timeout: 1min
+            connectTimeout: 1min
+            readTimeout: 1min
+            writeTimeout: 1min
 ` + indent(12, m.spec) + `    routers:` + entries(m.routers) + `    ingresses:` + entries(m.ingress) + `    egresses:
       - egress:
           meta: {type: statefun.kafka.io/generic-egress, id: conformance/out}

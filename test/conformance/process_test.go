@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // child is the program under test, started with some command.
@@ -32,7 +33,7 @@ func (p *child) logged(pattern string) (string, error) {
 	case p.Ended():
 		return "", fmt.Errorf("the process ended (%w) before it logged %s:\n%s", p.Err(), pattern, p.tail())
 	}
-	return "", fmt.Errorf("the process did not log %s within %v:\n%s", pattern, patience, p.tail())
+	return "", fmt.Errorf("the process did not log %s within %v:\n%s", pattern, wait.Patience, p.tail())
 }
 
 // text is all that the process wrote.
@@ -50,5 +51,8 @@ func (p *child) tail() string { return p.Tail(20) }
 // stop asks the process to end, and returns its exit code.
 func (p *child) stop() int {
 	_ = p.Signal(syscall.SIGTERM)
+	if !p.AwaitEnd() {
+		p.Kill()
+	}
 	return p.Code()
 }

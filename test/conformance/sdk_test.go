@@ -10,6 +10,8 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // sdkFunction serves one function of the case with the official Go SDK.
@@ -80,7 +82,7 @@ func undeclaredStates(l *lab) {
 	}
 	l.send("x", "two")
 	l.called(4)
-	await(l.T, "two invocations", func() (bool, <-chan struct{}) { return invoked.Load() == 2, nil })
+	wait.Until(l, "two invocations", func() bool { return invoked.Load() == 2 })
 }
 
 func lackingStates(l *lab) {
@@ -174,7 +176,7 @@ func expirationFromSDK(l *lab) {
 		equal(l, "mode", field(expiration, "mode").Enum(), 1)
 		equal(l, "milliseconds", field(expiration, "expire_after_millis").Int(), 2000)
 	})
-	l.called(2)
+	l.committed(1)
 	atLeast(2500 * time.Millisecond)
 	l.send("x", "two")
 	if s := l.called(3)[2].state("count"); s == nil || s.Value != nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func sectionA() []Case {
@@ -13,41 +15,41 @@ func sectionA() []Case {
 		{ID: "A2", Shows: "a message from a function has that function's address as its caller", Run: callerIsTheSender},
 		{ID: "A3", Shows: "a message from an ingress has no caller, not an empty one", Run: ingressHasNoCaller},
 		{ID: "A4", Shows: "typename, has_value and value of a message arrive as they were sent", Run: argumentsUntouched},
-		{ID: "A5", Shows: "messages that arrive during a call go together into the next call, in order", Holds: true, Run: backlogBecomesABatch},
-		{ID: "A6", Shows: "a batch can mix messages of an ingress and of several functions, each with its own caller", Holds: true, Run: batchOfManyCallers},
+		{ID: "A5", Shows: "messages that arrive during a call go together into the next call, in order", Run: backlogBecomesABatch},
+		{ID: "A6", Shows: "a batch can mix messages of an ingress and of several functions, each with its own caller", Run: batchOfManyCallers},
 		{
 			ID: "A7", Shows: "maxNumBatchRequests is 2 and four messages arrive for one address",
 			Differs:  "its batches are limited. StateFun also stops reading all ingresses of the task",
-			Endpoint: []string{"maxNumBatchRequests: 2"}, Holds: true, Run: batchLimitIsNoBackPressure,
+			Endpoint: []string{"maxNumBatchRequests: 2"}, Run: batchLimitIsNoBackPressure,
 		},
 		{
 			ID: "A8", Shows: "more messages than maxNumBatchRequests wait when a call ends",
 			Differs:  "batches have at most maxNumBatchRequests messages. StateFun sends all in one batch",
-			Endpoint: []string{"maxNumBatchRequests: 2"}, Holds: true, Run: backlogAfterTheCall,
+			Endpoint: []string{"maxNumBatchRequests: 2"}, Run: backlogAfterTheCall,
 		},
-		{ID: "A9", Shows: "maxNumBatchRequests: 0 means no limit of the count", Endpoint: []string{"maxNumBatchRequests: 0"}, Holds: true, Run: noBatchLimit},
+		{ID: "A9", Shows: "maxNumBatchRequests: 0 means no limit of the count", Endpoint: []string{"maxNumBatchRequests: 0"}, Run: noBatchLimit},
 		{
 			ID: "A10", Shows: "functions send more than maxNumBatchRequests messages to one address",
 			Differs:  "batches have at most maxNumBatchRequests messages and 768 KiB, because aiohttp in Python rejects bodies over 1 MiB. StateFun sends one batch, which may have thousands",
-			Endpoint: []string{"maxNumBatchRequests: 3"}, Holds: true, Run: localBacklogIsSplit,
+			Endpoint: []string{"maxNumBatchRequests: 3"}, Run: localBacklogIsSplit,
 		},
 		{ID: "A11", Shows: "an answer without a result, or with an empty one, is a success without effects", Run: emptyAnswers},
 		{
 			ID: "A12", Shows: "an answer arrives after its call has failed",
 			Differs:  "it is ignored. StateFun fails the job with \"Got an unexpected async result\"",
-			Endpoint: []string{"transport:", "  type: io.statefun.transports.v1/async", "  call: 300ms", "  connect: 200ms"}, Run: lateAnswer,
+			Endpoint: async("call: 300ms", "connect: 200ms"), Run: lateAnswer,
 		},
 		{
 			ID: "A13", Shows: "all attempts of a call have failed",
 			Differs:  "onFailure applies to the messages of that address. By default they are retried, and other addresses continue. StateFun restarts the job again and again",
-			Endpoint: []string{"transport:", "  type: io.statefun.transports.v1/async", "  call: 300ms", "  connect: 200ms"}, Alone: true, Run: parkedAddress,
+			Endpoint: []string{"maxAttempts: 2"}, Alone: true, Run: parkedAddress,
 		},
 		{
 			ID: "A14", Shows: "the first request of a function type",
 			Differs: "delays nobody. In StateFun the task waits for its answer",
 			Run:     firstRequestHoldsNobody,
 		},
-		{ID: "A15", Shows: "after a function type has declared its states, its next request delays nobody", Holds: true, Run: handShakeHoldsNobody},
+		{ID: "A15", Shows: "after a function type has declared its states, its next request delays nobody", Run: handShakeHoldsNobody},
 		{
 			ID: "A16", Shows: "a function sends a message to itself while others wait for it",
 			Differs: "it may be in the same batch as them, as the last one. StateFun sends it in the next batch. The order is the same",
@@ -57,11 +59,11 @@ func sectionA() []Case {
 		{ID: "A18", Shows: "two messages of one answer to one address arrive in order", Run: orderWithinAnAnswer},
 		{
 			ID: "A19", Shows: "after a restart, messages of calls that were in flight are sent again, even if the function had processed them",
-			Alone: true, Holds: true, Run: inFlightIsSentAgain,
+			Alone: true, Run: inFlightIsSentAgain,
 		},
 		{
 			ID: "A20", Shows: "the first request after a restart has no state, even if states are stored; the function asks for them",
-			Alone: true, Holds: true, Run: noStateAfterRestart,
+			Alone: true, Run: noStateAfterRestart,
 		},
 		{
 			ID: "A21", Shows: "StateFun 2.2: a request is repeated after a restart",
@@ -71,7 +73,7 @@ func sectionA() []Case {
 		{
 			ID: "A22", Shows: "after a restart, messages of an interrupted call come before those that waited behind them",
 			Differs: "both may be in one request. StateFun sends the interrupted ones alone",
-			Alone:   true, Holds: true, Run: backlogAfterRestart,
+			Alone:   true, Run: backlogAfterRestart,
 		},
 	}
 }
@@ -120,15 +122,14 @@ func argumentsUntouched(l *lab) {
 func gather(l *lab, name string, n int) []invocation {
 	l.Helper()
 	var all []invocation
-	await(l.T, fmt.Sprintf("invocation %d of %s", n, l.fn(name)), func() (bool, <-chan struct{}) {
-		calls, more := l.all()
+	wait.WithProgress(l, fmt.Sprintf("invocation %d of %s", n, l.fn(name)), func() (int, bool) {
 		all = nil
-		for _, c := range calls {
+		for _, c := range l.all() {
 			if c.function == name {
 				all = append(all, c.Invocations...)
 			}
 		}
-		return len(all) >= n, more
+		return len(all), len(all) >= n
 	})
 	return all
 }
@@ -177,15 +178,14 @@ func batchOfManyCallers(l *lab) {
 func lastOf(l *lab, id string, n int) call {
 	l.Helper()
 	var of []call
-	await(l.T, fmt.Sprintf("call %d of %s/%s", n, l.f(), id), func() (bool, <-chan struct{}) {
-		all, more := l.all()
+	wait.WithProgress(l, fmt.Sprintf("call %d of %s/%s", n, l.f(), id), func() (int, bool) {
 		of = nil
-		for _, c := range all {
+		for _, c := range l.all() {
 			if c.function == "f" && c.Target.ID == id {
 				of = append(of, c)
 			}
 		}
-		return len(of) >= n, more
+		return len(of), len(of) >= n
 	})
 	return of[len(of)-1]
 }
@@ -219,7 +219,7 @@ func backlogAfterTheCall(l *lab) {
 
 // batches are the arguments of all calls so far.
 func batches(l *lab) string {
-	all, _ := l.all()
+	all := l.all()
 	var texts []string
 	for _, c := range all {
 		texts = append(texts, c.arguments())
@@ -315,9 +315,9 @@ func parkedAddress(l *lab) {
 	l.written(2)
 	mended.release()
 	const whole, halves = "first after nothing | second third after first", "first after nothing | second after first | third after second"
-	await(l.T, "its outputs", func() (bool, <-chan struct{}) { // a batch that has failed more than once is halved
+	wait.Until(l, "its outputs", func() bool { // a batch that has failed more than once is halved
 		written := keyed(l.written(3), "bad")
-		return written == whole || written == halves, nil
+		return written == whole || written == halves
 	})
 	equal(l, "output of another address", keyed(l.written(3), "good"), "hello after nothing")
 	l.awaitMetric(0, "statefun_worker_parked_addresses")

@@ -2,10 +2,11 @@ package conformance
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // deadLetterPolicy ends the inputs of an answer that is refused, so that a case need not wait for a parked address.
@@ -41,7 +42,7 @@ func sectionB() []Case {
 			Differs:  "the answer is rejected after 3 answers without a new state, or 100 in all. StateFun never stops",
 			Endpoint: deadLetterPolicy, Run: asksForEver,
 		},
-		{ID: "B19", Shows: "while a function asks for states, further messages wait in order and no second request is sent", Holds: true, Run: asksWhileOthersWait},
+		{ID: "B19", Shows: "while a function asks for states, further messages wait in order and no second request is sent", Run: asksWhileOthersWait},
 		{
 			ID: "B20", Shows: "one address has declared the states of its function: the first request of another address",
 			Differs: "already has the states. In StateFun only within one task", Run: knownForTheType,
@@ -51,7 +52,7 @@ func sectionB() []Case {
 		{ID: "B23", Shows: "a request has states that the function does not declare: the SDK ignores them", By: suiteOfSDKs, Run: undeclaredStates},
 		{ID: "B24", Shows: "a request lacks two of three states: the SDK asks for them and does not call the function", By: suiteOfSDKs, Run: lackingStates},
 		{ID: "B25", Shows: "a state without a value in the request counts as sent", By: suiteOfSDKs, Run: statePresentWithoutValue},
-		{ID: "B26", Shows: "a batch of three invocations that each add one gives one mutation by three", By: suiteOfSDKs, Holds: true, Run: oneMutationPerBatch},
+		{ID: "B26", Shows: "a batch of three invocations that each add one gives one mutation by three", By: suiteOfSDKs, Run: oneMutationPerBatch},
 		{ID: "B27", Shows: "a state expires after its last write, as the function asked", By: suiteOfSDKs, Run: expirationFromSDK},
 		{ID: "B28", Shows: "a state that expires after the last call lives on while the function is called", Run: invokingRenews},
 		{ID: "B29", Shows: "a state that expires after the last write expires although the function is called", Run: invokingDoesNotRenew},
@@ -187,9 +188,8 @@ func refusedWith(l *lab, says string, prepare func(call) (reply, bool), bad ...r
 		equal(l, "address", header(letter, "statefun.dead-letter/address"), l.f()+"/bad")
 	}
 	l.send("good", "hello")
-	await(l.T, "the output of another address", func() (bool, <-chan struct{}) {
-		all, more := l.bench.out.of(l.out())
-		return keyed(all, "good") == "done", more
+	wait.Until(l, "the output of another address", func() bool {
+		return keyed(l.written(0), "good") == "done"
 	})
 	equal(l, "outputs of refused answers", keyed(l.written(0), "bad"), "")
 }
@@ -382,26 +382,46 @@ func badTypenames(l *lab) {
 	refusedWith(l, "missing value", nothingFirst, incomplete(specOf("s", "a/b/c", "")), incomplete(specOf("s", "ab", "")), incomplete(specOf("s", "a//b", "")))
 }
 
-// lookForLongerThanItLives writes a state that lives for 3 s, looks at it often until that time is over, and once more. It returns what was found.
-func lookForLongerThanItLives(l *lab, mode string) (found []string) {
-	l.answer("f", remembering(l, mode+" 3000"))
-	tell(l, "x", "=kept")
-	for over := time.Now().Add(3100 * time.Millisecond); time.Now().Before(over); atLeast(200 * time.Millisecond) {
-		tell(l, "x", "look")
-	}
-	return strings.Split(tell(l, "x", "look"), " | ")
+// life is how long the states live that a case looks at before they expire.
+const life = 3 * time.Second
+
+// finds sends one input to the id x and returns what it found.
+func finds(l *lab, input string) string {
+	l.Helper()
+	all := strings.Split(tell(l, "x", input), " | ")
+	return all[len(all)-1]
 }
 
 func invokingRenews(l *lab) {
-	equal(l, "found", strings.Join(slices.Compact(lookForLongerThanItLives(l, "AFTER_INVOKE")), " | "), "absent | [kept]")
-	atLeast(3100 * time.Millisecond)
-	if found := tell(l, "x", "look"); !strings.HasSuffix(found, "[kept] | absent") {
-		l.Errorf("found after a pause: %s", found)
-	}
+	l.answer("f", remembering(l, fmt.Sprint("AFTER_INVOKE ", life.Milliseconds())))
+	var written, renewed time.Time // at the latest, and at the earliest
+	wait.Until(l, "the state to live longer than its time", func() bool {
+		before := renewed
+		renewed = time.Now()
+		if finds(l, "look") == "[kept]" {
+			return renewed.Sub(written) > life
+		}
+		if gap := time.Since(before); gap < life {
+			l.Fatalf("the state is gone %v after a call", gap)
+		}
+		finds(l, "=kept") // at first, and after a pause of the machine in which the state had to expire
+		written = time.Now()
+		return false
+	})
+	atLeast(life + 100*time.Millisecond)
+	equal(l, "found after a pause", finds(l, "look"), "absent")
 }
 
 func invokingDoesNotRenew(l *lab) {
-	equal(l, "found", strings.Join(slices.Compact(lookForLongerThanItLives(l, "AFTER_WRITE")), " | "), "absent | [kept] | absent")
+	l.answer("f", remembering(l, fmt.Sprint("AFTER_WRITE ", life.Milliseconds())))
+	sent := time.Now()
+	equal(l, "found at first", finds(l, "=kept"), "absent")
+	for over := time.Now().Add(life + 100*time.Millisecond); time.Now().Before(over); atLeast(200 * time.Millisecond) {
+		if found := finds(l, "look"); found != "[kept]" && time.Since(sent) < life {
+			l.Fatalf("found %s after %v", found, time.Since(sent))
+		}
+	}
+	equal(l, "found after its time", finds(l, "look"), "absent")
 }
 
 func expiredState(l *lab) {

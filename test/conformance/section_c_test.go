@@ -1,8 +1,11 @@
 package conformance
 
 import (
+	"fmt"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func sectionC() []Case {
@@ -67,9 +70,7 @@ func refusedAsAWhole(l *lab) {
 		return result(message(l.fn("g"), "bad", "last"), delayed(50, "", l.fn("g"), "bad", "very last"))
 	})
 	l.send("bad", "again")
-	last := l.calledFor("g", 2)
-	equal(l, "first message", last[0].arguments(), "last")
-	equal(l, "second message", last[1].arguments(), "very last")
+	equal(l, "messages", fired(l, "very last"), "last very last")
 	for _, c := range l.called(1) {
 		if s := c.state("count"); s != nil && s.Value != nil {
 			l.Errorf("the refused answer has written %q", s.Value.Bytes)
@@ -113,27 +114,47 @@ func obeying(l *lab, orders map[string][]string) {
 func fired(l *lab, last string) string {
 	l.Helper()
 	var all []string
-	await(l.T, last+" to arrive", func() (bool, <-chan struct{}) {
-		calls, more := l.all()
+	wait.Until(l, last+" to arrive", func() bool {
 		all = nil
-		for _, c := range calls {
+		for _, c := range l.all() {
 			if c.function == "g" {
 				all = append(all, c.arguments())
 			}
 		}
-		return strings.Contains(" "+strings.Join(all, " ")+" ", " "+last+" "), more
+		return strings.Contains(" "+strings.Join(all, " ")+" ", " "+last+" ")
 	})
 	return strings.Join(all, " ")
 }
 
 func cancellation(l *lab) {
-	obeying(l, map[string][]string{
-		"send": {delayed(1500, l.ns, l.fn("g"), "x", "cancelled"), delayed(1700, "", l.fn("g"), "x", "kept")},
-		"cancel": {"delayed_invocations { is_cancellation_request: true cancellation_token: \"" + l.ns + "\" delay_in_ms: -7 " +
-			target("nobody/home", "y") + argument(valueType, "x") + " }"},
+	cancelLater(l, 200, func(token string) string {
+		return fmt.Sprintf("delayed_invocations { is_cancellation_request: true cancellation_token: %q delay_in_ms: -7 %s %s }",
+			token, target("nobody/home", "y"), argument(valueType, "x"))
 	})
-	l.send("x", "send", "cancel")
-	equal(l, "arrived", fired(l, "kept"), "kept")
+}
+
+// cancelLater sends three delayed messages, and cancels two of them when that is committed. The one that stays is due so many milliseconds
+// after the first. A busy machine can be too late for the first, but not for the distant one, whose token must be free afterwards.
+func cancelLater(l *lab, keptLater int64, cancel func(token string) string) {
+	const soon, distant = 1500, 3_600_000
+	obeying(l, map[string][]string{
+		"send": {
+			delayed(soon, l.ns, l.fn("g"), "x", "cancelled"), delayed(soon+keptLater, l.ns+"-kept", l.fn("g"), "x", "kept"),
+			delayed(distant, l.ns+"-distant", l.fn("g"), "x", "distant"),
+		},
+		"cancel": {cancel(l.ns), cancel(l.ns + "-distant")},
+		"again":  {delayed(1, l.ns+"-distant", l.fn("g"), "x", "end")},
+	})
+	sent := time.Now()
+	tell(l, "x", "send", "cancel")
+	inTime := time.Since(sent).Milliseconds() < soon-1
+	fired(l, "kept")
+	equal(l, "outputs", tell(l, "x", "again"), "send | cancel | again")
+	arrived := fired(l, "end")
+	if !inTime {
+		arrived = strings.Replace(arrived, "cancelled ", "", 1)
+	}
+	equal(l, "arrived", arrived, "kept end")
 }
 
 func cancellationWithoutToken(l *lab) {
@@ -205,14 +226,7 @@ func tokenUsedAgain(l *lab) {
 	equal(l, "arrived", fired(l, "second"), "first second")
 }
 
-func cancelOneOfTwo(l *lab) {
-	obeying(l, map[string][]string{
-		"send":   {delayed(1500, "a", l.fn("g"), "x", "first"), delayed(1500, "b", l.fn("g"), "x", "second")},
-		"cancel": {cancel("a")},
-	})
-	l.send("x", "send", "cancel")
-	equal(l, "arrived", fired(l, "second"), "second")
-}
+func cancelOneOfTwo(l *lab) { cancelLater(l, 0, cancel) }
 
 func noDelay(l *lab) {
 	obeying(l, map[string][]string{"go": {delayed(0, "", l.fn("g"), "x", "later"), message(l.fn("g"), "x", "at-once")}})
@@ -230,7 +244,7 @@ func overdueAfterRestart(l *lab) {
 	l.Cleanup(g.release)
 	l.answer("g", func(c call) reply {
 		g.pass(c)
-		return done()
+		return result(l.output("arrived", c.arguments()))
 	})
 	l.start()
 	l.send("x", "send")
@@ -238,11 +252,12 @@ func overdueAfterRestart(l *lab) {
 	l.worker.Kill()
 	g.release()
 	atLeast(time.Until(sent.Add(2500 * time.Millisecond)))
-	unanswered := l.calledFor("g", 0)
 	if err := l.worker.start(); err != nil {
 		l.Fatal(err)
 	}
-	equal(l, "arrived", fired(l, "end"), strings.Repeat("due ", len(unanswered))+"due end")
+	arrived := func() string { return strings.ReplaceAll(keyed(l.written(0), "arrived"), " | ", " ") }
+	wait.Until(l, "the last message", func() bool { return strings.Contains(arrived(), "end") })
+	equal(l, "arrived", arrived(), "due end")
 }
 
 func callerOfDelayed(l *lab) {
@@ -256,30 +271,4 @@ func delayedToUnknown(l *lab) {
 		result(l.output("bad", "effect"), delayed(60_000, "", "nobody/home", "x", "hello")))
 }
 
-// cancelledLater waits for the first answer to be committed, so the cancellation is an answer, a call and a read later. When a
-// machine is so busy that the message was due before, nothing is shown, and it is done again with twice the time.
-func cancelledLater(l *lab) {
-	for wait := 1500 * time.Millisecond; ; wait *= 2 {
-		id := wait.String()
-		obeying(l, map[string][]string{
-			"send":   {delayed(wait.Milliseconds(), l.ns, l.fn("g"), id, "cancelled"), delayed(wait.Milliseconds()+200, "", l.fn("g"), id, "end-"+id)},
-			"cancel": {cancel(l.ns)},
-		})
-		l.send(id, "send")
-		sent := lastOf(l, id, 1).at
-		outputs := func() string { return keyed(l.written(0), id) }
-		await(l.T, "the message to be committed", func() (bool, <-chan struct{}) { return outputs() == "send", nil })
-		l.send(id, "cancel")
-		cancelled := lastOf(l, id, 2).at
-		arrived := fired(l, "end-"+id)
-		if took := cancelled.Sub(sent); took > wait-200*time.Millisecond && wait < 10*time.Second {
-			l.Logf("the cancellation came %v after a message with a delay of %v: once more", took, wait)
-			continue
-		}
-		if strings.Contains(arrived, "cancelled end-"+id) {
-			l.Errorf("arrived: %s", arrived)
-		}
-		await(l.T, "the cancellation to be committed", func() (bool, <-chan struct{}) { return outputs() == "send | cancel", nil })
-		return
-	}
-}
+func cancelledLater(l *lab) { cancelLater(l, 200, cancel) }

@@ -1,10 +1,11 @@
 package conformance
 
 import (
-	"context"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // addressBlocks is what differs wherever StateFun's address with a full backlog stops its task.
@@ -18,9 +19,9 @@ func sectionD() []Case {
 		{
 			ID: "D1", Shows: "as many calls are in flight as the limit allows (`limits.inFlight`)",
 			Differs: "further calls wait, and reading continues within `limits.readBudget`. The limit is per worker. In StateFun it is per task, and reading stops too",
-			Alone:   true, Holds: true, Run: callLimit,
+			Alone:   true, Run: callLimit,
 		},
-		{ID: "D2", Shows: "with a limit of one call, the next call begins when the first one has ended", Alone: true, Holds: true, Run: callLimitReleases},
+		{ID: "D2", Shows: "with a limit of one call, the next call begins when the first one has ended", Alone: true, Run: callLimitReleases},
 		{ID: "D3", Shows: "more messages wait for one address than fit into a batch", Differs: addressBlocks, Endpoint: []string{"maxNumBatchRequests: 1"}, Run: fullAddressBlocksNobody},
 		{ID: "D4", Shows: "what waits for an address is sent when its call has ended", Endpoint: []string{"maxNumBatchRequests: 1"}, Run: backlogGoesOut},
 		{ID: "D5", Shows: "a call of another address ends meanwhile", Differs: addressBlocks, Endpoint: []string{"maxNumBatchRequests: 1"}, Run: fullAddressWaitsForItself},
@@ -30,15 +31,15 @@ func sectionD() []Case {
 			Differs: "the module is rejected. In StateFun this means no limit", Alone: true, Run: limitBelowOne,
 		},
 		{ID: "D8", Shows: "a message arrives and is processed", Differs: checkpointed, Alone: true, Run: doneIsNotStored},
-		{ID: "D9", Shows: "a message is being processed when the worker crashes", Differs: checkpointed, Alone: true, Holds: true, Run: inFlightIsStored},
+		{ID: "D9", Shows: "a message is being processed when the worker crashes", Differs: checkpointed, Alone: true, Run: inFlightIsStored},
 		{
 			ID: "D10", Shows: "messages of two addresses are in flight at a crash: each is sent to its own address again",
-			Alone: true, Holds: true, Run: storedPerAddress,
+			Alone: true, Run: storedPerAddress,
 		},
-		{ID: "D11", Shows: "two messages wait and are processed: the metric goes from 2 to 0", Alone: true, Holds: true, Run: backlogMetric},
+		{ID: "D11", Shows: "two messages wait and are processed: the metric goes from 2 to 0", Alone: true, Run: backlogMetric},
 		{
 			ID: "D12", Shows: "messages that waited before a restart are processed after it: the metric ends at 0 and is never negative",
-			Alone: true, Holds: true, Run: backlogMetricAfterRestart,
+			Alone: true, Run: backlogMetricAfterRestart,
 		},
 	}
 }
@@ -162,8 +163,7 @@ func (l *lab) stored(text string) bool {
 // dump is the values of all records of a topic, also of those that are not committed.
 func (l *lab) dump(topic string) string {
 	l.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := wait.Context(l)
 	ends, err := l.bench.admin.ListEndOffsets(ctx, topic)
 	if err == nil {
 		err = ends.Error()

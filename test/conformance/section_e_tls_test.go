@@ -15,9 +15,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func sectionETLS() []Case {
@@ -36,19 +37,10 @@ func sectionETLS() []Case {
 		{
 			ID: "E23", Shows: "client_cert is given without client_key", Differs: differsAtLoad, Alone: true,
 			Run: func(l *lab) {
-				l.refused(endpoint("e23/*", "https://h/", transport("client_cert: cert.pem")...), "client_cert", "without client_key")
+				l.refused(endpoint("e23/*", "https://h/", async("client_cert: cert.pem")...), "client_cert", "without client_key")
 			},
 		},
 	}
-}
-
-// transport are the lines of an async transport whose calls give up soon.
-func transport(lines ...string) []string {
-	all := slices.Clone(shortCall)
-	for _, line := range lines {
-		all = append(all, "  "+line)
-	}
-	return all
 }
 
 // authority signs certificates for servers and clients on this machine.
@@ -145,7 +137,7 @@ func tlsTarget(l *lab) {
 	s := tlsSite(l, a, a, tls.NoClientCert)
 	at := lay(l, map[string][]byte{"ca.pem": a.cert.Raw})
 	host := strings.Replace(s.Listener.Addr().String(), "127.0.0.1", "localhost", 1)
-	l.serve("f", endpoint("e1/f", "https://"+host+"/statefun?xyz=5678", transport("trust_cacerts: "+at+"ca.pem")...))
+	l.serve("f", endpoint("e1/f", "https://"+host+"/statefun?xyz=5678", async("trust_cacerts: "+at+"ca.pem")...))
 	l.send("x", "one")
 	r := s.first(l)
 	equal(l, "request target", r.RequestURI, "/statefun?xyz=5678")
@@ -167,7 +159,7 @@ func mutualTLS(l *lab) {
 	at := lay(l, map[string][]byte{"ca.pem": servers.cert.Raw, "own.pem": clients.certify(l, clientKey(l))})
 	using := func(name, before string, key ...string) string {
 		lines := append([]string{"trust_cacerts: " + before + "ca.pem", "client_cert: " + before + "own.pem"}, key...)
-		return endpoint(l.fn(name), s.URL+"/"+name, transport(lines...)...)
+		return endpoint(l.fn(name), s.URL+"/"+name, async(lines...)...)
 	}
 	l.serve("plain file classpath password",
 		using("plain", at, "client_key: "+at+"key.pem"),
@@ -175,14 +167,14 @@ func mutualTLS(l *lab) {
 		using("classpath", "classpath:e19-", "client_key: classpath:e19-key.pem"),
 		using("password", at, "client_key: "+at+"encrypted.pem", "client_key_password: "+at+"password"))
 	l.send("x", "one")
-	await(l.T, "a request of each of the four", func() (bool, <-chan struct{}) {
+	wait.Until(l, "a request of each of the four", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		paths := map[string]bool{}
 		for _, r := range s.asked {
 			paths[r.URL.Path] = len(r.TLS.PeerCertificates) == 1
 		}
-		return paths["/plain"] && paths["/file"] && paths["/classpath"] && paths["/password"], nil
+		return paths["/plain"] && paths["/file"] && paths["/classpath"] && paths["/password"]
 	})
 }
 
@@ -190,7 +182,7 @@ func serverTLS(l *lab) {
 	a := newAuthority(l)
 	s := tlsSite(l, a, a, tls.NoClientCert)
 	at := lay(l, map[string][]byte{"ca.pem": a.cert.Raw})
-	l.serve("f", endpoint("e20/f", s.URL, transport("trust_cacerts: "+at+"ca.pem")...))
+	l.serve("f", endpoint("e20/f", s.URL, async("trust_cacerts: "+at+"ca.pem")...))
 	l.send("x", "one")
 	equal(l, "certificates of the client", len(s.first(l).TLS.PeerCertificates), 0)
 }
@@ -201,7 +193,7 @@ func failingTLS(l *lab) {
 	at := lay(l, map[string][]byte{"ca.pem": servers.cert.Raw, "stranger.pem": strangers.cert.Raw,
 		"own.pem": clients.certify(l, clientKey(l)), "foreign.pem": strangers.certify(l, clientKey(l))})
 	using := func(name string, lines ...string) string {
-		return endpoint(l.fn(name), s.URL+"/"+name, append([]string{"onFailure: dead-letter"}, transport(lines...)...)...)
+		return endpoint(l.fn(name), s.URL+"/"+name, append(async(lines...), threeAttempts...)...)
 	}
 	key := "client_key: " + at + "key.pem"
 	l.serve("foreign untrusted none",
@@ -219,14 +211,14 @@ func failingTLS(l *lab) {
 
 func missingAuthority(l *lab) {
 	w, err := l.bench.newWorker("conformance-e22", application(), egress("conformance/out"), ingress("e22/in", route{l.in(), []string{"e22/f"}}),
-		endpoint("e22/f", "https://localhost:1/", transport("trust_cacerts: /nowhere/ca.pem")...))
+		endpoint("e22/f", "https://localhost:1/", async("trust_cacerts: /nowhere/ca.pem")...))
 	if err != nil {
 		l.Fatal(err)
 	}
 	if err := w.begin(); err != nil {
 		l.Fatal(err)
 	}
-	<-w.Done()
+	wait.Until(l, "the end of the worker", w.Ended)
 	if code := w.Code(); code == 0 {
 		l.Error("the worker ends well")
 	}

@@ -1,11 +1,12 @@
 package conformance
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // badRecord is what differs wherever StateFun fails the job because of a record.
@@ -113,7 +114,7 @@ func binaryKey(l *lab) {
 		l.produce(&kgo.Record{Topic: second, Key: []byte(key), Value: []byte("two")})
 	}
 	gather(l, "f", 3)
-	calls, _ := l.all()
+	calls := l.all()
 	for _, c := range calls[1:] {
 		equal(l, "id", c.Target.ID, "\ufffd\ufffd")
 	}
@@ -198,8 +199,7 @@ func newPartition(l *lab) {
 	l.send("x", "one")
 	l.called(1)
 	equal(l, "exit code", l.worker.stop(), 0)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
+	ctx := wait.Context(l)
 	if _, err := l.bench.admin.UpdatePartitions(ctx, partitions+1, l.in()); err != nil {
 		l.Fatal(err)
 	}

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func sectionH() []Case {
@@ -32,7 +34,7 @@ func sectionH() []Case {
 }
 
 // untilGone writes the given states, then calls the function again and again until state "w" has expired, and returns
-// the last request. The calls are much closer to each other than any state lives.
+// the last request. If the machine pauses for as long as a state lives, any state may be gone, so all are written anew.
 func untilGone(l *lab, states ...string) request2 {
 	l.Helper()
 	l.answer("f", func(c call) reply {
@@ -45,19 +47,27 @@ func untilGone(l *lab, states ...string) request2 {
 		}
 		return result2(writes...)
 	})
-	l.send("x", "write")
-	l.called(1)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for n := 2; ; n++ {
+	var last request2
+	var renewed time.Time // at the earliest
+	n := 0
+	wait.Until(l, "state w to expire", func() bool {
+		before := renewed
+		renewed = time.Now()
 		l.send("x", "look")
-		r := of2(l.called(n)[n-1])
-		if r.state("w") == "" {
-			return r
+		n++
+		last = of2(l.called(n)[n-1])
+		if time.Since(before) >= life {
+			l.send("x", "write")
+			n++
+			l.called(n)
+			return false
 		}
-		equal(l, "state w", r.state("w"), "content of w")
-		<-tick.C
-	}
+		if last.state("w") != "" {
+			equal(l, "state w", last.state("w"), "content of w")
+		}
+		return last.state("w") == ""
+	})
+	return last
 }
 
 func declaredExpiry(l *lab) {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // sectionK is the dialect of the maintained fork: headers of records as metadata of values, records that are invalid.
@@ -15,7 +17,7 @@ func sectionK() []Case {
 	return []Case{
 		{ID: "K1", Shows: "with forwardHeaders, functions get all headers in order, and the place of the record", Alone: true, Run: headersReachFunctions},
 		{ID: "K2", Shows: "headers of a KafkaProducerRecord become headers of the record, and statefun.kafka/timestamp its time", Run: headersLeave},
-		{ID: "K3", Shows: "headers of a message survive delays and crashes", Alone: true, Holds: true, Run: metadataGoesAlong},
+		{ID: "K3", Shows: "headers of a message survive delays and crashes", Alone: true, Run: metadataGoesAlong},
 		{ID: "K4", Shows: "forwardHeaders and invalidRecordHandling of a topic have priority over those of its ingress", Alone: true, Run: topicBeatsIngress},
 		{ID: "K5", Shows: "a record is invalid and invalidRecordHandling is not given", Differs: stays, Alone: true, Run: invalidByDefault},
 		{ID: "K6", Shows: "with invalidRecordHandling: fail, the worker ends and names the record", Alone: true, Run: invalidEndsTheWorker},
@@ -150,14 +152,7 @@ func invalidByDefault(l *lab) {
 func invalidEndsTheWorker(l *lab) {
 	l.start(application(), endpoint(l.ns+"/*", l.url()), egress("conformance/out"), topicsOf(l, []string{"invalidRecordHandling: fail"}, l.in()))
 	l.produce(&kgo.Record{Topic: l.in(), Value: []byte("no key")})
-	await(l.T, "the end of the worker", func() (bool, <-chan struct{}) {
-		select {
-		case <-l.worker.Done():
-			return true, nil
-		default:
-			return false, nil
-		}
-	})
+	wait.Until(l, "the end of the worker", l.worker.Ended)
 	equal(l, "exit code", l.worker.Code(), 1)
 	l.says(l.worker.tail(), l.in(), "no-key", "offset")
 }

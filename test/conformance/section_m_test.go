@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // sectionM is what an operator sees.
@@ -42,7 +44,7 @@ func everyMetricIsShown(l *lab) {
 	l.answer("g", func(call) reply { return broken() })
 	canary := `canary: {urlPathTemplate: "` + l.url() + `?new", share: 100%}`
 	l.start(application("brokers: 127.0.0.1:"+port), endpoint(l.fn("f"), l.url(), canary),
-		endpoint(l.fn("g"), l.url(), append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, shortCall...)...)...),
+		endpoint(l.fn("g"), l.url(), threeAttempts...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out"),
 		far.Replace(egress("far/out")), far.Replace(ingress("far/in", route{second, []string{l.f()}})),
 		"kind: statefun-kafka.v1/registry\nspec: {url: \"http://registry.invalid\"}\n") // nobody asks it
@@ -61,7 +63,7 @@ func everyMetricIsShown(l *lab) {
 			l.Logf("not there: %v", missing)
 		}
 	})
-	await(l.T, "the metrics", func() (bool, <-chan struct{}) { // some are set once a second
+	wait.Until(l, "the metrics", func() bool { // some are set once a second
 		_, body := l.worker.Get("/metrics")
 		missing = nil
 		for _, found := range names {
@@ -69,7 +71,7 @@ func everyMetricIsShown(l *lab) {
 				missing = append(missing, found[1])
 			}
 		}
-		return len(missing) == 0, nil
+		return len(missing) == 0
 	})
 	if len(names) < 50 {
 		l.Errorf("docs/metrics.md has %d metrics", len(names))

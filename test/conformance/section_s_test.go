@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // migration is what differs wherever a declaration of a state changes.
@@ -160,13 +162,18 @@ func expirationTurnedOn(l *lab) {
 }
 
 func expirationTurnedOff(l *lab) {
-	d := declaring(l, "AFTER_WRITE 3000")
-	l.start()
-	tell(l, "x", "=kept")
+	d := declaring(l, fmt.Sprint("AFTER_WRITE ", life.Milliseconds()))
+	wait.Until(l, "a worker to end before the state expires", func() bool {
+		l.start()
+		sent := time.Now()
+		tell(l, "x", "=kept")
+		l.worker.Kill()
+		return time.Since(sent) < life
+	})
 	d.Store("")
-	l.restart()
-	atLeast(3100 * time.Millisecond)
-	equal(l, "outputs", tell(l, "x", "look"), "absent | [kept]")
+	l.start()
+	atLeast(life + 100*time.Millisecond)
+	equal(l, "found", finds(l, "look"), "[kept]")
 }
 
 func expiresWhileDown(l *lab) {

@@ -3,14 +3,19 @@ package conformance
 import (
 	"fmt"
 	"strings"
-	"time"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // sectionXFaults has what was found to break a promise, and is mended.
 func sectionXFaults() []Case {
 	return []Case{
 		{ID: "X12", Shows: "a 3.x function that answers by the 2.x protocol is rejected", Endpoint: deadLetterPolicy, Run: answerOfTheOtherGeneration},
-		{ID: "X13", Shows: "a function with 20,000 states does not delay other functions", Alone: true, Quiet: true, Run: twentyThousandStates},
+		{ID: "X13", Shows: "a function with 20,000 states does not delay other functions", Alone: true, Run: twentyThousandStates},
 		{ID: "X14", Shows: "log lines have a largest length, whatever names a function uses", Alone: true, Run: shortLines},
 		{ID: "X15", Shows: "passwords in URLs and properties are in no log line and no dead letter", Alone: true, Run: secretsStaySecret},
 		{ID: "X16", Shows: "a function sends to 3,000 functions of one namespace: all are called, and 1,024 have their own metrics", Alone: true, Run: manyFunctions},
@@ -24,6 +29,7 @@ func answerOfTheOtherGeneration(l *lab) {
 	equal(l, "calls of g", len(l.calledFor("g", 0)), 0)
 }
 
+// twentyThousandStates serves another function in each round of the one with the states. The scenario states of test/bench measures its wait.
 func twentyThousandStates(l *lab) {
 	const n = 20_000
 	name := func(i int) string { return fmt.Sprintf("state-%d", i) }
@@ -33,41 +39,35 @@ func twentyThousandStates(l *lab) {
 	}
 	ask := incomplete(missing...)
 	write := result(append(writes, l.output("x", "written"), message(l.f(), "x", "again"))...)
-	rounds, ended := 0, newGate()
+	const rounds = 10
+	var round atomic.Int32
+	var served [rounds]*gate
+	for i := range served {
+		served[i] = newGate()
+		l.Cleanup(served[i].release)
+	}
 	l.answer("f", func(c call) reply {
 		switch {
-		case c.Target.ID != "x" || rounds == 10:
+		case c.Target.ID != "x" || round.Load() == rounds:
 			return done()
 		case len(c.States) < n:
 			return ask
 		}
-		if rounds++; rounds == 10 {
-			for i := range n {
-				if found(c, name(i)) != fmt.Sprint(i) {
-					l.Errorf("%s is %q", name(i), found(c, name(i)))
-				}
-			}
-			ended.release()
-		}
+		served[round.Add(1)-1].pass(c)
 		return write
 	})
-	l.answer("g", func(c call) reply { return result(l.output("quick", c.arguments())) })
+	l.answer("g", func(c call) reply { return result(l.output(c.Target.ID, "served")) })
 	l.serve("f g", endpoint(l.fn("f"), l.url()), endpoint(l.fn("g"), l.url()))
-	trip := func() time.Duration {
-		began := time.Now()
-		n := len(strings.Fields(keyed(l.written(0), "quick")))
-		l.send("quick", "one")
-		await(l.T, "the output", func() (bool, <-chan struct{}) { return len(strings.Fields(keyed(l.written(0), "quick"))) > n, nil })
-		return time.Since(began)
-	}
-	alone := trip()
 	l.send("x", "one")
-	var beside time.Duration
-	for !ended.released() {
-		beside = max(beside, trip())
+	for i, g := range served {
+		wait.Until(l, "the next round", func() bool { return int(round.Load()) > i })
+		l.send("quick", "one")
+		l.readFrom(l.out(), i+1, func(r *kgo.Record) bool { return string(r.Key) == "quick" })
+		g.release()
 	}
-	if l.Logf("another function's record took %v alone and at most %v beside it", alone, beside); beside > 3*time.Second {
-		l.Error("one function's states hold up the others")
+	last := lastOf(l, "x", rounds+1)
+	for i := range n {
+		equal(l, name(i), found(last, name(i)), fmt.Sprint(i))
 	}
 }
 
@@ -86,10 +86,9 @@ func shortLines(l *lab) {
 }
 
 func secretsStaySecret(l *lab) {
-	twice := append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, shortCall...)...)
 	l.answer("g", func(call) reply { return broken() })
-	l.start(application(), endpoint(l.fn("f"), "http://user:hunter2@127.0.0.1:1/{function.name}?code=hunter2", twice...),
-		endpoint(l.fn("g"), strings.Replace(l.url(), "http://", "http://user:hunter2@", 1)+"?code=hunter2", twice...),
+	l.start(application(), endpoint(l.fn("f"), "http://user:hunter2@"+realkafka.FreeAddress(l.T)+"/{function.name}?code=hunter2", threeAttempts...),
+		endpoint(l.fn("g"), strings.Replace(l.url(), "http://", "http://user:hunter2@", 1)+"?code=hunter2", threeAttempts...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f(), l.fn("g")}}), document("io.statefun.kafka.v1/egress", "id: conformance/out", "address: BROKER", "properties:", "  - ssl.keystore.password: hunter2"))
 	for n := range 12 { // many addresses, so that the circuit opens
 		l.send(fmt.Sprint(n), "one")

@@ -122,7 +122,7 @@ func anyToken(l *lab) {
 func manyHang(l *lab) {
 	const addresses, limit = 3000, 200
 	g := l.hold("f", func(c call) reply { return result(l.output(c.Target.ID, "done")) })
-	l.start(application("limits:", "  inFlight: "+fmt.Sprint(limit)), endpoint(l.fn("f"), l.url(), "transport:", "  type: io.statefun.transports.v1/async", "  call: 60s"),
+	l.start(application("limits:", "  inFlight: "+fmt.Sprint(limit)), endpoint(l.fn("f"), l.url(), async("call: 10min")...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out"))
 	var records []*kgo.Record
 	for n := range addresses {

@@ -7,7 +7,10 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // sectionX is what functions and records may send, by mistake or not, without breaking anything but their own address.
@@ -16,7 +19,7 @@ func sectionX() []Case {
 		{ID: "X1", Shows: "an answer that is cut short, or no protobuf, is rejected", Endpoint: deadLetterPolicy, Run: brokenAnswers},
 		{ID: "X2", Shows: "unknown fields in an answer are ignored", Run: unknownFields},
 		{ID: "X3", Shows: "a message without a target and an output record without an egress are rejected", Endpoint: deadLetterPolicy, Run: lackingParts},
-		{ID: "X4", Shows: "an answer that arrives byte by byte ends with the time of its call and delays nobody else", Alone: true, Quiet: true, Run: tricklingAnswer},
+		{ID: "X4", Shows: "an answer that arrives byte by byte ends with the time of its call and delays nobody else", Alone: true, Run: tricklingAnswer},
 		{ID: "X5", Shows: "answers that never end, or that grow when they are decoded, are rejected at their limit", Alone: true, Run: endlessAnswers},
 		{ID: "X6", Shows: "an answer can have more effects than fit into a transaction: all of them take effect, once and in order", Alone: true, Run: manyEffects},
 	}, append(sectionXNames(), sectionXFaults()...)...)
@@ -77,33 +80,41 @@ func raw(l *lab, serve func(c net.Conn, r *http.Request)) *site {
 
 const okHead = "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\n"
 
+// tricklingAnswer has answers that trickle in their head and in their body. Two have little time. The other two go on trickling
+// while another function is served.
 func tricklingAnswer(l *lab) {
+	var trickling atomic.Int32
 	s := raw(l, func(c net.Conn, r *http.Request) {
 		text := okHead + "X-Endless: "
 		if strings.HasSuffix(r.URL.Path, "body") {
 			text = okHead + "Content-Length: 100000\r\n\r\n"
 		}
 		for i := 0; ; i++ {
-			if _, err := c.Write([]byte{(text + strings.Repeat("x", 2000))[i]}); err != nil {
+			if _, err := c.Write([]byte{(text + "x")[min(i, len(text))]}); err != nil {
 				return
+			}
+			if i == len(text) && strings.HasPrefix(r.URL.Path, "/long") {
+				trickling.Add(1)
 			}
 			time.Sleep(20 * time.Millisecond) // the slowness is what is shown
 		}
 	})
 	l.answer("quick", func(c call) reply { return result(l.output(c.arguments(), "done")) })
-	l.serve("head body quick", endpoint(l.fn("head"), s.URL+"/head", append(deadLetterPolicy, shortCall...)...),
-		endpoint(l.fn("body"), s.URL+"/body", append(deadLetterPolicy, shortCall...)...), endpoint(l.fn("quick"), l.url()))
-	rounds := 0
-	for ; rounds < 5 && len(l.deadLetters(0)) == 0; rounds++ {
-		l.send("x", fmt.Sprint(rounds))
-		l.written(rounds + 1)
+	with := func(name, call string) string {
+		return endpoint(l.fn(name), s.URL+"/"+name, append(async("call: "+call, "connect: "+call), deadLetterPolicy...)...)
 	}
-	if rounds < 3 { // who waits for what trickles has one
-		l.Errorf("another function had %d rounds before a trickling call ended", rounds)
-	}
+	l.serve("head body long-head long-body quick", with("head", "3s"), with("body", "3s"), with("long-head", "1h"), with("long-body", "1h"),
+		endpoint(l.fn("quick"), l.url()))
+	l.send("x", "first")
 	for _, letter := range l.deadLetters(2) {
 		equal(l, "reason", header(letter, "statefun.dead-letter/reason"), "call-timeout")
 	}
+	wait.Until(l, "two answers to trickle", func() bool { return trickling.Load() == 2 })
+	for round := range 5 {
+		l.written(round + 1)
+		l.send("x", fmt.Sprint(round))
+	}
+	l.written(6)
 }
 
 // resident is the memory that the worker holds, in bytes; 0 where the system does not tell.
@@ -155,7 +166,7 @@ func endlessAnswers(l *lab) {
 	var endpoints []string
 	names := strings.Fields("chunks swells close length")
 	for _, name := range names {
-		endpoints = append(endpoints, endpoint(l.fn(name), s.URL+"/"+name, append([]string{"maxAttempts: 2"}, append(deadLetterPolicy, "transport:", "  type: io.statefun.transports.v1/async", "  call: 30s")...)...))
+		endpoints = append(endpoints, endpoint(l.fn(name), s.URL+"/"+name, threeAttempts...))
 	}
 	l.serve(strings.Join(names, " "), endpoints...)
 	before, stop := l.resident(), l.most()

@@ -6,7 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // worker is one application and the process that runs it, if one does.
@@ -24,9 +27,13 @@ func (b *bench) newWorker(app string, documents ...string) (*worker, error) {
 	return w, w.write(documents...)
 }
 
+var groupLine = regexp.MustCompile(`(?m)^( +)consumerGroupId: .*\n`)
+
 // write gives the next process of the worker its module.
 func (w *worker) write(documents ...string) error {
 	text := strings.NewReplacer("BROKER", w.bench.address, "APP", w.app).Replace(strings.Join(documents, ""))
+	// A worker that lost its session to a pause of the machine would repeat calls, which the cases count.
+	text = groupLine.ReplaceAllString(text, fmt.Sprintf("$0${1}properties: [{session.timeout.ms: %d}]\n", wait.Patience.Milliseconds()))
 	if err := os.WriteFile(w.module, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("write the module of %s: %w", w.app, err)
 	}
