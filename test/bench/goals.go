@@ -99,6 +99,7 @@ func (t table) goals() []goal {
 	t.troubleGoals(add)
 	t.waitingGoals(add)
 	t.tenGoals(add)
+	t.promiseGoals(add)
 	var peak float64
 	for _, r := range t {
 		if r.System == "worker" && r.Workers == 0 {

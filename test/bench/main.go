@@ -29,7 +29,7 @@ type options struct {
 	Output, Plots               string
 	EarlierEmbedded             string
 	Records, IDs, HopRecords    int
-	Repeat                      int
+	Delayed, Repeat             int
 	LatencyFor                  time.Duration
 	Strict, Keep                bool
 	ringOptions
@@ -72,7 +72,7 @@ func (o *fleetOptions) check() error {
 }
 
 // usualScenarios are those of make bench.
-const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python"
+const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python,promises-all"
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
@@ -82,6 +82,7 @@ var families = strings.NewReplacer(
 	"pressure-all", "slow,outage,hang,poison-none,poison-retry,poison-dead-letter,poison-skip",
 	"waiting-all", waitingNames(),
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
+	"promises-all", "restart,timers,hang,states,stop,stop-stalled",
 	"ten-all", tenNames(),
 	"scaling-all", "scaling-1,scaling-2,scaling-4")
 
@@ -105,6 +106,7 @@ func parseFlags() (options, error) {
 	flag.IntVar(&o.Records, "records", 300_000, "records of a drain")
 	flag.IntVar(&o.IDs, "ids", 10_000, "ids that they are spread over")
 	flag.IntVar(&o.HopRecords, "hop-records", 100_000, "records of the drain through three hops")
+	flag.IntVar(&o.Delayed, "delayed", 50_000, "delayed messages whose lateness is measured")
 	flag.IntVar(&o.Repeat, "repeat", 1, "runs of each; the middle one counts")
 	flag.DurationVar(&o.LatencyFor, "latency-for", 20*time.Second, "how long each latency is measured, after the warm-up")
 	flag.BoolVar(&o.Keep, "keep", false, "leave the temporary folder with all logs, and say where it is")
@@ -124,8 +126,8 @@ func parseFlags() (options, error) {
 	if o.SDK != "official" && o.SDK != "own" {
 		return o, fmt.Errorf("--sdk is %q, want official or own", o.SDK)
 	}
-	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Repeat < 1 {
-		return o, errors.New("--records, --hop-records, --ids and --repeat must be at least 1")
+	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Delayed < 1 || o.Repeat < 1 {
+		return o, errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
 	}
 	if o.IDs > min(o.Records, o.HopRecords) {
 		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)

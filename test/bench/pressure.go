@@ -54,7 +54,9 @@ func pressures(o options) []scenario {
 		{"outage", fmt.Sprintf("%d records/s, the function is down for %v", o.PressureRate, o.OutageFor),
 			true, outageView, func(ctx context.Context, l *lab, s system) (result, error) { return measureOutage(ctx, l, s, o) }},
 		{"hang", fmt.Sprintf("%d records/s, another endpoint hangs for %v on %s ids", o.PressureRate, o.HangFor, plot.Thousands(o.HangIDs)),
-			true, phasesView, func(ctx context.Context, l *lab, s system) (result, error) { return measureHang(ctx, l, s, o) }},
+			true, phasesView, neighbour{name: "hang", ids: o.HangIDs, each: 1, aside: o.Aside, during: o.HangFor}.measure(o)},
+		{"states", fmt.Sprintf("%d records/s, another function writes %s states in each of ten calls", o.PressureRate, plot.Thousands(statesOfOne)),
+			true, phasesView, neighbour{name: "states", ids: 1, each: 10, aside: o.LatencyFor, during: o.LatencyFor}.measure(o)},
 	}
 	for _, policy := range []string{"none", "retry", "dead-letter", "skip"} {
 		title := fmt.Sprintf("%d records/s, one poisoned message and %d behind it among %s, onFailure %s", o.PressureRate, poisonBehind, plot.Thousands(o.PoisonAmong), policy)
@@ -143,53 +145,73 @@ func measureOutage(ctx context.Context, l *lab, s system, o options) (res result
 	return res, nil
 }
 
-// hangingIngress is the ingress of the functions that hang.
-const hangingIngress = `kind: io.statefun.kafka.v1/ingress
+// neighbourText is the endpoint and the ingress of a neighbour. Each of its messages has a call of its own.
+const neighbourText = `kind: io.statefun.endpoints.v2/http
 spec:
-  id: bench/hanging
+  functions: FUNCTION
+  urlPathTemplate: URL
+  maxNumBatchRequests: 1
+---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: bench/neighbour
   address: BROKERS
   consumerGroupId: APP
   startupPosition:
     type: earliest
   topics:
-    - topic: IN-hanging
+    - topic: IN-neighbour
       valueType: bench/record
       targets:
-        - bench/hang
+        - FUNCTION
 ---
 `
 
-func measureHang(ctx context.Context, l *lab, s system, o options) (res result, err error) {
-	healthy := int((o.Aside + o.HangFor + o.Aside).Seconds() * float64(o.PressureRate))
+// neighbour is a function that makes trouble beside a healthy one.
+type neighbour struct {
+	name          string // of the scenario, and of the function in the namespace bench
+	ids, each     int    // it has so many ids, with so many messages each
+	aside, during time.Duration
+}
+
+func (n neighbour) measure(o options) func(context.Context, *lab, system) (result, error) {
+	return func(ctx context.Context, l *lab, s system) (result, error) { return measureNeighbour(ctx, l, s, n, o) }
+}
+
+func measureNeighbour(ctx context.Context, l *lab, s system, n neighbour, o options) (res result, err error) {
+	healthy := int((n.aside + n.during + n.aside).Seconds() * float64(o.PressureRate))
 	ids := min(o.IDs, healthy)
 	work := newWorkload(healthy, ids)
-	for i := range o.HangIDs { // each with one message, of ids of their own
-		work.ids, work.rank = append(work.ids, uint32(ids+i)), append(work.rank, 1)
+	for i := range n.ids * n.each { // of ids of their own
+		work.ids, work.rank = append(work.ids, uint32(ids+i%n.ids)), append(work.rank, int64(1+i/n.ids))
 	}
-	in := fmt.Sprintf("bench-in-hang-%d", l.runs)
-	if err := errors.Join(l.createTopic(ctx, in, partitions), l.createTopic(ctx, in+"-hanging", partitions)); err != nil {
+	in := fmt.Sprintf("bench-in-%s-%d", n.name, l.runs)
+	if err := errors.Join(l.createTopic(ctx, in, partitions), l.createTopic(ctx, in+"-neighbour", partitions)); err != nil {
 		return res, err
 	}
-	second := strings.NewReplacer("FUNCTION", "bench/hang", "SETTINGS", "").Replace(endpointText) +
-		hangingIngress
-	w, err := l.newWard(ctx, s, job{scenario: "hang", in: in, target: "bench/counter", work: work}, 0, "", second)
+	second := strings.ReplaceAll(neighbourText, "FUNCTION", "bench/"+n.name)
+	w, err := l.newWard(ctx, s, job{scenario: n.name, in: in, target: "bench/counter", work: work}, 0, "", second)
 	if err != nil {
 		return res, err
 	}
 	defer func() { err = errors.Join(err, w.end()) }()
+	before, err := w.ledger()
+	if err != nil {
+		return res, err
+	}
 	produced := make(chan error, 1)
 	go func() { produced <- work.producePaced(ctx, l.client, in, 0, healthy, o.PressureRate) }()
-	if err := rest(ctx, o.Aside); err != nil {
+	if err := rest(ctx, n.aside); err != nil {
 		return res, err
 	}
 	now := time.Now()
 	for seq := healthy; seq < len(work.ids); seq++ {
-		l.client.Produce(ctx, work.record(in+"-hanging", seq, now), nil)
+		l.client.Produce(ctx, work.record(in+"-neighbour", seq, now), nil)
 	}
 	if err := l.client.Flush(ctx); err != nil {
-		return res, fmt.Errorf("write to %s-hanging: %w", in, err)
+		return res, fmt.Errorf("write to %s-neighbour: %w", in, err)
 	}
-	if err := rest(ctx, o.HangFor); err != nil {
+	if err := rest(ctx, n.during); err != nil {
 		return res, err
 	}
 	w.release()
@@ -200,8 +222,10 @@ func measureHang(ctx context.Context, l *lab, s system, o options) (res result, 
 		return res, err
 	}
 	res = w.finish(len(work.ids))
-	w.phases(healthy, o.PressureRate, warmUp, o.Aside, o.HangFor)
-	return res, nil
+	w.phases(healthy, o.PressureRate, warmUp, n.aside, n.during)
+	after, err := w.ledger()
+	after.enter(&res, before, len(work.ids), 0)
+	return res, err
 }
 
 func measurePoison(ctx context.Context, l *lab, s system, policy string, o options) (res result, err error) {

@@ -108,6 +108,31 @@ func TestTroubleMayMoveTheOthersByAQuarter(t *testing.T) {
 	}
 }
 
+func TestEachPromiseAboutTimeHasAVerdict(t *testing.T) {
+	results := table{
+		{Scenario: "restart", System: "worker", FirstOutput: 2.5, PerSecond: 300_000},
+		{Scenario: timersName, System: inProcess, Latency: &spread{P99: 400}},
+		{Scenario: "hang", System: "worker", Pressure: &pressure{During: &spread{Max: 50}}},
+		{Scenario: "states", System: "worker", Pressure: &pressure{During: &spread{Max: 3500}}},
+		{Scenario: "stop", System: "worker", Seconds: 0.1},
+		{Scenario: "stop-stalled", System: "worker", Seconds: 8.5},
+	}
+	var got []string
+	for _, g := range results.goals() {
+		got = append(got, strings.ReplaceAll(g.String(), "\t", " "))
+	}
+	want := `restart on its folder: first committed record ≤ 2 s 2.5 missed
+restart on an empty folder: rows replayed ≥ 200 thousand a second 300 met
+delayed messages: p99 of lateness ≤ 1 s 0.4 met
+hang: longest wait of the others ≤ 3 s 0.05 met
+states: longest wait of the others ≤ 3 s 3.5 missed
+stop: signal to exit ≤ 8 s 0.1 met
+stop-stalled: signal to exit ≤ 8 s 8.5 missed`
+	if strings.Join(got, "\n") != want {
+		t.Fatalf("goals\n%s\nwant\n%s", strings.Join(got, "\n"), want)
+	}
+}
+
 func TestBusyMachineProvesNoGoal(t *testing.T) {
 	results := sample()
 	results[0].Others = 0.4 // the bare loop was held up: the ratio flatters the worker

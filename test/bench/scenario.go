@@ -45,7 +45,7 @@ func scenarios(o options) []scenario {
 		{"latency-2000", "record in to committed record out at 2,000/s", false, latencyView, latency("latency-2000", 2000, o)},
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 	}
-	return slices.Concat(one, formats(o), webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)}, pressures(o), waitings(o), pythons(o), tens(o))
+	return slices.Concat(one, formats(o), webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)}, pressures(o), waitings(o), pythons(o), tens(o), promises(o))
 }
 
 // startUp is what a system costs before its first output.

@@ -79,7 +79,7 @@ func (r *run) binary() string {
 }
 
 func (s system) runs(q scenario) bool {
-	if q.Name == insideName && s.Name != inProcess && s.Name != earlierInProcess {
+	if (q.Name == insideName || q.Name == timersName) && s.Name != inProcess && s.Name != earlierInProcess {
 		return false
 	}
 	return !slices.Contains(s.skip, q.Name) && (s.Fleet || !q.Fleet)

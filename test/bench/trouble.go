@@ -23,7 +23,7 @@ const poisonID = "poison"
 const poisonBehind = 10
 
 // troubled is a server of functions that can be made to misbehave: bench/counter counts, bench/sleeper sleeps and
-// counts, bench/hang waits for a gate and counts.
+// counts, bench/hang waits for a gate and counts, bench/states writes very many states and counts.
 type troubled struct {
 	handler http.Handler
 	address string // stays over the outages
@@ -46,6 +46,7 @@ func newTroubled(topic string, sleep time.Duration) (*troubled, error) {
 		"bench/counter": t.poison,
 		"bench/sleeper": func(statefun.Context, []byte) (bool, error) { return true, nil }, // slept once a call, not once an input
 		"bench/hang":    t.hang,
+		"bench/states":  writeStates,
 	} {
 		count := statefun.ValueSpec{Name: "count", ValueType: statefun.Int64Type}
 		function := func(ctx statefun.Context, message statefun.Message) error {
@@ -63,6 +64,9 @@ func newTroubled(topic string, sleep time.Duration) (*troubled, error) {
 		}
 		spec := statefun.StatefulFunctionSpec{FunctionType: statefun.TypeNameFrom(name), States: []statefun.ValueSpec{count},
 			Function: statefun.StatefulFunctionPointer(function)}
+		if name == "bench/states" {
+			spec.States = append(spec.States, allStates()...)
+		}
 		if err := b.WithSpec(spec); err != nil {
 			return nil, fmt.Errorf("register %s: %w", name, err)
 		}
@@ -100,6 +104,23 @@ func (t *troubled) poison(ctx statefun.Context, value []byte) (good bool, err er
 		}
 	}
 	return false, nil
+}
+
+// statesOfOne is how many states bench/states has.
+const statesOfOne = 20_000
+
+var allStates = sync.OnceValue(func() (all []statefun.ValueSpec) {
+	for i := range statesOfOne {
+		all = append(all, statefun.ValueSpec{Name: fmt.Sprint("state_", i), ValueType: statefun.Int64Type, Expiration: statefun.ExpireAfterCall(10 * time.Minute)})
+	}
+	return all
+})
+
+func writeStates(ctx statefun.Context, _ []byte) (good bool, err error) {
+	for i, state := range allStates() {
+		ctx.Storage().Set(state, int64(i))
+	}
+	return true, nil
 }
 
 func (t *troubled) hang(ctx statefun.Context, _ []byte) (good bool, err error) {

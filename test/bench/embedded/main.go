@@ -3,7 +3,8 @@
 // bench/counter counts the records of its id in its state, writes the count into the value and sends it to the egress
 // topic; bench/hop0 … bench/hop3 do the same, but the first three pass the value on to the next hop. bench/ring counts too:
 // a record that comes to an address sets out messages that go round the ring of all addresses from one to the next, and
-// an address that has counted all that will ever come to it sends its count to the egress topic.
+// an address that has counted all that will ever come to it sends its count to the egress topic. bench/planner sends its
+// records to bench/counter with a delay, while bench/hoarder registers other delayed messages.
 package main
 
 import (
@@ -85,7 +86,8 @@ func functions(o options) map[string]func(*statefun.Context, statefun.Message) e
 		ctx.Egress(egress, statefun.KafkaRecord{Topic: o.out, Key: ctx.Self().ID, Value: value})
 		return nil
 	}
-	all := map[string]func(*statefun.Context, statefun.Message) error{"bench/counter": counting(out), "bench/ring": o.ring.turn(out)}
+	all := map[string]func(*statefun.Context, statefun.Message) error{"bench/counter": counting(out), "bench/ring": o.ring.turn(out),
+		"bench/planner": plan, "bench/hoarder": hoard}
 	for n := range lastHop {
 		next := statefun.TypeName(hopName(n + 1))
 		all[hopName(n)] = counting(func(ctx *statefun.Context, value []byte) error {
