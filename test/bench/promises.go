@@ -162,21 +162,27 @@ func measureTimers(ctx context.Context, l *lab, s system, messages int) (res res
 	return res, nil
 }
 
+// stopBacklog is more than a worker processes before it is stopped.
+const stopBacklog = 300_000
+
 func measureStop(ctx context.Context, l *lab, s system, stalled bool) (res result, err error) {
 	if stalled && l.broker == nil {
 		return result{Missing: "the broker is not the benchmark's own"}, nil
 	}
-	work := newWorkload(1, 1)
-	in, err := l.backlog(ctx, "stop", work)
+	work, target := newWorkload(1, 1), "bench/hang"
+	if stalled { // a backlog, so that there is something to commit
+		work, target = newWorkload(stopBacklog, stopBacklog), "bench/counter"
+	}
+	in, err := l.backlog(ctx, fmt.Sprint("stop-", len(work.ids)), work)
 	if err != nil {
 		return res, err
 	}
-	w, err := l.newWard(ctx, s, job{scenario: "stop", in: in, target: "bench/hang", work: work}, 0, "", "")
+	w, err := l.newWard(ctx, s, job{scenario: "stop", in: in, target: target, work: work}, 0, "", "")
 	if err != nil {
 		return res, err
 	}
 	defer func() { err = errors.Join(err, w.end()) }()
-	err = w.until(ctx, "a call that hangs", fleetPatience, func() (string, error) {
+	err = w.until(ctx, "a call with an input", fleetPatience, func() (string, error) {
 		if w.calls.Load() < 2 { // the first one only asks for the state
 			return "there is none", nil
 		}
@@ -197,8 +203,7 @@ func measureStop(ctx context.Context, l *lab, s system, stalled bool) (res resul
 			return res, err
 		}
 		defer func() { err = errors.Join(err, l.broker.Resume()) }()
-		w.release()
-		if err := rest(ctx, 100*time.Millisecond); err != nil { // in which the commit of the answer begins
+		if err := rest(ctx, 100*time.Millisecond); err != nil { // in which a commit begins
 			return res, err
 		}
 	}

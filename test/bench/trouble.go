@@ -106,11 +106,11 @@ func (t *troubled) poison(ctx statefun.Context, value []byte) (good bool, err er
 	return false, nil
 }
 
-// statesOfOne is how many states bench/states has.
+// statesOfOne is how many states bench/states has with its count: the most that a function may have.
 const statesOfOne = 20_000
 
 var allStates = sync.OnceValue(func() (all []statefun.ValueSpec) {
-	for i := range statesOfOne {
+	for i := range statesOfOne - 1 {
 		all = append(all, statefun.ValueSpec{Name: fmt.Sprint("state_", i), ValueType: statefun.Int64Type, Expiration: statefun.ExpireAfterCall(10 * time.Minute)})
 	}
 	return all
