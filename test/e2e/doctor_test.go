@@ -136,29 +136,31 @@ func TestDoctorFindsWhatBreaksAPromise(t *testing.T) {
 	}
 }
 
-// TestDoctorFindsALimitBelowTheWorkers and a transaction that hangs, on a broker whose settings are its own.
-func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
+// TestDoctorFindsALimitBelowTheWorkers runs on a broker whose settings are its own.
+func TestDoctorFindsALimitBelowTheWorkers(t *testing.T) {
 	t.Parallel()
-	c := ownBroker(t, kafka44, map[string]string{
-		"transaction.max.timeout.ms":                                  "14000",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "3600000", // so that Kafka does not abort it before doctor looks
-	})
+	c := ownBroker(t, kafka44, map[string]string{"transaction.max.timeout.ms": "14000"})
 	a := examined(t, c)
 	before := c.topics(t)
 	a.examine().expectBroken(t, "limits.transaction-timeout", "transaction.max.timeout.ms=14000", "15000")
 	if after := c.topics(t); !slices.Equal(before, after) {
 		t.Fatalf("doctor, which only reads, made %v of the topics %v", after, before)
 	}
+}
 
+// TestDoctorFindsAHangingTransaction leaves a transaction open whose own time-out is so long that Kafka does not abort it meanwhile.
+func TestDoctorFindsAHangingTransaction(t *testing.T) {
+	t.Parallel()
+	c := needBroker(t, kafka44)
+	a := examined(t, c)
 	c.createTopic(t, a.topic("mailbox"), 4, "retention.ms", "-1", "retention.bytes", "-1", "max.message.bytes", "2000000")
 	c.createTopic(t, a.topic("changelog"), 4, "retention.ms", "-1", "retention.bytes", "-1", "max.message.bytes", "2000000", "cleanup.policy", "compact")
 	ghost := a.id + "-ghost-0"
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()), kgo.TransactionalID(ghost), kgo.TransactionTimeout(14*time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.addr()), kgo.TransactionalID(ghost), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	began := time.Now()
 	if err := client.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -166,15 +168,15 @@ func TestDoctorFindsALimitBelowTheWorkersAndAHangingTransaction(t *testing.T) {
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: a.topic("mailbox"), Partition: 2, Value: []byte("never committed")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	d := a.examine("--transaction-timeout", "10s")
-	if inTime := time.Since(began) < 10*time.Second; inTime && d.status("transactions.hanging") != "ok" {
+	d := a.examine("--transaction-timeout", "10m")
+	if d.status("transactions.hanging") != "ok" {
 		t.Fatalf("a transaction within its time is taken for one that hangs:\n%s", d.text)
 	}
 	wait.Until(t, "doctor to find the transaction", func() bool {
 		d = a.examine("--transaction-timeout", "1s")
 		return d.code == 1
 	})
-	d.expectBroken(t, "transactions.hanging "+a.topic("mailbox")+"/2", "transactional id "+ghost, "timeout 14s",
+	d.expectBroken(t, "transactions.hanging "+a.topic("mailbox")+"/2", "transactional id "+ghost, "timeout 10m",
 		"kafka-transactions.sh --bootstrap-server "+c.addr()+" abort --topic "+a.topic("mailbox")+" --partition 2 --start-offset 0")
 }
 

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"fmt"
 	"go/format"
 	"os"
 	"os/exec"
@@ -17,9 +16,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-// modulePath is the name of this project's Go module.
-const modulePath = "github.com/statefun-kafka/statefun-kafka"
 
 // goLines is what the quick start promises: fewer lines of Go in a function and its program.
 const goLines = 30
@@ -62,8 +58,8 @@ type newcomer struct {
 }
 
 // TestQuickstartGo is docs/quickstart-go.md as it is written: its files are put where it says, its commands run, and what they
-// print is held against what it shows. Two things are not as they are for a reader, who has the published module and a machine
-// for himself: go.mod has a replace that points to this checkout, from which the program is installed too, and the ports are free ones.
+// print is held against what it shows. Two things are not as they are for a reader: the new module is made in a temporary folder
+// and not beside the clone, and the ports are free ones.
 func TestQuickstartGo(t *testing.T) {
 	t.Parallel()
 	asked(t, embedded)
@@ -76,12 +72,8 @@ func TestQuickstartGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	functions, broker := realkafka.FreeAddress(t), realkafka.FreeAddress(t)
-	text := strings.NewReplacer(
-		"127.0.0.1:8000", functions, "127.0.0.1:9092", broker,
-		"go install "+modulePath+"/cmd/statefun-kafka@latest",
-		fmt.Sprintf("go mod edit -replace %s=%s\n(cd %s && go install ./cmd/statefun-kafka)", modulePath, root, root),
-	).Replace(string(guide))
-	if strings.Count(text, functions) < 2 || strings.Count(text, broker) < 2 || strings.Count(text, root) != 2 {
+	text := strings.NewReplacer("127.0.0.1:8000", functions, "127.0.0.1:9092", broker, "clone=$PWD", "clone="+root, "../greeter", "greeter").Replace(string(guide))
+	if strings.Count(text, functions) < 2 || strings.Count(text, broker) < 2 || strings.Count(text, "clone="+root) != 1 {
 		t.Fatal("the guide's ports, or its way to install, are others than this test knows")
 	}
 	n := &newcomer{t: t, folder: t.TempDir()}

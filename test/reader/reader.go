@@ -140,12 +140,6 @@ func (r *Reader) Await(t testing.TB, _ time.Duration, what string, enough func([
 	return r.Until(t, what, enough)
 }
 
-// AwaitCount is AwaitRecords. It ignores the limit.
-func (r *Reader) AwaitCount(t testing.TB, _ time.Duration, n int) []*kgo.Record {
-	t.Helper()
-	return r.AwaitRecords(t, n)
-}
-
 // Quiet watches for the given time that nothing more than n records comes.
 func (r *Reader) Quiet(t testing.TB, d time.Duration, n int) {
 	t.Helper()
