@@ -114,7 +114,7 @@ func legacyModule(c *cluster, id string, functions []*function) string {
               - {name: custom}
               - {name: written, expireAfter: 4sec, expireMode: after-write}
               - {name: called, expireAfter: 4sec, expireMode: after-invoke}
-            timeout: 20sec
+            timeout: 1min
             maxAttempts: 7
             onFailure: dead-letter
 `, f.sdk.Name, kind, f.port)

@@ -3,6 +3,7 @@ package sdks
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // list joins commands or texts made from the numbers 1 to n.
@@ -87,18 +88,23 @@ var conformance = []script{
 		{send: []string{"cancel nothing;egress done"}, want: []string{"done"}}}},
 }
 
-// timed are the cases that need a step done before a time is up. They run after the others, whose large states and cold processes make each transaction
-// take a second on a small machine.
+// lifetime is that of the states written and called in the first deployment.
+const lifetime = 4 * time.Second
+
+// timed are the cases with timers. They run after the others, whose large states and cold processes make each transaction take a second on a small
+// machine: a state that has expired meanwhile shows less.
 var timed = []script{
+	// A token can be used again only when its message is gone.
 	{name: "a-cancelled-message-never-comes", differs: map[string]difference{"2.2": {why: noTokens}}, steps: []step{
-		{send: []string{"after 4000 token script self egress+never;egress armed"}, want: []string{"armed"}},
+		{send: []string{"after 3600000 token script self egress+never;egress armed"}, want: []string{"armed"}},
 		{send: []string{"cancel token;egress cancelled"}, want: []string{"cancelled"}},
-		{send: []string{"after 4500 - script self egress+end"}, want: []string{"end"}}}},
+		{send: []string{"after 100 token script self egress+never;cancel token;after 600 - script self egress+end"}, want: []string{"end"}}}},
 	{name: "a-state-expires-after-its-last-write", steps: []step{
 		{send: []string{"set written x;after 1000 - script self get+written;after 6000 - script self get+written;egress set"},
-			want: []string{"set", "written=x", "written=-"}}}},
+			want: []string{"set", "written=x", "written=-"}, alive: map[int]time.Duration{1: lifetime}}}},
 	{name: "a-state-expires-after-the-last-call", steps: []step{
-		{send: []string{"set called x;" + strings.Join(list(5, "after %d000 - script self get+called"), ";")}, want: repeat("called=x", 5)},
+		{send: []string{"set called x;" + strings.Join(list(5, "after %d000 - script self get+called"), ";")}, want: repeat("called=x", 5),
+			alive: map[int]time.Duration{0: lifetime, 1: lifetime + time.Second, 2: lifetime + 2*time.Second, 3: lifetime + 3*time.Second, 4: lifetime + 4*time.Second}},
 		{send: []string{"after 4500 - script self get+called"}, want: []string{"called=-"}}}},
 }
 
@@ -151,7 +157,8 @@ var (
 	sameWorker = script{name: "expiration-of-a-known-state", differs: inModule, steps: []step{
 		{send: []string{"set written x;after 6000 - script self get+written;egress set"}, want: []string{"set", "written=-"}}}}
 	restarted = script{name: "expiration-after-a-restart", differs: inModule, steps: []step{
-		{send: []string{"set written x;after 6000 - script self get+written;egress set"}, want: []string{"set", "written=x"}}}}
+		{send: []string{"set written x;after 6000 - script self get+written;egress set"}, want: []string{"set", "written=x"},
+			alive: map[int]time.Duration{1: time.Minute}}}}
 	// The first deployment is back, and with it the state flag.
 	back = script{name: "redeployed", differs: inModule, steps: []step{
 		{send: []string{"get flag;get text"}, want: []string{"flag=true", "text=kept"}}}}

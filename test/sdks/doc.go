@@ -10,7 +10,8 @@
 //	after MS TOKEN TYPE ID SCRIPT · cancel TOKEN   send it later, under a token or - for none; take it back
 //	egress TEXT · typed N                          write a text, or a number by the SDK's own type
 //	self · caller · ping N · ring NS:NS…           show addresses; reply N times; send on from SDK to SDK
-//	sleep MS · peak                                take time; show how many calls ran at once
+//	sleep MS                                       take time
+//	meet N                                         wait until N calls have run at once; only in the programs that are tested for it
 //	throw · fail TOKEN N · lost                    throw; throw N times; write to an egress that is not declared
 //
 // Our own SDK has headers, and commands for them:

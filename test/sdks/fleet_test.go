@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // function is the program of one SDK. It listens on the same port through all its processes.
@@ -40,16 +40,15 @@ func (f *function) deploy(deployment string) error {
 	if err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(time.Minute); ; {
-		conn, err := net.Dial("tcp", "127.0.0.1:"+f.port)
-		if err == nil {
-			return conn.Close()
-		}
-		if p := f.current(); p.Ended() || time.Now().After(deadline) {
-			return fmt.Errorf("the function on %s does not listen:\n%s", f.sdk.Package, p.Tail(30))
-		}
-		process.Pause(context.Background(), 20*time.Millisecond)
+	var conn net.Conn
+	wait.Poll(context.Background(), func() (struct{}, bool) {
+		conn, err = net.Dial("tcp", "127.0.0.1:"+f.port)
+		return struct{}{}, err == nil || f.current().Ended()
+	})
+	if err != nil {
+		return fmt.Errorf("the function on %s does not listen:\n%s", f.sdk.Package, f.current().Tail(30))
 	}
+	return conn.Close()
 }
 
 func (f *function) current() *process.Process {

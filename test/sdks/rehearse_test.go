@@ -114,7 +114,7 @@ func (r *rehearser) save(calls []*recording.Call) error {
 // run rehearses the file.
 func (r *rehearser) run(host string, wantCode int, more ...string) (report rehearsal.Report, err error) {
 	cmd := exec.Command(r.program, append([]string{"rehearse", "--calls", r.file(), "--url", "http://" + host + "/statefun",
-		"--pause", "0s", "--concurrency", "1", "--output", "json"}, more...)...)
+		"--pause", "0s", "--timeout", "1m", "--concurrency", "1", "--output", "json"}, more...)...)
 	out, err := cmd.Output()
 	if cmd.ProcessState.ExitCode() != wantCode {
 		return report, errors.Join(fmt.Errorf("rehearse %v did not end with %d:\n%s", more, wantCode, out), err)

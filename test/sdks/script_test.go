@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // script is one case: an address of its own is told what to do, step by step. A percent sign stands for its id.
@@ -32,6 +33,9 @@ type step struct {
 	headers bool
 	// want is what comes out in this step, in order; "@x text" is shown by the address with the id %-x.
 	want []string
+	// alive is for the lines of want that show a state which expires, by their index: for so long after the send the state must be there. A
+	// line that a busy machine shows later may be without it.
+	alive map[int]time.Duration
 	// dead are the addresses whose input goes to the dead-letter topic in this step.
 	dead []string
 }
@@ -61,9 +65,6 @@ func family(sdk SDK) string {
 	return "3.x"
 }
 
-// outcomeLimit is how long a step may take. The longest waits twelve seconds for a delayed message.
-const outcomeLimit = 60 * time.Second
-
 // deadLetters is the application's dead-letter topic.
 const deadLetters = application + "-dead-letter"
 
@@ -88,14 +89,39 @@ func (s *stage) play(ctx context.Context, sc script) error {
 		if st.headers {
 			topic = headersTopic(s.sdk)
 		}
+		sent := time.Now()
 		if err := s.cluster.send(ctx, topic, id, st.send...); err != nil {
 			return err
 		}
+		s.allowExpiry(ctx, id, st, sent)
 		if err := s.await(ctx, ids, addresses); err != nil {
 			return fmt.Errorf("step %d (%.200q): %w", n+1, st.send, err)
 		}
 	}
 	return nil
+}
+
+// allowExpiry wants a state to be absent from the first line on that lacks it, unless that line came while the state had to be alive.
+func (s *stage) allowExpiry(ctx context.Context, id string, st step, sent time.Time) {
+	s.mu.Lock()
+	first := len(s.want[id]) - len(st.want)
+	s.mu.Unlock()
+	expired := false
+	for _, n := range slices.Sorted(maps.Keys(st.alive)) {
+		if _, came := wait.Poll(ctx, func() (int, bool) {
+			all, _ := s.reader.All()
+			return len(all), len(s.shown(id)) > first+n
+		}); !came {
+			return // await names what is missing
+		}
+		state, _, _ := strings.Cut(st.want[n], "=")
+		expired = expired || s.shown(id)[first+n] == state+"=-" && time.Since(sent) >= st.alive[n]
+		if expired {
+			s.mu.Lock()
+			s.want[id][first+n] = state + "=-"
+			s.mu.Unlock()
+		}
+	}
 }
 
 // id is where a script runs. Each SDK has its own: cancellation tokens belong to an id, whatever the type.
@@ -123,10 +149,8 @@ func (s *stage) expect(id string, st step) (ids, addresses []string) {
 	return ids, addresses
 }
 
-// await waits until everything wanted of these has come.
+// await waits until everything wanted of these has come, for as long as any record comes.
 func (s *stage) await(ctx context.Context, ids, addresses []string) error {
-	ctx, cancel := context.WithTimeout(ctx, outcomeLimit)
-	defer cancel()
 	for {
 		more := s.reader.More()
 		wrong := s.compare(ids, addresses)
@@ -138,6 +162,8 @@ func (s *stage) await(ctx context.Context, ids, addresses []string) error {
 		}
 		select {
 		case <-more:
+		case <-time.After(wait.Patience):
+			return wrong
 		case <-ctx.Done():
 			return wrong
 		}

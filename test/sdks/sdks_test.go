@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -177,42 +176,20 @@ func (th *theatre) inTurn(name string, test func(*stage, context.Context) error,
 	}
 }
 
-// concurrent shows that many calls wait in one process at the same time: each of 40 addresses takes half a second.
+// concurrent shows that many calls wait in one process at the same time: no call ends before 20 have met.
 func (s *stage) concurrent(ctx context.Context) error {
-	const addresses, atLeast = 40, 20
 	var ids []string
-	var sending errgroup.Group // all at once: one after the other, a busy broker would not take enough of them within the half second
-	for i := range addresses {
+	var sending errgroup.Group // all at once, so that calls share requests
+	for i := range 40 {
 		id := fmt.Sprintf("awaits-%d", i)
 		ids = append(ids, id)
 		s.expect(id, step{want: []string{"done"}})
-		sending.Go(func() error { return s.cluster.send(ctx, inTopic(s.sdk), id, "sleep 500;egress done") })
+		sending.Go(func() error { return s.cluster.send(ctx, inTopic(s.sdk), id, "meet 20;egress done") })
 	}
 	if err := sending.Wait(); err != nil {
 		return err
 	}
-	if err := s.await(ctx, ids, nil); err != nil {
-		return err
-	}
-	if err := s.cluster.send(ctx, inTopic(s.sdk), "peak", "peak"); err != nil {
-		return err
-	}
-	for {
-		more := s.reader.More()
-		if shown := s.shown("peak"); len(shown) > 0 {
-			peak, err := strconv.Atoi(strings.TrimPrefix(shown[0], "peak="))
-			if err != nil || peak < atLeast {
-				return fmt.Errorf("%q calls ran at once, not %d", shown, atLeast)
-			}
-			s.expect("peak", step{want: shown})
-			return nil
-		}
-		select {
-		case <-more:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return s.await(ctx, ids, nil)
 }
 
 // ring sends one message through the functions of all SDKs of 3.x.

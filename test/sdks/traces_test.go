@@ -85,7 +85,7 @@ func TestATraceGoesThroughTheOfficialSDKs(t *testing.T) {
 			if err := c.client.ProduceSync(t.Context(), record).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			out.Await(t, outcomeLimit, "the record of the second function", func([]*kgo.Record) bool { return len(out.Of(outTopic(to), from.Name+"-peer")) > 0 })
+			out.Until(t, "the record of the second function", func([]*kgo.Record) bool { return len(out.Of(outTopic(to), from.Name+"-peer")) > 0 })
 			of := func(all []collector.Span) []collector.Span {
 				return slices.DeleteFunc(all, func(s collector.Span) bool { return hex.EncodeToString(s.GetTraceId()) != trace })
 			}

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
@@ -24,9 +23,6 @@ var out = statefun.TypeNameFrom("sdks.io/out")
 type function struct {
 	namespace, topic, marks string
 	specs                   map[string]statefun.ValueSpec
-
-	mu             sync.Mutex
-	inFlight, peak int
 }
 
 func main() {
@@ -85,15 +81,6 @@ func valueSpecs(deployment string) []statefun.ValueSpec {
 }
 
 func (f *function) invoke(ctx statefun.Context, message statefun.Message) error {
-	f.mu.Lock()
-	f.inFlight++
-	f.peak = max(f.peak, f.inFlight)
-	f.mu.Unlock()
-	defer func() {
-		f.mu.Lock()
-		f.inFlight--
-		f.mu.Unlock()
-	}()
 	for command := range strings.SplitSeq(message.AsString(), ";") {
 		words := append(strings.Split(command, " "), "", "")
 		if err := f.run(ctx, words[0], words[1:]); err != nil {
@@ -156,10 +143,6 @@ func (f *function) run(ctx statefun.Context, command string, words []string) err
 	case "sleep":
 		n, _ := strconv.Atoi(words[0])
 		time.Sleep(time.Duration(n) * time.Millisecond)
-	case "peak":
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.egress(ctx, fmt.Sprintf("peak=%d", f.peak))
 	case "fail":
 		return f.fail(words[0], words[1])
 	case "throw":

@@ -128,7 +128,11 @@ public final class Function implements StatefulFunction {
       case "self" -> egress(context, "self=" + name(context.self()));
       case "caller" -> egress(context, "caller=" + context.caller().map(Function::name).orElse("none"));
       case "sleep" -> TimeUnit.MILLISECONDS.sleep(Long.parseLong(words[1]));
-      case "peak" -> egress(context, "peak=" + peak.get());
+      case "meet" -> {
+        while (peak.get() < Integer.parseInt(words[1])) {
+          TimeUnit.MILLISECONDS.sleep(10);
+        }
+      }
       case "fail" -> fail(words[1], Integer.parseInt(words[2]));
       case "throw" -> throw new IllegalStateException("the script throws");
       default -> throw new IllegalStateException("unknown command " + words[0]);

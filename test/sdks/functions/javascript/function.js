@@ -104,7 +104,11 @@ const commands = {
   self: (context) => egress(context, `self=${context.self.name}/${context.self.id}`),
   caller: (context) => egress(context, `caller=${context.caller ? `${context.caller.name}/${context.caller.id}` : "none"}`),
   sleep: (context, ms) => new Promise((done) => setTimeout(done, Number(ms))),
-  peak: (context) => egress(context, `peak=${peak}`),
+  meet: async (context, calls) => {
+    while (peak < Number(calls)) {
+      await commands.sleep(context, 10);
+    }
+  },
   fail: (context, token, times) => fail(token, Number(times)),
   throw: () => {
     throw new Error("the script throws");

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -23,9 +22,6 @@ const out statefun.TypeName = "sdks.io/out"
 type function struct {
 	namespace, topic, marks string
 	states                  map[string]state
-
-	mu             sync.Mutex
-	inFlight, peak int
 }
 
 func main() {
@@ -49,15 +45,6 @@ func main() {
 }
 
 func (f *function) invoke(ctx *statefun.Context, m statefun.Message) error {
-	f.mu.Lock()
-	f.inFlight++
-	f.peak = max(f.peak, f.inFlight)
-	f.mu.Unlock()
-	defer func() {
-		f.mu.Lock()
-		f.inFlight--
-		f.mu.Unlock()
-	}()
 	script, err := statefun.String.From(m)
 	if err != nil {
 		return err
@@ -115,10 +102,6 @@ func (f *function) run(ctx *statefun.Context, m statefun.Message, command string
 	case "sleep":
 		n, _ := strconv.Atoi(words[0])
 		time.Sleep(time.Duration(n) * time.Millisecond)
-	case "peak":
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.egress(ctx, fmt.Sprintf("peak=%d", f.peak))
 	case "fail":
 		return f.fail(words[0], words[1])
 	case "throw":

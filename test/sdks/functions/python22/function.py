@@ -106,8 +106,6 @@ def run(context, command, words):
         egress(context, Utf8("caller=" + (f"{caller.type}/{caller.identity}" if caller.identity else "none")))
     elif command == "sleep":
         return int(words[0]) / 1000
-    elif command == "peak":
-        egress(context, Utf8(f"peak={peak}"))
     elif command == "fail":
         fail(words[0], int(words[1]))
     elif command == "throw":
@@ -128,13 +126,21 @@ def plain(context, arriving: StringValue):
         run(context, name, words)
 
 
+async def meet(calls: int) -> None:
+    while peak < calls:  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+
+
 async def awaiting(context, arriving: StringValue):
     global in_flight, peak
     in_flight += 1
     peak = max(peak, in_flight)
     try:
         for name, words in commands(arriving):
-            await asyncio.sleep(run(context, name, words))
+            if name == "meet":
+                await meet(int(words[0]))
+            else:
+                await asyncio.sleep(run(context, name, words))
     finally:
         in_flight -= 1
 

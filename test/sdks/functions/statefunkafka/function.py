@@ -145,8 +145,6 @@ def run(ctx, command, words):
         ctx.publish(TOPIC, "caller=" + (address(ctx.caller) if ctx.caller else "none"))
     elif command == "sleep":
         return int(words[0]) / 1000
-    elif command == "peak":
-        ctx.publish(TOPIC, f"peak={peak}")
     elif command == "fail":
         fail(words[0], int(words[1]))
     elif command == "throw":
@@ -156,6 +154,11 @@ def run(ctx, command, words):
     return 0
 
 
+async def meet(calls: int) -> None:
+    while peak < calls:  # noqa: ASYNC110
+        await asyncio.sleep(0.01)
+
+
 async def awaiting(ctx: sf.Context[States], message: str) -> None:
     global in_flight, peak
     in_flight += 1
@@ -163,8 +166,9 @@ async def awaiting(ctx: sf.Context[States], message: str) -> None:
     try:
         for command in message.split(";"):
             name, *words = command.split(" ")
-            pause = run(ctx, name, words)
-            if pause:
+            if name == "meet":
+                await meet(int(words[0]))
+            elif pause := run(ctx, name, words):
                 await asyncio.sleep(pause)
     finally:
         in_flight -= 1
