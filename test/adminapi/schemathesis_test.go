@@ -2,8 +2,10 @@
 package adminapi
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
@@ -68,8 +70,35 @@ func serve(t *testing.T, w *controltest.Worker) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(api)
+	server := httptest.NewServer(endingStreams(api))
 	t.Cleanup(server.Close)
 	w.Advertise(server.URL)
 	return server.URL
+}
+
+// endingStreams ends each stream of events a moment after it has begun. Schemathesis would wait for its end.
+func endingStreams(api http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == adminapi.Prefix+"/events" {
+			ctx, end := context.WithCancel(r.Context())
+			defer end()
+			w, r = &stream{ResponseWriter: w, end: end}, r.WithContext(ctx)
+		}
+		api.ServeHTTP(w, r)
+	})
+}
+
+// A stream has begun when it is flushed.
+type stream struct {
+	http.ResponseWriter
+	end func()
+}
+
+// Unwrap is for http.ResponseController.
+func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// FlushError is for http.ResponseController.
+func (s *stream) FlushError() error {
+	time.AfterFunc(500*time.Millisecond, s.end)
+	return http.NewResponseController(s.ResponseWriter).Flush()
 }
