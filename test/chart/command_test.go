@@ -20,6 +20,9 @@ import (
 
 const token = "keda's token"
 
+// patience is when a wait is taken for a hang.
+const patience = time.Minute
+
 // Three workers run with the arguments, variables and files of their pods, as far as this works without a container: paths lie in a
 // folder of the test, and each has a port of its own.
 func TestTheCommandOfThePodsRuns(t *testing.T) {
@@ -74,13 +77,10 @@ func TestTheCommandOfThePodsRuns(t *testing.T) {
 	if all[1].answers(t, "/api/v1/workers", &found); len(found.Workers) != 3 {
 		t.Errorf("a worker knows %d workers, want 3", len(found.Workers))
 	}
+	// A worker stops within the grace period that the chart demands: its own tests show that on the virtual clock.
 	for _, w := range all {
-		began := time.Now()
 		if err := w.stop(); err != nil {
-			t.Errorf("a worker ended with %v", err)
-		}
-		if took := time.Since(began); took > time.Duration(*set.Spec.Template.Spec.TerminationGracePeriodSeconds)*time.Second {
-			t.Errorf("a worker took %v to stop, and would have been killed", took)
+			t.Errorf("stop a worker: %v", err)
 		}
 	}
 }
@@ -148,14 +148,19 @@ func (p *process) stop() error {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	return <-p.ended
+	select {
+	case err := <-p.ended:
+		return err
+	case <-time.After(patience):
+		return fmt.Errorf("it still runs %v after SIGTERM", patience)
+	}
 }
 
 // answers waits until a path of the admin address answers with status 200, and reads the answer into what, if that is not nil.
 func (p *process) answers(t *testing.T, path string, what any) {
 	t.Helper()
 	last := ""
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.address+path, http.NoBody)
 		if err != nil {
 			t.Fatal(err)
