@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
@@ -73,10 +74,7 @@ func (g *recordedGreeter) checkGreetings() {
 func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, kafka44)
-	released, err := buildSecondRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
+	released := needRelease(t, process.SecondRelease)
 	g := newRecordedGreeter(t, c)
 	programs, folders := map[string]string{"new": g.program, "old": released}, t.TempDir()
 	run := func(name string) *worker {
@@ -90,7 +88,7 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	recorder = run("new")
 	g.goesOn("after its kill")
 	old := run("old")
-	wait.Until(t, "both versions to run partitions", func() bool { return old.metric("statefun_worker_partitions", "running") == 2 })
+	wait.Until(t, "both versions to run partitions", func() bool { return old.running() == 2 })
 	g.goesOn("by both versions")
 	recorder.Kill()
 	recorder = run("new")
@@ -98,7 +96,7 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	old = run("old")
 	g.goesOn("after a kill of each")
 	old.stop()
-	wait.Until(t, "the recording worker to have all", func() bool { return recorder.metric("statefun_worker_partitions", "running") == 4 })
+	wait.Until(t, "the recording worker to have all", func() bool { return recorder.running() == 4 })
 	g.goesOn("by the recording worker alone")
 	g.checkGreetings()
 

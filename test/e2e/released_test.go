@@ -11,19 +11,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-// TestWhatAReleaseHasStored lets the second release fill an application, drop a dead letter, and write a backup and an export. This
+// TestWhatAReleaseHasStored lets each release that has backups fill an application, drop a dead letter, and write a backup and an export. This
 // version has to know the dead letter as dropped, and to find every state in each file. The release has to read the files of this version
 // as well, because people go back.
 func TestWhatAReleaseHasStored(t *testing.T) {
 	t.Parallel()
-	c := needBroker(t, kafka44)
-	released, err := buildSecondRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
+	onEachRelease(t, process.SecondRelease, whatAReleaseHasStored)
+}
+
+func whatAReleaseHasStored(t *testing.T, c *cluster, released string) {
 	a := newApp(t, c)
 	current := a.program
 	c.createTopic(t, a.topic("names"), 4)

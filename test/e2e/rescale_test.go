@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
@@ -23,6 +24,16 @@ func (a *app) rescale(code int, args ...string) string {
 		a.t.Fatalf("rescale %v ended with %d, want %d:\n%s", args, got, code, out)
 	}
 	return string(out)
+}
+
+// killRescale starts a rescale to three partitions, and kills it when it has created its topics. It gets no records, so it cannot come to its end first.
+func (a *app) killRescale(program string) {
+	a.t.Helper()
+	way := proxy.Start(a.t, a.cluster.addr())
+	way.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
+	killed := start(a.t, "rescale", program, "rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", "3")
+	wait.Until(a.t, "the rescale to create its topics", func() bool { return a.cluster.usable(a.topic("changelog-g2"), 3) })
+	killed.Kill()
 }
 
 // TestRescale takes an application from four partitions to seven and to two, once through a killed rescale; its counts go on.
@@ -51,12 +62,7 @@ func TestRescale(t *testing.T) {
 		}
 		w.stop()
 		visit("")
-		killed := exec.Command(a.program, "rescale", "--module", a.module, "--brokers", c.addr(), "--application-id", a.id, "--partitions", "3")
-		if err := killed.Start(); err != nil {
-			t.Fatal(err)
-		}
-		time.AfterFunc(400*time.Millisecond, func() { _ = killed.Process.Kill() })
-		_ = killed.Wait()
+		a.killRescale(a.program)
 		if said := a.rescale(0, "--partitions", "7"); !strings.Contains(said, "partitions to 7") {
 			t.Fatal(said)
 		}
@@ -78,14 +84,19 @@ func greeting(name string, n int) string {
 	return fmt.Sprintf("Hello %s, visit %d", name[strings.LastIndexByte(name, '-')+1:], n)
 }
 
-// A rescale that the released version began, and was killed in, is completed by this one, also where its journal is read slowly.
+// A rescale that a released version began, and was killed in, is completed by this one, also where its journal is read slowly.
 func TestARescaleThatTheReleasedVersionBegan(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, embedded)
-	released, err := buildReleased()
-	if err != nil {
-		t.Fatal(err)
+	for _, commit := range process.Releases {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			completeRescale(t, c, needRelease(t, commit))
+		})
 	}
+}
+
+func completeRescale(t *testing.T, c *cluster, released string) {
 	a := newApp(t, c)
 	c.createTopic(t, a.topic("names"), 4)
 	c.createTopic(t, a.topic("greetings"), 2)
@@ -100,17 +111,11 @@ func TestARescaleThatTheReleasedVersionBegan(t *testing.T) {
 	checkGreetings(t, greetings, sent, greeting)
 	w.stop()
 
+	a.killRescale(released)
 	way := proxy.Start(t, c.addr())
-	arguments := func(partitions string) []string {
-		return []string{"rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", partitions}
-	}
-	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: 2 * time.Second}) // so that the kill comes before the switch
-	killed := startCommand(t, "released-rescale", exec.Command(released, arguments("3")...))
-	wait.Until(t, "the rescale to write", func() bool { return c.usable(a.topic("changelog-g2"), 3) })
-	killed.Kill()
-	way.Deliver(kmsg.EndTxn, proxy.Delivery{})
 	way.Deliver(kmsg.Fetch, proxy.Delivery{Delay: 3500 * time.Millisecond})
-	if out, err := exec.Command(a.program, append(arguments("7"), "--fence")...).CombinedOutput(); err != nil || !strings.Contains(string(out), "4 partitions to 7") {
+	rescale := exec.Command(a.program, "rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", "7", "--fence")
+	if out, err := rescale.CombinedOutput(); err != nil || !strings.Contains(string(out), "4 partitions to 7") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	more := visits(a.topic("names"), "")

@@ -7,23 +7,45 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-// Each released version is built once a run.
-var (
-	buildReleased      = releasedOnce(process.FirstRelease)
-	buildSecondRelease = releasedOnce(process.SecondRelease)
-)
+// buildReleased gives the program of the first release.
+func buildReleased() (string, error) { return buildRelease(context.Background(), process.FirstRelease) }
 
-func releasedOnce(commit string) func() (path string, err error) {
-	return sync.OnceValues(func() (string, error) {
-		return process.BuildReleased(context.Background(), filepath.Join("..", ".."), commit)
-	})
+func buildRelease(ctx context.Context, commit string) (string, error) {
+	return process.BuildReleased(ctx, filepath.Join("..", ".."), commit)
+}
+
+// needRelease is the program of a released commit.
+func needRelease(t *testing.T, commit string) string {
+	t.Helper()
+	program, err := buildRelease(t.Context(), commit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
+
+// onEachRelease runs a test with the program of each release from one on, on the embedded broker and on the newest Kafka. The subtests are named
+// BROKER/COMMIT, so that -run can choose releases. The others are not built.
+func onEachRelease(t *testing.T, since string, test func(t *testing.T, c *cluster, released string)) {
+	t.Helper()
+	for _, kind := range []string{embedded, kafka44} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			c := needBroker(t, kind)
+			for _, commit := range process.ReleasesSince(since) {
+				t.Run(commit, func(t *testing.T) {
+					t.Parallel()
+					test(t, c, needRelease(t, commit))
+				})
+			}
+		})
+	}
 }
 
 // TestUpgrade lets each released version and this one take over from each other under load: first by a kill on one state
@@ -31,16 +53,7 @@ func releasedOnce(commit string) func() (path string, err error) {
 // double shows in its greetings. The topic has more partitions than the application, so that records go through the mailbox.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	c := needBroker(t, kafka44)
-	for name, build := range map[string]func() (string, error){process.FirstRelease: buildReleased, process.SecondRelease: buildSecondRelease} {
-		t.Run(name, func(t *testing.T) {
-			released, err := build()
-			if err != nil {
-				t.Fatal(err)
-			}
-			upgrade(t, c, released)
-		})
-	}
+	onEachRelease(t, process.FirstRelease, upgrade)
 }
 
 func upgrade(t *testing.T, c *cluster, released string) {
@@ -76,17 +89,21 @@ func upgrade(t *testing.T, c *cluster, released string) {
 	upgraded := run(current, 0)
 	more("by this version on the folder of the released one")
 	beside := run(released, 1)
-	wait.Until(t, "both versions to run partitions", func() bool {
-		return upgraded.metric("statefun_worker_partitions", "running") > 0 && beside.metric("statefun_worker_partitions", "running") > 0
-	})
+	wait.Until(t, "both versions to run partitions", func() bool { return upgraded.running() > 0 && beside.running() > 0 })
 	more("by both versions")
 	if crossed := upgraded.metric("statefun_worker_crossings_total") + beside.metric("statefun_worker_crossings_total"); crossed == 0 {
 		t.Error("no record went from one version to the other")
 	}
 	quiet := upgraded.pauseOne(t)
 	upgraded.Kill()
+	if c.kind == embedded {
+		// Unlike Kafka, it ignores the member id when the dead worker is removed from the group. If the next worker of that name is
+		// joining just then, it removes that one, and never answers it.
+		wait.Until(t, "the released version to take over", func() bool { return beside.running() == 3 })
+	}
 
 	back := run(released, 0)
+	wait.Until(t, "the released version to run partitions on the folder of this one", func() bool { return back.running() > 0 })
 	more("by the released version on the folder of this one")
 	back.Kill()
 	beside.stop()
@@ -120,7 +137,7 @@ func (w *worker) pauseOne(t *testing.T) (path string) {
 // ask sends a request to the worker's admin address.
 func (w *worker) ask(t *testing.T, method, path string) (status int, body string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+w.address()+path, nil)
+	r, err := http.NewRequestWithContext(wait.Context(t), method, "http://"+w.address()+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
@@ -28,19 +29,12 @@ const (
 )
 
 // An application of a released version gets an HTTP egress and an HTTP ingress when all its workers are new, and goes back while a service
-// has answered nothing. Each released version keeps the open requests, without the egress. They outlive a rescale and a restore as well: the
+// has answered nothing. Each release that knows no such egress keeps the open requests. They outlive a rescale and a restore as well: the
 // service gets each under its first key again.
 func TestOpenRequestsOutliveTheWayBack(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, kafka44)
-	first, err := buildReleased()
-	if err != nil {
-		t.Fatal(err)
-	}
-	second, err := buildSecondRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
+	first, second := needRelease(t, process.FirstRelease), needRelease(t, process.SecondRelease)
 	s := newStall(t, c)
 	current := s.app.program
 
@@ -161,7 +155,7 @@ type stall struct {
 	app         *app
 	worker      *worker // that runs
 	till        *till
-	plain, full string // modules, without and with what released versions do not know
+	plain, full string // modules, without and with what the first two releases do not know
 	receipts    *reader.Reader
 	visits      int // of each buyer
 }
@@ -232,7 +226,7 @@ func (s *stall) await(receipt, what string) {
 // ask sends a request of a web client, whose key is its body. Who gets 202 does not wait.
 func (s *stall) ask(body string, want int) (answer string) {
 	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.worker.address()+"/http/shop/buyer/b-0", strings.NewReader(body))
+	r, err := http.NewRequestWithContext(wait.Context(s.t), http.MethodPost, "http://"+s.worker.address()+"/http/shop/buyer/b-0", strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -336,15 +330,23 @@ func (l *till) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	l.keys[o.Payment][r.Header.Get("Idempotency-Key")] = true
 	l.count++
+	open := l.open
 	l.mu.Unlock()
 	select {
-	case <-l.open:
+	case <-open:
 		w.WriteHeader(http.StatusCreated)
 	case <-r.Context().Done():
 	}
 }
 
 func (l *till) opens() { close(l.open) }
+
+// closes lets the requests that come from now on wait again.
+func (l *till) closes() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = make(chan struct{})
+}
 
 func (l *till) calls() int {
 	l.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 )
 
 // The versions that users run: their workers go on beside later ones, and later ones read all that they have stored.
@@ -20,8 +21,12 @@ const (
 // Releases are all released versions, the oldest first.
 var Releases = []string{FirstRelease, SecondRelease, ThirdRelease}
 
+// ReleasesSince are the releases from one of them on, for tests of what that one has brought.
+func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }
+
 // BuildReleased gives the program of a released commit, from the history of the repository at root. It never changes, so it is built once for
-// each version of Go and stays in the user's cache folder.
+// each version of Go and stays in the user's cache folder. The build downloads the modules of the release, so make runs the command
+// test/process/released before the tests.
 func BuildReleased(ctx context.Context, root, commit string) (path string, err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -48,11 +53,12 @@ func BuildReleased(ctx context.Context, root, commit string) (path string, err e
 	for _, command := range []*exec.Cmd{
 		exec.CommandContext(ctx, "git", "-C", root, "archive", "--output", packed, commit),
 		exec.CommandContext(ctx, "tar", "-xf", packed, "-C", sources),
-		// With -trimpath Go's build cache knows the packages again wherever the sources lie.
+		// With -trimpath Go's build cache knows the packages again wherever the sources lie. All other settings are those of this tree's
+		// build, so that Go compiles only the packages that differ.
 		exec.CommandContext(ctx, "go", "-C", sources, "build", "-trimpath", "-o", unfinished, "./cmd/statefun-kafka"),
 	} {
 		if out, err := command.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build the program of commit %s: %v: %w\n%s", commit, command.Args, err, out)
+			return "", fmt.Errorf("build the program of commit %s (go run ./test/process/released does it before the tests): %v: %w\n%s", commit, command.Args, err, out)
 		}
 	}
 	if err := os.Rename(unfinished, path); err != nil {
