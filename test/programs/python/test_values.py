@@ -17,10 +17,9 @@ import msgspec
 import pydantic
 import pytest
 import released
+import statefun_kafka as today
 from released._answer import Answer, read_answer, read_value, write_call
 from released._wire import address, function_head, typed_value
-
-import statefun_kafka as today
 
 MOMENT = datetime(2026, 1, 31, 10, 0, 4, 120_000, tzinfo=UTC)
 
