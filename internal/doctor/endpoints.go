@@ -17,7 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// probe connects to every endpoint and every canary once. No function is called: a call may have effects.
+// probe connects to every endpoint and every canary once, to all at the same time. No function is called: a call may have effects.
 func probe(ctx context.Context, m *module.Module) []Endpoint {
 	found := make([]Endpoint, 0, len(m.Endpoints))
 	var steps []func()
@@ -48,8 +48,6 @@ func probeEndpoint(ctx context.Context, m *module.Module, e *module.Endpoint) En
 		return found
 	}
 	found.URL = e.ShownURL(u)
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
 	network, address := "tcp", u.Host
 	switch {
 	case strings.HasSuffix(u.Scheme, "+unix"):

@@ -60,6 +60,8 @@ func Gather(ctx context.Context, clients kafka.Settings, s Settings) (*Facts, er
 		func() { g.facts.Registries = registries(ctx, s) },
 		func() {
 			if s.Endpoints {
+				ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+				defer cancel()
 				g.facts.Endpoints = probe(ctx, s.Module)
 			}
 		},

@@ -27,6 +27,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const moduleText = `kind: io.statefun.endpoints.v2/http
@@ -72,7 +74,7 @@ func loadModule(t *testing.T, brokers, properties string) *module.Module {
 
 func newCluster(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	t.Helper()
-	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(3)}, options...)...)
+	c, err := virtual.NewCluster(append([]kfake.Opt{kfake.NumBrokers(3)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +106,7 @@ func gather(t *testing.T, m *module.Module, options ...kgo.Opt) *Facts {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	f, err := Gather(ctx, clients.With(options...), Settings{Module: m, Egress: []string{"invoices"}})
+	f, err := Gather(ctx, clients.With(virtual.ClientOptions(options...)...), Settings{Module: m, Egress: []string{"invoices"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +115,7 @@ func gather(t *testing.T, m *module.Module, options ...kgo.Opt) *Facts {
 
 func client(t *testing.T, c *kfake.Cluster, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.ListenAddrs()...)}, options...)...)
+	cl, err := virtual.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.ListenAddrs()...)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,6 +135,10 @@ func lines(f *Facts, id string) string {
 }
 
 func TestGatheringSendsNothingThatWritesOrMakesABrokerCreateATopic(t *testing.T) {
+	virtual.Test(t, testGatheringSendsNothingThatWritesOrMakesABrokerCreateATopic)
+}
+
+func testGatheringSendsNothingThatWritesOrMakesABrokerCreateATopic(t *testing.T) {
 	c := newCluster(t, kfake.SeedTopics(4, "orders"))
 	r := &recorder{keys: map[int16]int{}}
 	f := gather(t, loadModule(t, strings.Join(c.ListenAddrs(), ","), ""), kgo.WithHooks(r))
@@ -153,6 +159,10 @@ func TestGatheringSendsNothingThatWritesOrMakesABrokerCreateATopic(t *testing.T)
 }
 
 func TestAClientOfTheDoctorRefusesToWrite(t *testing.T) {
+	virtual.Test(t, testAClientOfTheDoctorRefusesToWrite)
+}
+
+func testAClientOfTheDoctorRefusesToWrite(t *testing.T) {
 	c := newCluster(t)
 	cl := client(t, c, readOnly(asking...))
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -165,6 +175,10 @@ func TestAClientOfTheDoctorRefusesToWrite(t *testing.T) {
 }
 
 func TestAnOpenTransactionIsFoundWithItsName(t *testing.T) {
+	virtual.Test(t, testAnOpenTransactionIsFoundWithItsName)
+}
+
+func testAnOpenTransactionIsFoundWithItsName(t *testing.T) {
 	c := newCluster(t, kfake.SeedTopics(2, "orders"))
 	cl := client(t, c, kgo.TransactionalID("upstream"), kgo.TransactionTimeout(time.Minute))
 	if err := cl.BeginTransaction(); err != nil {
@@ -183,6 +197,10 @@ func TestAnOpenTransactionIsFoundWithItsName(t *testing.T) {
 }
 
 func TestAForeignMemberOfTheGroupIsFound(t *testing.T) {
+	virtual.Test(t, testAForeignMemberOfTheGroupIsFound)
+}
+
+func testAForeignMemberOfTheGroupIsFound(t *testing.T) {
 	c := newCluster(t, kfake.SeedTopics(2, "orders"))
 	cl := client(t, c, kgo.ConsumerGroup("app"), kgo.ConsumeTopics("orders"), kgo.InstanceID("flink-1"))
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -199,6 +217,10 @@ func TestAForeignMemberOfTheGroupIsFound(t *testing.T) {
 }
 
 func TestBootstrapAddressesOfTwoClustersAreFound(t *testing.T) {
+	virtual.Test(t, testBootstrapAddressesOfTwoClustersAreFound)
+}
+
+func testBootstrapAddressesOfTwoClustersAreFound(t *testing.T) {
 	a, b := newCluster(t, kfake.SeedTopics(1, "orders"), kfake.ClusterID("alpha")), newCluster(t, kfake.ClusterID("beta"))
 	f := gather(t, loadModule(t, a.ListenAddrs()[0]+","+b.ListenAddrs()[0], ""))
 	if got := lines(f, "brokers.one-cluster"); !strings.Contains(got, "broken") || !strings.Contains(got, "alpha at") || !strings.Contains(got, "beta at") {
@@ -207,6 +229,10 @@ func TestBootstrapAddressesOfTwoClustersAreFound(t *testing.T) {
 }
 
 func TestRightsThatAreMissingAreNamed(t *testing.T) {
+	virtual.Test(t, testRightsThatAreMissingAreNamed)
+}
+
+func testRightsThatAreMissingAreNamed(t *testing.T) {
 	allow := func(resource kmsg.ACLResourceType, name string, operations ...kmsg.ACLOperation) (list []kfake.ACL) {
 		for _, o := range operations {
 			list = append(list, kfake.ACL{Resource: resource, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: o, Allow: true})
@@ -235,7 +261,9 @@ func TestRightsThatAreMissingAreNamed(t *testing.T) {
 	}
 }
 
-func TestARefusedLogInIsNamed(t *testing.T) {
+func TestARefusedLogInIsNamed(t *testing.T) { virtual.Test(t, testARefusedLogInIsNamed) }
+
+func testARefusedLogInIsNamed(t *testing.T) {
 	c := newCluster(t)
 	c.ControlKey(int16(kmsg.SASLAuthenticate), func(r kmsg.Request) (kmsg.Response, error, bool) { // as Kafka does, where kfake hangs up
 		c.KeepControl()
@@ -254,6 +282,10 @@ func TestARefusedLogInIsNamed(t *testing.T) {
 }
 
 func TestAnEgressTopicWithoutRightsHidesNoOtherCheck(t *testing.T) {
+	virtual.Test(t, testAnEgressTopicWithoutRightsHidesNoOtherCheck)
+}
+
+func testAnEgressTopicWithoutRightsHidesNoOtherCheck(t *testing.T) {
 	var rights []kfake.ACL
 	for _, name := range []string{"orders", "app-mailbox", "app-changelog", "app-dead-letter"} {
 		for _, o := range []kmsg.ACLOperation{kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs} {
@@ -339,7 +371,7 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 		{"https://" + plainServer.Listener.Addr().String(), trusting, "TLS handshake", ""},
 	} {
 		m := &module.Module{Endpoints: []module.Endpoint{{Functions: module.Pattern{Namespace: "a", Name: "*"}, URLPathTemplate: c.url, Transport: c.transport}}}
-		got := probe(context.Background(), m)[0]
+		got := probe(wait.Context(t), m)[0]
 		if (got.Error == "") != (c.want == "") || !strings.Contains(got.Error, c.want) || !strings.Contains(got.TLS+got.Unchecked, c.tls) {
 			t.Errorf("%s: %+v, want error %q and TLS %q", c.url, got, c.want, c.tls)
 		}

@@ -10,10 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // Who creates the topics of an application needs no right to read them. The command topics ends well for him, as before.
 func TestALayoutThatMayNotBeReadIsAWarning(t *testing.T) {
+	virtual.Test(t, testALayoutThatMayNotBeReadIsAWarning)
+}
+
+func testALayoutThatMayNotBeReadIsAWarning(t *testing.T) {
 	c := newCluster(t, kfake.SeedTopics(1, "app-changelog"))
 	cl := client(t, c)
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "app-changelog", Value: []byte("x")}).FirstErr(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // findingsOf are those of one check, a line each.
@@ -24,6 +25,10 @@ func findingsOf(f *Facts, id string) (text string) {
 }
 
 func TestTheTopicOfRecordedCallsIsReadOnlyForAModuleThatRecords(t *testing.T) {
+	virtual.Test(t, testTheTopicOfRecordedCallsIsReadOnlyForAModuleThatRecords)
+}
+
+func testTheTopicOfRecordedCallsIsReadOnlyForAModuleThatRecords(t *testing.T) {
 	c := newCluster(t, kfake.SeedTopics(4, "orders"), kfake.SeedTopics(1, "app-recorded-calls"))
 	m := loadModule(t, c.ListenAddrs()[0], "")
 	if got := findingsOf(gather(t, m), "recording.topic"); got != "ok : the module records no calls\n" {

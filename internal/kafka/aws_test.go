@@ -16,8 +16,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // A guard is a broker that takes whoever its test lets in.
@@ -122,7 +123,7 @@ func mskSettings(t *testing.T, g *guard, options string) Settings {
 
 func pingBy(t *testing.T, s Settings) error {
 	t.Helper()
-	client, err := s.Open(kgo.RequestRetries(0), kgo.RetryTimeout(time.Second))
+	client, err := s.Open(oneAttempt...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,11 +220,7 @@ func TestNewKeysOfAmazonAreReadOnceTheOldOnesAreRefused(t *testing.T) {
 	if pingBy(t, s) == nil {
 		t.Error("the old keys are taken")
 	}
-	for began := time.Now(); pingBy(t, s) != nil; time.Sleep(50 * time.Millisecond) {
-		if time.Since(began) > 20*time.Second {
-			t.Fatal("the new keys are not read")
-		}
-	}
+	wait.Until(t, "a log-in with the new keys", func() bool { return pingBy(t, s) == nil })
 }
 
 func TestTheRegionIsInTheNameOfABroker(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // tokenBy reads a token with the properties of a cloud.
@@ -89,9 +91,5 @@ func TestATokenThatBrokersRefuseIsFetchedAnew(t *testing.T) {
 	if want := "the brokers reject authentication by OAUTHBEARER with a token from " + server.URL + ": "; !strings.HasPrefix(got, want) || advice == "" {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	for began := time.Now(); pingBy(t, s) != nil; time.Sleep(50 * time.Millisecond) {
-		if time.Since(began) > 20*time.Second {
-			t.Fatal("no other token is asked for")
-		}
-	}
+	wait.Until(t, "a log-in with another token", func() bool { return pingBy(t, s) == nil })
 }

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -21,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // ping opens a client by the properties and asks the broker something.
@@ -30,15 +30,11 @@ func ping(t *testing.T, brokers []string, list []module.Property) error {
 	if err != nil {
 		return err
 	}
-	client, err := s.Open(kgo.RequestRetries(0), kgo.RetryTimeout(time.Second))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	return client.Ping(ctx)
+	return pingBy(t, s)
 }
+
+// oneAttempt lets a client ask once, and wait for the answer as long as a test does.
+var oneAttempt = []kgo.Opt{kgo.RequestRetries(0), kgo.DialTimeout(wait.Patience), kgo.RequestTimeoutOverhead(wait.Patience)}
 
 func TestLogins(t *testing.T) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "hush"),

@@ -11,13 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // The broker keeps the metadata of an added topic back until the client ends its fetch session, and never answers that: Close waits a second
 // for it, in which a client that has taken the topic asks where that ends.
 func TestAReaderThatClosesDoesNotBeginAnAddedPartition(t *testing.T) {
-	t.Parallel()
-	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "first", "added"))
+	virtual.Test(t, testAReaderThatClosesDoesNotBeginAnAddedPartition)
+}
+
+func testAReaderThatClosesDoesNotBeginAnAddedPartition(t *testing.T) {
+	cluster := kfake.MustCluster(kfake.ListenFn(memnet.Listen), kfake.NumBrokers(1), kfake.SeedTopics(1, "first", "added"))
 	defer cluster.Close()
 	given := map[string]map[int32]kgo.Offset{"first": {0: kgo.NewOffset().At(0)}}
 	client := readerWithSession(t, cluster, given)
@@ -60,7 +66,7 @@ func readerWithSession(t *testing.T, cluster *kfake.Cluster, start map[string]ma
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := settings.Open(kgo.ConsumePartitions(start))
+	client, err := settings.With(virtual.ClientOptions()...).Open(kgo.ConsumePartitions(start))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,8 @@ package kafka
 
 import (
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -29,7 +27,7 @@ func TestAnOpenClientGoesOnWithANewPassword(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			client, err := settings.LogIn(login).Open(kgo.RequestRetries(0), kgo.RetryTimeout(time.Second))
+			client, err := settings.LogIn(login).Open(oneAttempt...)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -11,17 +11,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // Producers write what they like: here milliseconds, seconds, microseconds, and the time that Go has for none.
 func TestARecordHasTheTimestampThatItsProducerWrote(t *testing.T) {
-	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "ts"))
+	virtual.Test(t, testARecordHasTheTimestampThatItsProducerWrote)
+}
+
+func testARecordHasTheTimestampThatItsProducerWrote(t *testing.T) {
+	cluster := kfake.MustCluster(kfake.ListenFn(memnet.Listen), kfake.NumBrokers(1), kfake.SeedTopics(1, "ts"))
 	defer cluster.Close()
 	s, err := NewSettings(cluster.ListenAddrs(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := s.Open(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"ts": {0: kgo.NewOffset().AtStart()}}))
+	client, err := s.With(virtual.ClientOptions()...).Open(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"ts": {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		t.Fatal(err)
 	}

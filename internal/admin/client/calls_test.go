@@ -9,9 +9,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestRecordedCallsComeAsTheyWereStoredOverSeveralPages(t *testing.T) {
+	virtual.Test(t, testRecordedCallsComeAsTheyWereStoredOverSeveralPages)
+}
+
+func testRecordedCallsComeAsTheyWereStoredOverSeveralPages(t *testing.T) {
 	app, _, c := serve(t)
 	calls := make([]recording.Call, 1200)
 	for i := range calls {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // serve is an application of one worker behind the real API.
@@ -30,14 +31,15 @@ func serve(t *testing.T) (*controltest.Application, *controltest.Worker, *Client
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := adminapi.New(adminapi.Config{Worker: worker, Access: guard, Logger: slog.New(slog.DiscardHandler)})
+	api, err := adminapi.New(adminapi.Config{Worker: worker, Dial: memnet.Dial, Access: guard, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(api)
+	t.Cleanup(api.Close)
+	server := memnet.NewServer(api)
 	t.Cleanup(server.Close)
 	worker.Advertise(server.URL)
-	return app, worker, New(Config{URL: server.URL})
+	return app, worker, New(Config{URL: server.URL, Dial: memnet.Dial})
 }
 
 func cart(id string) protocol.Address {
@@ -45,6 +47,10 @@ func cart(id string) protocol.Address {
 }
 
 func TestAListIsPutTogetherFromItsPages(t *testing.T) {
+	virtual.Test(t, testAListIsPutTogetherFromItsPages)
+}
+
+func testAListIsPutTogetherFromItsPages(t *testing.T) {
 	app, _, c := serve(t)
 	const all = 2*maxPage + 1
 	for i := range all {
@@ -59,6 +65,10 @@ func TestAListIsPutTogetherFromItsPages(t *testing.T) {
 }
 
 func TestAChangeIsRefusedWhenItsStateIsAnotherOne(t *testing.T) {
+	virtual.Test(t, testAChangeIsRefusedWhenItsStateIsAnotherOne)
+}
+
+func testAChangeIsRefusedWhenItsStateIsAnotherOne(t *testing.T) {
 	app, _, c := serve(t)
 	app.SetState(cart("ada"), "total", values.Int, []byte{13, 1, 0, 0, 0})
 	seen, err := c.StateValue(t.Context(), cart("ada"), "total")
@@ -78,8 +88,12 @@ func TestAChangeIsRefusedWhenItsStateIsAnotherOne(t *testing.T) {
 
 // While a partition moves nobody can answer. What does no more the second time is asked again.
 func TestARequestIsRepeatedUnlessItWouldDoMore(t *testing.T) {
+	virtual.Test(t, testARequestIsRepeatedUnlessItWouldDoMore)
+}
+
+func testARequestIsRepeatedUnlessItWouldDoMore(t *testing.T) {
 	var asked atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if asked.Add(1) == 1 {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.Header().Set("Retry-After", "1")
@@ -91,7 +105,7 @@ func TestARequestIsRepeatedUnlessItWouldDoMore(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(control.Committed{Done: "done"}) // the test fails without it
 	}))
 	defer server.Close()
-	c := New(Config{URL: server.URL})
+	c := New(Config{URL: server.URL, Dial: memnet.Dial})
 	if done, err := c.Change(t.Context(), ChangeAddress(cart("ada"), control.ActionPause), How{}); err != nil || done.Done != "done" || asked.Load() != 2 {
 		t.Errorf("after %d requests: %+v, %v", asked.Load(), done, err)
 	}
@@ -103,6 +117,10 @@ func TestARequestIsRepeatedUnlessItWouldDoMore(t *testing.T) {
 }
 
 func TestAnOperationIsAwaitedAndEventsAreRead(t *testing.T) {
+	virtual.Test(t, testAnOperationIsAwaitedAndEventsAreRead)
+}
+
+func testAnOperationIsAwaitedAndEventsAreRead(t *testing.T) {
 	app, worker, c := serve(t)
 	for _, id := range []string{"ada", "bob"} {
 		app.Send(cart(id), values.String, nil)

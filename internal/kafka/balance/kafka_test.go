@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 const groupName = "app"
@@ -38,7 +40,7 @@ type room struct {
 }
 
 func openRoom(t *testing.T, partitions int32) *room {
-	b, err := broker.Start(broker.Config{Topics: []broker.Topic{{Name: mailbox, Partitions: partitions}}})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: []broker.Topic{{Name: mailbox, Partitions: partitions}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +82,7 @@ func (r *room) join(name string, positions map[int32]int64) *client {
 		},
 		Follow: func(f []Follow) { r.tell(func() { c.follow = f }) },
 	})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.ConsumerGroup(groupName), kgo.ConsumeTopics(mailbox), kgo.InstanceID(name),
+	cl, err := virtual.NewClient(kgo.SeedBrokers(r.addr), kgo.ConsumerGroup(groupName), kgo.ConsumeTopics(mailbox), kgo.InstanceID(name),
 		kgo.Balancers(balancer), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(take(true)), kgo.OnPartitionsRevoked(take(false)), kgo.OnPartitionsLost(take(false)))
 	if err != nil {
@@ -144,6 +146,10 @@ func (c *client) again(read bool) {
 }
 
 func TestARealGroupGivesAPartitionToANewMemberOnceItIsWarm(t *testing.T) {
+	virtual.Test(t, testARealGroupGivesAPartitionToANewMemberOnceItIsWarm)
+}
+
+func testARealGroupGivesAPartitionToANewMemberOnceItIsWarm(t *testing.T) {
 	r := openRoom(t, 6)
 	a := r.join("a", everywhere(6, far))
 	r.until("a has everything", func() bool { return len(a.owns) == 6 })

@@ -1,23 +1,27 @@
 package broker_test
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func start(t *testing.T, c broker.Config) *broker.Broker {
 	t.Helper()
+	if c.Addr == "" { // who names an address means one of this machine
+		c.Listen = memnet.Listen
+	}
 	b, err := broker.Start(c)
 	if err != nil {
 		t.Fatal(err)
@@ -28,19 +32,12 @@ func start(t *testing.T, c broker.Config) *broker.Broker {
 
 func connect(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr))...)
+	cl, err := virtual.NewClient(append(opts, kgo.SeedBrokers(addr))...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	return cl
-}
-
-func deadline(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	t.Cleanup(cancel)
-	return ctx
 }
 
 // readAll reads n records of a topic, committed ones only.
@@ -49,7 +46,7 @@ func readAll(t *testing.T, addr, topic string, n int) []string {
 	cl := connect(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var got []string
 	for len(got) < n {
-		fetches := cl.PollFetches(deadline(t))
+		fetches := cl.PollFetches(wait.Context(t))
 		if err := fetches.Err(); err != nil {
 			t.Fatalf("after %d of %d records: %v", len(got), n, err)
 		}
@@ -59,6 +56,10 @@ func readAll(t *testing.T, addr, topic string, n int) []string {
 }
 
 func TestClientsProduceAndConsumeCommittedRecords(t *testing.T) {
+	virtual.Test(t, testClientsProduceAndConsumeCommittedRecords)
+}
+
+func testClientsProduceAndConsumeCommittedRecords(t *testing.T) {
 	b := start(t, broker.Config{Topics: []broker.Topic{{Name: "names", Partitions: 1}}})
 	cl := connect(t, b.Addr(), kgo.TransactionalID("t"))
 	for _, end := range []struct {
@@ -68,10 +69,10 @@ func TestClientsProduceAndConsumeCommittedRecords(t *testing.T) {
 		if err := cl.BeginTransaction(); err != nil {
 			t.Fatal(err)
 		}
-		if err := cl.ProduceSync(deadline(t), &kgo.Record{Topic: "names", Value: []byte(end.value)}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(wait.Context(t), &kgo.Record{Topic: "names", Value: []byte(end.value)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		if err := cl.EndTransaction(deadline(t), end.how); err != nil {
+		if err := cl.EndTransaction(wait.Context(t), end.how); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -81,6 +82,10 @@ func TestClientsProduceAndConsumeCommittedRecords(t *testing.T) {
 }
 
 func TestClusterIDIsNewInMemoryAndStaysWithTheFolder(t *testing.T) {
+	virtual.Test(t, testClusterIDIsNewInMemoryAndStaysWithTheFolder)
+}
+
+func testClusterIDIsNewInMemoryAndStaysWithTheFolder(t *testing.T) {
 	inMemory := start(t, broker.Config{}).ClusterID()
 	if other := start(t, broker.Config{}).ClusterID(); other == inMemory {
 		t.Fatalf("two brokers in memory share the cluster id %q", other)
@@ -93,7 +98,7 @@ func TestClusterIDIsNewInMemoryAndStaysWithTheFolder(t *testing.T) {
 	if first.ClusterID() != second.ClusterID() {
 		t.Fatalf("the folder's cluster id changed from %q to %q", first.ClusterID(), second.ClusterID())
 	}
-	md, err := kadm.NewClient(connect(t, second.Addr())).BrokerMetadata(deadline(t))
+	md, err := kadm.NewClient(connect(t, second.Addr())).BrokerMetadata(wait.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,10 +108,14 @@ func TestClusterIDIsNewInMemoryAndStaysWithTheFolder(t *testing.T) {
 }
 
 func TestDataFolderKeepsRecordsOverACleanStop(t *testing.T) {
+	virtual.Test(t, testDataFolderKeepsRecordsOverACleanStop)
+}
+
+func testDataFolderKeepsRecordsOverACleanStop(t *testing.T) {
 	dir := t.TempDir()
 	topics := []broker.Topic{{Name: "names", Partitions: 1, Configs: map[string]string{"retention.ms": "-1"}}}
 	b := start(t, broker.Config{DataDir: dir, Topics: topics})
-	if err := connect(t, b.Addr()).ProduceSync(deadline(t), &kgo.Record{Topic: "names", Value: []byte("kept")}).FirstErr(); err != nil {
+	if err := connect(t, b.Addr()).ProduceSync(wait.Context(t), &kgo.Record{Topic: "names", Value: []byte("kept")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	b.Close()
@@ -135,30 +144,30 @@ func TestAdvertisedAddressIsWhatClientsAreTold(t *testing.T) {
 	if err != nil || host != "localhost" || port == "0" {
 		t.Fatalf("address %q, want localhost and the port listened on", b.Addr())
 	}
-	cl := connect(t, net.JoinHostPort("127.0.0.1", port))
-	md, err := kadm.NewClient(cl).BrokerMetadata(deadline(t))
+	cl := connect(t, net.JoinHostPort("127.0.0.1", port), kgo.Dialer((&net.Dialer{}).DialContext), kgo.RequestTimeoutOverhead(wait.Patience))
+	md, err := kadm.NewClient(cl).BrokerMetadata(wait.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprintf("%s:%d", md.Brokers[0].Host, md.Brokers[0].Port); got != b.Addr() {
 		t.Fatalf("metadata says %s, want %s", got, b.Addr())
 	}
-	if err := cl.ProduceSync(deadline(t), &kgo.Record{Topic: "names", Value: []byte("x")}).FirstErr(); err != nil {
+	if err := cl.ProduceSync(wait.Context(t), &kgo.Record{Topic: "names", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestTopicsAreCreatedByClientsOnlyWhereAllowed(t *testing.T) {
 	for _, allowed := range []bool{true, false} {
-		t.Run(fmt.Sprintf("allowed=%v", allowed), func(t *testing.T) {
+		virtual.Subtest(t, fmt.Sprintf("allowed=%v", allowed), func(t *testing.T) {
 			b := start(t, broker.Config{AutoCreate: allowed, DefaultPartitions: 3})
 			cl := connect(t, b.Addr(), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(0))
-			err := cl.ProduceSync(deadline(t), &kgo.Record{Topic: "new", Value: []byte("x")}).FirstErr()
+			err := cl.ProduceSync(wait.Context(t), &kgo.Record{Topic: "new", Value: []byte("x")}).FirstErr()
 			if allowed {
 				if err != nil {
 					t.Fatal(err)
 				}
-				topics, err := kadm.NewClient(cl).ListTopics(deadline(t), "new")
+				topics, err := kadm.NewClient(cl).ListTopics(wait.Context(t), "new")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -173,9 +182,13 @@ func TestTopicsAreCreatedByClientsOnlyWhereAllowed(t *testing.T) {
 }
 
 func TestKafkaVersionLimitsTheTransactionProtocol(t *testing.T) {
+	virtual.Test(t, testKafkaVersionLimitsTheTransactionProtocol)
+}
+
+func testKafkaVersionLimitsTheTransactionProtocol(t *testing.T) {
 	for version, want := range map[string]bool{"": true, "3.9": false} {
 		b := start(t, broker.Config{KafkaVersion: version})
-		all, err := kadm.NewClient(connect(t, b.Addr())).ApiVersions(deadline(t))
+		all, err := kadm.NewClient(connect(t, b.Addr())).ApiVersions(wait.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +233,7 @@ func TestFaultsOfTheConfigurationAreNamedTogether(t *testing.T) {
 }
 
 func TestPortInUseIsSaidWithAWayOut(t *testing.T) {
-	first := start(t, broker.Config{})
+	first := start(t, broker.Config{Addr: "127.0.0.1:0"})
 	b, err := broker.Start(broker.Config{Addr: first.Addr()})
 	if err == nil {
 		b.Close()

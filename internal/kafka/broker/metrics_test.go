@@ -6,13 +6,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestClientsAreAskedForNoMetrics(t *testing.T) {
+	virtual.Test(t, testClientsAreAskedForNoMetrics)
+}
+
+func testClientsAreAskedForNoMetrics(t *testing.T) {
 	cl := connect(t, start(t, broker.Config{}).Addr())
 	request := kmsg.NewPtrGetTelemetrySubscriptionsRequest()
 	for range 2 {
-		answer, err := request.RequestWith(deadline(t), cl)
+		answer, err := request.RequestWith(wait.Context(t), cl)
 		if err != nil {
 			t.Fatal(err)
 		}

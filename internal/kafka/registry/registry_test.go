@@ -21,9 +21,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
-
-const patience = 8 * time.Second
 
 func declared(url string, properties ...string) *module.Module {
 	r := module.Registry{ID: "main", URLs: strings.Split(url, ",")}
@@ -36,6 +37,7 @@ func declared(url string, properties ...string) *module.Module {
 
 func open(t *testing.T, m *module.Module, o Options) *Client {
 	t.Helper()
+	o.Dial = memnet.Dial
 	c, err := Open(&m.Registries[0], o)
 	if err != nil {
 		t.Fatal(err)
@@ -44,16 +46,29 @@ func open(t *testing.T, m *module.Module, o Options) *Client {
 	return c
 }
 
+// served is a registry on the network in memory.
+type served struct {
+	*srfake.Registry
+	url string
+}
+
 // fake is a registry with the schema "string" as number 1, which counts its requests.
-func fake(t *testing.T, options ...srfake.Option) (*srfake.Registry, *atomic.Int32) {
-	r, requests := srfake.New(options...), &atomic.Int32{}
-	t.Cleanup(r.Close)
+func fake(t *testing.T, options ...srfake.Option) (served, *atomic.Int32) {
+	r, requests := served{Registry: srfake.NewRegistry(options...)}, &atomic.Int32{}
+	r.url = serve(t, r.Handler().ServeHTTP)
 	r.SeedSchema("notes", 1, 1, sr.Schema{Schema: `"string"`})
 	r.Intercept(func(http.ResponseWriter, *http.Request) bool { requests.Add(1); return false })
 	return r, requests
 }
 
 func serve(t *testing.T, handle http.HandlerFunc) string {
+	s := memnet.NewServer(handle)
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// issue is an issuer of tokens. The client reaches it over a socket, so its test runs on the machine's clock.
+func issue(t *testing.T, handle http.HandlerFunc) string {
 	s := httptest.NewServer(handle)
 	t.Cleanup(s.Close)
 	return s.URL
@@ -61,14 +76,14 @@ func serve(t *testing.T, handle http.HandlerFunc) string {
 
 // once gives the outcome of one attempt.
 func once(t *testing.T, c *Client, number uint32) error {
-	_, err := c.Waiting(t.Context(), patience).Schema(schemas.ID{Number: number})
+	_, err := c.Waiting(t.Context(), wait.Patience).Schema(schemas.ID{Number: number})
 	return err
 }
 
 // settled asks as a reader does, until a schema is not pending any more.
 func settled(t *testing.T, c *Client, number uint32, existed time.Time) error {
 	t.Helper()
-	for began := time.Now(); time.Since(began) < patience; {
+	for began := time.Now(); time.Since(began) < wait.Patience; {
 		_, err := c.Lookup(schemas.ID{Number: number}, existed)
 		var p *Pending
 		if !errors.As(err, &p) {
@@ -81,18 +96,21 @@ func settled(t *testing.T, c *Client, number uint32, existed time.Time) error {
 }
 
 func TestASchemaIsRequestedOnceWithItsReferences(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testASchemaIsRequestedOnceWithItsReferences)
+}
+
+func testASchemaIsRequestedOnceWithItsReferences(t *testing.T) {
 	r, requests := fake(t)
 	r.SeedSchema("a/money", 1, 2, sr.Schema{Schema: `{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}`})
 	r.SeedSchema("price", 1, 3, sr.Schema{Schema: `{"type":"record","name":"Price","fields":[{"name":"net","type":"Money"}]}`,
 		References: []sr.SchemaReference{{Name: "Money", Subject: "a/money", Version: 1}}})
 	r.SeedSchema("order", 1, 4, sr.Schema{Schema: `{"type":"record","name":"Order","fields":[{"name":"price","type":"Price"}]}`,
 		References: []sr.SchemaReference{{Name: "Price", Subject: "price", Version: 1}}})
-	c := open(t, declared(r.URL()), Options{})
+	c := open(t, declared(r.url), Options{})
 	var all sync.WaitGroup
 	for range 20 {
 		all.Go(func() {
-			s, err := c.Waiting(t.Context(), patience).Schema(schemas.ID{Number: 4})
+			s, err := c.Waiting(t.Context(), wait.Patience).Schema(schemas.ID{Number: 4})
 			if err != nil {
 				t.Error(err)
 				return
@@ -108,22 +126,26 @@ func TestASchemaIsRequestedOnceWithItsReferences(t *testing.T) {
 	}
 }
 
-func TestASchemaIsFoundByItsGUID(t *testing.T) {
-	t.Parallel()
+func TestASchemaIsFoundByItsGUID(t *testing.T) { virtual.Test(t, testASchemaIsFoundByItsGUID) }
+
+func testASchemaIsFoundByItsGUID(t *testing.T) {
 	r, _ := fake(t)
 	seeded, _ := r.GetSchema("notes", 1)
 	guid, err := hex.DecodeString(strings.ReplaceAll(seeded.GUID, "-", ""))
 	if err != nil || len(guid) != 16 {
 		t.Fatalf("GUID %q: %v", seeded.GUID, err)
 	}
-	if _, err := open(t, declared(r.URL()), Options{}).Waiting(t.Context(), patience).Schema(schemas.ID{GUID: [16]byte(guid)}); err != nil {
+	if _, err := open(t, declared(r.url), Options{}).Waiting(t.Context(), wait.Patience).Schema(schemas.ID{GUID: [16]byte(guid)}); err != nil {
 		t.Error(err)
 	}
 }
 
 // Any bytes that begin with a 1 look like a GUID. Such a record must not stop its partition for ever.
 func TestARegistryWithoutGUIDsHasNoSchemaForOne(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARegistryWithoutGUIDsHasNoSchemaForOne)
+}
+
+func testARegistryWithoutGUIDsHasNoSchemaForOne(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, request *http.Request) {
 		if request.URL.Path != "/schemas/types" {
 			w.WriteHeader(http.StatusNotFound)
@@ -131,14 +153,17 @@ func TestARegistryWithoutGUIDsHasNoSchemaForOne(t *testing.T) {
 		fmt.Fprint(w, `["AVRO"]`)
 	})
 	for url, want := range map[string]error{url: schemas.ErrUnknown, url + "/wrong": schemas.ErrPending} {
-		if _, err := open(t, declared(url), Options{}).Waiting(t.Context(), patience).Schema(schemas.ID{GUID: [16]byte{7}}); !errors.Is(err, want) {
+		if _, err := open(t, declared(url), Options{}).Waiting(t.Context(), wait.Patience).Schema(schemas.ID{GUID: [16]byte{7}}); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", url, err, want)
 		}
 	}
 }
 
 func TestOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist)
+}
+
+func testOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist(t *testing.T) {
 	for _, test := range []struct {
 		status     int
 		body, want string
@@ -173,9 +198,12 @@ func TestOnlyTheRegistrysOwnCodeProvesThatASchemaDoesNotExist(t *testing.T) {
 }
 
 func TestReplicasGetTimeToLearnOfASchema(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testReplicasGetTimeToLearnOfASchema)
+}
+
+func testReplicasGetTimeToLearnOfASchema(t *testing.T) {
 	r, _ := fake(t)
-	c, read := open(t, declared(r.URL()), Options{ReplicaLag: time.Hour}), time.Now()
+	c, read := open(t, declared(r.url), Options{ReplicaLag: time.Hour}), time.Now()
 	once(t, c, 2)
 	if _, err := c.Lookup(schemas.ID{Number: 2}, read); !errors.Is(err, schemas.ErrPending) {
 		t.Errorf("a record that was just read: %v", err)
@@ -190,7 +218,10 @@ func TestReplicasGetTimeToLearnOfASchema(t *testing.T) {
 }
 
 func TestARegistryThatIsBackGetsTimeToLoadItsSchemas(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARegistryThatIsBackGetsTimeToLoadItsSchemas)
+}
+
+func testARegistryThatIsBackGetsTimeToLoadItsSchemas(t *testing.T) {
 	r, _ := fake(t)
 	var down atomic.Bool
 	r.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
@@ -199,7 +230,7 @@ func TestARegistryThatIsBackGetsTimeToLoadItsSchemas(t *testing.T) {
 		}
 		return down.Load()
 	})
-	c, read := open(t, declared(r.URL()), Options{ReplicaLag: time.Hour}), time.Now().Add(-2*time.Hour)
+	c, read := open(t, declared(r.url), Options{ReplicaLag: time.Hour}), time.Now().Add(-2*time.Hour)
 	down.Store(true)
 	once(t, c, 2)
 	down.Store(false)
@@ -214,12 +245,13 @@ func TestARegistryThatIsBackGetsTimeToLoadItsSchemas(t *testing.T) {
 	}
 }
 
-func TestURLsAreTriedInTurn(t *testing.T) {
-	t.Parallel()
+func TestURLsAreTriedInTurn(t *testing.T) { virtual.Test(t, testURLsAreTriedInTurn) }
+
+func testURLsAreTriedInTurn(t *testing.T) {
 	r, _ := fake(t)
 	var failed atomic.Int32
 	broken := serve(t, func(w http.ResponseWriter, _ *http.Request) { failed.Add(1); w.WriteHeader(http.StatusBadGateway) })
-	c := open(t, declared(broken+","+r.URL()), Options{})
+	c := open(t, declared(broken+","+r.url), Options{})
 	if err := once(t, c, 1); err != nil {
 		t.Error(err)
 	}
@@ -229,22 +261,28 @@ func TestURLsAreTriedInTurn(t *testing.T) {
 }
 
 func TestThoseWhoNeedAHangingRegistryWaitOnce(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testThoseWhoNeedAHangingRegistryWaitOnce)
+}
+
+func testThoseWhoNeedAHangingRegistryWaitOnce(t *testing.T) {
 	c := open(t, declared(serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })), Options{})
 	source, began := c.Waiting(t.Context(), 100*time.Millisecond), time.Now()
 	for range 1000 {
-		if _, err := source.Schema(schemas.ID{Number: 1}); !errors.Is(err, schemas.ErrPending) || time.Since(began) > patience {
+		if _, err := source.Schema(schemas.ID{Number: 1}); !errors.Is(err, schemas.ErrPending) || time.Since(began) != 100*time.Millisecond {
 			t.Fatalf("after %s: %v", time.Since(began), err)
 		}
 	}
 }
 
 func TestARotatedPasswordIsReadAgain(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testARotatedPasswordIsReadAgain)
+}
+
+func testARotatedPasswordIsReadAgain(t *testing.T) {
 	r, _ := fake(t, srfake.WithAuth("Basic YW5uOm5ldw==")) // ann:new
-	c := open(t, declared(r.URL(), "basic.auth.user.info=ann:old"), Options{
+	c := open(t, declared(r.url, "basic.auth.user.info=ann:old"), Options{
 		Reread: func() (*module.Module, error) {
-			return declared(r.URL(), "schema.registry.basic.auth.user.info=ann:new"), nil
+			return declared(r.url, "schema.registry.basic.auth.user.info=ann:new"), nil
 		},
 	})
 	if err := once(t, c, 1); !errors.Is(err, schemas.ErrPending) {
@@ -259,16 +297,16 @@ func TestRotatedCredentialsAreReadAgainWhoeverRejectsThem(t *testing.T) {
 	t.Parallel()
 	r, _ := fake(t, srfake.WithAuth("Bearer new"))
 	down := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
-	issuer := serve(t, func(w http.ResponseWriter, request *http.Request) {
+	issuer := issue(t, func(w http.ResponseWriter, request *http.Request) {
 		if _, secret, _ := request.BasicAuth(); secret != "new" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 		fmt.Fprint(w, `{"access_token": "new"}`)
 	})
 	for name, with := range map[string]func(secret string) *module.Module{
-		"the last URL is down": func(secret string) *module.Module { return declared(r.URL()+","+down, "bearer.auth.token="+secret) },
+		"the last URL is down": func(secret string) *module.Module { return declared(r.url+","+down, "bearer.auth.token="+secret) },
 		"the issuer of tokens": func(secret string) *module.Module {
-			return declared(r.URL(), "bearer.auth.issuer.endpoint.url="+issuer, "bearer.auth.client.id=shop", "bearer.auth.client.secret="+secret)
+			return declared(r.url, "bearer.auth.issuer.endpoint.url="+issuer, "bearer.auth.client.id=shop", "bearer.auth.client.secret="+secret)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -284,7 +322,7 @@ func TestRotatedCredentialsAreReadAgainWhoeverRejectsThem(t *testing.T) {
 func TestARejectedTokenIsReplacedOverTLS(t *testing.T) {
 	t.Parallel()
 	r, _ := fake(t, srfake.WithAuth("Bearer token-2"))
-	secure := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+	secure := memnet.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if request.Header.Get("target-sr-cluster") != "lsrc-1" {
 			t.Errorf("the headers are %v", request.Header)
 		}
@@ -296,7 +334,7 @@ func TestARejectedTokenIsReplacedOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	var tokens atomic.Int32
-	issuer := serve(t, func(w http.ResponseWriter, request *http.Request) {
+	issuer := issue(t, func(w http.ResponseWriter, request *http.Request) {
 		if id, secret, _ := request.BasicAuth(); id == "shop" && secret == "s" {
 			fmt.Fprintf(w, `{"access_token": "token-%d", "expires_in": 3600}`, tokens.Add(1))
 		}
@@ -325,7 +363,10 @@ func TestPropertiesAreCheckedWithoutARequest(t *testing.T) {
 }
 
 func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testTheCacheKeepsWhatWasUsedLast)
+}
+
+func testTheCacheKeepsWhatWasUsedLast(t *testing.T) {
 	var requests atomic.Int32
 	c := open(t, declared(serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
@@ -342,9 +383,12 @@ func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
 }
 
 func TestANewVersionIsWrittenAfterAMinuteOrWhenTheOldOneDoesNotFit(t *testing.T) {
-	t.Parallel()
+	virtual.Test(t, testANewVersionIsWrittenAfterAMinuteOrWhenTheOldOneDoesNotFit)
+}
+
+func testANewVersionIsWrittenAfterAMinuteOrWhenTheOldOneDoesNotFit(t *testing.T) {
 	r, requests := fake(t)
-	c := open(t, declared(r.URL()), Options{})
+	c := open(t, declared(r.url), Options{})
 	write := func(json string) string {
 		data, err := Writer{Client: c, Since: time.Now()}.Value(t.Context(), "notes", "", []byte(json))
 		if err != nil {

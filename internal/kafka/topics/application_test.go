@@ -9,6 +9,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestTheApplicationOfAModuleWithSeveralGroups(t *testing.T) {
@@ -24,7 +26,7 @@ func TestTheApplicationOfAModuleWithSeveralGroups(t *testing.T) {
 		"the naming ingress was removed, two stay":  {[]string{"a"}, []string{"b", "c"}, "", "but a reads the same topics", nil},
 		"the naming ingress was removed, one stays": {[]string{"a"}, nil, "b", "", []string{"a"}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			b := open(t)
 			b.create(t, "names", 1, nil)
 			for _, id := range c.exist {
@@ -32,7 +34,7 @@ func TestTheApplicationOfAModuleWithSeveralGroups(t *testing.T) {
 				b.create(t, topics.ChangelogOf(id, 1), 1, nil)
 				offsets := kadm.Offsets{}
 				offsets.AddOffset("names", 0, 0, -1)
-				if _, err := kadm.NewClient(b.cl).CommitOffsets(deadline(t), id, offsets); err != nil {
+				if _, err := kadm.NewClient(b.cl).CommitOffsets(wait.Context(t), id, offsets); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -41,7 +43,7 @@ func TestTheApplicationOfAModuleWithSeveralGroups(t *testing.T) {
 			if c.candidates != nil {
 				m.Application.ID = c.candidates[0]
 			}
-			got, err := topics.ChooseApplication(deadline(t), b.cl, m)
+			got, err := topics.ChooseApplication(wait.Context(t), b.cl, m)
 			if c.err != "" {
 				if err == nil || !strings.Contains(err.Error(), c.err) {
 					t.Errorf("%v, want %q", err, c.err)

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // secured is a cluster with ACLs, and a client of a user who may do everything to the topics app-…, but create none unless create says so.
@@ -27,14 +29,14 @@ func secured(t *testing.T, create bool, seeds ...string) (admin bench, worker *k
 			rights = append(rights, kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: name, Pattern: kmsg.ACLResourcePatternTypePrefixed, Operation: o, Allow: true})
 		}
 	}
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.SeedTopics(2, seeds...),
+	c, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.SeedTopics(2, seeds...),
 		kfake.Superuser("PLAIN", "root", "secret"), kfake.User("PLAIN", "worker", "secret", rights...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
 	as := func(user string) *kgo.Client {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()))
+		cl, err := virtual.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,12 +48,16 @@ func secured(t *testing.T, create bool, seeds ...string) (admin bench, worker *k
 
 // Somebody else creates the topics. A worker's first change needs the one that tells of changes, and finds it.
 func TestWorkersFindTheAuditTopicThatTheyMayNotCreate(t *testing.T) {
+	virtual.Test(t, testWorkersFindTheAuditTopicThatTheyMayNotCreate)
+}
+
+func testWorkersFindTheAuditTopicThatTheyMayNotCreate(t *testing.T) {
 	admin, worker := secured(t, false, "names")
-	if _, err := topics.CreateTopic(deadline(t), worker, topics.Audit("app")); err == nil || !strings.Contains(err.Error(), "TOPIC_AUTHORIZATION_FAILED") {
+	if _, err := topics.CreateTopic(wait.Context(t), worker, topics.Audit("app")); err == nil || !strings.Contains(err.Error(), "TOPIC_AUTHORIZATION_FAILED") {
 		t.Fatalf("a topic that is not there, and may not be created: %v", err)
 	}
 	p := plan(t, admin, app("names"), topics.Options{Optional: true})
-	if err := p.Create(deadline(t), admin.cl); err != nil {
+	if err := p.Create(wait.Context(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
 	if at := slices.IndexFunc(p.Topics, func(t topics.Topic) bool { return t.Role == topics.RoleAudit }); at < 0 || !p.Topics[at].Exists || len(p.Missing()) > 0 {
@@ -60,18 +66,22 @@ func TestWorkersFindTheAuditTopicThatTheyMayNotCreate(t *testing.T) {
 	if got := configOf(t, admin, "app-admin-audit", "retention.ms"); got != "31536000000" {
 		t.Errorf("changes are kept for %s ms, want a year", got)
 	}
-	if _, err := topics.CreateTopic(deadline(t), worker, topics.Audit("app")); err != nil {
+	if _, err := topics.CreateTopic(wait.Context(t), worker, topics.Audit("app")); err != nil {
 		t.Errorf("the topic is there: %v", err)
 	}
 }
 
 func TestOnlyTheAuditTopicMayBeMissing(t *testing.T) {
+	virtual.Test(t, testOnlyTheAuditTopicMayBeMissing)
+}
+
+func testOnlyTheAuditTopicMayBeMissing(t *testing.T) {
 	admin, worker := secured(t, false, "names")
-	if err := plan(t, admin, app("names"), topics.Options{}).Create(deadline(t), admin.cl); err != nil {
+	if err := plan(t, admin, app("names"), topics.Options{}).Create(wait.Context(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
 	p := plan(t, bench{admin.Cluster, worker}, app("names"), topics.Options{Optional: true})
-	if err := p.Create(deadline(t), worker); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "may not create topic app-admin-audit: until it exists") {
+	if err := p.Create(wait.Context(t), worker); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "may not create topic app-admin-audit: until it exists") {
 		t.Errorf("%v, warnings %q", err, p.Warnings)
 	}
 	if p := plan(t, bench{admin.Cluster, worker}, app("names"), topics.Options{}); len(p.Missing()) > 0 {
@@ -81,13 +91,17 @@ func TestOnlyTheAuditTopicMayBeMissing(t *testing.T) {
 
 // A service that has no place for another topic must not keep the command from its end: the application runs without this one.
 func TestARefusedAuditTopicIsAWarning(t *testing.T) {
+	virtual.Test(t, testARefusedAuditTopicIsAWarning)
+}
+
+func testARefusedAuditTopicIsAWarning(t *testing.T) {
 	admin, _ := secured(t, true, "names")
-	if err := plan(t, admin, app("names"), topics.Options{}).Create(deadline(t), admin.cl); err != nil {
+	if err := plan(t, admin, app("names"), topics.Options{}).Create(wait.Context(t), admin.cl); err != nil {
 		t.Fatal(err)
 	}
 	p := plan(t, admin, app("names"), topics.Options{Optional: true})
 	admin.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: "app-admin-audit", Err: kerr.PolicyViolation, Count: -1})
-	if err := p.Create(deadline(t), admin.cl); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "refuses to create topic app-admin-audit: until it exists") {
+	if err := p.Create(wait.Context(t), admin.cl); err != nil || !strings.Contains(strings.Join(p.Warnings, "\n"), "refuses to create topic app-admin-audit: until it exists") {
 		t.Errorf("%v, warnings %q", err, p.Warnings)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // commits makes the group of the application one that has read these topics.
@@ -19,7 +21,7 @@ func (b bench) commits(t *testing.T, names ...string) {
 	for _, name := range names {
 		offsets.AddOffset(name, 0, 7, -1)
 	}
-	if err := kadm.NewClient(b.cl).CommitAllOffsets(deadline(t), "app", offsets); err != nil {
+	if err := kadm.NewClient(b.cl).CommitAllOffsets(wait.Context(t), "app", offsets); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -31,17 +33,21 @@ func discovered(t *testing.T, b bench, opt topics.Options) (*topics.Plan, error)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m, err = topics.Discover(deadline(t), b.cl, m); err != nil {
+	if m, err = topics.Discover(wait.Context(t), b.cl, m); err != nil {
 		t.Fatal(err)
 	}
-	return topics.New(deadline(t), b.cl, m, opt)
+	return topics.New(wait.Context(t), b.cl, m, opt)
 }
 
 func TestTheGroupsOffsetsTellTheIngressTopics(t *testing.T) {
+	virtual.Test(t, testTheGroupsOffsetsTellTheIngressTopics)
+}
+
+func testTheGroupsOffsetsTellTheIngressTopics(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 6, nil)
 	first := plan(t, b, filling("names"), topics.Options{})
-	if err := first.Create(deadline(t), b.cl); err != nil {
+	if err := first.Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 	b.commits(t, "names", clicks, "app-mailbox", "app-changelog")
@@ -66,9 +72,13 @@ func TestTheGroupsOffsetsTellTheIngressTopics(t *testing.T) {
 
 // Kafka forgets the offsets of a topic that is deleted; not every broker does, and not at once.
 func TestATopicThatOnlyTheOffsetsKnowIsAWarning(t *testing.T) {
+	virtual.Test(t, testATopicThatOnlyTheOffsetsKnowIsAWarning)
+}
+
+func testATopicThatOnlyTheOffsetsKnowIsAWarning(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 6, nil)
-	if err := plan(t, b, app("names"), topics.Options{}).Create(deadline(t), b.cl); err != nil {
+	if err := plan(t, b, app("names"), topics.Options{}).Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 	m := filling("names", "given-up")
@@ -84,14 +94,18 @@ func TestATopicThatOnlyTheOffsetsKnowIsAWarning(t *testing.T) {
 }
 
 func TestWithoutAModuleAWrongSettingIsStillNamed(t *testing.T) {
+	virtual.Test(t, testWithoutAModuleAWrongSettingIsStillNamed)
+}
+
+func testWithoutAModuleAWrongSettingIsStillNamed(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 2, nil)
-	if err := plan(t, b, filling("names"), topics.Options{}).Create(deadline(t), b.cl); err != nil {
+	if err := plan(t, b, filling("names"), topics.Options{}).Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 	b.commits(t, "names", clicks)
 	bad := "3600000"
-	if _, err := kadm.NewClient(b.cl).AlterTopicConfigs(deadline(t), []kadm.AlterConfig{{Name: "retention.ms", Value: &bad}}, clicks); err != nil {
+	if _, err := kadm.NewClient(b.cl).AlterTopicConfigs(wait.Context(t), []kadm.AlterConfig{{Name: "retention.ms", Value: &bad}}, clicks); err != nil {
 		t.Fatal(err)
 	}
 	_, err := discovered(t, b, topics.Options{})
@@ -102,6 +116,10 @@ func TestWithoutAModuleAWrongSettingIsStillNamed(t *testing.T) {
 }
 
 func TestWithoutAModuleAnApplicationThatNeverRanIsNotMadeUp(t *testing.T) {
+	virtual.Test(t, testWithoutAModuleAnApplicationThatNeverRanIsNotMadeUp)
+}
+
+func testWithoutAModuleAnApplicationThatNeverRanIsNotMadeUp(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 2, nil)
 	b.commits(t, "names") // a consumer group of that name

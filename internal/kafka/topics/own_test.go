@@ -11,6 +11,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // filling is a module of a program that fills an ingress itself, and reads the given topics.
@@ -45,7 +47,7 @@ func TestATopicThatTheProgramFillsIsCreatedWithTheApplications(t *testing.T) {
 		"as many as the module gives":                     {[]string{"names"}, 3, 3},
 		"four when nothing tells":                         {nil, 0, 4},
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			b := open(t)
 			b.create(t, "names", 6, map[string]string{"max.message.bytes": "2000000"})
 			m := filling(c.ingress...)
@@ -63,7 +65,7 @@ func TestATopicThatTheProgramFillsIsCreatedWithTheApplications(t *testing.T) {
 			if p.Incomplete() {
 				t.Error("the topic is waited for, and it is the worker that creates it")
 			}
-			if err := p.Create(deadline(t), b.cl); err != nil {
+			if err := p.Create(wait.Context(t), b.cl); err != nil {
 				t.Fatal(err)
 			}
 			again := plan(t, b, m, topics.Options{})
@@ -79,6 +81,10 @@ func TestATopicThatTheProgramFillsIsCreatedWithTheApplications(t *testing.T) {
 
 // A module may have no other ingress.
 func TestAnApplicationOfWebClientsHasFourPartitions(t *testing.T) {
+	virtual.Test(t, testAnApplicationOfWebClientsHasFourPartitions)
+}
+
+func testAnApplicationOfWebClientsHasFourPartitions(t *testing.T) {
 	b := open(t)
 	m := &module.Module{Application: module.Application{ID: "app"}, HTTPIngresses: []module.HTTPIngress{{Listen: "127.0.0.1:8080"}}}
 	if p := plan(t, b, m, topics.Options{}); p.Partitions != 4 || named(t, p, "app-changelog").Partitions != 4 {
@@ -87,9 +93,13 @@ func TestAnApplicationOfWebClientsHasFourPartitions(t *testing.T) {
 }
 
 func TestATopicThatTheProgramFillsMustKeepWhatIsNotRead(t *testing.T) {
+	virtual.Test(t, testATopicThatTheProgramFillsMustKeepWhatIsNotRead)
+}
+
+func testATopicThatTheProgramFillsMustKeepWhatIsNotRead(t *testing.T) {
 	b := open(t)
 	b.create(t, clicks, 4, map[string]string{"retention.bytes": "1000", "cleanup.policy": "compact"})
-	_, err := topics.New(deadline(t), b.cl, filling(), topics.Options{})
+	_, err := topics.New(wait.Context(t), b.cl, filling(), topics.Options{})
 	if err == nil {
 		t.Fatal("accepted")
 	}
@@ -107,6 +117,10 @@ func TestATopicThatTheProgramFillsMustKeepWhatIsNotRead(t *testing.T) {
 // After a rescale the application has another count than the topic. Its records cross then; another count would change
 // the partition of a key, and with it the order of what is appended under it.
 func TestATopicThatTheProgramFillsKeepsItsPartitions(t *testing.T) {
+	virtual.Test(t, testATopicThatTheProgramFillsKeepsItsPartitions)
+}
+
+func testATopicThatTheProgramFillsKeepsItsPartitions(t *testing.T) {
 	b := open(t)
 	b.create(t, clicks, 4, map[string]string{"retention.ms": "-1"})
 	p := plan(t, b, filling(), topics.Options{Partitions: 6})
@@ -120,6 +134,10 @@ func TestATopicThatTheProgramFillsKeepsItsPartitions(t *testing.T) {
 
 // A command knows the module file of a program and not what the program declares itself.
 func TestATopicThatAProgramFillsIsShownWithoutThatProgram(t *testing.T) {
+	virtual.Test(t, testATopicThatAProgramFillsIsShownWithoutThatProgram)
+}
+
+func testATopicThatAProgramFillsIsShownWithoutThatProgram(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 4, nil)
 	b.create(t, clicks, 4, nil) // its settings are the program's affair
@@ -131,7 +149,7 @@ func TestATopicThatAProgramFillsIsShownWithoutThatProgram(t *testing.T) {
 	if i := slices.IndexFunc(p.Topics, func(t topics.Topic) bool { return strings.HasPrefix(t.Name, "app2") }); i >= 0 {
 		t.Error("the topic of another application is shown")
 	}
-	if err := p.Create(deadline(t), b.cl); err != nil {
+	if err := p.Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 	if p = plan(t, b, app("names", clicks), topics.Options{}); named(t, p, clicks).Role != topics.RoleIngress {
@@ -141,14 +159,18 @@ func TestATopicThatAProgramFillsIsShownWithoutThatProgram(t *testing.T) {
 
 // A topic of such a name that goes while the others are created must not be waited for.
 func TestCreateDoesNotWaitForTopicsThatItOnlyShows(t *testing.T) {
+	virtual.Test(t, testCreateDoesNotWaitForTopicsThatItOnlyShows)
+}
+
+func testCreateDoesNotWaitForTopicsThatItOnlyShows(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 4, nil)
 	b.create(t, clicks, 4, nil)
 	p := plan(t, b, app("names"), topics.Options{})
-	if _, err := kadm.NewClient(b.cl).DeleteTopics(deadline(t), clicks); err != nil {
+	if _, err := kadm.NewClient(b.cl).DeleteTopics(wait.Context(t), clicks); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Create(deadline(t), b.cl); err != nil {
+	if err := p.Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 }

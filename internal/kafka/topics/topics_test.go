@@ -1,7 +1,6 @@
 package topics_test
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"strconv"
@@ -20,6 +19,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 type bench struct {
@@ -29,13 +30,13 @@ type bench struct {
 
 func open(t *testing.T, opts ...kfake.Opt) bench {
 	t.Helper()
-	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1)}, opts...)...)
+	c, err := virtual.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
 	broker.WantNoMetrics(c)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+	cl, err := virtual.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,16 +62,9 @@ func app(ingressTopics ...string) *module.Module {
 	return m
 }
 
-func deadline(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func plan(t *testing.T, b bench, m *module.Module, opt topics.Options) *topics.Plan {
 	t.Helper()
-	p, err := topics.New(deadline(t), b.cl, m, opt)
+	p, err := topics.New(wait.Context(t), b.cl, m, opt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +73,7 @@ func plan(t *testing.T, b bench, m *module.Module, opt topics.Options) *topics.P
 
 func configOf(t *testing.T, b bench, topic, key string) string {
 	t.Helper()
-	all, err := kadm.NewClient(b.cl).DescribeTopicConfigs(deadline(t), topic)
+	all, err := kadm.NewClient(b.cl).DescribeTopicConfigs(wait.Context(t), topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +85,9 @@ func configOf(t *testing.T, b bench, topic, key string) string {
 	return ""
 }
 
-func TestPlanOfANewApplication(t *testing.T) {
+func TestPlanOfANewApplication(t *testing.T) { virtual.Test(t, testPlanOfANewApplication) }
+
+func testPlanOfANewApplication(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 6, map[string]string{"max.message.bytes": "2000000"})
 	b.create(t, "more", 3, nil)
@@ -142,12 +138,12 @@ func TestPartitionCountIsTaken(t *testing.T) {
 		{"from the topics that exist when nothing is given, though the ingress grew", 0, 0, 2, 2},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+		virtual.Subtest(t, tt.name, func(t *testing.T) {
 			b := open(t)
 			b.create(t, "names", 4, nil)
 			m := app("names")
 			if tt.existing > 0 {
-				if err := plan(t, b, m, topics.Options{Partitions: tt.existing}).Create(deadline(t), b.cl); err != nil {
+				if err := plan(t, b, m, topics.Options{Partitions: tt.existing}).Create(wait.Context(t), b.cl); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -160,11 +156,15 @@ func TestPartitionCountIsTaken(t *testing.T) {
 }
 
 func TestCreateMakesWhatNextPlanAccepts(t *testing.T) {
+	virtual.Test(t, testCreateMakesWhatNextPlanAccepts)
+}
+
+func testCreateMakesWhatNextPlanAccepts(t *testing.T) {
 	b := open(t)
 	m := app("names")
 	opt := topics.Options{CreateIngress: true, IngressPartitions: 3, Egress: []topics.Topic{{Name: "greetings", Partitions: 2}}}
 	p := plan(t, b, m, opt)
-	if err := p.Create(deadline(t), b.cl); err != nil {
+	if err := p.Create(wait.Context(t), b.cl); err != nil {
 		t.Fatal(err)
 	}
 	if len(p.Missing()) != 0 {
@@ -198,11 +198,15 @@ func TestCreateMakesWhatNextPlanAccepts(t *testing.T) {
 }
 
 func TestCreateAcceptsThatAnotherWorkerWasFirst(t *testing.T) {
+	virtual.Test(t, testCreateAcceptsThatAnotherWorkerWasFirst)
+}
+
+func testCreateAcceptsThatAnotherWorkerWasFirst(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 2, nil)
 	first, second := plan(t, b, app("names"), topics.Options{}), plan(t, b, app("names"), topics.Options{})
 	for _, p := range []*topics.Plan{first, second} {
-		if err := p.Create(deadline(t), b.cl); err != nil {
+		if err := p.Create(wait.Context(t), b.cl); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -210,6 +214,10 @@ func TestCreateAcceptsThatAnotherWorkerWasFirst(t *testing.T) {
 
 // The brokers of a cluster learn of a new topic one after the other, and each request may go to another one.
 func TestCreateIsNotMisledByABrokerThatDoesNotKnowTheTopicsYet(t *testing.T) {
+	virtual.Test(t, testCreateIsNotMisledByABrokerThatDoesNotKnowTheTopicsYet)
+}
+
+func testCreateIsNotMisledByABrokerThatDoesNotKnowTheTopicsYet(t *testing.T) {
 	for late := 1; late <= 3; late++ { // the look at which the broker is one that lags
 		b := open(t)
 		b.create(t, "names", 2, nil)
@@ -225,7 +233,7 @@ func TestCreateIsNotMisledByABrokerThatDoesNotKnowTheTopicsYet(t *testing.T) {
 			}
 			return b.unaware(req.(*kmsg.MetadataRequest)), nil, true
 		})
-		if err := p.Create(deadline(t), b.cl); err != nil {
+		if err := p.Create(wait.Context(t), b.cl); err != nil {
 			t.Fatal(err)
 		}
 		for _, name := range []string{"names", p.ChangelogName(), p.MailboxName(), p.DeadLetterName()} {
@@ -257,22 +265,30 @@ func (b bench) unaware(req *kmsg.MetadataRequest) kmsg.Response {
 }
 
 func TestCreateRefusesWhatAnotherMadeDifferently(t *testing.T) {
+	virtual.Test(t, testCreateRefusesWhatAnotherMadeDifferently)
+}
+
+func testCreateRefusesWhatAnotherMadeDifferently(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 2, nil)
 	p := plan(t, b, app("names"), topics.Options{})
 	b.create(t, "app-changelog", 5, map[string]string{"cleanup.policy": "compact", "retention.ms": "-1"})
-	if err := p.Create(deadline(t), b.cl); err == nil || !strings.Contains(err.Error(), "app-mailbox: partitions is 2, want 5") {
+	if err := p.Create(wait.Context(t), b.cl); err == nil || !strings.Contains(err.Error(), "app-mailbox: partitions is 2, want 5") {
 		t.Fatalf("error %v, want the changelog's partitions", err)
 	}
 }
 
 func TestWrongSettingsAreNamedTogetherWithTheCommandThatMendsThem(t *testing.T) {
+	virtual.Test(t, testWrongSettingsAreNamedTogetherWithTheCommandThatMendsThem)
+}
+
+func testWrongSettingsAreNamedTogetherWithTheCommandThatMendsThem(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 4, nil)
 	b.create(t, "app-mailbox", 3, map[string]string{"cleanup.policy": "compact", "retention.ms": "86400000", "max.message.bytes": "2000000"})
 	b.create(t, "app-changelog", 4, map[string]string{"cleanup.policy": "delete", "retention.bytes": "1000"})
 	b.create(t, "app-dead-letter", 7, map[string]string{"cleanup.policy": "compact,delete", "max.message.bytes": "100000"})
-	p, err := topics.New(deadline(t), b.cl, app("names"), topics.Options{})
+	p, err := topics.New(wait.Context(t), b.cl, app("names"), topics.Options{})
 	if err == nil || p == nil {
 		t.Fatalf("plan %v, error %v", p, err)
 	}
@@ -301,15 +317,17 @@ func TestWrongSettingsAreNamedTogetherWithTheCommandThatMendsThem(t *testing.T) 
 	}
 }
 
-func TestMendedSettingsAreAccepted(t *testing.T) {
+func TestMendedSettingsAreAccepted(t *testing.T) { virtual.Test(t, testMendedSettingsAreAccepted) }
+
+func testMendedSettingsAreAccepted(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 4, nil)
 	b.create(t, "app-changelog", 4, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "9000000", "delete.retention.ms": "3600000"})
-	if _, err := topics.New(deadline(t), b.cl, app("names"), topics.Options{}); err == nil {
+	if _, err := topics.New(wait.Context(t), b.cl, app("names"), topics.Options{}); err == nil {
 		t.Fatal("a changelog with a week's retention was accepted")
 	}
 	alter := []kadm.AlterConfig{{Name: "retention.ms", Value: kmsg.StringPtr("-1")}}
-	if _, err := kadm.NewClient(b.cl).AlterTopicConfigs(deadline(t), alter, "app-changelog"); err != nil {
+	if _, err := kadm.NewClient(b.cl).AlterTopicConfigs(wait.Context(t), alter, "app-changelog"); err != nil {
 		t.Fatal(err)
 	}
 	p := plan(t, b, app("names"), topics.Options{})
@@ -322,8 +340,12 @@ func TestMendedSettingsAreAccepted(t *testing.T) {
 }
 
 func TestMissingIngressTopicIsAnErrorWithTwoWaysOut(t *testing.T) {
+	virtual.Test(t, testMissingIngressTopicIsAnErrorWithTwoWaysOut)
+}
+
+func testMissingIngressTopicIsAnErrorWithTwoWaysOut(t *testing.T) {
 	b := open(t)
-	_, err := topics.New(deadline(t), b.cl, app("names"), topics.Options{})
+	_, err := topics.New(wait.Context(t), b.cl, app("names"), topics.Options{})
 	if err == nil {
 		t.Fatal("accepted")
 	}
@@ -335,22 +357,30 @@ func TestMissingIngressTopicIsAnErrorWithTwoWaysOut(t *testing.T) {
 }
 
 func TestAMissingIngressTopicIsWantedWithThePartitionsOfTheApplication(t *testing.T) {
+	virtual.Test(t, testAMissingIngressTopicIsWantedWithThePartitionsOfTheApplication)
+}
+
+func testAMissingIngressTopicIsWantedWithThePartitionsOfTheApplication(t *testing.T) {
 	b := open(t)
 	b.create(t, "more", 6, nil)
 	for _, state := range []string{"a new application", "an existing one"} {
-		_, err := topics.New(deadline(t), b.cl, app("names", "more"), topics.Options{})
+		_, err := topics.New(wait.Context(t), b.cl, app("names", "more"), topics.Options{})
 		if err == nil || !strings.Contains(err.Error(), "--create --topic names --partitions 6,") {
 			t.Errorf("%s: error %v", state, err)
 		}
-		if err := plan(t, b, app("more"), topics.Options{}).Create(deadline(t), b.cl); err != nil {
+		if err := plan(t, b, app("more"), topics.Options{}).Create(wait.Context(t), b.cl); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 func TestModuleWithoutIngressNeedsAPartitionCount(t *testing.T) {
+	virtual.Test(t, testModuleWithoutIngressNeedsAPartitionCount)
+}
+
+func testModuleWithoutIngressNeedsAPartitionCount(t *testing.T) {
 	b := open(t)
-	if _, err := topics.New(deadline(t), b.cl, app(), topics.Options{}); err == nil || !strings.Contains(err.Error(), "set partitions") {
+	if _, err := topics.New(wait.Context(t), b.cl, app(), topics.Options{}); err == nil || !strings.Contains(err.Error(), "set partitions") {
 		t.Fatalf("error %v", err)
 	}
 	if p := plan(t, b, app(), topics.Options{Partitions: 2}); p.Partitions != 2 {
@@ -359,17 +389,25 @@ func TestModuleWithoutIngressNeedsAPartitionCount(t *testing.T) {
 }
 
 func TestApplicationIDThatCannotNameTopicsIsRefused(t *testing.T) {
+	virtual.Test(t, testApplicationIDThatCannotNameTopicsIsRefused)
+}
+
+func testApplicationIDThatCannotNameTopicsIsRefused(t *testing.T) {
 	b := open(t)
 	for id, want := range map[string]string{"": "has no id", "my app": `"my app" is not an application id`, strings.Repeat("a", 101): "more than 100"} {
 		m := app("names")
 		m.Application.ID = id
-		if _, err := topics.New(deadline(t), b.cl, m, topics.Options{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := topics.New(wait.Context(t), b.cl, m, topics.Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("id %.20q: error %v, want %q", id, err, want)
 		}
 	}
 }
 
 func TestTransactionVersionOfAnOlderKafkaIsOne(t *testing.T) {
+	virtual.Test(t, testTransactionVersionOfAnOlderKafkaIsOne)
+}
+
+func testTransactionVersionOfAnOlderKafkaIsOne(t *testing.T) {
 	b := open(t, kfake.MaxVersions(kversion.FromString("v3.9")))
 	b.create(t, "names", 1, nil)
 	if p := plan(t, b, app("names"), topics.Options{}); p.TransactionVersion != 1 {
@@ -378,9 +416,13 @@ func TestTransactionVersionOfAnOlderKafkaIsOne(t *testing.T) {
 }
 
 func TestReplicationBeyondTheClusterIsExplained(t *testing.T) {
+	virtual.Test(t, testReplicationBeyondTheClusterIsExplained)
+}
+
+func testReplicationBeyondTheClusterIsExplained(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 1, nil)
-	err := plan(t, b, app("names"), topics.Options{Replication: 3}).Create(deadline(t), b.cl)
+	err := plan(t, b, app("names"), topics.Options{Replication: 3}).Create(wait.Context(t), b.cl)
 	if err == nil || !strings.Contains(err.Error(), "create topics app-mailbox, app-changelog, app-dead-letter: ") || !strings.Contains(err.Error(), "replication factor that is not larger than the number of brokers") {
 		t.Fatalf("error %v", err)
 	}
@@ -403,11 +445,11 @@ func TestClusterWithoutTransactionsIsRefusedInBoundedTime(t *testing.T) {
 			[]string{"transactional ids that begin with app-"}},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
+		virtual.Subtest(t, tt.name, func(t *testing.T) {
 			b := open(t)
 			b.create(t, "names", 1, nil)
 			defer b.Fault(tt.fault).Remove()
-			_, err := topics.New(deadline(t), b.cl, app("names"), topics.Options{ProbeTimeout: 700 * time.Millisecond})
+			_, err := topics.New(wait.Context(t), b.cl, app("names"), topics.Options{ProbeTimeout: 700 * time.Millisecond})
 			if err == nil {
 				t.Fatal("accepted")
 			}
@@ -421,6 +463,10 @@ func TestClusterWithoutTransactionsIsRefusedInBoundedTime(t *testing.T) {
 }
 
 func TestCoordinatorThatComesLateIsWaitedFor(t *testing.T) {
+	virtual.Test(t, testCoordinatorThatComesLateIsWaitedFor)
+}
+
+func testCoordinatorThatComesLateIsWaitedFor(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 1, nil)
 	h := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.FindCoordinator}, Err: kerr.CoordinatorNotAvailable, Count: 2})
@@ -432,6 +478,10 @@ func TestCoordinatorThatComesLateIsWaitedFor(t *testing.T) {
 
 // All workers of an application try with one transactional id; two that start at once may meet.
 func TestAnotherWorkersTrialShowsThatTransactionsWork(t *testing.T) {
+	virtual.Test(t, testAnotherWorkersTrialShowsThatTransactionsWork)
+}
+
+func testAnotherWorkersTrialShowsThatTransactionsWork(t *testing.T) {
 	b := open(t)
 	b.create(t, "names", 1, nil)
 	h := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.ConcurrentTransactions, Count: -1})

@@ -11,11 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // With the first protocol all records fail because one topic may not be written. Sent apart, the first to fail is of that one.
 func TestATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart(t *testing.T) {
-	b, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b", "denied", "c"))
+	virtual.Test(t, testATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart)
+}
+
+func testATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart(t *testing.T) {
+	b, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b", "denied", "c"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +72,11 @@ func TestATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart(t *testing.T) {
 
 // A record keeps the codec of its egress when it waits for those before it.
 func TestARecordThatIsSentApartKeepsItsCodec(t *testing.T) {
-	b, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b"))
+	virtual.Test(t, testARecordThatIsSentApartKeepsItsCodec)
+}
+
+func testARecordThatIsSentApartKeepsItsCodec(t *testing.T) {
+	b, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b"))
 	if err != nil {
 		t.Fatal(err)
 	}

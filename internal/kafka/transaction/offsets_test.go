@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // topicIDs are the ids of the topics in and out, which the second protocol names them by.
@@ -34,7 +35,7 @@ func as(m Member) func() (Member, error) { return func() (Member, error) { retur
 
 func TestOffsetsAreCommittedWithTheirTransactionAndNameIt(t *testing.T) {
 	for name, protocol := range protocols {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			p := open(t, Config{ID: "app-w-0", Version: protocol.version, Kafka: start(t, protocol.release)})
 			ids := topicIDs(t, p)
 			in, out, none := module.TopicPartition{Topic: "in"}, module.TopicPartition{Topic: "out"}, module.TopicPartition{Topic: "in", Partition: 1}
@@ -79,7 +80,7 @@ func TestOffsetsAreCommittedWithTheirTransactionAndNameIt(t *testing.T) {
 
 func TestOffsetsOfWhoIsNoMemberAreRefused(t *testing.T) {
 	for name, protocol := range protocols {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			p := open(t, Config{ID: "app-w-0", Version: protocol.version, Kafka: start(t, protocol.release)})
 			offsets := []Offset{{Topic: "in", TopicID: topicIDs(t, p)["in"], Offset: 7}}
 			begin(t, p, "1")
@@ -99,8 +100,8 @@ func TestOffsetsOfWhoIsNoMemberAreRefused(t *testing.T) {
 // then nothing may be committed.
 func TestAnOldEpochIsTriedAgainUntilTheMemberIsLost(t *testing.T) {
 	for name, lost := range map[string]error{"a new epoch": nil, "a loss": fmt.Errorf("%w: for a test", ErrOwnership)} {
-		t.Run(name, func(t *testing.T) {
-			b, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "in", "out"))
+		virtual.Subtest(t, name, func(t *testing.T) {
+			b, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "in", "out"))
 			if err != nil {
 				t.Fatal(err)
 			}

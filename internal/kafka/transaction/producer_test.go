@@ -14,6 +14,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // protocols are the releases of Kafka whose clusters have each transaction protocol.
@@ -25,7 +27,7 @@ var protocols = map[string]struct {
 // start is a broker with the topics in and out, of one partition each.
 func start(t *testing.T, release string) kafka.Settings {
 	t.Helper()
-	b, err := broker.Start(broker.Config{KafkaVersion: release, Topics: []broker.Topic{{Name: "in", Partitions: 1}, {Name: "out", Partitions: 1}}})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, KafkaVersion: release, Topics: []broker.Topic{{Name: "in", Partitions: 1}, {Name: "out", Partitions: 1}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +41,7 @@ func at(t *testing.T, brokers ...string) kafka.Settings {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return settings
+	return settings.With(virtual.ClientOptions()...)
 }
 
 func open(t *testing.T, c Config) *Producer {
@@ -93,7 +95,7 @@ func readCommitted(t *testing.T, settings kafka.Settings) *kgo.Client {
 
 func TestAFencedProducerCannotCommitAndWhatItLeftIsAborted(t *testing.T) {
 	for name, protocol := range protocols {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			settings := start(t, protocol.release)
 			dead := open(t, Config{ID: "app-dead-0", Version: protocol.version, Kafka: settings})
 			begin(t, dead, "left open")
@@ -119,8 +121,8 @@ func TestOpeningIsRetriedUnlessNoRetryCanHelp(t *testing.T) {
 	for refusal, final := range map[*kerr.Error]bool{
 		kerr.TransactionalIDAuthorizationFailed: true, kerr.InvalidTransactionTimeout: true, kerr.ClusterAuthorizationFailed: false,
 	} {
-		t.Run(refusal.Message, func(t *testing.T) {
-			cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+		virtual.Subtest(t, refusal.Message, func(t *testing.T) {
+			cluster, err := virtual.NewCluster(kfake.NumBrokers(1))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,6 +162,10 @@ func (s *stalled) OnProduceRecordPartitioned(r *kgo.Record, _ int32) {
 // All records of a transaction are acknowledged while the client's metadata goroutine is still busy. Without the wait
 // EndTransaction may abort the transaction and say that it went well.
 func TestACommitWaitsForTheClientToKnowItsTopics(t *testing.T) {
+	virtual.Test(t, testACommitWaitsForTheClientToKnowItsTopics)
+}
+
+func testACommitWaitsForTheClientToKnowItsTopics(t *testing.T) {
 	hook := &stalled{topic: "out", reached: make(chan struct{}), release: make(chan struct{})}
 	settings := start(t, "")
 	p := open(t, Config{ID: "app-w-0", Version: 2, Kafka: settings, Options: []kgo.Opt{kgo.WithHooks(hook)}})

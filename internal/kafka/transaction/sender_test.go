@@ -14,6 +14,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // batchBytes is what the topics of these tests take.
@@ -38,7 +40,7 @@ func openSender(t *testing.T, settings kafka.Settings) *Sender {
 // narrow is a broker with topic out, which takes batches of batchBytes.
 func narrow(t *testing.T) kafka.Settings {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: []broker.Topic{
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: []broker.Topic{
 		{Name: "out", Partitions: 1, Configs: map[string]string{"max.message.bytes": fmt.Sprint(batchBytes)}}}})
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +51,10 @@ func narrow(t *testing.T) kafka.Settings {
 
 // A record that fits its topic only compressed goes between many small ones, and none of their batches is refused.
 func TestRecordsOfAllSizesGoThroughOneTransaction(t *testing.T) {
+	virtual.Test(t, testRecordsOfAllSizesGoThroughOneTransaction)
+}
+
+func testRecordsOfAllSizesGoThroughOneTransaction(t *testing.T) {
 	settings := narrow(t)
 	s, reader := openSender(t, settings), readCommitted(t, settings)
 	large, small := bytes.Repeat([]byte("x"), 10*batchBytes), bytes.Repeat([]byte("y"), 100)
@@ -95,6 +101,10 @@ func TestRecordsOfAllSizesGoThroughOneTransaction(t *testing.T) {
 
 // Of records that were refused together nobody knows which one the broker refuses; sent one by one, only that one fails.
 func TestARecordThatIsRefusedIsFoundWhenTheyAreSentOneByOne(t *testing.T) {
+	virtual.Test(t, testARecordThatIsRefusedIsFoundWhenTheyAreSentOneByOne)
+}
+
+func testARecordThatIsRefusedIsFoundWhenTheyAreSentOneByOne(t *testing.T) {
 	s := openSender(t, narrow(t))
 	incompressible := make([]byte, 2*batchBytes)
 	for i := range incompressible {
@@ -121,7 +131,7 @@ func TestARecordThatIsRefusedIsFoundWhenTheyAreSentOneByOne(t *testing.T) {
 // changes nothing any more.
 func TestTheOffsetsTellTheOutcomeOfATransaction(t *testing.T) {
 	for name, ended := range map[string]bool{"committed": true, "not committed": false} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			settings := start(t, "")
 			s := openSender(t, settings)
 			ids := topicIDs(t, s.producer)
@@ -158,6 +168,10 @@ func TestTheOffsetsTellTheOutcomeOfATransaction(t *testing.T) {
 
 // A group whose offsets are held by a transaction that never ends tells no outcome. The sender does not wait for it.
 func TestAnOutcomeThatTheGroupNeverTells(t *testing.T) {
+	virtual.Test(t, testAnOutcomeThatTheGroupNeverTells)
+}
+
+func testAnOutcomeThatTheGroupNeverTells(t *testing.T) {
 	settings := start(t, "")
 	holder := open(t, Config{ID: "gone", Version: 2, Kafka: settings})
 	ids := topicIDs(t, holder)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // waits is a context that tells when somebody begins to wait beside it.
@@ -29,12 +30,16 @@ func (w waits) Done() <-chan struct{} {
 
 // However many calls want to know of a topic at once, the cluster is asked as often as by one.
 func TestATopicIsLookedUpOnceForAllWhoAsk(t *testing.T) {
-	brokers, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "one", "many"))
+	virtual.Test(t, testATopicIsLookedUpOnceForAllWhoAsk)
+}
+
+func testATopicIsLookedUpOnceForAllWhoAsk(t *testing.T) {
+	brokers, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "one", "many"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer brokers.Close()
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers.ListenAddrs()...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(brokers.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}

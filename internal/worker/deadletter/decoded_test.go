@@ -3,7 +3,6 @@ package deadletter
 import (
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -13,11 +12,17 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A replay of all letters with a prefix would report success although it has passed over some.
 func TestWithoutTheRegistryLettersAreListedButNotSelectedByKey(t *testing.T) {
-	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	virtual.Test(t, testWithoutTheRegistryLettersAreListedButNotSelectedByKey)
+}
+
+func testWithoutTheRegistryLettersAreListedButNotSelectedByKey(t *testing.T) {
+	down := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer down.Close()
 	m := &module.Module{
 		Registries: []module.Registry{{ID: "main", URLs: []string{down.URL}}},
@@ -25,7 +30,7 @@ func TestWithoutTheRegistryLettersAreListedButNotSelectedByKey(t *testing.T) {
 			{Topic: "orders", Registry: "main", Format: module.Format{Key: module.KeyRegistry, Value: module.ValueRegistry}},
 		}}},
 	}
-	clients, err := registry.OpenAll(m, registry.Options{})
+	clients, err := registry.OpenAll(m, registry.Options{Dial: memnet.Dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // server is a service that answers as its test says, and remembers who asked.
@@ -25,7 +27,7 @@ type server struct {
 func open(t *testing.T, answer func(w http.ResponseWriter, r *http.Request, try int)) *server {
 	t.Helper()
 	b := &server{tries: map[string]int{}}
-	b.Server = httptest.NewServer(b.handler(answer))
+	b.Server = memnet.NewServer(b.handler(answer))
 	t.Cleanup(b.Close)
 	return b
 }
@@ -77,8 +79,7 @@ func TestEachStatusIsAnAnswerOrTriedAgain(t *testing.T) {
 		{0, 409, 3, "200"},   // the first one may have run still
 		{500, 409, 2, "409"}, // it had ended
 	} {
-		t.Run(fmt.Sprint(c.first, " ", c.second), func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, fmt.Sprint(c.first, " ", c.second), func(t *testing.T) {
 			b := open(t, func(w http.ResponseWriter, r *http.Request, try int) {
 				status := []int{c.first, c.second, 200}[min(try, 3)-1]
 				if status == 0 {
@@ -108,6 +109,10 @@ func TestEachStatusIsAnAnswerOrTriedAgain(t *testing.T) {
 
 // The module's headers are secrets. They reach the service, and nobody else, whatever it does with them.
 func TestNobodySeesTheHeadersOfTheModule(t *testing.T) {
+	virtual.Test(t, testNobodySeesTheHeadersOfTheModule)
+}
+
+func testNobodySeesTheHeadersOfTheModule(t *testing.T) {
 	b := open(t, func(w http.ResponseWriter, r *http.Request, try int) {
 		if r.Header.Get("Authorization") != "Bearer secret-token" || r.Header.Get("X-Api-Key") != "other-secret" || r.Header.Get("Accept") != "text/csv" {
 			t.Errorf("it has the headers %v", r.Header)
@@ -125,9 +130,10 @@ func TestNobodySeesTheHeadersOfTheModule(t *testing.T) {
 	l := start(t, e)
 	l.send("ada", `{"path":"a","headers":{"Accept":"text/csv"}}`)
 	seen := ""
-	for end := time.Now().Add(10 * time.Second); !strings.Contains(seen, "malformed") && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	wait.Until(t, "the error of the first attempt", func() bool {
 		seen = fmt.Sprintf("%+v", l.opened())
-	}
+		return strings.Contains(seen, "malformed")
+	})
 	l.service.Close()
 	if seen += l.log.String(); !strings.Contains(seen, "malformed") || strings.Contains(seen, "secret") {
 		t.Errorf("operators see %s", seen)
@@ -135,6 +141,10 @@ func TestNobodySeesTheHeadersOfTheModule(t *testing.T) {
 }
 
 func TestAnAnswerThatIsTooLargeSaysWhatTheServiceDid(t *testing.T) {
+	virtual.Test(t, testAnAnswerThatIsTooLargeSaysWhatTheServiceDid)
+}
+
+func testAnAnswerThatIsTooLargeSaysWhatTheServiceDid(t *testing.T) {
 	b := open(t, func(w http.ResponseWriter, r *http.Request, _ int) {
 		w.WriteHeader(http.StatusCreated)
 		io.WriteString(w, strings.Repeat("a", 101))
@@ -151,6 +161,10 @@ func TestAnAnswerThatIsTooLargeSaysWhatTheServiceDid(t *testing.T) {
 
 // The answer goes through the application's topics, which may take less than the egress allows.
 func TestAnAnswerThatFitsNoRecordIsTooLarge(t *testing.T) {
+	virtual.Test(t, testAnAnswerThatFitsNoRecordIsTooLarge)
+}
+
+func testAnAnswerThatFitsNoRecordIsTooLarge(t *testing.T) {
 	b := open(t, func(w http.ResponseWriter, r *http.Request, _ int) {
 		io.WriteString(w, strings.Repeat("a", 1<<20))
 	})
@@ -165,6 +179,10 @@ func TestAnAnswerThatFitsNoRecordIsTooLarge(t *testing.T) {
 }
 
 func TestARequestWithoutAnAnswerBecomesADeadLetterIfItFails(t *testing.T) {
+	virtual.Test(t, testARequestWithoutAnAnswerBecomesADeadLetterIfItFails)
+}
+
+func testARequestWithoutAnAnswerBecomesADeadLetterIfItFails(t *testing.T) {
 	b := open(t, func(w http.ResponseWriter, r *http.Request, _ int) {
 		if r.URL.Path == "/bad" {
 			w.WriteHeader(http.StatusBadRequest)

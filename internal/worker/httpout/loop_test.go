@@ -24,6 +24,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 )
 
 // loop does for a service what the worker does: it has the rows, takes results in, commits and aborts.
@@ -73,7 +74,10 @@ func prepare(t testing.TB, e module.HTTPEgress) *loop {
 	t.Helper()
 	l := &loop{t: t, log: &bytes.Buffer{}, rows: map[string][]byte{}, keys: map[int32][]string{}, carriers: map[int32]*carried{}}
 	l.workers.Store(1)
-	s, err := New(Config{Egress: e, Fits: fits, Share: func() float64 { return 1 / float64(l.workers.Load()) }, Metrics: NewMetrics(prometheus.NewRegistry()), Logger: slog.New(slog.NewTextHandler(l.log, nil))})
+	s, err := New(Config{
+		Egress: e, Fits: fits, Share: func() float64 { return 1 / float64(l.workers.Load()) }, Metrics: NewMetrics(prometheus.NewRegistry()),
+		Logger: slog.New(slog.NewTextHandler(l.log, nil)), Dial: memnet.Dial,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

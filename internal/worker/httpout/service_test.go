@@ -3,13 +3,19 @@ package httpout
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestAFunctionGetsTheAnswerToItsRequest(t *testing.T) {
+	virtual.Test(t, testAFunctionGetsTheAnswerToItsRequest)
+}
+
+func testAFunctionGetsTheAnswerToItsRequest(t *testing.T) {
 	var keys []string
-	bank := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	bank := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.Method != "POST" || r.URL.String() != "/v1/charges?now=1" || string(body) != `{"cents":5}` || r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("%s %s %s %v", r.Method, r.URL, body, r.Header)

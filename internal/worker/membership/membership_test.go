@@ -12,12 +12,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // startBroker starts a broker with a topic, and a client of it.
 func startBroker(t *testing.T, topic broker.Topic) (kafka.Settings, *kgo.Client) {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: []broker.Topic{topic}})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: []broker.Topic{topic}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,6 +28,7 @@ func startBroker(t *testing.T, topic broker.Topic) (kafka.Settings, *kgo.Client)
 	if err != nil {
 		t.Fatal(err)
 	}
+	settings = settings.With(virtual.ClientOptions()...)
 	client, err := settings.Open()
 	if err != nil {
 		t.Fatal(err)
@@ -35,6 +38,10 @@ func startBroker(t *testing.T, topic broker.Topic) (kafka.Settings, *kgo.Client)
 }
 
 func TestOnlyTransactionsOfDeadWorkersAreAborted(t *testing.T) {
+	virtual.Test(t, testOnlyTransactionsOfDeadWorkersAreAborted)
+}
+
+func testOnlyTransactionsOfDeadWorkersAreAborted(t *testing.T) {
 	settings, client := startBroker(t, broker.Topic{Name: "app-changelog", Partitions: 2})
 	self := &Worker{
 		Name: "w-1", Group: &cluster.Group{Cluster: cluster.New(client), Name: "app"},

@@ -19,6 +19,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // host is where a worker's process is, as another worker sees it.
@@ -131,7 +133,7 @@ func newScene(t *testing.T) *scene {
 func (s *scene) judged() {
 	s.t.Helper()
 	for stood := false; ; {
-		held := await(s.t, "the end of the connection", s.held)
+		held := wait.Receive(s.t, "the end of the connection", s.held)
 		if stood && held == 0 {
 			return
 		}
@@ -139,32 +141,24 @@ func (s *scene) judged() {
 	}
 }
 
-// await waits for something to come.
-func await[T any](t *testing.T, what string, from <-chan T) (got T) {
-	t.Helper()
-	select {
-	case got = <-from:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("%s did not come", what)
-	}
-	return got
+func TestAWorkerWhoseHostRefusesConnectionsIsRemoved(t *testing.T) {
+	virtual.Test(t, testAWorkerWhoseHostRefusesConnectionsIsRemoved)
 }
 
-func TestAWorkerWhoseHostRefusesConnectionsIsRemoved(t *testing.T) {
+func testAWorkerWhoseHostRefusesConnectionsIsRemoved(t *testing.T) {
 	s := newScene(t)
-	await(t, "the connection", s.lines)
+	wait.Receive(t, "the connection", s.lines)
 	s.breaks(syscall.ECONNREFUSED)
-	if worker := await(t, "the removal", s.removed); worker != "w-2" {
+	if worker := wait.Receive(t, "the removal", s.removed); worker != "w-2" {
 		t.Errorf("%s was removed", worker)
 	}
 }
 
 func TestAWorkerThatMayLiveStaysInTheGroup(t *testing.T) {
 	for name, fault := range map[string]error{"time-out": context.DeadlineExceeded, "another process has its port": errors.New("status 404"), "unreachable": syscall.EHOSTUNREACH} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Subtest(t, name, func(t *testing.T) {
 			s := newScene(t)
-			await(t, "the connection", s.lines)
+			wait.Receive(t, "the connection", s.lines)
 			s.breaks(fault)
 			s.judged()
 			if len(s.removed) > 0 {
@@ -217,15 +211,19 @@ func TestAProcessHasMoreTimeToStartAgainWithoutStandbys(t *testing.T) {
 }
 
 func TestAnAddressThatRefusedWhileItsWorkerLivedIsNotBelievedAgain(t *testing.T) {
+	virtual.Test(t, testAnAddressThatRefusedWhileItsWorkerLivedIsNotBelievedAgain)
+}
+
+func testAnAddressThatRefusedWhileItsWorkerLivedIsNotBelievedAgain(t *testing.T) {
 	s := newScene(t)
-	await(t, "the first join", s.joins)
-	await(t, "the connection", s.lines)
+	wait.Receive(t, "the first join", s.joins)
+	wait.Receive(t, "the connection", s.lines)
 	s.breaks(syscall.ECONNREFUSED)
-	await(t, "the removal", s.removed)
+	wait.Receive(t, "the removal", s.removed)
 	s.judged()
-	await(t, "the second join", s.joins)
+	wait.Receive(t, "the second join", s.joins)
 	s.answers()
-	await(t, "a new connection", s.lines)
+	wait.Receive(t, "a new connection", s.lines)
 	s.breaks(syscall.ECONNREFUSED)
 	s.judged()
 	if len(s.removed) > 0 {

@@ -8,11 +8,17 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // The topic takes 1 MiB. A record of 3 MiB that was accepted because it fits compressed is delivered, in its place among
 // small ones.
 func TestALargeRecordIsDeliveredCompressed(t *testing.T) {
+	virtual.Test(t, testALargeRecordIsDeliveredCompressed)
+}
+
+func testALargeRecordIsDeliveredCompressed(t *testing.T) {
 	s := newStrict(t)
 	large := strings.Repeat(`{"order":17,"status":"paid"},`, 3<<20/29)
 	texts := []string{"before", large, "behind"}
@@ -20,7 +26,7 @@ func TestALargeRecordIsDeliveredCompressed(t *testing.T) {
 	if refused := s.until(len(texts)); len(refused) > 0 {
 		t.Fatalf("%d records were refused", len(refused))
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.ConsumeTopics("out"))
+	reader, err := virtual.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.ConsumeTopics("out"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,6 +53,10 @@ func TestALargeRecordIsDeliveredCompressed(t *testing.T) {
 
 // What was handed on together may be more than the topic takes in a batch.
 func TestARoundIsSplitIntoBatchesThatTheTopicTakes(t *testing.T) {
+	virtual.Test(t, testARoundIsSplitIntoBatchesThatTheTopicTakes)
+}
+
+func testARoundIsSplitIntoBatchesThatTheTopicTakes(t *testing.T) {
 	s := newStrict(t)
 	largest := 0
 	s.batch = func(size int) { largest = max(largest, size) }

@@ -23,6 +23,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // strict is a cluster with topic "out" of one partition, which refuses batches with a record "poison", and a target there.
@@ -39,7 +41,7 @@ type strict struct {
 
 func newStrict(t *testing.T) *strict {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"))
+	c, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "out"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,7 @@ func newStrict(t *testing.T) *strict {
 		return nil
 	}
 	batches := NewBatches(egress.TermsOf(nil))
-	client, err := kgo.NewClient(append(ProducerOptions(batches), kgo.SeedBrokers(c.ListenAddrs()...), kgo.MetadataMinAge(20*time.Millisecond))...)
+	client, err := virtual.NewClient(append(ProducerOptions(batches), kgo.SeedBrokers(c.ListenAddrs()...), kgo.MetadataMinAge(20*time.Millisecond))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,25 +134,19 @@ func (r rounds) Scan(from, to []byte, limit int, visit func(key, value []byte) e
 // until waits until n rows are settled, and gives those that were refused.
 func (s *strict) until(n int) (refused []string) {
 	s.t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for {
+	wait.WithProgress(s.t, fmt.Sprint(n, " settled rows"), func() (int, bool) {
 		s.mu.Lock()
-		settled := slices.Clone(s.settled)
-		s.mu.Unlock()
-		if len(settled) >= n {
-			return slices.DeleteFunc(settled, func(id string) bool { return !strings.HasSuffix(id, "!") })
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%d of %d are settled", len(settled), n)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		defer s.mu.Unlock()
+		refused = slices.DeleteFunc(slices.Clone(s.settled), func(id string) bool { return !strings.HasSuffix(id, "!") })
+		return len(s.settled), len(s.settled) >= n
+	})
+	return refused
 }
 
 // firsts are n values of the topic, without copies, in the order in which a reader sees them.
 func (s *strict) firsts(n int) (values []string) {
 	s.t.Helper()
-	reader, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader, err := virtual.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...), kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -175,6 +171,10 @@ func (s *strict) firsts(n int) (values []string) {
 // Partitions of the application share the producer of a target, which gives up all that it holds for a topic partition
 // when the broker refuses one record of it.
 func TestARefusedRecordTakesNoRecordOfAnotherLaneAlong(t *testing.T) {
+	virtual.Test(t, testARefusedRecordTakesNoRecordOfAnotherLaneAlong)
+}
+
+func testARefusedRecordTakesNoRecordOfAnotherLaneAlong(t *testing.T) {
 	s := newStrict(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -193,6 +193,10 @@ func TestARefusedRecordTakesNoRecordOfAnotherLaneAlong(t *testing.T) {
 
 // What is behind a refused record in its round must not arrive before what is beside it is tried again.
 func TestARefusedRecordLetsNothingOvertakeWhatIsBesideIt(t *testing.T) {
+	virtual.Test(t, testARefusedRecordLetsNothingOvertakeWhatIsBesideIt)
+}
+
+func testARefusedRecordLetsNothingOvertakeWhatIsBesideIt(t *testing.T) {
 	s := newStrict(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -222,6 +226,10 @@ func TestARefusedRecordLetsNothingOvertakeWhatIsBesideIt(t *testing.T) {
 
 // A partition that is lost while its round is on its way leaves nothing behind for which the others would wait.
 func TestALaneThatEndsInItsRoundGivesTheTurnBack(t *testing.T) {
+	virtual.Test(t, testALaneThatEndsInItsRoundGivesTheTurnBack)
+}
+
+func testALaneThatEndsInItsRoundGivesTheTurnBack(t *testing.T) {
 	s := newStrict(t)
 	came, lost := make(chan struct{}), make(chan struct{})
 	var once sync.Once
@@ -248,6 +256,10 @@ func TestALaneThatEndsInItsRoundGivesTheTurnBack(t *testing.T) {
 // A broker that has just started may not know the id of a topic that is as it was. The producer forgets the topic then, and
 // numbers its records anew: behind a record that was taken meanwhile, the broker would hold the next one for a copy.
 func TestARecordBehindAnUnknownTopicIDIsWritten(t *testing.T) {
+	virtual.Test(t, testARecordBehindAnUnknownTopicIDIsWritten)
+}
+
+func testARecordBehindAnUnknownTopicIDIsWritten(t *testing.T) {
 	s := newStrict(t)
 	var flush func(context.Context)
 	var later []func(context.Context)
@@ -301,7 +313,7 @@ func TestARecordBehindAnUnknownTopicIDIsWritten(t *testing.T) {
 // end is the number of records in the topic.
 func (s *strict) end() int64 {
 	s.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
 	if err != nil {
 		s.t.Fatal(err)
 	}

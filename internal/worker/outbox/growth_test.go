@@ -9,14 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A topic gets more partitions. The producer may know of them minutes after the catalog, and would refuse their records until then.
 func TestRecordsForNewPartitionsDoNotWaitForTheProducer(t *testing.T) {
+	virtual.Test(t, testRecordsForNewPartitionsDoNotWaitForTheProducer)
+}
+
+func testRecordsForNewPartitionsDoNotWaitForTheProducer(t *testing.T) {
 	s := newStrict(t)
 	s.lane(t.Context(), 0, 1, []string{"before"})
 	s.until(1)
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
+	client, err := virtual.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}

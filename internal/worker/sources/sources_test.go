@@ -15,12 +15,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // start is a broker with topics, and a client of it.
 func start(t *testing.T, topics ...broker.Topic) (address string, client *kgo.Client) {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: topics})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: topics})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +31,7 @@ func start(t *testing.T, topics ...broker.Topic) (address string, client *kgo.Cl
 	if err != nil {
 		t.Fatal(err)
 	}
-	if client, err = settings.Open(); err != nil {
+	if client, err = settings.Open(virtual.ClientOptions()...); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
@@ -66,7 +68,7 @@ func of(t *testing.T, brokers string, client *kgo.Client, ingresses ...module.In
 	if err != nil {
 		t.Fatal(err)
 	}
-	separate, err := Separates(m, own)
+	separate, err := Separates(m, own.With(virtual.ClientOptions()...), virtual.ClientOptions()...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,6 +79,10 @@ func of(t *testing.T, brokers string, client *kgo.Client, ingresses ...module.In
 }
 
 func TestEachTopicPartitionBelongsToOnePartitionOfTheApplication(t *testing.T) {
+	virtual.Test(t, testEachTopicPartitionBelongsToOnePartitionOfTheApplication)
+}
+
+func testEachTopicPartitionBelongsToOnePartitionOfTheApplication(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "in", Partitions: 3}, broker.Topic{Name: "other", Partitions: 1})
 	s := of(t, address, client, ingress("a", "", "in", "other"))
 	for id, want := range [][]Source{
@@ -91,6 +97,10 @@ func TestEachTopicPartitionBelongsToOnePartitionOfTheApplication(t *testing.T) {
 
 // Each ingress of a topic reads all of it: the first under the topic's name, the others under their own.
 func TestIngressesOfOneTopicHaveSourcesOfTheirOwn(t *testing.T) {
+	virtual.Test(t, testIngressesOfOneTopicHaveSourcesOfTheirOwn)
+}
+
+func testIngressesOfOneTopicHaveSourcesOfTheirOwn(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "in", Partitions: 1})
 	s := of(t, address, client, ingress("a", "", "in"), ingress("b", "", "in"))
 	if got, want := s.Names(), []string{"in", "test/b:in"}; !slices.Equal(got, want) {
@@ -106,7 +116,9 @@ func TestIngressesOfOneTopicHaveSourcesOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestNewPartitionsAreFound(t *testing.T) {
+func TestNewPartitionsAreFound(t *testing.T) { virtual.Test(t, testNewPartitionsAreFound) }
+
+func testNewPartitionsAreFound(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "in", Partitions: 1})
 	s := of(t, address, client, ingress("a", "", "in"))
 	if _, err := kadm.NewClient(client).CreatePartitions(t.Context(), 2, "in"); err != nil {
@@ -125,6 +137,10 @@ func TestNewPartitionsAreFound(t *testing.T) {
 
 // Offsets of a topic mean nothing for another one with its name.
 func TestARecreatedTopicIsNotTakenForTheOldOne(t *testing.T) {
+	virtual.Test(t, testARecreatedTopicIsNotTakenForTheOldOne)
+}
+
+func testARecreatedTopicIsNotTakenForTheOldOne(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "in", Partitions: 1})
 	s := of(t, address, client, ingress("a", "", "in"))
 	before := s.TopicID("in")
@@ -159,6 +175,10 @@ func TestARecreatedTopicIsNotTakenForTheOldOne(t *testing.T) {
 }
 
 func TestAnIngressOfAnotherClusterIsReadApart(t *testing.T) {
+	virtual.Test(t, testAnIngressOfAnotherClusterIsReadApart)
+}
+
+func testAnIngressOfAnotherClusterIsReadApart(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "app-in", Partitions: 1})
 	forADay := map[string]string{"retention.ms": "86400000", "max.message.bytes": "5000"}
 	far, farClient := start(t, broker.Topic{Name: "in", Partitions: 3, Configs: forADay})

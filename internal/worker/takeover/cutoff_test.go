@@ -12,22 +12,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // The changelog loses its last transaction, as by an unclean leader election, while a take-over is under way. What the store has of that
 // transaction must not stay unnoticed, and what it lacks must not get in.
 func TestAChangelogThatIsCutOffDuringATakeOver(t *testing.T) {
-	t.Run("while the offsets are fetched", func(t *testing.T) {
+	virtual.Subtest(t, "while the offsets are fetched", func(t *testing.T) {
 		w, rows, cut := cutOff(t, true)
 		w.env.Fence = func(context.Context, string, []int32) error { cut(); return nil }
 		if err := w.takeOver(); err == nil || !strings.Contains(err.Error(), "Kafka has lost committed state") {
@@ -37,14 +36,14 @@ func TestAChangelogThatIsCutOffDuringATakeOver(t *testing.T) {
 			t.Error("the last copy of the lost rows is gone")
 		}
 	})
-	t.Run("while the barrier is committed", func(t *testing.T) {
+	virtual.Subtest(t, "while the barrier is committed", func(t *testing.T) {
 		w, _, cut := cutOff(t, true)
 		w.env.Commit = func(b *Barrier) { go func() { cut(); w.commit(b) }() }
 		if err := w.takeOver(); err == nil || !strings.Contains(err.Error(), "Kafka has lost committed state") {
 			t.Errorf("the take-over ended with %v", err)
 		}
 	})
-	t.Run("and that is accepted", func(t *testing.T) {
+	virtual.Subtest(t, "and that is accepted", func(t *testing.T) {
 		w, rows, cut := cutOff(t, true)
 		w.env.AcceptOffsetReset = true
 		w.env.Commit = func(b *Barrier) { go func() { cut(); w.commit(b) }() }
@@ -55,7 +54,7 @@ func TestAChangelogThatIsCutOffDuringATakeOver(t *testing.T) {
 			t.Errorf("%d rows that the changelog lacks stayed in the store", n)
 		}
 	})
-	t.Run("before the rows are read", func(t *testing.T) {
+	virtual.Subtest(t, "before the rows are read", func(t *testing.T) {
 		w, rows, cut := cutOff(t, false)
 		w.env.Commit = func(b *Barrier) { go func() { cut(); w.commit(b) }() }
 		if err := w.takeOver(); err != nil {
@@ -89,7 +88,7 @@ func cutOff(t *testing.T, applied bool) (w *worker, rows []state.Row, cut func()
 	folder := t.TempDir()
 	opts := []kfake.Opt{kfake.DataDir(folder), kfake.SeedTopics(2, "in"),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "315360000000", "group.initial.rebalance.delay.ms": "0"})}
-	c, err := kfake.NewCluster(append(opts, kfake.NumBrokers(2))...)
+	c, err := virtual.NewCluster(append(opts, kfake.NumBrokers(2))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,16 +103,7 @@ func cutOff(t *testing.T, applied bool) (w *worker, rows []state.Row, cut func()
 		}
 		ports = append(ports, port)
 	}
-	l := &lab{T: t}
-	if l.settings, err = kafka.NewSettings(c.ListenAddrs(), nil); err != nil {
-		t.Fatal(err)
-	}
-	if l.client, err = l.settings.Open(kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(l.client.Close)
-	l.admin = kadm.NewClient(l.client)
-	w = l.start(reader("a", module.StartEarliest))
+	w = labAt(t, c.ListenAddrs()...).start(reader("a", module.StartEarliest))
 	w.mustTakeOver()
 	log, replica := filepath.Join(folder, "partitions", "app-changelog-0"), t.TempDir()
 	if err := os.CopyFS(replica, os.DirFS(log)); err != nil {
@@ -136,7 +126,7 @@ func cutOff(t *testing.T, applied bool) (w *worker, rows []state.Row, cut func()
 		c.Close()
 		err := errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(replica)))
 		if err == nil {
-			c, err = kfake.NewCluster(append(opts, kfake.Ports(ports...))...)
+			c, err = virtual.NewCluster(append(opts, kfake.Ports(ports...))...)
 		}
 		if err == nil {
 			err = c.MoveTopicPartition("app-changelog", 0, 1)

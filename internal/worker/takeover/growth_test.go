@@ -8,11 +8,16 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A partition that a topic gets later is read from its first record, also where reading began at the topic's end: what is in it
 // came after that.
 func TestANewPartitionIsReadFromItsFirstRecord(t *testing.T) {
+	virtual.Test(t, testANewPartitionIsReadFromItsFirstRecord)
+}
+
+func testANewPartitionIsReadFromItsFirstRecord(t *testing.T) {
 	l := newLab(t)
 	l.put(3)
 	w := l.start(reader("a", module.StartLatest))

@@ -6,11 +6,16 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A worker was started before the import of a savepoint, and gets its partitions when that was killed. It must not write a barrier: the
 // import could not be repeated.
 func TestNoPartitionRunsWithAPartOfASavepoint(t *testing.T) {
+	virtual.Test(t, testNoPartitionRunsWithAPartOfASavepoint)
+}
+
+func testNoPartitionRunsWithAPartOfASavepoint(t *testing.T) {
 	l := newLab(t)
 	w := l.start(reader("a", module.StartEarliest))
 	journal := topics.RescaleJournal("app")

@@ -25,6 +25,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // lab is a cluster with an ingress topic "in".
@@ -38,15 +40,21 @@ type lab struct {
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: []broker.Topic{{Name: "in", Partitions: 2}}})
+	b, err := broker.Start(broker.Config{Listen: memnet.Listen, Topics: []broker.Topic{{Name: "in", Partitions: 2}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(b.Close)
-	l := &lab{T: t}
-	if l.settings, err = kafka.NewSettings([]string{b.Addr()}, nil); err != nil {
+	return labAt(t, b.Addr())
+}
+
+func labAt(t *testing.T, brokers ...string) *lab {
+	t.Helper()
+	settings, err := kafka.NewSettings(brokers, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
+	l := &lab{T: t, settings: settings.With(virtual.ClientOptions()...)}
 	if l.client, err = l.settings.Open(kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
 		t.Fatal(err)
 	}

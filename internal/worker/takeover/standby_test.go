@@ -9,9 +9,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestAStandbyHasWhatTheOwnerCommits(t *testing.T) {
+	virtual.Test(t, testAStandbyHasWhatTheOwnerCommits)
+}
+
+func testAStandbyHasWhatTheOwnerCommits(t *testing.T) {
 	l := newLab(t)
 	owner := l.start(reader("a", module.StartEarliest))
 	owner.mustTakeOver()
@@ -48,6 +53,10 @@ func TestAStandbyHasWhatTheOwnerCommits(t *testing.T) {
 
 // As for a take-over: the folder may have the last copy.
 func TestAStandbyKeepsStateThatOnlyTheFolderHas(t *testing.T) {
+	virtual.Test(t, testAStandbyKeepsStateThatOnlyTheFolderHas)
+}
+
+func testAStandbyKeepsStateThatOnlyTheFolderHas(t *testing.T) {
 	l := newLab(t)
 	w := l.start(reader("a", module.StartEarliest))
 	w.mustTakeOver()

@@ -15,11 +15,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 func TestWhereATopicIsReadFirst(t *testing.T) {
 	for kind, want := range map[module.StartupKind]int64{module.StartEarliest: 0, module.StartLatest: 3, module.StartGroupOffsets: 3} {
-		t.Run(string(kind), func(t *testing.T) {
+		virtual.Subtest(t, string(kind), func(t *testing.T) {
 			l := newLab(t)
 			l.put(3)
 			w := l.start(reader("a", kind))
@@ -36,7 +37,9 @@ func TestWhereATopicIsReadFirst(t *testing.T) {
 
 // The place is committed before a record is read. A worker that dies afterwards, and one with an empty folder, find it there,
 // and not a later end of the topic.
-func TestAStartOutlivesACrash(t *testing.T) {
+func TestAStartOutlivesACrash(t *testing.T) { virtual.Test(t, testAStartOutlivesACrash) }
+
+func testAStartOutlivesACrash(t *testing.T) {
 	l := newLab(t)
 	l.put(3)
 	l.start(reader("a", module.StartLatest)).mustTakeOver()
@@ -51,6 +54,10 @@ func TestAStartOutlivesACrash(t *testing.T) {
 // What is found is worth nothing until it is committed: a worker that dies in between has read nothing, and the next one may
 // begin elsewhere.
 func TestACrashBeforeTheStartIsCommittedLeavesNothing(t *testing.T) {
+	virtual.Test(t, testACrashBeforeTheStartIsCommittedLeavesNothing)
+}
+
+func testACrashBeforeTheStartIsCommittedLeavesNothing(t *testing.T) {
 	l := newLab(t)
 	l.put(3)
 	dies := l.start(reader("a", module.StartLatest))
@@ -73,6 +80,10 @@ func TestACrashBeforeTheStartIsCommittedLeavesNothing(t *testing.T) {
 }
 
 func TestStateAndPositionComeFromTheChangelog(t *testing.T) {
+	virtual.Test(t, testStateAndPositionComeFromTheChangelog)
+}
+
+func testStateAndPositionComeFromTheChangelog(t *testing.T) {
 	l := newLab(t)
 	l.put(5)
 	first := l.start(reader("a", module.StartEarliest))
@@ -93,6 +104,10 @@ func TestStateAndPositionComeFromTheChangelog(t *testing.T) {
 // A worker that died in a transaction holds the group's offsets. Nothing may be written before they are known, and the
 // transaction ends only when the worker is fenced.
 func TestADeadWorkersTransactionIsFencedBeforeAnythingIsWritten(t *testing.T) {
+	virtual.Test(t, testADeadWorkersTransactionIsFencedBeforeAnythingIsWritten)
+}
+
+func testADeadWorkersTransactionIsFencedBeforeAnythingIsWritten(t *testing.T) {
 	l := newLab(t)
 	l.put(5)
 	dead := l.start(reader("a", module.StartEarliest))
@@ -133,7 +148,7 @@ func TestWhatATakeOverRefuses(t *testing.T) {
 		}, "group app is at offset 1, the application at 3", 1},
 		"records that were deleted unread": {func(w *worker) { w.deleteBelow("in", 4) }, "1 offsets were deleted before they were read", 4},
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Subtest(t, name, func(t *testing.T) {
 			l := newLab(t)
 			l.put(5)
 			w := l.start(reader("a", module.StartEarliest))
@@ -157,6 +172,10 @@ func TestWhatATakeOverRefuses(t *testing.T) {
 
 // The folder may have the last copy of what Kafka has lost. A barrier row would make the log longer and hide the loss.
 func TestStateThatOnlyTheFolderHasIsKept(t *testing.T) {
+	virtual.Test(t, testStateThatOnlyTheFolderHasIsKept)
+}
+
+func testStateThatOnlyTheFolderHasIsKept(t *testing.T) {
 	l := newLab(t)
 	w := l.start(reader("a", module.StartEarliest))
 	w.mustTakeOver()
@@ -178,6 +197,10 @@ func TestStateThatOnlyTheFolderHasIsKept(t *testing.T) {
 // Two ingresses read one topic, each at its own position. The first one's goes with the group's offset and has the topic's plain
 // name; with another first ingress the positions change their names and not their owners.
 func TestPositionsStayWithTheirIngressesInAnyOrder(t *testing.T) {
+	virtual.Test(t, testPositionsStayWithTheirIngressesInAnyOrder)
+}
+
+func testPositionsStayWithTheirIngressesInAnyOrder(t *testing.T) {
 	l := newLab(t)
 	l.put(5)
 	a, b := reader("a", module.StartEarliest), reader("b", module.StartLatest)
