@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestTheBudgetEndsTheContextOfACallThatIsLate(t *testing.T) {
+	synctest.Test(t, testTheBudgetEndsTheContextOfACallThatIsLate)
+}
+
+func testTheBudgetEndsTheContextOfACallThatIsLate(t *testing.T) {
 	type key struct{}
 	parent := context.WithValue(context.Background(), key{}, "value")
 	for name, wait := range map[string]func(ctx context.Context){

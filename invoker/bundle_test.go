@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 )
 
 // A bundleServer answers plain calls and bundles. What a call gets is up to answer, by its request.
@@ -268,7 +269,7 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 		"its context ends":      {async(), hang, KindCancelled, nil, true},
 		"its answer is too big": {small, func(*http.Request) (int, string) { return 200, strings.Repeat("x", large) }, KindAnswerTooLarge, nil, false},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, onVirtualClock(func(t *testing.T) {
 			ended := make(chan struct{}, 1)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -282,7 +283,9 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 				defer func() { ended <- struct{}{} }()
 				return tt.bad(r)
 			}}
-			c := offered(t, answerWith(t, s.ServeHTTP).URL, tt.tr, Shared{Bodies: NewBodies(1 << 20)})
+			server := memnet.NewServer(s)
+			t.Cleanup(server.Close)
+			c := offered(t, server.URL, tt.tr, Shared{Bodies: NewBodies(1 << 20), Dial: memnet.Dial})
 			got := together(t, c, func(request string) context.Context {
 				if request == "bad" {
 					return ctx
@@ -299,7 +302,7 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 				t.Errorf("%d bundles", s.bundles.Load())
 			}
 			want(t, together(t, c, nil, "c", "d"), "to c", "to d")
-		})
+		}))
 	}
 }
 

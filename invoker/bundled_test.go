@@ -7,10 +7,11 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // scripted serves plain calls, and answers each bundle with bytes of its own; then it closes the connection.
@@ -122,11 +123,7 @@ func TestAnAnswerWithoutRoomHoldsUpNobody(t *testing.T) {
 	bodies.read(1 << 20) // answers that wait to be applied
 	done := make(chan []result)
 	go func() { done <- together(t, c, nil, "a", "large", "b") }()
-	until(t, "the large call by itself", func() {
-		for s.plain.Load() < 2 {
-			runtime.Gosched()
-		}
-	})
+	wait.Until(t, "the large call by itself", func() bool { return s.plain.Load() >= 2 })
 	bodies.Applied(1 << 20)
 	want(t, <-done, "to a", large, "to b")
 }

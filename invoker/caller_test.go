@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -118,10 +119,14 @@ func TestE5_TheSameBodyIsSentAgain(t *testing.T) {
 }
 
 func TestE6_ADisconnectUsesItsShareOfTheBudgetOnly(t *testing.T) {
-	s := serveRaw(t, "tcp", func(s *rawServer, _ net.Conn, r *bufio.Reader) { s.readRequest(r) })
+	synctest.Test(t, testE6_ADisconnectUsesItsShareOfTheBudgetOnly)
+}
+
+func testE6_ADisconnectUsesItsShareOfTheBudgetOnly(t *testing.T) {
+	s := serveRaw(t, "memory", func(s *rawServer, _ net.Conn, r *bufio.Reader) { s.readRequest(r) })
 	begin := time.Now()
-	e := fails(t, newCaller(t, s.url(), within(400*time.Millisecond, async())), KindClosed, KindCallTimeout)
-	if took := time.Since(begin); e.Attempts < 3 || took > 5*time.Second {
+	e := fails(t, s.caller(t, within(400*time.Millisecond, async())), KindClosed, KindCallTimeout)
+	if took := time.Since(begin); e.Attempts < 3 || took > 400*time.Millisecond {
 		t.Errorf("%d attempts in %s, want several within the budget of 400 ms", e.Attempts, took)
 	}
 	if e.Kind == KindClosed && int64(e.Attempts) != s.requests.Load() {
@@ -131,22 +136,26 @@ func TestE6_ADisconnectUsesItsShareOfTheBudgetOnly(t *testing.T) {
 
 func TestE7_TheBudgetEndsACallThatHangs(t *testing.T) {
 	for name, tr := range map[string]module.Transport{"okhttp": okhttp(), "async": async()} {
-		t.Run(name, func(t *testing.T) {
-			s := serveRaw(t, "tcp", func(s *rawServer, _ net.Conn, r *bufio.Reader) {
+		t.Run(name, onVirtualClock(func(t *testing.T) {
+			s := serveRaw(t, "memory", func(s *rawServer, _ net.Conn, r *bufio.Reader) {
 				s.readRequest(r)
 				_, _ = r.ReadByte() // until the client closes
 			})
-			e := fails(t, newCaller(t, s.url(), within(50*time.Millisecond, tr)), KindCallTimeout)
+			e := fails(t, s.caller(t, within(50*time.Millisecond, tr)), KindCallTimeout)
 			if e.Attempts != 1 || !strings.Contains(e.Error(), "budget") {
 				t.Errorf("%v", e)
 			}
-		})
+		}))
 	}
 }
 
 func TestE8_AFullPoolFailsTheCallAndLosesNoConnection(t *testing.T) {
+	synctest.Test(t, testE8_AFullPoolFailsTheCallAndLosesNoConnection)
+}
+
+func testE8_AFullPoolFailsTheCallAndLosesNoConnection(t *testing.T) {
 	entered, release := make(chan struct{}, 1), make(chan struct{})
-	s := serveRaw(t, "tcp", func(s *rawServer, c net.Conn, r *bufio.Reader) {
+	s := serveRaw(t, "memory", func(s *rawServer, c net.Conn, r *bufio.Reader) {
 		for {
 			if _, _, good := s.readRequest(r); !good {
 				return
@@ -161,11 +170,7 @@ func TestE8_AFullPoolFailsTheCallAndLosesNoConnection(t *testing.T) {
 	tr.Call = time.Minute
 	e := endpointAt(s.url(), tr)
 	e.MaxAttempts = 2
-	c, err := New(e, Shared{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := callerWith(t, e, Shared{Dial: s.dial})
 	first := make(chan error, 1)
 	go func() {
 		_, err := c.Call(t.Context(), anybody, nil, nil)

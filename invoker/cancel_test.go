@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // hang takes a request and never answers it.
@@ -28,9 +30,7 @@ func TestCancellingEndsACallAtOnce(t *testing.T) {
 				results <- err
 			}()
 		}
-		for s.requests.Load() < int64(cap(results)) {
-			time.Sleep(time.Millisecond)
-		}
+		wait.Until(t, "all requests", func() bool { return s.requests.Load() >= int64(cap(results)) })
 		cancel()
 		until(t, "the end of all calls", func() {
 			for range cap(results) {
@@ -43,7 +43,7 @@ func TestCancellingEndsACallAtOnce(t *testing.T) {
 			t.Errorf("%d contexts still watched", n)
 		}
 	})
-	t.Run("between two attempts", func(t *testing.T) {
+	t.Run("between two attempts", onVirtualClock(func(t *testing.T) {
 		log := make(events, 1000)
 		c, err := New(endpointAt("http+unix:///nowhere/x.sock", async()), Shared{Log: slog.New(log)})
 		if err != nil {
@@ -51,18 +51,18 @@ func TestCancellingEndsACallAtOnce(t *testing.T) {
 		}
 		defer c.Close()
 		ctx, cancel := context.WithCancel(t.Context())
+		var at time.Time
 		go func() {
 			for range 8 {
 				<-log
 			}
+			at = time.Now()
 			cancel()
 		}()
-		until(t, "the end of the call", func() {
-			if _, err := c.Call(ctx, anybody, nil, nil); !errors.Is(err, context.Canceled) {
-				t.Errorf("error %v", err)
-			}
-		})
-	})
+		if _, err := c.Call(ctx, anybody, nil, nil); !errors.Is(err, context.Canceled) || time.Since(at) != 0 {
+			t.Errorf("error %v, %v after it was cancelled", err, time.Since(at))
+		}
+	}))
 }
 
 func TestAContextThatIsDoneOrHasADeadline(t *testing.T) {

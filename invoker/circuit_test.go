@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -341,14 +342,14 @@ func TestCallsInTroubleDoNotHoldUpTheRamp(t *testing.T) {
 // The whole with calls: many at once meet a server that is gone. They come back at once, not after their budgets, and
 // what knocks is a handful.
 func TestManyCallsMeetAnEndpointThatIsDown(t *testing.T) {
-	s := serveRaw(t, "tcp", each(ok("hello")))
+	synctest.Test(t, testManyCallsMeetAnEndpointThatIsDown)
+}
+
+func testManyCallsMeetAnEndpointThatIsDown(t *testing.T) {
+	s := serveRaw(t, "memory", each(ok("hello")))
 	m, said := NewMetrics(prometheus.NewRegistry()), &strings.Builder{}
 	e := endpointAt(s.url(), async())
-	c, err := New(e, Shared{Metrics: m, Log: slog.New(slog.NewTextHandler(said, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := callerWith(t, e, Shared{Dial: s.dial, Metrics: m, Log: slog.New(slog.NewTextHandler(said, nil))})
 	c.rules.firstPause = time.Minute // so that who pauses comes back only by the opening
 	var up atomic.Bool
 	reach := c.names.reach
@@ -360,21 +361,20 @@ func TestManyCallsMeetAnEndpointThatIsDown(t *testing.T) {
 	}
 	const calls = 500
 	var down atomic.Int64
-	until(t, "the calls come back", func() {
-		var all sync.WaitGroup
-		for i := range calls {
-			all.Go(func() {
-				_, err := c.Call(t.Context(), protocol.Address{Type: greeter, ID: fmt.Sprint(i)}, nil, nil)
-				var e *Error
-				if errors.As(err, &e) && e.Down && e.Kind == KindConnect {
-					down.Add(1)
-				}
-			})
-		}
-		all.Wait()
-	})
-	if down.Load() != calls {
-		t.Errorf("%d of %d calls say that the endpoint is down", down.Load(), calls)
+	began := time.Now()
+	var all sync.WaitGroup
+	for i := range calls {
+		all.Go(func() {
+			_, err := c.Call(t.Context(), protocol.Address{Type: greeter, ID: fmt.Sprint(i)}, nil, nil)
+			var e *Error
+			if errors.As(err, &e) && e.Down && e.Kind == KindConnect {
+				down.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	if took := time.Since(began); down.Load() != calls || took > 0 {
+		t.Errorf("%d of %d calls say that the endpoint is down, after %v", down.Load(), calls, took)
 	}
 	if n := counted(t, m.dials.WithLabelValues("example/*")); n > 2*calls {
 		t.Errorf("%v attempts to connect", n)
@@ -437,6 +437,7 @@ func TestConnectionsOpenedAreFarFewerThanCalls(t *testing.T) {
 			}
 			before := s.conns.Load()
 			c := newCaller(t, s.url(), transport)
+			c.rules.maxAge = time.Hour
 			var all sync.WaitGroup
 			for range callers {
 				all.Go(func() {

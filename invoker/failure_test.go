@@ -21,27 +21,28 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestTimeOutsOfOkhttpHaveTheirOwnKinds(t *testing.T) {
 	tr := okhttp()
 	tr.Read, tr.Write = 30*time.Millisecond, 30*time.Millisecond
-	t.Run("read", func(t *testing.T) {
-		s := serveRaw(t, "tcp", func(s *rawServer, c net.Conn, r *bufio.Reader) {
+	t.Run("read", onVirtualClock(func(t *testing.T) {
+		s := serveRaw(t, "memory", func(s *rawServer, c net.Conn, r *bufio.Reader) {
 			s.readRequest(r)
 			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\ncontent-type: application/octet-stream\r\ncontent-length: 10\r\n\r\nhal")
 			_, _ = r.ReadByte()
 		})
-		c := newCaller(t, s.url(), tr)
+		c := s.caller(t, tr)
 		c.endpoint.MaxAttempts = 2
 		if e := fails(t, c, KindReadTimeout); e.Attempts != 2 {
 			t.Errorf("%d attempts, a read time-out is retried", e.Attempts)
 		}
-	})
-	t.Run("read, each for itself", func(t *testing.T) {
-		tr := within(10*time.Second, okhttp())
+	}))
+	t.Run("read, each for itself", onVirtualClock(func(t *testing.T) {
+		tr := okhttp()
 		tr.Read = 400 * time.Millisecond
-		s := serveRaw(t, "tcp", func(s *rawServer, c net.Conn, r *bufio.Reader) {
+		s := serveRaw(t, "memory", func(s *rawServer, c net.Conn, r *bufio.Reader) {
 			s.readRequest(r)
 			for _, b := range []byte(ok("0123456789")) {
 				time.Sleep(5 * time.Millisecond) // the slowness is what is tested
@@ -50,20 +51,20 @@ func TestTimeOutsOfOkhttpHaveTheirOwnKinds(t *testing.T) {
 				}
 			}
 		})
-		call(t, newCaller(t, s.url(), tr), "0123456789")
-	})
-	t.Run("write", func(t *testing.T) {
+		call(t, s.caller(t, tr), "0123456789")
+	}))
+	t.Run("write", onVirtualClock(func(t *testing.T) {
 		release := make(chan struct{})
-		s := serveRaw(t, "tcp", func(*rawServer, net.Conn, *bufio.Reader) { <-release })
+		s := serveRaw(t, "memory", func(*rawServer, net.Conn, *bufio.Reader) { <-release })
 		defer close(release)
-		c := newCaller(t, s.url(), tr)
+		c := s.caller(t, tr)
 		c.endpoint.MaxAttempts = 1
-		_, err := c.Call(t.Context(), anybody, make([]byte, 64<<20), nil)
+		_, err := c.Call(t.Context(), anybody, make([]byte, 1), nil)
 		var e *Error
 		if !errors.As(err, &e) || e.Kind != KindWriteTimeout {
 			t.Fatalf("error %v", err)
 		}
-	})
+	}))
 	t.Run("connect", func(t *testing.T) {
 		if e := failed(connecting, &net.DNSError{IsTimeout: true}, time.Now().Add(time.Hour)); e.Kind != KindConnectTimeout {
 			t.Errorf("%v", e)
@@ -315,9 +316,7 @@ func TestBytesNobodyAskedForEndTheConnection(t *testing.T) {
 		if err != nil || string(got) != want {
 			t.Fatalf("answer %q, %v; want %q", got, err, want)
 		}
-		for s.requests.Load() < int64(1001*(i+1)) { // until the second answer is on its way
-			time.Sleep(time.Microsecond)
-		}
+		wait.Until(t, "the second answer", func() bool { return s.requests.Load() >= int64(1001*(i+1)) })
 	}
 }
 
@@ -377,7 +376,7 @@ func TestMaxAttemptsEndsACallBeforeItsBudget(t *testing.T) {
 func TestAFunctionWhoseAttemptsFailIsNamedOnceAMinute(t *testing.T) {
 	var said bytes.Buffer
 	s := serveRaw(t, "tcp", each("HTTP/1.1 500 Oops\r\ncontent-length: 4\r\n\r\noops"))
-	e := &module.Endpoint{Functions: module.Pattern{Namespace: "ns", Name: "*"}, URLPathTemplate: s.url(), Transport: within(10*time.Second, okhttp()), MaxAttempts: 3}
+	e := &module.Endpoint{Functions: module.Pattern{Namespace: "ns", Name: "*"}, URLPathTemplate: s.url(), Transport: okhttp(), MaxAttempts: 3}
 	c, err := New(e, Shared{Log: slog.New(slog.NewTextHandler(&said, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -410,26 +409,23 @@ func TestAFailureHasTheBeginningOfItsAnswer(t *testing.T) {
 		"up to its close":    {"connection: close\r\n\r\nno way", "status 500: no way", 2},
 		"empty":              {"content-length: 0\r\n\r\n", "status 500", 1},
 	} {
-		t.Run(name, func(t *testing.T) {
-			s := serveRaw(t, "tcp", each("HTTP/1.1 500 Oops\r\n"+c.answer))
+		t.Run(name, onVirtualClock(func(t *testing.T) {
+			s := serveRaw(t, "memory", each("HTTP/1.1 500 Oops\r\n"+c.answer))
 			e := endpointAt(s.url(), okhttp())
 			e.MaxAttempts = 2
-			caller, err := New(e, Shared{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer caller.Close()
+			caller := callerWith(t, e, Shared{Dial: s.dial})
 			if e := fails(t, caller, KindStatus); e.Err.Error() != c.want || s.conns.Load() != c.conns {
 				t.Errorf("%d connections, want %d; the error is\n%v\nwant\n%s", s.conns.Load(), c.conns, e.Err, c.want)
 			}
-		})
+		}))
 	}
 }
 
 func TestEachFailedAttemptIsToldWithTheTimeOfTheNext(t *testing.T) {
 	var told []string
+	began := time.Now()
 	note := func(a protocol.Address, e *Error, next time.Time) {
-		told = append(told, fmt.Sprintf("%s: %s, attempt %d, again: %v", a.ID, e.Kind, e.Attempts, next.After(time.Now().Add(-time.Second))))
+		told = append(told, fmt.Sprintf("%s: %s, attempt %d, again: %v", a.ID, e.Kind, e.Attempts, next.After(began)))
 	}
 	busy := false
 	s := answerWith(t, func(w http.ResponseWriter, _ *http.Request) {

@@ -17,7 +17,7 @@ import (
 type zone struct {
 	mu      sync.Mutex
 	found   []string
-	servers map[string]string // address as the resolver gives it → where a server listens; "": it hangs, absent: refused
+	servers map[string]*rawServer // by the address that the resolver gives; nil: it hangs, absent: refused
 	reached []string
 }
 
@@ -45,14 +45,11 @@ func (z *zone) reach(ctx context.Context, network, address string) (net.Conn, er
 	switch {
 	case !is:
 		return nil, errors.New("connection refused")
-	case at == "":
+	case at == nil:
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case at == "pipe":
-		near, _ := net.Pipe()
-		return near, nil
 	}
-	return (&net.Dialer{}).DialContext(ctx, network, at)
+	return at.dial(ctx, network, address)
 }
 
 func (z *zone) names() *names {
@@ -63,16 +60,20 @@ var fnTest = destination{network: "tcp", address: "fn.test:80"}
 
 // named serves under a name in the test's zone.
 func named(t *testing.T, z *zone, address string) *rawServer {
-	s := serveRaw(t, "tcp", each(ok(address)))
+	s := serveRaw(t, "memory", each(ok(address)))
 	if z.servers == nil {
-		z.servers = map[string]string{}
+		z.servers = map[string]*rawServer{}
 	}
-	z.servers[address] = s.Addr().String()
+	z.servers[address] = s
 	return s
 }
 
 func TestNewConnectionsAreSpreadOverTheAddressesOfAName(t *testing.T) {
-	z := &zone{servers: map[string]string{}}
+	synctest.Test(t, testNewConnectionsAreSpreadOverTheAddressesOfAName)
+}
+
+func testNewConnectionsAreSpreadOverTheAddressesOfAName(t *testing.T) {
+	z := &zone{}
 	var servers []*rawServer
 	for _, a := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
 		servers = append(servers, named(t, z, a))
@@ -86,12 +87,7 @@ func TestNewConnectionsAreSpreadOverTheAddressesOfAName(t *testing.T) {
 		}
 		c.Close()
 	}
-	var got []int64
-	until(t, "all connections are seen", func() {
-		for got = nil; len(got) == 0 || got[0]+got[1]+got[2] < 30; {
-			got = []int64{servers[0].conns.Load(), servers[1].conns.Load(), servers[2].conns.Load()}
-		}
-	})
+	got := []int64{servers[0].conns.Load(), servers[1].conns.Load(), servers[2].conns.Load()}
 	if got[0] != 10 || got[1] != 10 || got[2] != 10 {
 		t.Errorf("connections are spread as %v", got)
 	}
@@ -100,6 +96,10 @@ func TestNewConnectionsAreSpreadOverTheAddressesOfAName(t *testing.T) {
 // The name moves on to another address. What is open is used to its end; what is new goes to the new place. The old
 // server gets no call any more once its connections have had their time, busy or not.
 func TestANameThatMovesTakesItsConnectionsAlong(t *testing.T) {
+	synctest.Test(t, testANameThatMovesTakesItsConnectionsAlong)
+}
+
+func testANameThatMovesTakesItsConnectionsAlong(t *testing.T) {
 	z := &zone{}
 	named(t, z, "10.0.0.1")
 	named(t, z, "10.0.0.2")
@@ -108,27 +108,24 @@ func TestANameThatMovesTakesItsConnectionsAlong(t *testing.T) {
 	if c.rules.maxAge != connectionLife {
 		t.Errorf("okhttp's connections live for %v", c.rules.maxAge)
 	}
-	c.rules.maxAge = 50 * time.Millisecond // and one to three seconds, by which connections are spread
 	c.names = z.names()
 	call(t, c, "10.0.0.1")
 	z.set("10.0.0.2")
-	call(t, c, "10.0.0.1") // over the connection that is open
-	until(t, "the calls go to the new address", func() {
-		for {
-			got, err := c.Call(t.Context(), anybody, nil, nil)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			if string(got) == "10.0.0.2" {
-				return
-			}
-		}
-	})
+	began := time.Now()
+	for ; time.Since(began) < connectionLife; time.Sleep(time.Second) {
+		call(t, c, "10.0.0.1") // over the connection that is open
+	}
+	time.Sleep(3 * time.Second) // connections end one to three seconds later, so that they do not all end at once
+	call(t, c, "10.0.0.2")
 }
 
 func TestAnAddressThatIsGoneIsPassedOver(t *testing.T) {
-	z := &zone{servers: map[string]string{"10.0.0.2": "pipe"}}
+	synctest.Test(t, testAnAddressThatIsGoneIsPassedOver)
+}
+
+func testAnAddressThatIsGoneIsPassedOver(t *testing.T) {
+	z := &zone{}
+	named(t, z, "10.0.0.2")
 	z.set("10.0.0.1", "10.0.0.2")
 	n := z.names()
 	for range 10 {
@@ -143,7 +140,8 @@ func TestAnAddressThatIsGoneIsPassedOver(t *testing.T) {
 
 func TestAnAddressThatHangsCostsOneShortWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		z := &zone{servers: map[string]string{"10.0.0.1": "", "10.0.0.2": "pipe"}}
+		z := &zone{servers: map[string]*rawServer{"10.0.0.1": nil}}
+		named(t, z, "10.0.0.2")
 		z.set("10.0.0.1", "10.0.0.2")
 		n := z.names()
 		n.turn.Store(1) // the next connection begins with the first address

@@ -14,10 +14,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 var greeter = protocol.TypeName{Namespace: "example", Name: "greeter"}
@@ -25,15 +27,25 @@ var greeter = protocol.TypeName{Namespace: "example", Name: "greeter"}
 // anybody is an address of the greeter.
 var anybody = protocol.Address{Type: greeter, ID: "anybody"}
 
-// okhttp and async are the transports with the defaults of the reference.
+// okhttp and async are the transports of the reference, with time-outs that a busy machine does not reach.
 func okhttp() module.Transport {
-	return module.Transport{Kind: module.TransportOkHTTP, Call: time.Minute, Connect: 10 * time.Second, Read: 10 * time.Second, Write: 10 * time.Second,
-		PoolSize: 1024, PoolTTL: time.Minute, FollowRedirects: true}
+	return module.Transport{Kind: module.TransportOkHTTP, Call: 2 * wait.Patience, Connect: wait.Patience, Read: wait.Patience, Write: wait.Patience,
+		PoolSize: 1024, PoolTTL: time.Hour, FollowRedirects: true}
 }
 
 func async() module.Transport {
-	return module.Transport{Kind: module.TransportAsync, Call: 2 * time.Minute, Connect: 20 * time.Second,
-		PoolSize: 1024, PoolTTL: 15 * time.Second, PayloadMaxBytes: 32 << 20}
+	return module.Transport{Kind: module.TransportAsync, Call: 2 * wait.Patience, Connect: wait.Patience,
+		PoolSize: 1024, PoolTTL: time.Hour, PayloadMaxBytes: 32 << 20}
+}
+
+// onVirtualClock makes a subtest that runs on a virtual clock, where a time-out comes exactly when it is due. Its servers must be in memory.
+func onVirtualClock(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			t.Cleanup(func() { time.Sleep(time.Second) }) // the clock stops with the test, and a server may still be in a pause
+			test(t)
+		})
+	}
 }
 
 // within shortens the budget, and the other time-outs as far as they must.
@@ -50,7 +62,12 @@ func endpointAt(url string, tr module.Transport) *module.Endpoint {
 
 func newCaller(tb testing.TB, url string, tr module.Transport) *Caller {
 	tb.Helper()
-	c, err := New(endpointAt(url, tr), Shared{})
+	return callerWith(tb, endpointAt(url, tr), Shared{})
+}
+
+func callerWith(tb testing.TB, e *module.Endpoint, s Shared) *Caller {
+	tb.Helper()
+	c, err := New(e, s)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -102,7 +119,8 @@ func echo(w http.ResponseWriter, r *http.Request) {
 
 // A rawServer answers with bytes, right or wrong.
 type rawServer struct {
-	net.Listener
+	net.Listener    // nil: it is in memory
+	serve           func(s *rawServer, c net.Conn, r *bufio.Reader)
 	conns, requests atomic.Int64
 	ending          chan struct{} // closed with the test
 
@@ -111,48 +129,72 @@ type rawServer struct {
 	done sync.WaitGroup
 }
 
-// serveRaw starts a server that calls serve for each connection and closes the connection when it returns.
+// serveRaw starts a server that calls serve for each connection and closes the connection when it returns. The network is tcp, unix or
+// memory, where a connection is a pipe: bytes take no time, and a write waits for the reader.
 func serveRaw(tb testing.TB, network string, serve func(s *rawServer, c net.Conn, r *bufio.Reader)) *rawServer {
 	tb.Helper()
+	s := &rawServer{serve: serve, open: map[net.Conn]bool{}, ending: make(chan struct{})}
+	tb.Cleanup(s.end)
+	if network == "memory" {
+		return s
+	}
 	address := "127.0.0.1:0"
 	if network == "unix" {
 		address = filepath.Join(tb.TempDir(), "f.sock")
 	}
-	l, err := net.Listen(network, address)
-	if err != nil {
+	var err error
+	if s.Listener, err = net.Listen(network, address); err != nil {
 		tb.Fatal(err)
 	}
-	s := &rawServer{Listener: l, open: map[net.Conn]bool{}, ending: make(chan struct{})}
 	s.done.Go(func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			s.conns.Add(1)
-			s.mu.Lock()
-			s.open[c] = true
-			s.mu.Unlock()
-			s.done.Go(func() {
-				serve(s, c, bufio.NewReader(c))
-				c.Close()
-			})
+		for c, err := s.Accept(); err == nil; c, err = s.Accept() {
+			s.take(c)
 		}
-	})
-	tb.Cleanup(func() {
-		close(s.ending)
-		l.Close()
-		s.mu.Lock()
-		for c := range s.open {
-			c.Close()
-		}
-		s.mu.Unlock()
-		s.done.Wait()
 	})
 	return s
 }
 
+func (s *rawServer) take(c net.Conn) {
+	s.conns.Add(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open[c] = true
+	s.done.Go(func() {
+		s.serve(s, c, bufio.NewReader(c))
+		c.Close()
+	})
+}
+
+func (s *rawServer) end() {
+	close(s.ending)
+	if s.Listener != nil {
+		s.Close()
+	}
+	s.mu.Lock()
+	for c := range s.open {
+		c.Close()
+	}
+	s.mu.Unlock()
+	s.done.Wait()
+}
+
+// dial connects to a server in memory.
+func (s *rawServer) dial(context.Context, string, string) (net.Conn, error) {
+	near, far := net.Pipe()
+	s.take(far)
+	return near, nil
+}
+
+// caller calls a server in memory.
+func (s *rawServer) caller(tb testing.TB, tr module.Transport) *Caller {
+	tb.Helper()
+	return callerWith(tb, endpointAt(s.url(), tr), Shared{Dial: s.dial})
+}
+
 func (s *rawServer) url() string {
+	if s.Listener == nil {
+		return "http://function.test/statefun"
+	}
 	if s.Addr().Network() == "unix" {
 		return "http+unix://" + s.Addr().String() + "/statefun"
 	}
@@ -203,16 +245,12 @@ func ok(body string) string {
 	return "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body
 }
 
-// until runs f in a goroutine and fails the test when it takes longer than any machine can need.
+// until runs f in a goroutine and fails the test when it hangs.
 func until(t *testing.T, what string, f func()) {
 	t.Helper()
 	done := make(chan struct{})
 	go func() { f(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("%s did not happen", what)
-	}
+	wait.Receive(t, what, done)
 }
 
 func cancelled(parent context.Context) context.Context {

@@ -2,7 +2,6 @@ package invoker
 
 import (
 	"bufio"
-	"errors"
 	"io"
 	"net"
 	"strings"
@@ -17,7 +16,6 @@ func TestEachTimeOutFiresAlone(t *testing.T) {
 	const short = 150 * time.Millisecond
 	long := func(change func(*module.Transport)) module.Transport {
 		tr := okhttp()
-		tr.Call, tr.Connect, tr.Read, tr.Write = time.Minute, time.Minute, time.Minute, time.Minute
 		change(&tr)
 		return tr
 	}
@@ -45,31 +43,39 @@ func TestEachTimeOutFiresAlone(t *testing.T) {
 			func(_ net.Conn, _ *bufio.Reader, s *rawServer) { <-s.ending }, KindWriteTimeout},
 		{"read", long(func(tr *module.Transport) { tr.Read = short }), "http",
 			func(_ net.Conn, r *bufio.Reader, _ *rawServer) { _, _ = io.Copy(io.Discard, r) }, KindReadTimeout},
-		{"call", long(func(tr *module.Transport) {
-			tr.Call, tr.Connect, tr.Read, tr.Write = 2*short, 2*short, 2*short, 2*short
-		}), "http", slow, KindCallTimeout},
+		{"call", within(short, okhttp()), "http", slow, KindCallTimeout},
 		{"async connect", func() module.Transport { tr := async(); tr.Connect = short; return tr }(), "https",
 			func(_ net.Conn, r *bufio.Reader, _ *rawServer) { _, _ = io.Copy(io.Discard, r) }, KindConnectTimeout},
 		{"async call", func() module.Transport { tr := async(); tr.Call = short; return tr }(), "http",
 			func(_ net.Conn, r *bufio.Reader, _ *rawServer) { _, _ = io.Copy(io.Discard, r) }, KindCallTimeout},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			s := serveRaw(t, "tcp", func(s *rawServer, c net.Conn, r *bufio.Reader) { tt.serve(c, r, s) })
-			c := newCaller(t, strings.Replace(s.url(), "http", tt.scheme, 1), tt.tr)
+		fires := func(t *testing.T, c *Caller, size int) time.Duration {
 			c.endpoint.MaxAttempts = 1
 			began := time.Now()
+			_, err := c.Call(t.Context(), anybody, make([]byte, size), nil)
+			if e := failureOf(t, err); e.Kind != tt.kind || e.Attempts != 1 {
+				t.Fatalf("%v, want %s", err, tt.kind)
+			}
+			return time.Since(began)
+		}
+		serve := func(s *rawServer, c net.Conn, r *bufio.Reader) { tt.serve(c, r, s) }
+		at := func(s *rawServer) *module.Endpoint {
+			return endpointAt(strings.Replace(s.url(), "http", tt.scheme, 1), tt.tr)
+		}
+		t.Run(tt.name+" on a socket", func(t *testing.T) {
 			size := 1
 			if tt.kind == KindWriteTimeout {
 				size = 64 << 20 // more than any socket buffers
 			}
-			_, err := c.Call(t.Context(), anybody, make([]byte, size), nil)
-			var e *Error
-			if !errors.As(err, &e) || e.Kind != tt.kind || e.Attempts != 1 {
-				t.Fatalf("%v, want %s", err, tt.kind)
-			}
-			if took := time.Since(began); took < short || took > 10*time.Second {
+			if took := fires(t, callerWith(t, at(serveRaw(t, "tcp", serve)), Shared{}), size); took < short {
 				t.Errorf("it took %v, the time-out is %v", took, short)
 			}
 		})
+		t.Run(tt.name+" in memory", onVirtualClock(func(t *testing.T) {
+			s := serveRaw(t, "memory", serve)
+			if took := fires(t, callerWith(t, at(s), Shared{Dial: s.dial}), 1); took != short {
+				t.Errorf("it took %v, the time-out is %v", took, short)
+			}
+		}))
 	}
 }

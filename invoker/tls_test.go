@@ -136,7 +136,7 @@ func TestTLS(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			tr := within(5*time.Second, async())
+			tr := async()
 			tr.TrustCACerts, tr.ClientCert, tr.ClientKey, tr.ClientKeyPassword = tt.trust, tt.cert, tt.key, tt.passwod
 			e := endpointAt(tt.server.URL, tr)
 			e.File = filepath.Join(dir, "module.yaml")
@@ -220,7 +220,7 @@ func FuzzEncryptedKey(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, der []byte) {
 		if strings.Contains(string(der), "\x02\x03") || strings.Contains(string(der), "\x02\x04") {
-			t.Skip("a number of rounds that takes seconds")
+			return // it may hold a number of rounds that takes seconds
 		}
 		_, _ = keystore.DecryptPKCS8(der, []byte("secret"))
 	})
