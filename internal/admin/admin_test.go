@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,13 +17,15 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
-// serve runs a server until the test ends and fails the test when its end is not clean.
+// serve runs a server until the test ends and fails the test when its end is not clean. Without an address it is on the network in memory.
 func serve(t *testing.T, c admin.Config) *admin.Server {
 	t.Helper()
 	if c.Addr == "" {
-		c.Addr = "127.0.0.1:0"
+		c.Addr, c.Listen = "127.0.0.1:0", memnet.Listen
 	}
 	s, err := admin.New(c)
 	if err != nil {
@@ -44,7 +45,7 @@ func serve(t *testing.T, c admin.Config) *admin.Server {
 
 func get(t *testing.T, s *admin.Server, path string) (int, string) {
 	t.Helper()
-	resp, err := http.Get("http://" + s.Addr() + path)
+	resp, err := memnet.HTTPClient().Get("http://" + s.Addr() + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,17 +58,6 @@ func get(t *testing.T, s *admin.Server, path string) (int, string) {
 }
 
 func TestAnswers(t *testing.T) {
-	var reason atomic.Pointer[error]
-	check := admin.Check{Name: "worker", Ready: func() error {
-		if p := reason.Load(); p != nil {
-			return *p
-		}
-		return nil
-	}}
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "statefun_test_answer_total", Help: "An answer."}, func() float64 { return 42 }))
-	s := serve(t, admin.Config{Checks: []admin.Check{check, {Name: "disk", Ready: func() error { return nil }}}, Gatherer: reg})
-
 	tests := []struct {
 		name, path string
 		reason     error
@@ -87,18 +77,20 @@ func TestAnswers(t *testing.T) {
 		{"unknown path", "/nowhere", nil, 404, "404 page not found\n"},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			if tt.reason != nil {
-				reason.Store(&tt.reason)
-				defer reason.Store(nil)
-			}
+		virtual.Subtest(t, tt.name, func(t *testing.T) {
+			s := serve(t, admin.Config{Checks: []admin.Check{
+				{Name: "worker", Ready: func() error { return tt.reason }}, {Name: "disk", Ready: func() error { return nil }},
+			}})
 			if status, body := get(t, s, tt.path); status != tt.status || body != tt.body {
 				t.Fatalf("GET %s: %d %q, want %d %q", tt.path, status, body, tt.status, tt.body)
 			}
 		})
 	}
 
-	t.Run("metrics", func(t *testing.T) {
+	virtual.Subtest(t, "metrics", func(t *testing.T) {
+		reg := prometheus.NewRegistry()
+		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "statefun_test_answer_total", Help: "An answer."}, func() float64 { return 42 }))
+		s := serve(t, admin.Config{Gatherer: reg})
 		if status, body := get(t, s, "/metrics"); status != 200 || !strings.Contains(body, "statefun_test_answer_total 42") {
 			t.Fatalf("GET /metrics: %d %q", status, body)
 		}
@@ -119,6 +111,10 @@ func TestAddressIsLoggedAndWarnedAboutBeyondLoopback(t *testing.T) {
 }
 
 func TestTheAPIIsServedBesideHealthAndMetrics(t *testing.T) {
+	virtual.Test(t, testTheAPIIsServedBesideHealthAndMetrics)
+}
+
+func testTheAPIIsServedBesideHealthAndMetrics(t *testing.T) {
 	app := controltest.New(1)
 	s := serve(t, admin.Config{Worker: app.Join("a", 0), Gatherer: prometheus.NewRegistry()})
 	for path, want := range map[string]int{"/healthz": 200, "/metrics": 200, "/api/v1/functions": 200,
@@ -130,6 +126,9 @@ func TestTheAPIIsServedBesideHealthAndMetrics(t *testing.T) {
 	if s.URL() != "http://"+s.Addr() {
 		t.Errorf("advertised as %s", s.URL())
 	}
+}
+
+func TestTheAdvertisedAddress(t *testing.T) {
 	if s := serve(t, admin.Config{Advertise: "worker-0:9090"}); s.URL() != "http://worker-0:9090" {
 		t.Errorf("advertised as %s", s.URL())
 	}
@@ -144,6 +143,10 @@ func TestTheAPIIsServedBesideHealthAndMetrics(t *testing.T) {
 }
 
 func TestFunctionsThatFailAreShownWithoutTheirAnswers(t *testing.T) {
+	virtual.Test(t, testFunctionsThatFailAreShownWithoutTheirAnswers)
+}
+
+func testFunctionsThatFailAreShownWithoutTheirAnswers(t *testing.T) {
 	app := controltest.New(1)
 	s := serve(t, admin.Config{Worker: app.Join("a", 0)})
 	app.Fail(protocol.Address{Type: protocol.TypeName{Namespace: "example", Name: "greeter"}, ID: "ada"}, "status 500: no greeting for Ada")
@@ -158,6 +161,10 @@ func TestFunctionsThatFailAreShownWithoutTheirAnswers(t *testing.T) {
 }
 
 func TestRefusedModuleFilesDoNotMakeAWorkerUnready(t *testing.T) {
+	virtual.Test(t, testRefusedModuleFilesDoNotMakeAWorkerUnready)
+}
+
+func testRefusedModuleFilesDoNotMakeAWorkerUnready(t *testing.T) {
 	w := controltest.New(1).Join("a", 0)
 	w.Refused = &control.ModuleRefusal{Problem: "module.yaml:3: unknown kind", Since: time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)}
 	s := serve(t, admin.Config{Worker: w})
@@ -168,7 +175,7 @@ func TestRefusedModuleFilesDoNotMakeAWorkerUnready(t *testing.T) {
 }
 
 func TestPortInUseIsSaidWithAWayOut(t *testing.T) {
-	first := serve(t, admin.Config{})
+	first := serve(t, admin.Config{Addr: "127.0.0.1:0"})
 	_, err := admin.New(admin.Config{Addr: first.Addr()})
 	if err == nil || !strings.Contains(err.Error(), first.Addr()) || !strings.Contains(err.Error(), "port 0") {
 		t.Fatalf("error %v", err)
@@ -183,14 +190,18 @@ func TestMalformedAddressIsNamed(t *testing.T) {
 
 // Who watches events is told that they end, and the stop of a worker does not wait for him.
 func TestTheEndDoesNotWaitForThoseWhoWatch(t *testing.T) {
-	s, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Worker: controltest.New(1).Join("a", 0)})
+	virtual.Test(t, testTheEndDoesNotWaitForThoseWhoWatch)
+}
+
+func testTheEndDoesNotWaitForThoseWhoWatch(t *testing.T) {
+	s, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Listen: memnet.Listen, Worker: controltest.New(1).Join("a", 0)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
-	resp, err := http.Get(s.URL() + "/api/v1/events")
+	resp, err := memnet.HTTPClient().Get(s.URL() + "/api/v1/events")
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatal(resp, err)
 	}

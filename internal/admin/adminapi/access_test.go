@@ -207,7 +207,10 @@ func TestPathsAndMethodsThatDoNotExist(t *testing.T) {
 
 // A worker cannot show the caller's certificate to another worker. It shows its own, and says who the caller is.
 func TestACallerWithACertificateIsKnownToTheOwner(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testACallerWithACertificateIsKnownToTheOwner)
+}
+
+func testACallerWithACertificateIsKnownToTheOwner(t *testing.T) {
 	ca := accesstest.New(t)
 	app := controltest.New(1)
 	base := serve(t, app.Join("a"), adminapi.Config{}, ca.Issue(t, "a", "admin"))
@@ -217,7 +220,7 @@ func TestACallerWithACertificateIsKnownToTheOwner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: guard.ClientTLS(), DisableKeepAlives: true}}
+		client := &http.Client{Transport: &http.Transport{DialContext: dial, TLSClientConfig: guard.ClientTLS(), DisableKeepAlives: true}}
 		resp, err := client.Post(base+pathOf(greeterAt("ada"))+"/pause", "", nil)
 		if err != nil {
 			t.Fatal(err)

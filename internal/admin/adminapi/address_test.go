@@ -18,30 +18,29 @@ import (
 )
 
 // Any text is an id, and namespaces have slashes. Two workers share the addresses, so half of the requests are forwarded.
-func TestEveryNameFitsIntoAPath(t *testing.T) {
-	t.Parallel()
+func TestEveryNameFitsIntoAPath(t *testing.T) { synctest.Test(t, testEveryNameFitsIntoAPath) }
+
+func testEveryNameFitsIntoAPath(t *testing.T) {
 	app := controltest.New(2)
 	base := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{})
 	serve(t, app.Join("b", 1), adminapi.Config{}, access.Config{})
 	for _, name := range []string{"", "ada", "a/b", "/", "//", "100%", "%2F", "a b+c", ".", "..", "../..", "ä€😀", "state", "a?b#c", "a\nb", "\x00", `"\`, "a;b=c", "%zz"} {
 		for _, at := range []protocol.Address{greeterAt(name), {Type: protocol.TypeName{Namespace: "com.example/" + name, Name: "greeter"}, ID: "ada"}} {
-			t.Run(at.String(), func(t *testing.T) {
-				var found control.Address
-				ask(t, "GET", base+pathOf(at), "").into(t, &found)
-				if found.Function != at.Type.String() || found.ID != at.ID {
-					t.Fatalf("found %q %q", found.Function, found.ID)
-				}
-				state := base + pathOf(at) + "/state/" + url.PathEscape(name)
-				if name == "" || name == "." || name == ".." {
-					state = base + pathOf(at) + "/state/seen"
-				}
-				ask(t, "PUT", state, `{"type": "io.statefun.types/int", "text": "3"}`).into(t, new(control.Committed))
-				var value control.StateValue
-				ask(t, "GET", state, "").into(t, &value)
-				if value.Value.Text != "3" {
-					t.Fatalf("state %+v", value)
-				}
-			})
+			var found control.Address
+			ask(t, "GET", base+pathOf(at), "").into(t, &found)
+			if found.Function != at.Type.String() || found.ID != at.ID {
+				t.Fatalf("%q is found as %q %q", at, found.Function, found.ID)
+			}
+			state := base + pathOf(at) + "/state/" + url.PathEscape(name)
+			if name == "" || name == "." || name == ".." {
+				state = base + pathOf(at) + "/state/seen"
+			}
+			ask(t, "PUT", state, `{"type": "io.statefun.types/int", "text": "3"}`).into(t, new(control.Committed))
+			var value control.StateValue
+			ask(t, "GET", state, "").into(t, &value)
+			if value.Value.Text != "3" {
+				t.Fatalf("%q has the state %+v", at, value)
+			}
 		}
 	}
 }
@@ -61,8 +60,9 @@ func TestAnIDCanBeGivenInTheQuery(t *testing.T) {
 	})
 }
 
-func TestStateIsReadAndWritten(t *testing.T) {
-	t.Parallel()
+func TestStateIsReadAndWritten(t *testing.T) { synctest.Test(t, testStateIsReadAndWritten) }
+
+func testStateIsReadAndWritten(t *testing.T) {
 	app := controltest.New(1)
 	base := serve(t, app.Join("a", 0), adminapi.Config{Masked: []string{"secret*"}}, access.Config{})
 	ada := greeterAt("ada")
@@ -111,15 +111,13 @@ func TestStateIsReadAndWritten(t *testing.T) {
 		{"delete", "DELETE", "profile", "", "", 200, ""},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			header := []string{"Content-Type", "application/json"}
-			if tt.match != "" {
-				header = append(header, "If-Match", tt.match)
-			}
-			if a := ask(t, tt.method, path+"/"+tt.state, tt.body, header...); a.status != tt.status || !strings.Contains(plain(a), tt.says) {
-				t.Fatalf("status %d, want %d with %q: %s", a.status, tt.status, tt.says, a.body)
-			}
-		})
+		header := []string{"Content-Type", "application/json"}
+		if tt.match != "" {
+			header = append(header, "If-Match", tt.match)
+		}
+		if a := ask(t, tt.method, path+"/"+tt.state, tt.body, header...); a.status != tt.status || !strings.Contains(plain(a), tt.says) {
+			t.Errorf("%s: status %d, want %d with %q: %s", tt.name, a.status, tt.status, tt.says, a.body)
+		}
 	}
 	if a := ask(t, "GET", path+"/profile", ""); a.status != 404 {
 		t.Errorf("after it was deleted: %d %s", a.status, a.body)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -30,7 +29,7 @@ func serve(t *testing.T, w *controltest.Worker, c adminapi.Config, a access.Conf
 
 func serveAPI(t *testing.T, w *controltest.Worker, c adminapi.Config, a access.Config) (api *adminapi.Server, url string) {
 	t.Helper()
-	c.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	c.Logger, c.Dial = slog.New(slog.NewTextHandler(t.Output(), nil)), dial
 	if c.Worker == nil {
 		c.Worker = w
 	}
@@ -43,13 +42,8 @@ func serveAPI(t *testing.T, w *controltest.Worker, c adminapi.Config, a access.C
 	}
 	t.Cleanup(api.Close)
 	if encrypted := c.Access.ServerTLS(); encrypted != nil {
-		server := httptest.NewUnstartedServer(api)
-		server.Listener = tls.NewListener(server.Listener, encrypted)
-		server.Start()
-		t.Cleanup(server.Close)
-		url = "https://" + server.Listener.Addr().String()
+		url = "https://" + startOn(t, tls.NewListener(listen(t), encrypted), api)
 	} else {
-		api.DialBy(dial)
 		url = start(t, api)
 	}
 	w.Advertise(url)

@@ -3,7 +3,6 @@ package adminapi_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -96,14 +95,12 @@ func TestWithoutBrokersRequestsCanBeRepeated(t *testing.T) {
 
 // The machine of a worker may be gone without a word. What was never sent has changed nothing.
 func TestAChangeThatWasNotSentCanBeRepeated(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
+	synctest.Test(t, testAChangeThatWasNotSentCanBeRepeated)
+}
+
+func testAChangeThatWasNotSentCanBeRepeated(t *testing.T) {
 	app := controltest.New(1)
-	app.Join("b", 0).Advertise("https://" + silent.Addr().String())
+	app.Join("b", 0).Advertise("https://" + listen(t).address.String())
 	base := serve(t, app.Join("a"), adminapi.Config{}, access.Config{})
 	a := ask(t, "POST", base+pathOf(greeterAt("ada"))+"/pause", "")
 	if a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" || !strings.Contains(a.body, "nothing was changed") {

@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// The workers of most tests are connected in memory. So a test can run in a bubble of package synctest: a worker that does not answer
+// The workers of the tests are connected in memory. So a test can run in a bubble of package synctest: a worker that does not answer
 // costs no time there, and one that does is never too slow, whatever else the machine has to do.
 
 // listeners has the addresses at which somebody answers in memory.
 var listeners sync.Map
 
-// lastPort is the port of the last address in memory. All of them are on 127.0.0.2, where nothing else is.
+// lastPort is the port of the last address in memory. All of them are on 127.0.0.1, which the certificates name.
 var lastPort atomic.Int32
 
 // listener is an address in memory.
@@ -29,7 +29,7 @@ type listener struct {
 }
 
 func listen(t *testing.T) *listener {
-	l := &listener{&net.TCPAddr{IP: net.IPv4(127, 0, 0, 2), Port: int(lastPort.Add(1))}, make(chan net.Conn, 100), make(chan struct{}), nil}
+	l := &listener{&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(lastPort.Add(1))}, make(chan net.Conn, 100), make(chan struct{}), nil}
 	l.close = sync.OnceFunc(func() {
 		listeners.Delete(l.address.String())
 		close(l.closed)
@@ -55,11 +55,8 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return l.address }
 
-// dial connects to an address in memory, or by TCP to any other one.
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if host, _, _ := net.SplitHostPort(address); host != "127.0.0.2" {
-		return new(net.Dialer).DialContext(ctx, network, address)
-	}
+// dial connects to an address in memory.
+func dial(_ context.Context, network, address string) (net.Conn, error) {
 	found, is := listeners.Load(address)
 	if !is {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
@@ -76,7 +73,11 @@ func (local) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0,
 
 // start serves in memory until the test ends, and returns the URL.
 func start(t *testing.T, handler http.Handler) string {
-	l := listen(t)
+	return "http://" + startOn(t, listen(t), handler)
+}
+
+// startOn serves until the test ends, and returns the address.
+func startOn(t *testing.T, l net.Listener, handler http.Handler) string {
 	var running sync.WaitGroup
 	server := &http.Server{Handler: handler, ConnState: func(_ net.Conn, now http.ConnState) {
 		switch now {
@@ -91,11 +92,11 @@ func start(t *testing.T, handler http.Handler) string {
 		server.Close()
 		running.Wait()
 	})
-	return "http://" + l.address.String()
+	return l.Addr().String()
 }
 
 // silent accepts connections and never answers, as a worker does that is stopped.
 func silent(t *testing.T) string { return "http://" + listen(t).address.String() }
 
 // nowhere is a URL at which nobody answers.
-func nowhere() string { return fmt.Sprint("http://127.0.0.2:", lastPort.Add(1)) }
+func nowhere() string { return fmt.Sprint("http://127.0.0.1:", lastPort.Add(1)) }

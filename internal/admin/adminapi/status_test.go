@@ -114,7 +114,10 @@ func TestTheStatusNamesAServiceThatTakesNoRequests(t *testing.T) {
 
 // Nobody tries a paused service, so it is not called down, whatever it was before.
 func TestTheStatusNamesAPausedServiceForWhichRequestsWait(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testTheStatusNamesAPausedServiceForWhichRequestsWait)
+}
+
+func testTheStatusNamesAPausedServiceForWhichRequestsWait(t *testing.T) {
 	app := controltest.New(2)
 	var api string
 	for i := range int32(2) {

@@ -11,6 +11,11 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
+// onVirtualClock keeps a busy machine from exceeding the second that the API gives a worker to answer.
+func onVirtualClock(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) { synctest.Test(t, test) }
+}
+
 // Each change is made by the form that a page has for it, for an address whose id browsers would change in a field.
 func TestTheFormsOfThePagesMakeTheirChanges(t *testing.T) {
 	const odd = "\r\n\x00é"
@@ -38,7 +43,7 @@ func TestTheFormsOfThePagesMakeTheirChanges(t *testing.T) {
 		{"/requests?address=" + url.QueryEscape(at.String()), "retry-request", nil, false, control.Change{Action: control.ActionRetryRequest}},
 		{"/requests", "end-request", nil, true, control.Change{Action: control.ActionEndRequest}},
 	} {
-		t.Run(string(tt.want.Action), func(t *testing.T) {
+		t.Run(string(tt.want.Action), onVirtualClock(func(t *testing.T) {
 			app, w, _ := shop(odd)
 			v := serve(t, w, access.Config{})
 			answer := v.press(t, v.get(t, tt.page), tt.value, tt.filled)
@@ -60,11 +65,15 @@ func TestTheFormsOfThePagesMakeTheirChanges(t *testing.T) {
 			if page := v.get(t, answer.Header().Get("Location")); !strings.Contains(page, "Done: "+string(tt.want.Action)) {
 				t.Errorf("the next page does not say what was done: %s", page)
 			}
-		})
+		}))
 	}
 }
 
 func TestAFunctionIsPausedOnItsPage(t *testing.T) {
+	synctest.Test(t, testAFunctionIsPausedOnItsPage)
+}
+
+func testAFunctionIsPausedOnItsPage(t *testing.T) {
 	_, w, _ := shop("")
 	v := serve(t, w, access.Config{})
 	asked := v.press(t, v.get(t, "/function?name=shop/cart"), "pause-function", nil)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
@@ -34,7 +35,9 @@ func (c *connection) Read([]byte) (int, error) {
 }
 
 // Everybody who reaches the address may send the form for the log-in. It takes neither much memory nor a connection for long.
-func TestALogInIsSmallAndQuick(t *testing.T) {
+func TestALogInIsSmallAndQuick(t *testing.T) { synctest.Test(t, testALogInIsSmallAndQuick) }
+
+func testALogInIsSmallAndQuick(t *testing.T) {
 	pages := serve(t, controltest.New(1).Join("a", 0), access.Config{})
 	large := url.Values{"token": {strings.Repeat("x", 1<<20)}}.Encode()
 	slow := &connection{ResponseRecorder: httptest.NewRecorder()}

@@ -5,9 +5,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
-func TestALogInLeadsBackToThePage(t *testing.T) {
+func TestALogInLeadsBackToThePage(t *testing.T) { synctest.Test(t, testALogInLeadsBackToThePage) }
+
+func testALogInLeadsBackToThePage(t *testing.T) {
 	_, w, _ := shop("")
 	v := serve(t, w, tokens(t, "view"))
 	asked := v.send(t, http.MethodGet, "/addresses?status=failing", nil)
@@ -34,7 +37,9 @@ func TestALogInLeadsBackToThePage(t *testing.T) {
 	}
 }
 
-func TestALogInLeadsToNoOtherSite(t *testing.T) {
+func TestALogInLeadsToNoOtherSite(t *testing.T) { synctest.Test(t, testALogInLeadsToNoOtherSite) }
+
+func testALogInLeadsToNoOtherSite(t *testing.T) {
 	_, w, _ := shop("")
 	v := serve(t, w, tokens(t, "view"))
 	for back, want := range map[string]string{

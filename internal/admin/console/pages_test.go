@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
@@ -50,6 +51,10 @@ func query(at protocol.Address, more ...string) string {
 }
 
 func TestPagesShowWhatThereIsAndTextsOfUsersAsText(t *testing.T) {
+	synctest.Test(t, testPagesShowWhatThereIsAndTextsOfUsersAsText)
+}
+
+func testPagesShowWhatThereIsAndTextsOfUsersAsText(t *testing.T) {
 	_, w, at := shop(tag)
 	v := serve(t, w, access.Config{})
 	v.press(t, v.get(t, "/address"+query(at)), "retry", nil) // for the list of changes
@@ -92,7 +97,9 @@ func tokens(t *testing.T, roles ...string) access.Config {
 	return access.Config{Tokens: path}
 }
 
-func TestEachRoleSeesWhatItMay(t *testing.T) {
+func TestEachRoleSeesWhatItMay(t *testing.T) { synctest.Test(t, testEachRoleSeesWhatItMay) }
+
+func testEachRoleSeesWhatItMay(t *testing.T) {
 	_, w, at := shop("")
 	v := serve(t, w, tokens(t, "view", "read-payloads", "operate"))
 	for _, tt := range []struct {
@@ -122,6 +129,10 @@ func TestEachRoleSeesWhatItMay(t *testing.T) {
 }
 
 func TestPagesThatCannotBeShownSayWhy(t *testing.T) {
+	synctest.Test(t, testPagesThatCannotBeShownSayWhy)
+}
+
+func testPagesThatCannotBeShownSayWhy(t *testing.T) {
 	app, w, _ := shop("")
 	v := serve(t, w, access.Config{})
 	for _, tt := range []struct {
@@ -156,6 +167,10 @@ func TestPagesThatCannotBeShownSayWhy(t *testing.T) {
 }
 
 func TestFilesOfThePagesAreLoadedOnce(t *testing.T) {
+	synctest.Test(t, testFilesOfThePagesAreLoadedOnce)
+}
+
+func testFilesOfThePagesAreLoadedOnce(t *testing.T) {
 	_, w, _ := shop("")
 	v := serve(t, w, access.Config{})
 	first := v.send(t, http.MethodGet, "/static/console.css", nil)

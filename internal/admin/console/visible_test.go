@@ -3,6 +3,7 @@ package console_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
@@ -11,6 +12,10 @@ import (
 
 // A mark of direction turns the text behind it too, so that an id looks like another one.
 func TestAPageShowsMarksOfDirection(t *testing.T) {
+	synctest.Test(t, testAPageShowsMarksOfDirection)
+}
+
+func testAPageShowsMarksOfDirection(t *testing.T) {
 	const id, value = "\u202egnp.exe", "\u202eevil\u009b"
 	app := controltest.New(1)
 	pages := serve(t, app.Join("a", 0), access.Config{})
