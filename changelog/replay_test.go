@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 var (
@@ -210,9 +211,7 @@ func TestAFetchOfManyBatchesIsAppliedWhole(t *testing.T) {
 
 // A replay that is cut off by crashes anywhere ends where one does that is not.
 func TestAReplayThroughCrashesEndsTheSame(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Random(t)
 	var recs []*kgo.Record
 	want, offset := map[string]string{}, int64(0)
 	for range 2000 {
@@ -226,7 +225,7 @@ func TestAReplayThroughCrashesEndsTheSame(t *testing.T) {
 		want[key] = value
 		recs = append(recs, record(offset, key, value))
 	}
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	for done, crashes := false, 0; !done; crashes++ {
 		if crashes > 1000 {
 			t.Fatal("the barrier is never reached")
@@ -321,7 +320,7 @@ func BenchmarkReplay(b *testing.B) {
 	const rows, fetch = 1_000_000, 20_000
 	recs := make([]*kgo.Record, rows)
 	value := append([]byte{1}, make([]byte, 99)...)
-	for i, id := range rand.Perm(rows) {
+	for i, id := range seed.Random(b).Perm(rows) {
 		recs[i] = Encode("app-changelog", partition, state.Row{Key: fmt.Appendf(nil, "s%010d", id), Value: value})
 		recs[i].Offset = int64(i)
 	}

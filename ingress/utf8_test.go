@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 func TestMalformedKeysDecodeAsOnTheJVM(t *testing.T) {

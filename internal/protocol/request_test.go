@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"pgregory.net/rapid"
+
+	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 // toRequest encodes an official ToFunction with our functions.

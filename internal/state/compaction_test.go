@@ -5,10 +5,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // heldTables is a file system on which no table can be written until it is released.
@@ -39,11 +40,7 @@ func TestOpenDoesNotWaitForCompactions(t *testing.T) {
 	o.FS = held
 	s := mustOpen(t, o) // hangs if it waits
 	close(held.released)
-	for deadline := time.Now().Add(10 * time.Second); held.written.Load() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the compaction never began")
-		}
-	}
+	wait.Until(t, "the compaction to begin", func() bool { return held.written.Load() > 0 })
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}

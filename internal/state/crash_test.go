@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 const (
@@ -78,11 +81,9 @@ func surviving(t *testing.T, s *Store) (upTo [crashPartitions]int64) {
 // the position, and of a batch with two partitions both are there or neither.
 func TestAPowerLossLeavesAPrefixOfTheBatches(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seed.Random(t)
 	for range 6 {
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		o := Options{Dir: "state", FS: mem, ApplicationID: "app", CacheBytes: 4 << 20, MemTableBytes: 128 << 10}
 		s := mustOpen(t, o)
 		stop, first := make(chan struct{}), make(chan struct{})
@@ -148,7 +149,7 @@ func writePairs(t *testing.T, s *Store, p int32, first chan<- struct{}, stop <-c
 
 // A crash never brings a wiped partition back in part, nor does it take what was written after the wipe without it.
 func TestAWipeIsABatchAsAnyOther(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	o := Options{Dir: "state", FS: mem, ApplicationID: "app"}
 	s := mustOpen(t, o)
 	mustApply(t, s, Change{Partition: 0, Rows: []Row{row("k", "old"), row("l", "old")}, Position: at(7)})

@@ -2,11 +2,13 @@ package state
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 func TestAFlushIsDue(t *testing.T) {
@@ -72,7 +74,7 @@ func TestRowsAreUnflushedUntilTheirFlushEnds(t *testing.T) {
 // A worker that is killed has little to replay, however large its memtables are.
 func TestTheStoreFlushesByItself(t *testing.T) {
 	t.Parallel()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	o := Options{Dir: "state", FS: mem, ApplicationID: "app", MemTableBytes: 256 << 20, CacheBytes: 512 << 20}
 	s := mustOpen(t, o)
 	const rowBytes = 1 << 20
@@ -82,11 +84,7 @@ func TestTheStoreFlushesByItself(t *testing.T) {
 		offset++
 		mustApply(t, s, Change{Rows: []Row{{Key: fmt.Append(nil, offset), Value: large}}, Position: at(offset)})
 	}
-	for deadline := time.Now().Add(time.Minute); s.Pressure().UnflushedBytes >= replayBytesLimit; runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("nothing was flushed: %+v", s.Pressure())
-		}
-	}
+	wait.Until(t, "a flush", func() bool { return s.Pressure().UnflushedBytes < replayBytesLimit })
 	o.FS = mem.CrashClone(vfs.CrashCloneCfg{})
 	again := mustOpen(t, o)
 	if pos, _, err := again.Position(0); err != nil || (offset-pos.Offset)*rowBytes >= replayBytesLimit {

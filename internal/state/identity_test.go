@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
 )
 
 // written opens a store of a cluster, writes a row and closes it.
@@ -216,7 +218,7 @@ func TestTheIdentityIsThisText(t *testing.T) {
 
 // A power loss right after Open has returned leaves the identity; one at any time leaves the old or the new one.
 func TestTheIdentityOutlivesAPowerLoss(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	o := Options{Dir: "data/state", FS: mem, ApplicationID: "app", WorkerID: "w-0"}
 	first := mustOpen(t, o)
 	o.FS = mem.CrashClone(vfs.CrashCloneCfg{})

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 // anyGroup draws a group after some history.

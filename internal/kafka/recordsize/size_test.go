@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
 )
 
 func TestSizeIsTheSizeOfABatchOfOne(t *testing.T) {
