@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // service is a served function that waits for the test.
@@ -35,7 +37,7 @@ func startService(t *testing.T, grace time.Duration) *service {
 		return nil
 	})
 	h.Grace = grace
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := memnet.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +65,7 @@ func (l *listener) Close() error {
 func (s *service) call(t *testing.T) <-chan int {
 	request, status := oneMessage(t), make(chan int, 1)
 	go func() {
-		answer, err := http.Post("http://"+s.addr+"/any/path", "application/octet-stream", bytes.NewReader(request))
+		answer, err := memnet.HTTPClient().Post("http://"+s.addr+"/any/path", "application/octet-stream", bytes.NewReader(request))
 		if err != nil {
 			status <- 0
 			return
@@ -75,7 +77,9 @@ func (s *service) call(t *testing.T) <-chan int {
 	return status
 }
 
-func TestServeLetsRunningCallsEnd(t *testing.T) {
+func TestServeLetsRunningCallsEnd(t *testing.T) { virtual.Test(t, testServeLetsRunningCallsEnd) }
+
+func testServeLetsRunningCallsEnd(t *testing.T) {
 	s := startService(t, 0)
 	status := s.call(t)
 	ctx := <-s.entered
@@ -98,6 +102,10 @@ func TestServeLetsRunningCallsEnd(t *testing.T) {
 }
 
 func TestServeCutsOffWhatRunsTooLong(t *testing.T) {
+	virtual.Test(t, testServeCutsOffWhatRunsTooLong)
+}
+
+func testServeCutsOffWhatRunsTooLong(t *testing.T) {
 	s := startService(t, time.Millisecond)
 	status := s.call(t)
 	ctx := <-s.entered

@@ -361,7 +361,7 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 		{plainServer.URL + "/statefun", module.Transport{}, "", ""},
 		{"http+unix://" + socket + "/statefun", module.Transport{}, "", ""},
 		{"http+unix://" + socket + "x.sock/statefun", module.Transport{}, "no such file", ""},
-		{"http://127.0.0.1:1/", module.Transport{}, "refused", ""},
+		{refusing(t), module.Transport{}, "refused", ""},
 		{tlsServer.URL, trusting, "", "valid until"},
 		{tlsServer.URL, module.Transport{TrustCACerts: "missing.pem"}, "", "authority was not checked: read trust_cacerts"},
 		{tlsServer.URL, module.Transport{TrustCACerts: accesstest.New(t).File}, "unknown authority: trust_cacerts", "valid until"},

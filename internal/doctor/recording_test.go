@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // findingsOf are those of one check, a line each.
@@ -40,15 +42,26 @@ func testTheTopicOfRecordedCallsIsReadOnlyForAModuleThatRecords(t *testing.T) {
 	}
 }
 
+// refusing gives a URL that refuses connections. Its port is the near end of a connection, so no other program can take it meanwhile.
+func refusing(t *testing.T) string {
+	server := httptest.NewServer(nil)
+	t.Cleanup(server.Close)
+	conn, err := net.Dial("tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return "http://" + conn.LocalAddr().String()
+}
+
 func TestACanaryIsConnectedToBesideItsEndpoint(t *testing.T) {
-	old, gone := httptest.NewServer(http.NotFoundHandler()), httptest.NewServer(http.NotFoundHandler())
+	old, gone := httptest.NewServer(http.NotFoundHandler()), refusing(t)
 	defer old.Close()
-	gone.Close()
 	m := &module.Module{Endpoints: []module.Endpoint{{
-		Functions: module.Pattern{Namespace: "a", Name: "*"}, URLPathTemplate: old.URL, Canary: &module.Canary{URLPathTemplate: gone.URL, Call: time.Second},
+		Functions: module.Pattern{Namespace: "a", Name: "*"}, URLPathTemplate: old.URL, Canary: &module.Canary{URLPathTemplate: gone, Call: time.Second},
 	}}}
-	got := findingsOf(&Facts{Endpoints: probe(t.Context(), m), Unreachable: "not asked"}, endpointsCheck)
-	if !strings.HasPrefix(got, "warning canary of a/*: "+gone.URL) || !strings.Contains(got, "\nok a/*: "+old.URL) {
+	got := findingsOf(&Facts{Endpoints: probe(wait.Context(t), m), Unreachable: "not asked"}, endpointsCheck)
+	if !strings.HasPrefix(got, "warning canary of a/*: "+gone) || !strings.Contains(got, "\nok a/*: "+old.URL) {
 		t.Error(got)
 	}
 }

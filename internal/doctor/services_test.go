@@ -4,13 +4,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // A worker runs on a cluster that keeps no topic for ever, so doctor must not call it broken.
 func TestRetentionThatTheClusterCapsIsAWarningAsForAWorker(t *testing.T) {
-	c, err := services.Start(services.Capped)
+	virtual.Test(t, testRetentionThatTheClusterCapsIsAWarningAsForAWorker)
+}
+
+func testRetentionThatTheClusterCapsIsAWarningAsForAWorker(t *testing.T) {
+	c, err := services.Start(services.Capped, kfake.ListenFn(memnet.Listen))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func TestRefusedSpansCountAsDropped(t *testing.T) {
 	const partial = "\x0a\x0a\x08\x02\x12\x06no key" // two spans are refused
 	for body, want := range map[string][2]float64{"": {3, 0}, partial: {1, 2}, "\x0a\x02\x08\x63": {0, 3}, "{}": {3, 0}} {
 		collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(body)) }))
-		tracer, _ := from(t, map[string]string{endpoint: collector.URL})
+		tracer, _ := from(t, map[string]string{endpoint: collector.URL, "OTEL_EXPORTER_OTLP_TIMEOUT": "60000"})
 		tracer.exporter.send([]*span{{name: "a"}, {name: "b"}, {name: "c"}})
 		if got := [2]float64{counted(t, tracer.exporter.sent), counted(t, tracer.exporter.dropped)}; got != want {
 			t.Errorf("answer %q: sent and dropped are %v, want %v", body, got, want)

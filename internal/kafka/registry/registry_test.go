@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -261,7 +262,7 @@ func testURLsAreTriedInTurn(t *testing.T) {
 }
 
 func TestThoseWhoNeedAHangingRegistryWaitOnce(t *testing.T) {
-	virtual.Test(t, testThoseWhoNeedAHangingRegistryWaitOnce)
+	synctest.Test(t, testThoseWhoNeedAHangingRegistryWaitOnce)
 }
 
 func testThoseWhoNeedAHangingRegistryWaitOnce(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const (
@@ -23,22 +25,55 @@ const (
 	late         = 3100 * time.Millisecond // released versions take three seconds without a record for the end
 )
 
-// filled gives a broker behind a proxy, with a topic of two partitions. Each ends in an aborted transaction.
-func filled(t *testing.T) (*proxy.Proxy, *Application) {
+// slowed gives a filled broker behind a proxy.
+func slowed(t *testing.T) (*proxy.Proxy, *Application) {
 	t.Helper()
 	b, err := broker.Start(broker.Config{Topics: []broker.Topic{{Name: "in", Partitions: 2}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(b.Close)
-	settings := func(addr string) kafka.Settings {
-		s, err := kafka.NewSettings([]string{addr}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
+	fill(t, at(t, b.Addr()).With(kgo.RequestTimeoutOverhead(wait.Patience)))
+	p := proxy.Start(t, b.Addr())
+	return p, application(t, at(t, p.Addr()).With(kgo.RequestTimeoutOverhead(wait.Patience)))
+}
+
+// inMemory gives a cluster for the virtual clock, with an empty topic of two partitions.
+func inMemory(t *testing.T) (*kfake.Cluster, kafka.Settings) {
+	t.Helper()
+	c, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	producer, err := settings(b.Addr()).Open(kgo.TransactionalID("test"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	t.Cleanup(c.Close)
+	return c, at(t, c.ListenAddrs()[0]).With(virtual.ClientOptions()...)
+}
+
+// silenced reads a filled cluster that answers no fetch.
+func silenced(t *testing.T) *Application {
+	t.Helper()
+	c, settings := inMemory(t)
+	fill(t, settings)
+	c.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		return nil, nil, true
+	})
+	return application(t, settings)
+}
+
+func at(t *testing.T, address string) kafka.Settings {
+	t.Helper()
+	settings, err := kafka.NewSettings([]string{address}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return settings
+}
+
+// fill writes to both partitions of the topic. Each ends in an aborted transaction.
+func fill(t *testing.T, settings kafka.Settings) {
+	t.Helper()
+	producer, err := settings.Open(kgo.TransactionalID("test"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,13 +92,16 @@ func filled(t *testing.T) (*proxy.Proxy, *Application) {
 			t.Fatal(err)
 		}
 	}
-	p := proxy.Start(t, b.Addr())
-	a, err := Open(Config{ID: "app", What: "test", Reading: settings(p.Addr()), Producing: settings(p.Addr())})
+}
+
+func application(t *testing.T, settings kafka.Settings) *Application {
+	t.Helper()
+	a, err := Open(Config{ID: "app", What: "test", Reading: settings, Producing: settings})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(a.Close)
-	return p, a
+	return a
 }
 
 // readAll gives how many records of each partition were read.
@@ -105,7 +143,7 @@ func TestAReadEndsAtTheLastOffsetHoweverSlowTheBrokerIs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p, a := filled(t)
+			p, a := slowed(t)
 			p.Deliver(kmsg.Fetch, test.delivery)
 			read, err := readAll(t, a, test.without)
 			if err != nil || !maps.Equal(read, map[int32]int{0: perPartition, 1: perPartition}) {
@@ -116,9 +154,11 @@ func TestAReadEndsAtTheLastOffsetHoweverSlowTheBrokerIs(t *testing.T) {
 }
 
 func TestABrokerThatNeverAnswersIsAnError(t *testing.T) {
-	t.Parallel()
-	p, a := filled(t)
-	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
+	virtual.Test(t, testABrokerThatNeverAnswersIsAnError)
+}
+
+func testABrokerThatNeverAnswersIsAnError(t *testing.T) {
+	a := silenced(t)
 	a.patience = time.Second
 	shown := 0
 	a.Meter = Meter{show: func(Progress) { shown++ }}
@@ -132,10 +172,10 @@ func TestABrokerThatNeverAnswersIsAnError(t *testing.T) {
 	}
 }
 
-func TestAReadThatIsCancelledEnds(t *testing.T) {
-	t.Parallel()
-	p, a := filled(t)
-	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
+func TestAReadThatIsCancelledEnds(t *testing.T) { virtual.Test(t, testAReadThatIsCancelledEnds) }
+
+func testAReadThatIsCancelledEnds(t *testing.T) {
+	a := silenced(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	a.Meter = Meter{show: func(Progress) { cancel() }}
 	a.Meter.Phase("read in", 0)
@@ -146,22 +186,11 @@ func TestAReadThatIsCancelledEnds(t *testing.T) {
 }
 
 // While a partition gets another leader, brokers tell of none.
-func TestSpansWaitForANewLeader(t *testing.T) {
-	t.Parallel()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "in"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	settings, err := kafka.NewSettings(c.ListenAddrs(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := Open(Config{ID: "app", What: "test", Reading: settings, Producing: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(a.Close)
+func TestSpansWaitForANewLeader(t *testing.T) { virtual.Test(t, testSpansWaitForANewLeader) }
+
+func testSpansWaitForANewLeader(t *testing.T) {
+	c, settings := inMemory(t)
+	a := application(t, settings)
 	election := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "in", Partitions: []int32{1}, Err: kerr.LeaderNotAvailable, Count: 5})
 	spans, err := a.Spans(t.Context(), "in", 2, nil)
 	if want := map[int32]Span{0: {0, -1}, 1: {0, -1}}; err != nil || !maps.Equal(spans, want) {

@@ -11,6 +11,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // functionAt is the address of test/f with an id.
@@ -21,12 +23,16 @@ func functionAt(id string) protocol.Address {
 // A call that was let through as a probe may end before it is sent, here because its message cannot be translated. The
 // others must not wait for what it does not find out.
 func TestAProbeThatIsNeverSentIsFollowedAtOnce(t *testing.T) {
+	virtual.Test(t, testAProbeThatIsNeverSentIsFollowedAtOnce)
+}
+
+func testAProbeThatIsNeverSentIsFollowedAtOnce(t *testing.T) {
 	spec := module.Endpoint{
 		Functions: module.Pattern{Namespace: "test", Name: "*"}, URLPathTemplate: "http://localhost:1/",
 		Transport: module.Transport{Kind: module.TransportOkHTTP, PoolSize: 1, Call: time.Minute, Connect: 10 * time.Second, Read: 10 * time.Second, Write: 10 * time.Second},
 	}
 	spec.MaxAttempts, spec.Generation = 1, protocol.Generation2
-	caller, err := invoker.New(&spec, invoker.Shared{})
+	caller, err := invoker.New(&spec, invoker.Shared{Dial: memnet.Dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // loop does for a service what the worker does: it has the rows, takes results in, commits and aborts.
@@ -254,15 +255,10 @@ func (l *loop) sendAt(at time.Time, partition int32, id string, requests ...stri
 // await waits until so many requests have ended.
 func (l *loop) await(n int) {
 	l.t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	wait.WithProgress(l.t, fmt.Sprint("the end of ", n, " requests"), func() (int, bool) {
 		have := l.ended()
-		if have >= n {
-			return
-		}
-		if time.Now().After(end) {
-			l.t.Fatalf("%d of %d requests have ended", have, n)
-		}
-	}
+		return have, have >= n
+	})
 }
 
 // ended is how many requests have an answer, or are dead letters.

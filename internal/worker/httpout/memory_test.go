@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // What waits has its bodies on disk. In memory a request takes 96 bytes, with an address of its own some 250.
@@ -23,9 +24,7 @@ func TestAWaitingRequestTakesLittleMemory(t *testing.T) {
 			}
 			before := heapBytes()
 			l.open(0)
-			for l.service.Waiting() < requests {
-				time.Sleep(time.Millisecond)
-			}
+			wait.Until(t, "all requests to be read", func() bool { return l.service.Waiting() >= requests })
 			if each := (heapBytes() - before) / requests; each > c.most {
 				t.Errorf("a request takes %d bytes, want %d at most", each, c.most)
 			} else {

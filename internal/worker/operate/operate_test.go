@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -175,6 +176,10 @@ func TestADryRunChangesNothing(t *testing.T) {
 
 // A call rests on the state that it was sent. Who does not want to wait for its end any longer must not find his change made later.
 func TestAChangeWaitsForTheCallInFlight(t *testing.T) {
+	synctest.Test(t, testAChangeWaitsForTheCallInFlight)
+}
+
+func testAChangeWaitsForTheCallInFlight(t *testing.T) {
 	c, s := operated(t)
 	call := s.call(t, ada)
 	brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
@@ -210,6 +215,10 @@ func TestAChangeWaitsForTheCallInFlight(t *testing.T) {
 
 // The change is in a transaction, and nobody says what becomes of it: it may be committed.
 func TestAnOutcomeThatNobodyTellsIsUnknown(t *testing.T) {
+	synctest.Test(t, testAnOutcomeThatNobodyTellsIsUnknown)
+}
+
+func testAnOutcomeThatNobodyTellsIsUnknown(t *testing.T) {
 	c, s := operated(t)
 	s.opened = true
 	brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
