@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 const groupName = "app"
@@ -183,8 +184,7 @@ func testARealGroupGivesAPartitionToANewMemberOnceItIsWarm(t *testing.T) {
 // said reads what the members say of themselves as any client of the brokers sees it.
 func (r *room) said(members int) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+	ctx := wait.Context(r.t)
 	groups, err := kadm.NewClient(r.clients[0].kafka).DescribeGroups(ctx, groupName)
 	if err != nil {
 		r.t.Fatal(err)
@@ -211,8 +211,7 @@ func (r *room) said(members int) {
 // leave takes a static member out of the group: without that its place would be kept until its session ends.
 func (r *room) leave(c *client) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+	ctx := wait.Context(r.t)
 	c.kafka.Close()
 	if _, err := kadm.NewClient(r.clients[0].kafka).LeaveGroup(ctx, kadm.LeaveGroup(groupName).InstanceIDs(c.name)); err != nil {
 		r.t.Fatal(err)
