@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 )
 
 // live is an application in memory behind the real admin API.
@@ -45,7 +46,7 @@ func serveWorker(t *testing.T, w control.Worker, a access.Config) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := adminapi.New(adminapi.Config{Worker: w, Access: guard, Logger: logger, Dial: networkOf(t).dial,
+	api, err := adminapi.New(adminapi.Config{Worker: w, Access: guard, Logger: logger, Dial: memnet.Dial,
 		Masked: []string{"secret*"}, Descriptors: []string{describedTypes(t)}})
 	if err != nil {
 		t.Fatal(err)

@@ -112,8 +112,10 @@ func TestWhatRunsNeedsAModule(t *testing.T) {
 }
 
 func TestClientSettingsWithoutAModuleComeFromAFile(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testClientSettingsWithoutAModuleComeFromAFile)
+}
+
+func testClientSettingsWithoutAModuleComeFromAFile(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	file := filepath.Join(t.TempDir(), "client.properties")
 	write := func(text string) {
@@ -125,14 +127,25 @@ func TestClientSettingsWithoutAModuleComeFromAFile(t *testing.T) {
 	write("# as Kafka's tools take it\nrequest.timeout.ms = 9000\n")
 	out, _ := run(t, exitOK, send)
 	has(t, out, "sent 1 record")
-	write("security.protocol=SSL\n")
-	_, stderr := run(t, exitFailure, append(send, "--timeout", "1s")) // the broker speaks no TLS
-	has(t, stderr, "no broker answers")
 	write("\nsecurity.protocol=TLS\n")
-	_, stderr = run(t, exitUsage, send)
+	_, stderr := run(t, exitUsage, send)
 	has(t, stderr, file+":2: ", `"TLS" is unknown`)
 	_, stderr = run(t, exitUsage, []string{"topics", "-m", writeModule(t, greeter, addr), "--command-config", file})
 	has(t, stderr, "--command-config cannot be used with a module")
 	_, stderr = run(t, exitUsage, []string{"tail", "-b", addr, "--topic", "names", "--command-config", strings.TrimSuffix(file, "s")})
 	has(t, stderr, "read the client properties", "no such file")
+}
+
+// The Kafka client has no TLS on the network in memory.
+func TestTLSWithoutAModuleIsAskedForInAFile(t *testing.T) {
+	t.Parallel()
+	plain, err := broker.Start(broker.Config{Topics: []broker.Topic{{Name: "names", Partitions: 1}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.Close()
+	file := writeText(t, "client.properties", "security.protocol=SSL\n")
+	_, stderr := run(t, exitFailure, []string{"send", "-b", plain.Addr(), "--topic", "names", "--command-config", file, "a=1", "--timeout", "1s"},
+		func(p *program) { p.network = network{} })
+	has(t, stderr, "no broker answers")
 }

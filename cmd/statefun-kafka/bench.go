@@ -116,7 +116,7 @@ func runBench(ctx context.Context, p *program, flags benchFlags, args []string) 
 	}
 	report, err := benchmark.Run(ctx, benchmark.Config{
 		Module: to.module, Topic: to.topic, Records: records, IDs: flags.ids, Keys: keys, Backlog: flags.backlog, Rate: flags.rate, For: flags.bound,
-		Tell: func(what string) { fmt.Fprintln(p.err, what) }, Log: quieter(p.log),
+		Tell: func(what string) { fmt.Fprintln(p.err, what) }, Log: quieter(p.log), ClientOptions: p.network.clientOptions, Dial: p.network.dial,
 	})
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("interrupted: %w", err)
@@ -199,7 +199,7 @@ func cleanBench(ctx context.Context, p *program, f *moduleFlags) error {
 	if err != nil {
 		return err
 	}
-	removed, running, err := benchmark.Clean(ctx, m)
+	removed, running, err := benchmark.Clean(ctx, m, p.network.clientOptions...)
 	if len(removed) > 0 {
 		fmt.Fprintln(p.err, "removed", strings.Join(removed, ", "))
 	}
@@ -217,7 +217,7 @@ func cleanBench(ctx context.Context, p *program, f *moduleFlags) error {
 // records are those that the functions get again and again.
 func (f *benchFlags) records(ctx context.Context, p *program, to target, args []string) ([]*kgo.Record, error) {
 	if f.sample > 0 {
-		return benchmark.Sample(ctx, to.module, to.topic, f.sample)
+		return benchmark.Sample(ctx, to.module, to.topic, f.sample, p.network.clientOptions...)
 	}
 	given, err := f.send.records(ctx, args, to)
 	if err != nil {

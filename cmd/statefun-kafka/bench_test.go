@@ -12,18 +12,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // topicsOf are the topics of a cluster, with the number of their records.
 func topicsOf(t *testing.T, addr string) map[string]int64 {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(addr)}, networkOf(t).clientOptions...)...)
+	client, err := virtual.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,8 +37,10 @@ func topicsOf(t *testing.T, addr string) map[string]int64 {
 }
 
 func TestBenchMeasuresTheFunctionsAndLeavesNothing(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testBenchMeasuresTheFunctionsAndLeavesNothing)
+}
+
+func testBenchMeasuresTheFunctionsAndLeavesNothing(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 2}, broker.Topic{Name: "greetings", Partitions: 1})
 	path := writeModule(t, greeterAt(serveGreeter(t).URL), addr)
 	run(t, exitOK, []string{"send", "-m", path, "-b", addr, "ada=hello", "bob=hi"})
@@ -72,8 +73,10 @@ func TestBenchMeasuresTheFunctionsAndLeavesNothing(t *testing.T) {
 }
 
 func TestBenchCleansUpAfterItself(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testBenchCleansUpAfterItself)
+}
+
+func testBenchCleansUpAfterItself(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "greeter-bench-1a2b3c-input", Partitions: 1},
 		broker.Topic{Name: "greeter-bench-results", Partitions: 1}, broker.Topic{Name: "greeter-bench-eu-changelog", Partitions: 1})
 	server, called := serveHanging(t)
@@ -96,8 +99,10 @@ func TestBenchCleansUpAfterItself(t *testing.T) {
 
 // The latency is measured for a moment when somebody ends the benchmark.
 func TestAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testAnInterruptedBenchPrintsWhatItHas)
+}
+
+func testAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	greeter := serveGreeter(t)
 	var calls atomic.Int64
@@ -137,19 +142,21 @@ func TestAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 
 // Nothing is said of a topic from which nothing came.
 func TestSilenceIsNoSampleOfATopic(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testSilenceIsNoSampleOfATopic)
+}
+
+func testSilenceIsNoSampleOfATopic(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	run(t, exitOK, []string{"send", "-b", addr, "-t", "names", "ada=hello"})
-	p := proxy.Start(t, addr)
-	p.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
-	_, said := run(t, exitFailure, []string{"bench", "-m", writeModule(t, greeter, p.Addr()), "-b", p.Addr(), "--sample", "10"})
+	_, said := run(t, exitFailure, []string{"bench", "-m", writeModule(t, greeter, addr), "-b", addr, "--sample", "10"}, fetchesTake(time.Hour))
 	has(t, said, "no record of topic names has come for 10s")
 }
 
 func TestBenchSaysWhatItNeeds(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testBenchSaysWhatItNeeds)
+}
+
+func testBenchSaysWhatItNeeds(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeter, addr)
 	_, said := run(t, exitUsage, []string{"bench", "-m", path, "-b", addr})

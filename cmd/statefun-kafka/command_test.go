@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
@@ -109,9 +110,9 @@ func withEnv(pairs ...string) setting {
 	}
 }
 
-// newProgram is the outside world of a command: no input, no environment, no output, and the network of the test.
-func newProgram(t *testing.T, settings ...setting) *program {
-	p := &program{in: strings.NewReader(""), out: io.Discard, err: io.Discard, log: slog.New(slog.DiscardHandler), network: networkOf(t)}
+// newProgram is the outside world of a command: no input, no environment, no output, and the network in memory.
+func newProgram(settings ...setting) *program {
+	p := &program{in: strings.NewReader(""), out: io.Discard, err: io.Discard, log: slog.New(slog.DiscardHandler), network: inMemory}
 	withEnv()(p)
 	for _, s := range settings {
 		s(p)
@@ -123,7 +124,7 @@ func start(t *testing.T, args []string, settings ...setting) *command {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &command{out: newOutput(), err: newOutput(), stop: cancel, code: make(chan int, 1)}
-	p := newProgram(t, settings...)
+	p := newProgram(settings...)
 	p.out, p.err = c.out, c.err
 	ended := make(chan struct{})
 	go func() {
@@ -166,7 +167,7 @@ func run(t *testing.T, want int, args []string, settings ...setting) (out, err s
 
 func startBroker(t *testing.T, topics ...broker.Topic) string {
 	t.Helper()
-	b, err := broker.Start(broker.Config{Topics: topics, Listen: networkOf(t).listen})
+	b, err := broker.Start(broker.Config{Topics: topics, Listen: memnet.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}

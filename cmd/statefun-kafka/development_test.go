@@ -40,7 +40,7 @@ func TestCommandsFindADevOnAnotherPort(t *testing.T) {
 
 func testCommandsFindADevOnAnotherPort(t *testing.T) {
 	home := withEnv("XDG_CACHE_HOME", t.TempDir())
-	p := newProgram(t, home)
+	p := newProgram(home)
 	path := writeModule(t, greeter, "127.0.0.1:1")
 	c := start(t, devArgs(t, path), home)
 	console := c.out.await(t, `browser: (http://\S+)\n`)
@@ -62,7 +62,7 @@ func TestOfSeveralDevsOneHasToBeChosen(t *testing.T) {
 }
 
 func testOfSeveralDevsOneHasToBeChosen(t *testing.T) {
-	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir()))
+	p := newProgram(withEnv("XDG_CACHE_HOME", t.TempDir()))
 	folder := notesFolder(p.lookupEnv)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestHealthIsNotThatOfADev(t *testing.T) {
 }
 
 func testHealthIsNotThatOfADev(t *testing.T) {
-	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir()))
+	p := newProgram(withEnv("XDG_CACHE_HOME", t.TempDir()))
 	dev := serve(t, http.NotFoundHandler())
 	defer noteDevelopment(p, "greeter", dev.URL)()
 	if found, err := (&adminFlags{noDev: true}).base(p); err != nil || found != "http://"+defaultAdmin {
@@ -107,7 +107,7 @@ func testSendPrefersTheDevThatTheEnvironmentNames(t *testing.T) {
 	cache := t.TempDir()
 	one, two := developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: "one:1"}), developmentOf(t, control.Application{ID: "greeter", DevelopmentBroker: "two:1"})
 	for want, pair := range map[string][2]*httptest.Server{"one:1": {one, two}, "two:1": {two, one}} {
-		p := newProgram(t, withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://")))
+		p := newProgram(withEnv("XDG_CACHE_HOME", cache, "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(pair[0].URL, "http://")))
 		forget := noteDevelopment(p, "greeter", pair[1].URL)
 		m, err := atDevelopment(t.Context(), p, &module.Module{Application: module.Application{ID: "greeter"}})
 		forget()
@@ -159,7 +159,7 @@ func testSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 		t.Log(name)
 		home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", cmp.Or(strings.TrimPrefix(c.usual, "http://"), "127.0.0.1:1"), "STATEFUN_ADMIN", c.admin)
 		for application, admin := range c.notes {
-			noteDevelopment(newProgram(t, home), application, admin)
+			noteDevelopment(newProgram(home), application, admin)
 		}
 		out, said := run(t, c.code, append([]string{"send", "ada=hello"}, c.flags...), home)
 		has(t, out+said, c.says)
@@ -192,7 +192,7 @@ kind: io.statefun.endpoints.v2/http
 spec: {functions: example/*, urlPathTemplate: "http://127.0.0.1:8000/"}
 `
 	one := developmentOf(t, control.Application{ID: "example", DevelopmentBroker: "one:1", Module: text})
-	p := newProgram(t, withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://")))
+	p := newProgram(withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://")))
 
 	to, err := (&sendFlags{}).target(t.Context(), p)
 	if err != nil || !slices.Equal(to.brokers, []string{"one:1"}) || to.topic != "names" || to.valueType != "io.statefun.types/long" {

@@ -75,7 +75,7 @@ func (f *devRegistryFlags) start(p *program, m *module.Module, files []schemaFil
 	if len(m.Registries) == 0 && len(files) == 0 && !f.asked {
 		return "", func() {}, nil
 	}
-	r, err := devregistry.Start(devregistry.Config{Addr: f.addr, DataDir: dataDir, Logger: p.log})
+	r, err := devregistry.Start(devregistry.Config{Addr: f.addr, DataDir: dataDir, Logger: p.log, Listen: p.network.listen})
 	if err != nil {
 		return "", nil, nameFlag(err, registryAddrFlag)
 	}

@@ -88,7 +88,7 @@ func runDoctor(ctx context.Context, p *program, flags doctorFlags) error {
 	}
 	facts, err := doctor.Gather(ctx, clients, doctor.Settings{
 		Module: m, Egress: flags.egress, Partitions: flags.partitions, MaxStop: flags.maxStop, Endpoints: flags.endpoints,
-		SessionTimeout: flags.sessionTimeout, TransactionTimeout: flags.transactionTimeout,
+		SessionTimeout: flags.sessionTimeout, TransactionTimeout: flags.transactionTimeout, DialRegistry: p.network.dial,
 	})
 	if err != nil {
 		return err

@@ -156,17 +156,17 @@ func TestTheWorkerOfThisMachineIsFound(t *testing.T) {
 		"localhost:12345": "http://localhost:12345",
 	} {
 		flags := adminFlags{}
-		got, err := flags.base(newProgram(t, withEnv("STATEFUN_ADMIN_ADDR", listens)))
+		got, err := flags.base(newProgram(withEnv("STATEFUN_ADMIN_ADDR", listens)))
 		if err != nil || got != want {
 			t.Errorf("a worker that listens on %q is asked at %q (%v), want %q", listens, got, err, want)
 		}
 	}
 	flags := adminFlags{}
-	if got, err := flags.base(newProgram(t, withEnv("STATEFUN_ADMIN_TLS_CERT", "/cert.pem"))); err != nil || got != "https://127.0.0.1:9090" {
+	if got, err := flags.base(newProgram(withEnv("STATEFUN_ADMIN_TLS_CERT", "/cert.pem"))); err != nil || got != "https://127.0.0.1:9090" {
 		t.Errorf("a worker with TLS is asked at %q, %v", got, err)
 	}
 	flags = adminFlags{url: "worker-0:9090/behind/"}
-	if got, err := flags.base(newProgram(t)); err != nil || got != "http://worker-0:9090/behind" {
+	if got, err := flags.base(newProgram()); err != nil || got != "http://worker-0:9090/behind" {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -405,7 +405,7 @@ func (f *flock) config(n int32) rescale.Config {
 		f.t.Fatal(err)
 	}
 	c := rescale.Config{ApplicationID: "app", Partitions: n, WorkDir: f.t.TempDir(), RowsAtOnce: 40}
-	if c.Reading, c.Producing, err = (target{brokers: m.Brokers, module: m}).settings(newProgram(f.t)); err != nil {
+	if c.Reading, c.Producing, err = (target{brokers: m.Brokers, module: m}).settings(newProgram()); err != nil {
 		f.t.Fatal(err)
 	}
 	return c

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -19,43 +18,20 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
-// inMemory is the network of all tests but those that call useSockets.
-var inMemory = network{dial: withoutDefaultAdmin(memnet.Dial), listen: memnet.Listen, clientOptions: virtual.ClientOptions()}
+// inMemory is the network of commands in tests.
+var inMemory = network{dial: dialInMemory, listen: memnet.Listen, clientOptions: virtual.ClientOptions()}
 
-// onSockets has the tests that have called useSockets.
-var onSockets sync.Map
-
-// useSockets gives the commands, brokers and servers of a test the system's network. Such a test runs on the machine's clock.
-func useSockets(t *testing.T) { onSockets.Store(t, true) }
-
-func networkOf(t *testing.T) network {
-	if _, is := onSockets.Load(t); is {
-		return network{dial: withoutDefaultAdmin(new(net.Dialer).DialContext), listen: net.Listen}
+// dialInMemory refuses the address at which commands look for a worker. What listens there belongs to another test.
+func dialInMemory(ctx context.Context, network, address string) (net.Conn, error) {
+	if address == defaultAdmin {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
-	return inMemory
+	return memnet.Dial(ctx, network, address)
 }
 
-type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
-
-// withoutDefaultAdmin refuses the address at which commands look for a worker. What listens there belongs to another test, or to the user.
-func withoutDefaultAdmin(dial dialer) dialer {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == defaultAdmin {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
-		}
-		return dial(ctx, network, address)
-	}
-}
-
-// serve answers HTTP requests on the network of a test until the test ends.
+// serve answers HTTP requests in memory until the test ends.
 func serve(t *testing.T, h http.Handler) *httptest.Server {
-	t.Helper()
-	listener, err := networkOf(t).listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: h}}
-	server.Start()
+	server := memnet.NewServer(h)
 	t.Cleanup(server.Close)
 	return server
 }

@@ -133,7 +133,7 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 		return usageError{err}
 	}
 	progress := &rehearseProgress{to: p.err, told: time.Now()}
-	f.options.Progress = progress.runs
+	f.options.Progress, f.options.Dial = progress.runs, p.network.dial
 	r, err := rehearsal.New(f.options)
 	if err != nil {
 		return usageError{err}

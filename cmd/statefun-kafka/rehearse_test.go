@@ -19,6 +19,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
 // cartAnswer writes a text to the state cart.
@@ -36,7 +38,7 @@ func serveEcho(t *testing.T) string {
 
 func echoServer(t *testing.T) *httptest.Server {
 	t.Helper()
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := memnet.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		request, err := protocol.ParseRequest(body)
 		switch {
@@ -76,8 +78,11 @@ func savedCalls(t *testing.T, calls ...recording.Call) string {
 }
 
 func TestRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing)
+}
+
+func testRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing(t *testing.T) {
+	skipTo2027()
 	app, url := serveApplication(t, access.Config{}), serveEcho(t)
 	function := cart("").Type.String()
 	rehearse := func(want int, more ...string) string {
@@ -112,8 +117,10 @@ func TestRehearseTakesASampleOfTheApplicationAndNamesWhatIsMissing(t *testing.T)
 }
 
 func TestRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRehearseUpdatesAFileButAcceptsNoFailure)
+}
+
+func testRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cart.jsonl")
 	args := []string{"rehearse", "--calls", file, "--url", serveEcho(t), "--pause", "0s"}
 	write := func(text string) {
@@ -138,8 +145,10 @@ func TestRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
 }
 
 func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRehearsePassesOnlyIfCallsWereCompared)
+}
+
+func testRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 	url, call := serveEcho(t), echoCall("ada", "a", "a", 0)
 	good := savedCalls(t, call)
 	call.Omit(0)
@@ -170,8 +179,10 @@ func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 }
 
 func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRehearseReachesAFunctionBehindMutualTLS)
+}
+
+func testRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 	authority := accesstest.New(t)
 	serves, shows := authority.Issue(t, "cart", ""), authority.Issue(t, "pipeline", "")
 	stranger := accesstest.New(t).Issue(t, "stranger", "")

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
@@ -69,7 +70,7 @@ func greeterAt(url string) string {
 
 func get(t *testing.T, url string) (int, string) {
 	t.Helper()
-	resp, err := (&http.Client{Transport: &http.Transport{DialContext: networkOf(t).dial, DisableKeepAlives: true}}).Get(url)
+	resp, err := memnet.HTTPClient().Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

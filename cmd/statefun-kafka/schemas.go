@@ -107,7 +107,7 @@ func (f *schemaFlags) open(ctx context.Context, p *program, to target) (*schemaW
 	if r == nil {
 		return nil, usagef("subjects and messages are those of a schema registry: give --registry")
 	}
-	w, err := newSchemaWriter(r, module.Egress{
+	w, err := newSchemaWriter(p, r, module.Egress{
 		Format: to.format, ValueMessage: f.message,
 		KeySubject: module.Subject(cmp.Or(f.keySubject, to.topic+"-key")), ValueSubject: module.Subject(cmp.Or(f.valueSubject, to.topic+"-value")),
 	})
@@ -144,7 +144,7 @@ func likeEgress(ctx context.Context, p *program, to target) (*schemaWriter, erro
 		if !e.Format.UsesRegistry() || !strings.Contains(string(subject), module.TopicPlaceholder) {
 			continue
 		}
-		w, err := newSchemaWriter(to.module.Registry(e.Registry), e)
+		w, err := newSchemaWriter(p, to.module.Registry(e.Registry), e)
 		if err != nil {
 			return nil, err
 		}
@@ -164,8 +164,8 @@ func likeEgress(ctx context.Context, p *program, to target) (*schemaWriter, erro
 	return nil, nil
 }
 
-func newSchemaWriter(r *module.Registry, as module.Egress) (*schemaWriter, error) {
-	client, err := registry.Open(r, registry.Options{})
+func newSchemaWriter(p *program, r *module.Registry, as module.Egress) (*schemaWriter, error) {
+	client, err := registry.Open(r, registry.Options{Dial: p.network.dial})
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (f *registryFlag) reader(ctx context.Context, p *program, from target) (s *
 	if r == nil {
 		return s, func() {}, nil
 	}
-	client, err := registry.Open(r, registry.Options{})
+	client, err := registry.Open(r, registry.Options{Dial: p.network.dial})
 	if err != nil {
 		return nil, nil, err
 	}

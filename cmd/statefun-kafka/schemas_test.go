@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/devregistry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/test/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
 
@@ -30,7 +31,7 @@ func withRegistry(text, url string) string {
 // startRegistry gives the URL of a registry with subjects and their schemas in Avro, whose ids count from 1.
 func startRegistry(t *testing.T, pairs ...string) string {
 	t.Helper()
-	r, err := devregistry.Start(devregistry.Config{})
+	r, err := devregistry.Start(devregistry.Config{Listen: memnet.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func serveRefusal(t *testing.T) string {
 	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })).URL
 }
 
-func writeSchema(t *testing.T, name, text string) string {
+func writeText(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -64,8 +65,10 @@ func tailed(t *testing.T, topic string, n int, more ...string) (out, err string)
 }
 
 func TestRecordsAreSentAndShownWithTheirSchemas(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRecordsAreSentAndShownWithTheirSchemas)
+}
+
+func testRecordsAreSentAndShownWithTheirSchemas(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "greetings", Partitions: 1}, broker.Topic{Name: "plain", Partitions: 1})
 	url := startRegistry(t, "names-key", idSchema, "names-value", orderSchema, "greetings-value", `"string"`)
 	path := writeModule(t, withRegistry(greeter, url), addr)
@@ -107,8 +110,10 @@ func TestRecordsAreSentAndShownWithTheirSchemas(t *testing.T) {
 }
 
 func TestRecordsThatDoNotFitTheirSchemasAreNotSent(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testRecordsThatDoNotFitTheirSchemasAreNotSent)
+}
+
+func testRecordsThatDoNotFitTheirSchemasAreNotSent(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, withRegistry(greeter, startRegistry(t, "names-key", idSchema, "names-value", orderSchema)), addr)
 	for _, tt := range []struct {
@@ -157,13 +162,15 @@ func greeterWithRegistry(t *testing.T, url string) string {
 }
 
 func TestDevHasARegistryThatCommandsFind(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testDevHasARegistryThatCommandsFind)
+}
+
+func testDevHasARegistryThatCommandsFind(t *testing.T) {
 	cache := t.TempDir()
 	path := writeModule(t, greeterWithRegistry(t, "https://nowhere.invalid"), "127.0.0.1:1")
-	key, text := writeSchema(t, "id.avsc", idSchema), writeSchema(t, "text.avsc", `"string"`)
+	key, text := writeText(t, "id.avsc", idSchema), writeText(t, "text.avsc", `"string"`)
 	c := start(t, devArgs(t, path, "--registry-addr", "127.0.0.1:0", "--topic", "greetings:1", "--schema", "names-key="+key, "--schema", "names-value="+text,
-		"--schema", "orders="+writeSchema(t, "order.avsc", orderSchema)), withEnv("XDG_CACHE_HOME", cache))
+		"--schema", "orders="+writeText(t, "order.avsc", orderSchema)), withEnv("XDG_CACHE_HOME", cache))
 	url := c.out.await(t, `Schema registry: (http://127\.0\.0\.1:\d+)\n`)
 	admin := c.err.await(t, adminPattern)
 	awaitReady(t, c, admin)
@@ -191,7 +198,7 @@ func TestDevChecksSchemasBeforeItStarts(t *testing.T) {
 	path := writeModule(t, greeter, "127.0.0.1:1")
 	for want, flag := range map[string]string{
 		"want SUBJECT=FILE": "order.avsc", "must end in .avsc": "a=order.txt", "no such file": "a=missing.avsc",
-		"not valid as PROTOBUF": "a=" + writeSchema(t, "order.proto", orderSchema),
+		"not valid as PROTOBUF": "a=" + writeText(t, "order.proto", orderSchema),
 	} {
 		_, stderr := run(t, exitUsage, devArgs(t, path, "--schema", flag))
 		has(t, stderr, want)
@@ -199,8 +206,10 @@ func TestDevChecksSchemasBeforeItStarts(t *testing.T) {
 }
 
 func TestDoctorAsksTheRegistry(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testDoctorAsksTheRegistry)
+}
+
+func testDoctorAsksTheRegistry(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	url, locked := startRegistry(t, "names-value", orderSchema), serveRefusal(t)
 	doctor := func(url string) string {
@@ -217,8 +226,10 @@ func TestDoctorAsksTheRegistry(t *testing.T) {
 }
 
 func TestATopicWithSchemasBecomesAState(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testATopicWithSchemasBecomesAState)
+}
+
+func testATopicWithSchemasBecomesAState(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1}, broker.Topic{Name: "users", Partitions: 1})
 	url := startRegistry(t, "users-key", idSchema, "users-value", orderSchema)
 	run(t, exitOK, []string{"send", "-b", addr, "--registry", url, "-t", "users", `7={"cents":5}`, `8={"cents":1}`, `7={"cents":6}`, "8=null"})
@@ -237,8 +248,10 @@ func TestATopicWithSchemasBecomesAState(t *testing.T) {
 }
 
 func TestBenchWritesKeysAndValuesWithTheirSchemas(t *testing.T) {
-	t.Parallel()
-	useSockets(t)
+	virtual.Test(t, testBenchWritesKeysAndValuesWithTheirSchemas)
+}
+
+func testBenchWritesKeysAndValuesWithTheirSchemas(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	path := writeModule(t, greeterWithRegistry(t, startRegistry(t, "names-key", idSchema, "names-value", `"string"`)), addr)
 	args := []string{"bench", "-m", path, "-b", addr, "--records", "20", "--ids", "5", "--rate", "20", "--for", "2s", "-o", "json", "7=hello"}

@@ -173,7 +173,7 @@ func TestTailOfATopicThatNobodyCreatesFails(t *testing.T) {
 
 func testTailOfATopicThatNobodyCreatesFails(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
-	err := runTail(t.Context(), newProgram(t), tailFlags{module: moduleFlags{brokers: []string{addr}}, output: outputFlag{"text"}, topic: "nmaes", wait: time.Millisecond})
+	err := runTail(t.Context(), newProgram(), tailFlags{module: moduleFlags{brokers: []string{addr}}, output: outputFlag{"text"}, topic: "nmaes", wait: time.Millisecond})
 	if err == nil || !strings.Contains(err.Error(), "topic nmaes does not exist") {
 		t.Errorf("it ends with %v", err)
 	}

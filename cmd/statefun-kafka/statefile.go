@@ -44,7 +44,7 @@ func (f *stateFileFlags) run(ctx context.Context, p *program, aside bool, do fun
 	if err != nil {
 		return err
 	}
-	config := statefile.Config{WorkDir: f.workDir, Progress: func(s offline.Progress) { fmt.Fprintln(p.err, progressLine(s)) }}
+	config := statefile.Config{WorkDir: f.workDir, DialRegistry: p.network.dial, Progress: func(s offline.Progress) { fmt.Fprintln(p.err, progressLine(s)) }}
 	if config.Reading, config.Producing, err = on.settings(p); err != nil {
 		return err
 	}

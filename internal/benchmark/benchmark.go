@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"time"
 
@@ -46,6 +47,9 @@ type Config struct {
 	// Tell is called with what happens next.
 	Tell func(string)
 	Log  *slog.Logger
+	// ClientOptions and Dial are those of worker.Config.
+	ClientOptions []kgo.Opt
+	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Run measures throughput and then latency. It removes its topics also if ctx ends. If something is measured when it fails or ctx ends,
@@ -97,7 +101,7 @@ func (c Config) measure(ctx context.Context, partitions int32, load func(context
 	if err != nil {
 		return span{}, err
 	}
-	client, err := writes.Open(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	client, err := writes.With(c.ClientOptions...).Open(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
 	if err != nil {
 		return span{}, err
 	}
@@ -115,6 +119,7 @@ func (c Config) measure(ctx context.Context, partitions int32, load func(context
 	registry := prometheus.NewRegistry()
 	w, err := worker.New(worker.Config{
 		Module: m, Brokers: m.Brokers, StateDir: folder, WorkerID: "bench", Logger: c.Log, Registerer: registry,
+		ClientOptions: c.ClientOptions, Dial: c.Dial,
 	})
 	if err != nil {
 		return span{}, err

@@ -19,12 +19,12 @@ import (
 const quiet = 10 * time.Second
 
 // Sample copies about n of the last records of a topic. It joins no group and commits nothing.
-func Sample(ctx context.Context, m *module.Module, topic string, n int) ([]*kgo.Record, error) {
+func Sample(ctx context.Context, m *module.Module, topic string, n int, options ...kgo.Opt) ([]*kgo.Record, error) {
 	reads, err := readerOf(m, topic)
 	if err != nil {
 		return nil, err
 	}
-	client, err := reads.Open(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // one may be the last of a partition
+	client, err := reads.With(options...).Open(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords()) // one may be the last of a partition
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func (c *Config) partitions(ctx context.Context) (int32, error) {
 	if err != nil {
 		return 0, err
 	}
-	client, err := reads.Open()
+	client, err := reads.Open(c.ClientOptions...)
 	if err != nil {
 		return 0, err
 	}
@@ -101,12 +101,12 @@ func remove(ctx context.Context, admin *kadm.Client, id string, topics []string)
 
 // Clean removes what interrupted benchmarks of an application have left, and names the topics. It leaves those alone that run, or were
 // killed a moment ago, and names them by their ids.
-func Clean(ctx context.Context, m *module.Module) (removed, running []string, err error) {
+func Clean(ctx context.Context, m *module.Module, options ...kgo.Opt) (removed, running []string, err error) {
 	reads, _, err := kafka.ForModule(m, m.Brokers)
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := reads.Open()
+	client, err := reads.Open(options...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"context"
+	"net"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
@@ -198,6 +200,8 @@ type Settings struct {
 	Partitions int32
 	// Endpoints says whether to connect to the functions.
 	Endpoints bool
+	// DialRegistry connects to schema registries; nil: the system does.
+	DialRegistry func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // The defaults of a worker; a test compares them with the worker's own.

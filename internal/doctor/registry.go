@@ -66,7 +66,7 @@ func registries(ctx context.Context, s Settings) []Registry {
 
 func askRegistry(ctx context.Context, s Settings, r *module.Registry) Registry {
 	found := Registry{ID: r.ID}
-	client, err := registry.Open(r, registry.Options{})
+	client, err := registry.Open(r, registry.Options{Dial: s.DialRegistry})
 	if err != nil {
 		found.Error = s.Module.Hide(err.Error())
 		return found

@@ -48,7 +48,7 @@ func newEndpoint(url string, o *Options) (*endpoint, error) {
 		Functions: module.Pattern{Namespace: "rehearsal", Name: "*"}, URLPathTemplate: url,
 		Transport: module.Transport{Kind: module.TransportAsync, Call: o.Timeout, Connect: min(o.Timeout, 10*time.Second), PoolSize: o.Concurrency},
 	}
-	caller, err := invoker.New(e, invoker.Shared{TLS: o.TLS})
+	caller, err := invoker.New(e, invoker.Shared{TLS: o.TLS, Dial: o.Dial})
 	if err != nil {
 		for errors.Unwrap(err) != nil { // what is around the cause speaks of a module
 			err = errors.Unwrap(err)

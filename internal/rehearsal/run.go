@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,8 @@ type Options struct {
 	URL, Old string
 	// TLS is for both URLs; nil: the authorities of this machine, and no certificate.
 	TLS *tls.Config
+	// Dial makes connections; nil: the system does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Ignore has places as a Difference names them, in which a star stands for any text, and kinds.
 	Ignore []string
 	// Concurrency bounds the calls in flight, and Timeout each of them. Pause is the least time between the two runs of a call.

@@ -28,6 +28,8 @@ type Config struct {
 	DataDir string
 	// Logger gets the address; nil is silence.
 	Logger *slog.Logger
+	// Listen takes the address; nil: the system does.
+	Listen func(network, address string) (net.Listener, error)
 }
 
 // Registry is a running registry; Close ends it.
@@ -48,7 +50,10 @@ func Start(c Config) (*Registry, error) {
 	if err := r.load(c.DataDir); err != nil {
 		return nil, fmt.Errorf("start the development registry: %w", err)
 	}
-	ln, err := net.Listen("tcp", cmp.Or(c.Addr, "127.0.0.1:0"))
+	if c.Listen == nil {
+		c.Listen = net.Listen
+	}
+	ln, err := c.Listen("tcp", cmp.Or(c.Addr, "127.0.0.1:0"))
 	if errors.Is(err, syscall.EADDRINUSE) {
 		err = fmt.Errorf("%w: another program listens there; choose another port, or 0 for a free one", err)
 	}

@@ -13,8 +13,10 @@
 package statefile
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"net"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
@@ -29,6 +31,8 @@ type Config struct {
 	Module *module.Module
 	// Reading and Producing open clients.
 	Reading, Producing kafka.Settings
+	// DialRegistry connects to schema registries; nil: the system does.
+	DialRegistry func(ctx context.Context, network, address string) (net.Conn, error)
 	// WorkDir is the folder for temporary files; empty: the system's.
 	WorkDir string
 	// Progress is called once a second, and at the end of each phase; nil: not.

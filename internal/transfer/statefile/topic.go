@@ -41,7 +41,7 @@ func ImportTopic(ctx context.Context, c Config, t Topic, dryRun bool) (*Report, 
 		if err != nil {
 			return nil, err
 		}
-		client, err := registry.Open(r, registry.Options{})
+		client, err := registry.Open(r, registry.Options{Dial: c.DialRegistry})
 		if err != nil {
 			return nil, err
 		}
