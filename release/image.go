@@ -145,8 +145,8 @@ func (s *source) settings() v1.Config {
 		},
 		Labels: map[string]string{
 			"org.opencontainers.image.title": "statefun-kafka", "org.opencontainers.image.description": summary,
-			"org.opencontainers.image.source": homepage, "org.opencontainers.image.licenses": "Apache-2.0",
-			"org.opencontainers.image.version": s.number(), "org.opencontainers.image.revision": s.commit,
+			"org.opencontainers.image.licenses": "Apache-2.0",
+			"org.opencontainers.image.version":  s.number(), "org.opencontainers.image.revision": s.commit,
 		},
 	}
 }

@@ -15,7 +15,6 @@ import (
 const (
 	summary     = "Stateful functions on Kafka"
 	description = "A worker calls functions behind HTTP for the records of Kafka topics. It keeps state for each key and processes each record exactly once."
-	homepage    = "https://github.com/statefun-kafka/statefun-kafka"
 	maintainer  = "statefun-kafka maintainers <maintainers@statefun-kafka.invalid>"
 )
 
@@ -89,10 +88,9 @@ Pre-Depends: passwd
 Recommends: ca-certificates
 Section: net
 Priority: optional
-Homepage: %s
 Description: %s
  %s
-`, version, b.arch, maintainer, size/1024, homepage, summary, description)
+`, version, b.arch, maintainer, size/1024, summary, description)
 	control := []file{{path: "control", body: []byte(about)}, {path: "md5sums", body: []byte(sums.String())}, {path: "conffiles", body: []byte(configs.String())}}
 	for _, script := range scripts {
 		text, err := shipped.ReadFile("files/" + script.name)
@@ -130,7 +128,7 @@ func (s *source) writeRPM(out string, b binary, files []file) error {
 	arch := map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[b.arch]
 	r, err := rpmpack.NewRPM(rpmpack.RPMMetaData{
 		Name: "statefun-kafka", Version: s.packageVersion(), Release: "1", Arch: arch, OS: "linux", Epoch: rpmpack.NoEpoch,
-		Summary: summary, Description: description, URL: homepage, Packager: maintainer, Licence: "Apache-2.0",
+		Summary: summary, Description: description, Packager: maintainer, Licence: "Apache-2.0",
 		BuildTime: s.time, BuildHost: "localhost", Compressor: "gzip:6",
 		Requires:   rpmpack.Relations{{Name: "/usr/sbin/useradd"}},
 		Recommends: rpmpack.Relations{{Name: "ca-certificates"}},

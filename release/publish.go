@@ -33,7 +33,6 @@ func (s *source) writeNotes(out string) error {
 	if notes == "" {
 		return fmt.Errorf("CHANGELOG.md has neither a section %q nor one \"Unreleased\"", s.version)
 	}
-	notes = strings.ReplaceAll(notes, "](docs/", "]("+homepage+"/blob/"+s.version+"/docs/")
 	return write(out, notesFile, []byte(notes+"\n"))
 }
 

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -19,15 +18,10 @@ var unpublished = regexp.MustCompile(strings.Join([]string{
 	`\bpip[3x]? install (-\S+ )*["']?statefun[-_]kafka($|[^\w-])`,
 }, "|"))
 
-// withAddresses are the files that still link to the repository on GitHub.
-var withAddresses = []string{
-	"charts/statefun-kafka/files/alerts.yaml", "deploy/prometheus/alerts.yaml", "test/monitoring/alerts.yaml", "release/packages.go",
-}
-
 // TestNoFileNamesAnAddressAtWhichNothingIsPublished reads all files, because messages and the metadata of packages have readers too.
 func TestNoFileNamesAnAddressAtWhichNothingIsPublished(t *testing.T) {
 	for _, file := range tracked(t) {
-		if file == "test/docs/unpublished_test.go" || slices.Contains(withAddresses, file) {
+		if file == "test/docs/unpublished_test.go" {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(root, file))

@@ -118,7 +118,7 @@ func TestTheRulesFireWhenTheyShould(t *testing.T) {
 func TestEachAlertHasARunbook(t *testing.T) {
 	manual := strings.ToLower(read(t, "../../docs/operations.md"))
 	names := regexp.MustCompile(`(?m)- alert: (\w+)$`).FindAllStringSubmatch(read(t, deploy+"prometheus/alerts.yaml"), -1)
-	links := regexp.MustCompile(`(?m)runbook_url: .*/docs/operations\.md#(\w+)$`).FindAllStringSubmatch(read(t, deploy+"prometheus/alerts.yaml"), -1)
+	links := regexp.MustCompile(`(?m)runbook_url: docs/operations\.md#(\w+)$`).FindAllStringSubmatch(read(t, deploy+"prometheus/alerts.yaml"), -1)
 	if len(names) == 0 || len(names) != len(links) {
 		t.Fatalf("%d alerts have %d runbooks", len(names), len(links))
 	}

@@ -84,7 +84,7 @@ def _binary() -> str:
     if found is None:
         sys.exit(
             "statefun-kafka: this package was installed without the runtime, so it can serve functions, but not run a worker. "
-            "Install a release's wheel for your platform, install again with Go in PATH, or put the binary statefun-kafka into PATH"
+            "Install it again from a clone with Go in PATH, or put the binary statefun-kafka into PATH"
         )
     os.environ[_TRIED] = os.pathsep.join([*tried, found])
     return found
