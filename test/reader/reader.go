@@ -134,12 +134,6 @@ func (r *Reader) AwaitRecords(t testing.TB, n int) []*kgo.Record {
 	return r.Until(t, fmt.Sprint(n, " records"), func(records []*kgo.Record) bool { return len(records) >= n })
 }
 
-// Await is Until. It ignores the limit.
-func (r *Reader) Await(t testing.TB, _ time.Duration, what string, enough func([]*kgo.Record) bool) []*kgo.Record {
-	t.Helper()
-	return r.Until(t, what, enough)
-}
-
 // Quiet watches for the given time that nothing more than n records comes.
 func (r *Reader) Quiet(t testing.TB, d time.Duration, n int) {
 	t.Helper()
