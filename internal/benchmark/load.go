@@ -145,7 +145,7 @@ func (c Config) flow(ctx context.Context, t *trial) (span, error) {
 		for due := int(passed.Seconds() * float64(c.Rate)); sent < due; sent++ {
 			t.client.Produce(ctx, from.next(), f.promise)
 		}
-		if passed < warmUp || !first.at.IsZero() && passed < warmUp+c.For {
+		if passed < warmUp || !first.at.IsZero() && time.Since(first.at) < c.For { // a stall before the first sample must not shorten the measurement
 			continue
 		}
 		s, err := t.look()
