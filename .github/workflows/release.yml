@@ -70,9 +70,11 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
+          cp dist/NOTES.md "$RUNNER_TEMP/notes.md"
           options=("--latest=$LATEST")
           case "$TAG" in *-*) options+=(--prerelease) ;; esac
-          gh release create "$TAG" --verify-tag --title "$TAG" --notes-file dist/NOTES.md "${options[@]}" dist/*
+          sed -i "s|](docs/|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$TAG/docs/|g" "$RUNNER_TEMP/notes.md"
+          gh release create "$TAG" --verify-tag --title "$TAG" --notes-file "$RUNNER_TEMP/notes.md" "${options[@]}" dist/*
 
   # Apart from all else, because only this job may act as the publisher that PyPI trusts.
   pypi:
