@@ -3,6 +3,7 @@ package lint
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"maps"
 	"slices"
 	"strconv"
@@ -41,10 +42,11 @@ func realTime(t *tree) []Problem {
 	return problems
 }
 
-// onVirtualClock gives the names of the functions that only tests on the virtual clock use.
+// onVirtualClock gives the names of the functions that tests on the virtual clock use, and that no other test calls. It goes by names, and
+// methods share theirs with fields and variables. So it follows other tests through calls of plain functions only.
 func onVirtualClock(p *pkg) map[string]bool {
 	const starter = "the start of a virtual clock"
-	uses := map[string][]string{}
+	uses, calls := map[string][]string{}, map[string][]string{}
 	for _, f := range p.files {
 		for _, d := range f.syntax.Decls {
 			function, is := d.(*ast.FuncDecl)
@@ -58,6 +60,9 @@ func onVirtualClock(p *pkg) map[string]bool {
 					uses[name] = append(uses[name], starter)
 				} else if ident, is := n.(*ast.Ident); is {
 					uses[name] = append(uses[name], ident.Name)
+				}
+				if call, is := n.(*ast.CallExpr); is {
+					calls[name] = append(calls[name], types.ExprString(call.Fun))
 				}
 				return from == ""
 			})
@@ -73,7 +78,7 @@ func onVirtualClock(p *pkg) map[string]bool {
 		if reached[starter] {
 			maps.Copy(virtual, reached)
 		} else {
-			maps.Copy(onMachine, reached)
+			reach(calls, name, onMachine)
 		}
 	}
 	maps.DeleteFunc(virtual, func(name string, _ bool) bool { return onMachine[name] })
