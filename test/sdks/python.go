@@ -10,7 +10,7 @@ import (
 
 // Python is python3 with the official Python SDK and aiohttp.
 func Python(ctx context.Context) (interpreter string, err error) {
-	return get(ctx, "core", func(i *installer) (string, error) { return i.interpreter(officialPython) })
+	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(officialPython) })
 }
 
 // PythonTools is python3 with what this project's SDK and its tests need, pytest among it.
@@ -20,7 +20,7 @@ func PythonTools(ctx context.Context) (interpreter string, err error) {
 
 // Wheels is a folder with the wheels that the pip of python3 needs to build and install ./python, for PIP_FIND_LINKS with PIP_NO_INDEX.
 func Wheels(ctx context.Context) (folder string, err error) {
-	return get(ctx, "core", func(i *installer) (string, error) {
+	return get(ctx, "programs", func(i *installer) (string, error) {
 		version, err := i.python3Version()
 		if err != nil {
 			return "", err

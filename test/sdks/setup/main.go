@@ -22,8 +22,8 @@ type need func(ctx context.Context) (string, error)
 
 // tiers are the needs of each tier. Those of core and programs take nothing but python3.
 var tiers = map[string][]need{
-	"core":     {sdks.Python, sdks.PythonTools, sdks.Wheels},
-	"programs": {sdks.Python, sdks.Schemathesis},
+	"core":     {sdks.PythonTools},
+	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.Schemathesis},
 	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient},
 	"sdks":     {allLanguages},
 	"deploy":   {sdks.Axe, sdks.Wheels},
