@@ -68,7 +68,7 @@ func testDelayedMessagesAreNotLateWhileOthersAreRegistered(t *testing.T) {
 		most = max(most, wait.Receive(t, "a reminder", overtaken))
 	}
 	underWay := hoarders
-	if time.Now().Year() == 2000 { // on the virtual clock a call takes no time
+	if virtual.Enabled() { // on the virtual clock a call takes no time
 		underWay = 0
 	}
 	if most > underWay {

@@ -77,13 +77,18 @@ func TestOneTokenServesAllConnectionsAndIsFetchedAnewInTime(t *testing.T) {
 	}
 	server.Close()
 	*now = now.Add(90 * time.Second) // a fresh one would be better, the old one still does
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	// The login gives up once it has begun, not after a time: else it would ask the closed endpoint again and again.
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	s.now = func() time.Time {
+		cancel()
+		return *now
+	}
 	if got, err := s.auth(ctx); err != nil || got.Token != "t2" {
 		t.Errorf("token %q, %v", got.Token, err)
 	}
 	*now = now.Add(time.Minute)
-	ctx, cancel = context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel = context.WithCancel(t.Context())
 	defer cancel()
 	if got, err := s.auth(ctx); err == nil {
 		t.Errorf("token %q is used after its end", got.Token)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/virtual"
 )
@@ -130,4 +132,20 @@ func testARestartReplaysOnlyWhatItsDiskLacks(t *testing.T) {
 	restart("a kill", 0, fewRows)
 	l.killAndWipe()
 	restart("the loss of its disk", addresses, 2*addresses)
+}
+
+func TestASlowReplayLogsItsProgress(t *testing.T) { virtual.Test(t, testASlowReplayLogsItsProgress) }
+
+func testASlowReplayLogsItsProgress(t *testing.T) {
+	l := newLab(t, setting{partitions: 1}, echo)
+	l.up()
+	l.put("in", 0, "K", "r0")
+	l.expect("K", "1:r0")
+	l.killAndWipe()
+	l.cluster.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.SleepControl(func() { time.Sleep(600 * time.Millisecond) })
+		return nil, nil, false
+	})
+	l.start()
+	l.says("msg=restoring", "partitions_left=1", "remaining=")
 }

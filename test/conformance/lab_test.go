@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -110,9 +111,11 @@ func (l *lab) committed(n int64) {
 // awaitMetric waits until a metric has a value.
 func (l *lab) awaitMetric(want float64, parts ...string) {
 	l.Helper()
-	wait.WithProgress(l, fmt.Sprintf("%v to be %v", parts, want), func() (float64, bool) {
+	nearest := math.Inf(1) // a value that moves away or flickers is no progress
+	wait.WithProgress(l, fmt.Sprintf("the distance of %v from %v to be 0", parts, want), func() (float64, bool) {
 		got, ok := l.worker.Metric(parts...)
-		return got, ok && got == want
+		nearest = min(nearest, math.Abs(got-want))
+		return nearest, ok && got == want
 	})
 }
 

@@ -309,7 +309,8 @@ func okhttpTriesAgain(l *lab) {
 	}
 }
 
-// pausesWithinTheBudget checks what holds on any machine: a slow one makes fewer attempts, and gives up later.
+// pausesWithinTheBudget checks what holds on any machine: a slow one makes fewer attempts, and gives up later. The tests of package
+// invoker count the attempts, on the virtual clock.
 func pausesWithinTheBudget(l *lab) {
 	l.answer("f", func(call) reply { return broken() })
 	sent := time.Now()

@@ -103,7 +103,19 @@ func newHandovers(t *testing.T, c *cluster) *handovers {
 
 func (h *handovers) start(program, name, folder string) *worker {
 	h.app.program, h.app.worker, h.app.folder = program, name, filepath.Join(h.folders, folder)
-	return h.app.startReady()
+	w := h.app.startReady()
+	w.awaitRecording(h.t)
+	h.awaitShare(w)
+	return w
+}
+
+// awaitShare waits until a worker knows its share of the service's limits. A worker of 44280b3 learns it up to 100 ms after a take-over, when it
+// first sets the gauges of its partitions. Until then it makes one request at a time, and the closed till would keep it at that.
+func (h *handovers) awaitShare(w *worker) {
+	wait.Until(h.t, "the gauges of all partitions", func() bool {
+		_, metrics := w.Get("/metrics")
+		return float64(strings.Count(metrics, "\nstatefun_worker_window_records{")) == w.running()
+	})
 }
 
 // The bodies of a round's requests, which are their idempotency keys too.
@@ -121,7 +133,10 @@ func (h *handovers) across(at *worker, change func() []*worker) {
 	h.askAll(func(int) string { return question(round) })(fmt.Sprint("asked ", round))
 	payments := len(h.till.seen())
 	answered := h.askAll(func(buyer int) string { return webPayment(round, buyer) })
-	wait.Until(t, "the payments of the web clients to reach the service", func() bool { return len(h.till.seen()) == payments+buyers })
+	wait.WithProgress(t, "the payments of the web clients to reach the service", func() (int, bool) {
+		came := len(h.till.seen()) - payments
+		return came, came == buyers
+	})
 	h.send(func(buyer int) string { return fmt.Sprintf(`{"payment":"order-%d-%d"}`, round, buyer) })
 	h.inputs += 3
 	h.checkCalls(at)
@@ -136,6 +151,7 @@ func (h *handovers) across(at *worker, change func() []*worker) {
 	for _, w := range workers {
 		h.checkKeptAnswers(w)
 		h.checkCalls(w)
+		h.awaitShare(w)
 	}
 }
 

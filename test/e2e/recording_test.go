@@ -53,15 +53,22 @@ func (g *recordedGreeter) records(on bool) {
 func (g *recordedGreeter) goesOn(what string) {
 	g.t.Helper()
 	before, _ := g.greetings.All()
-	g.greetings.Until(g.t, "greetings "+what, func(all []*kgo.Record) bool {
+	wait.WithProgress(g.t, "greetings "+what, func() (int, bool) { // more greetings of the other names are no progress
+		all, _ := g.greetings.All()
 		counts, twice := map[string]int{}, 0
 		for _, r := range all[len(before):] {
 			if counts[string(r.Key)]++; counts[string(r.Key)] == 2 {
 				twice++
 			}
 		}
-		return twice == 20
+		return twice, twice == 20
 	})
+}
+
+// awaitRecording waits until a worker records calls. One whose topic for them is slow to come gets ready without.
+func (w *worker) awaitRecording(t *testing.T) {
+	t.Helper()
+	wait.Until(t, "calls to be recorded", func() bool { return w.metric("statefun_recording_share_ratio") == 1 })
 }
 
 func (g *recordedGreeter) checkGreetings() {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
@@ -19,10 +20,7 @@ import (
 func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	t.Parallel()
 	c := sharedBroker(t, kafka44, withRights)
-	released, err := buildReleased()
-	if err != nil {
-		t.Fatal(err)
-	}
+	released := needRelease(t, process.FirstRelease)
 	s := newScripted(t, c)
 	current, topic := s.app.program, s.app.topic("dead-letter")
 	w := s.app.startReady()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/process"
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
@@ -18,10 +19,7 @@ import (
 func TestAKilledSavepointImport(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, kafka44)
-	released, err := buildReleased()
-	if err != nil {
-		t.Fatal(err)
-	}
+	released := needRelease(t, process.FirstRelease)
 	folder := t.TempDir()
 	if out, err := exec.Command("tar", "xzf", "../../internal/transfer/savepoint/testdata/statefun-3.3.tgz", "-C", folder).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

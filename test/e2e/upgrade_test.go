@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,17 +12,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
-// buildReleased gives the program of the first release.
-func buildReleased() (string, error) { return buildRelease(context.Background(), process.FirstRelease) }
-
-func buildRelease(ctx context.Context, commit string) (string, error) {
-	return process.BuildReleased(ctx, filepath.Join("..", ".."), commit)
-}
-
 // needRelease is the program of a released commit.
 func needRelease(t *testing.T, commit string) string {
 	t.Helper()
-	program, err := buildRelease(t.Context(), commit)
+	program, err := process.BuildReleased(t.Context(), filepath.Join("..", ".."), commit)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,3 +60,6 @@ func blockedGoroutines() string {
 	}
 	return strings.Join(found, "\n\n")
 }
+
+// Enabled says whether the tests of this package run on the virtual clock.
+func Enabled() bool { return !*realClock }
