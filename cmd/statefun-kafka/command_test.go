@@ -188,7 +188,7 @@ func writeModule(t *testing.T, text, brokerAddr string) string {
 // skipTo2027 moves the virtual clock, which begins in 2000, behind the dates in test data. Call it before anything runs that has a ticker.
 func skipTo2027() {
 	if virtual.Enabled() {
-		time.Sleep(time.Until(time.Now().AddDate(27, 0, 0)))
+		time.Sleep(time.Until(time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)))
 	}
 }
 
