@@ -194,7 +194,7 @@ func (b timeBounds) duration(e ast.Expr, depth int) time.Duration {
 	case *ast.BinaryExpr:
 		switch e.Op {
 		case token.MUL:
-			return b.duration(e.X, depth) * b.duration(e.Y, depth)
+			return time.Duration(int64(b.duration(e.X, depth)) * int64(b.duration(e.Y, depth)))
 		case token.ADD:
 			return b.duration(e.X, depth) + b.duration(e.Y, depth)
 		}
