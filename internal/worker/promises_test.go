@@ -147,5 +147,5 @@ func testASlowReplayLogsItsProgress(t *testing.T) {
 		return nil, nil, false
 	})
 	l.start()
-	l.says("msg=restoring", "partitions_left=1", "remaining=")
+	l.says("msg=restoring", "rows_per_second=", "remaining=") // the slow fetch may be the last one, so any number of partitions may be left
 }
