@@ -13,7 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 func field(num protowire.Number, value string) []byte {

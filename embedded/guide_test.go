@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // programs gives the Go code of docs/embedding.md, one text a block.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 func TestWhatAKilledDevelopmentRunLeavesIsSweptAndWhatALivingOneHasIsNot(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 func TestMalformedKeysDecodeAsOnTheJVM(t *testing.T) {

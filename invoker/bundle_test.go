@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
 
 // A bundleServer answers plain calls and bundles. What a call gets is up to answer, by its request.

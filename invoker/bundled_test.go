@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // scripted serves plain calls, and answers each bundle with bytes of its own; then it closes the connection.

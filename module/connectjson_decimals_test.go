@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/seed"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 func connectEnvelope(schema, payload string) []byte {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // topicsOf are the topics of a cluster, with the number of their records.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 func TestDoctorEndsWithOneWhenAPromiseWouldNotHoldOrAFunctionIsAway(t *testing.T) {

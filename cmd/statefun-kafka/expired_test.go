@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // Whether a state is gone whose time is over depends on what its function declares now, which only the function knows. An export that

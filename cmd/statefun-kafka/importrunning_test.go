@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // writeStates writes a file with the counts of some ids.

@@ -21,9 +21,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/router"
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // stocked is an application with rows of each kind. Its function t/f does what a message says.

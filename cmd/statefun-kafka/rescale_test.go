@@ -12,7 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // rescaleThroughCrashes is cut short at every point in turn, by an error that ends it or by its context, and run again. A run

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
-	"github.com/statefun-kafka/statefun-kafka/test/services"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/services"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // moveTo lets the application run on another cluster, whose brokers tell no topic ids.

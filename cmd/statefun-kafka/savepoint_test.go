@@ -20,8 +20,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // savepointModule is that of the application whose savepoint is in internal/transfer/savepoint/testdata.

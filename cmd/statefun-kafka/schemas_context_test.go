@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 func TestTailShowsRecordsAndDeadLettersInTheContextOfTheirTopic(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // slowly is a network on which each answer with records takes longer than a command might be tempted to wait for one.

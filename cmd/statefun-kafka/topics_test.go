@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // Somebody has given both topics of an application more partitions. They go together, and have the right settings, but no worker starts.

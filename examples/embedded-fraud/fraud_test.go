@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestTheProgramTellsItsStory plays the customers who answer. The bank waits for them, however slow the machine is. What one

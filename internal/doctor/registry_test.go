@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 func TestTheRulesOfASubjectAreJudgedByItsUse(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
-	"github.com/statefun-kafka/statefun-kafka/test/services"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/services"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // A worker runs on a cluster that keeps no topic for ever, so doctor must not call it broken.

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	msk "github.com/twmb/franz-go/pkg/sasl/aws"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // amazonBy reads a login with keys of its own. The names of its brokers are only signed, and no name is looked up.

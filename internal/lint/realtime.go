@@ -33,7 +33,7 @@ func realTime(t *tree) []Problem {
 				}
 				if what := (timeBounds{f, constants}).find(n); what != "" {
 					problems = append(problems, Problem{File: f.name, Line: t.line(n.Pos()),
-						Text: what + ", which a busy machine can exceed: wait with package test/wait, or run the test with package test/virtual"})
+						Text: what + ", which a busy machine can exceed: wait with package test/harness/wait, or run the test with package test/harness/virtual"})
 				}
 				return true
 			})
@@ -56,7 +56,7 @@ func onVirtualClock(p *pkg) map[string]bool {
 			name := function.Name.Name
 			ast.Inspect(function, func(n ast.Node) bool {
 				from, selected := f.selected(n)
-				if (from == "testing/synctest" || from == modulePath+"/test/virtual") && slices.Contains([]string{"Test", "Subtest", "Serial"}, selected) {
+				if (from == "testing/synctest" || from == modulePath+"/test/harness/virtual") && slices.Contains([]string{"Test", "Subtest", "Serial"}, selected) {
 					uses[name] = append(uses[name], starter)
 				} else if ident, is := n.(*ast.Ident); is {
 					uses[name] = append(uses[name], ident.Name)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
-	"github.com/statefun-kafka/statefun-kafka/test/seed"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 func TestAFlushIsDue(t *testing.T) {

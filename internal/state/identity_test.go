@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/statefun-kafka/statefun-kafka/test/crashfs"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/crashfs"
 )
 
 // written opens a store of a cluster, writes a row and closes it.

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 // TestATaskIsItsNaiveModel lets random things happen to a task and to a naive model of it, and compares the two

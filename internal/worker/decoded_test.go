@@ -10,7 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/router"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // Few bytes in a topic become many in a message. While the function hangs, the worker must stop reading at its budget, also in the middle

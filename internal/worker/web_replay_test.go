@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 func TestAWebClientGetsTheAnswerToItsReplayedMessage(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 const (

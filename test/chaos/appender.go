@@ -13,8 +13,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // The words of an appends file, one line each: a record is tried, and then durable, or refused, or nobody knows. The last

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // appends are what all programs of a run have appended to their ingress, by what they wrote down of it. What was told to be

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/audit"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 )
 
 // cutLogs are the ingress topics of a run that lose records, because a broker becomes leader that does not have them. What is

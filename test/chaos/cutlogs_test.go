@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 )
 
 // TestRecordsThatAreLeftInACutLogAreDue lets one record be cut off before anybody read it, and another one after it was

@@ -14,8 +14,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // topicsLost kills all workers, makes a backup, and loses everything that the application has of its own: topics, group and disks. It

@@ -3,9 +3,9 @@ package main
 import (
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 func functionKill(h *hazard) {

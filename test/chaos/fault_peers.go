@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 )
 
 // peerRefuse lets a worker that lives refuse the connections of others, as something between them may do. They take it for dead

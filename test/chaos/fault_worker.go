@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // hazard is one fault under way.

@@ -22,10 +22,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/manycalls"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
 )
 
 // The moods of the function process.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/router"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 )
 
 // poison is a message over which its function fails until it is repaired. The operator skips it, and then replays its dead letter or

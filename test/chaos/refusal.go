@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // The moods of a function that has not enough of something: time, places or room. A function in a program knows the first only.

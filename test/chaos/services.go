@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
-	"github.com/statefun-kafka/statefun-kafka/test/services"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/services"
 )
 
 // withoutIDs is a cluster that gives topics no ids: it has no requests that name topics by them either.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/audit"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // sink is the callback of a program. What it gets goes to a file to which all processes append, so that its lines have one

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 )
 
 func TestAnAnswerThatWasToldBeforeItsCommitIsFound(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 var programFlag = flag.String("program", "", "run this statefun-kafka; default: build it")

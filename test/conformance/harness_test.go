@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // embedded is the program's own broker; the others are versions of Kafka.

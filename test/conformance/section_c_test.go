@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 func sectionC() []Case {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // sectionXFaults has what was found to break a promise, and is mended.

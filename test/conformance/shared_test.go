@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // buildSharing makes the program, in which a call that is alone goes in a shared request too. Most cases have one call at a time, so with

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // worker is one application and the process that runs it, if one does.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // programs asks the programs of this repository whether they understand commands.

@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 	"github.com/statefun-kafka/statefun-kafka/test/sdks"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
 )
 
 // reader types the commands of pages, in a folder that has the examples and the program where a checkout has them. Only the ports are

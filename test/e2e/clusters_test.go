@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 )
 
 // TestTwoClusters reads from the application's cluster and from another one, and writes to the other one, through a

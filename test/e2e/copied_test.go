@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestACopyOfALiveWorkersFolderIsRefused kills a worker, copies its folder and starts it again, so that it comes back to

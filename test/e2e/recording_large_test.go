@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // serveHoarder serves a function that answers "fill" with 20 MiB of states that hardly compress. It writes how many bytes it was called with.

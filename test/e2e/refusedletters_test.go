@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestADeadLetterTopicThatRefusesRecords takes away what dead letters need, one thing after the other: the topic, its cleanup policy, the right to

@@ -13,7 +13,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 )
 
 // order is what a scripted function does wrong besides its work, which is to count its input and write it out.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestStopWhileAFunctionHangs stops a worker that waits for an answer which will not come: it leaves

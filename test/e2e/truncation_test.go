@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/test/reader"
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestRecordsAfterAnUncleanElectionAreReadOnce makes a broker that lacks ten records the leader of two ingress topics. New

@@ -16,7 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/collector"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/collector"
 )
 
 // What traces HTTP requests in a server looks at their headers. It would miss the calls that have none of their own.

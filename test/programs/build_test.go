@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // TestProgramsOfReleasedVersionsBuild compiles the examples of a release, and the tests that used its packages from outside.

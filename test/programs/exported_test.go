@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // TestNothingThatProgramsCouldNameIsGone compares the declarations: each exported name of a release is still there, with the same type.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 )
 
 // onBoth runs a test on the development broker and on Kafka, with a topic of that name.

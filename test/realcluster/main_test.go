@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 // kafka4 is the Kafka that the package's tests share: to start one takes longer than all that they do with it.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/statefun-kafka/statefun-kafka/test/offline"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/offline"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // oldestJava is what Apicurio needs. Kafka runs on 17, so the java of the path may be too old.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/chaos/proxy"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestRecordsOfConfluentsClient has two orders of one customer. The second has new schemas for key and value, and finds the state of the first.

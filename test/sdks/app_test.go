@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 func inTopic(sdk SDK) string  { return "in-" + sdk.Name }

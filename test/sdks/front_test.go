@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // front takes the connections for a program that is started again after each failure, and holds them until it listens. It gives its own port.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/statefun-kafka/statefun-kafka/test/offline"
-	"github.com/statefun-kafka/statefun-kafka/test/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/offline"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // installer puts packages below one folder.

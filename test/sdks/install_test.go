@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/offline"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/offline"
 )
 
 func testInstaller(t *testing.T) *installer {

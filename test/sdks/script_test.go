@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
-	"github.com/statefun-kafka/statefun-kafka/test/reader"
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // script is one case: an address of its own is told what to do, step by step. A percent sign stands for its id.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/collector"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/collector"
 )
 
 // wire notes the traceparent of each call on its way to a function.

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 // anyGroup draws a group after some history.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 func TestSizeIsTheSizeOfABatchOfOne(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/statefun-kafka/statefun-kafka/test/seed"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 // A drawnType is a random schema, with a way to write random values of it that shares no code with our writer.

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/statefun-kafka/statefun-kafka/test/seed"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 var (

@@ -16,7 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	_ "github.com/statefun-kafka/statefun-kafka/test/seed"
+	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 // texts are names and ids as they come: text, bytes that are none, and nothing.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // waits is a context that tells when somebody begins to wait beside it.

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // What waits has its bodies on disk. In memory a request takes 96 bytes, with an address of its own some 250.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/bank"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/bank"
 )
 
 // Whatever the bank does, and however often the worker's transactions are aborted, each payment has one effect and one answer, and the bank

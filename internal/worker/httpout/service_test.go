@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/memnet"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 func TestAFunctionGetsTheAnswerToItsRequest(t *testing.T) {

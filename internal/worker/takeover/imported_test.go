@@ -6,7 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/statefun-kafka/statefun-kafka/test/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // A worker was started before the import of a savepoint, and gets its partitions when that was killed. It must not write a barrier: the

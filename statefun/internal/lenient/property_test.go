@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/seed"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
 // A maker makes a random value of its type, with its JSON as some other producer might spell it.

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 )
 
 // The rules of an HTTP service that functions ask about some of their entries.

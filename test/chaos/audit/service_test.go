@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 )
 
 // soundService is what is left of seven entries of one sender and three of another, which has asked about numbers 3 and 6 of the one and

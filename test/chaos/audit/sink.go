@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 )
 
 // The rules of a sink, to which every entry goes that also goes to the egress topic.

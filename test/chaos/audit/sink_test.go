@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/e2e/history"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 )
 
 func entry(address string, seq int64) history.Entry {
