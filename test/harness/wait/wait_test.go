@@ -43,3 +43,31 @@ func TestAWaitEndsWithItsContextAlthoughThereIsProgress(t *testing.T) {
 		t.Errorf("done is %v after %d looks, want one more look after the third", done, last)
 	}
 }
+
+func TestEveryPollsAtItsIntervalUntilItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		if !Every(3*time.Second, time.Minute, func() bool { return time.Since(began) >= 10*time.Second }) || time.Since(began) != 12*time.Second {
+			t.Errorf("the wait ended after %v, want success after 12s", time.Since(began))
+		}
+		began = time.Now()
+		if Every(3*time.Second, 10*time.Second, func() bool { return false }) || time.Since(began) != 12*time.Second {
+			t.Errorf("the wait ended after %v, want failure after 12s", time.Since(began))
+		}
+	})
+}
+
+func TestOnChangeEndsAtTheChangeOrAfterPatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if !OnChange(func() (bool, <-chan struct{}) { return ctx.Err() != nil, ctx.Done() }) || time.Since(began) != time.Second {
+			t.Errorf("the wait ended after %v, want success after 1s", time.Since(began))
+		}
+		began = time.Now()
+		if OnChange(func() (bool, <-chan struct{}) { return false, nil }) || time.Since(began) != Patience {
+			t.Errorf("the wait ended after %v, want failure after %v", time.Since(began), Patience)
+		}
+	})
+}
