@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,6 +45,30 @@ func secured(t *testing.T, create bool, seeds ...string) (admin bench, worker *k
 		return cl
 	}
 	return bench{c, as("root")}, as("worker")
+}
+
+func TestATopicCreatedOnDemandIsFoundAtOnce(t *testing.T) {
+	virtual.Test(t, testATopicCreatedOnDemandIsFoundAtOnce)
+}
+
+func testATopicCreatedOnDemandIsFoundAtOnce(t *testing.T) {
+	_, worker := secured(t, true, "names")
+	audit := topics.Audit("app")
+	exists := func() bool { // kadm answers from the client's cache
+		found, err := kadm.NewClient(worker).ListTopics(wait.Context(t), audit.Name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found.Has(audit.Name)
+	}
+	if exists() {
+		t.Fatal("the topic exists before it is created")
+	}
+	for range 2 { // the second time the topic exists already
+		if err := topics.CreateOnDemand(wait.Context(t), worker, audit); err != nil || !exists() {
+			t.Fatalf("the topic is not found after its creation: %v", err)
+		}
+	}
 }
 
 // Somebody else creates the topics. A worker's first change needs the one that tells of changes, and finds it.

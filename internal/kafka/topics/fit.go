@@ -95,6 +95,14 @@ func CreateTopic(ctx context.Context, cl *kgo.Client, wanted Topic) ([]Concessio
 	return nil, last
 }
 
+// CreateOnDemand creates a topic that a running worker has found missing. It also makes the client forget that the topic was missing, because
+// the client would otherwise answer the next look-up from its cache. A topic that another worker has just created is no error.
+func CreateOnDemand(ctx context.Context, cl *kgo.Client, wanted Topic) error {
+	_, err := CreateTopic(ctx, cl, wanted)
+	cl.PurgeTopicsFromClient(wanted.Name)
+	return err
+}
+
 // exists looks for a topic that may not be created: Kafka refuses that before it looks whether there is one.
 func exists(ctx context.Context, cl *kgo.Client, name string) bool {
 	found, err := readTopics(ctx, cl, []string{name})
