@@ -39,7 +39,7 @@ func (s *Store) Addresses(p int32, q AddressScan, visit func(protocol.Address) b
 	if bytes.Compare(from, to) >= 0 { // After is behind all of the function's
 		return nil
 	}
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: rowKey(nil, p, from), UpperBound: rowKey(nil, p, to)})
+	it, err := dbOf(s).NewIter(&pebble.IterOptions{LowerBound: rowKey(nil, p, from), UpperBound: rowKey(nil, p, to)})
 	if err != nil {
 		return s.readError(p, err)
 	}

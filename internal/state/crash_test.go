@@ -132,7 +132,7 @@ func writePairs(t *testing.T, s *Store, p int32, first chan<- struct{}, stop <-c
 			return
 		}
 		if n == flushedBatches {
-			if err := s.db.Flush(); err != nil {
+			if err := dbOf(s).Flush(); err != nil {
 				t.Error(err)
 			}
 			if p == 0 {
@@ -153,7 +153,7 @@ func TestAWipeIsABatchAsAnyOther(t *testing.T) {
 	o := Options{Dir: "state", FS: mem, ApplicationID: "app"}
 	s := mustOpen(t, o)
 	mustApply(t, s, Change{Partition: 0, Rows: []Row{row("k", "old"), row("l", "old")}, Position: at(7)})
-	if err := s.db.Flush(); err != nil {
+	if err := dbOf(s).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, Change{Partition: 1, Rows: []Row{row("k", "other")}, Position: at(1)})
@@ -173,7 +173,7 @@ func TestAWipeIsABatchAsAnyOther(t *testing.T) {
 		}
 	}
 	check("not flushed", 7, 0, "k=old", "l=old")
-	if err := s.db.Flush(); err != nil {
+	if err := dbOf(s).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	check("flushed", 3, 1, "k=new")

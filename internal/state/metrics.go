@@ -118,7 +118,7 @@ func (c storeCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.store.Err() != nil {
 		return
 	}
-	m := c.store.db.Metrics()
+	m := dbOf(c.store).Metrics()
 	gauge(descDisk, float64(m.DiskSpaceUsage()))
 	gauge(descCache, float64(m.BlockCache.Size))
 	gauge(descFilters, float64(c.store.filters.bytes.Load()))

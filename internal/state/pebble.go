@@ -28,7 +28,6 @@ const (
 // openDB opens Pebble and reads the positions.
 func (s *Store) openDB(o Options) (err error) {
 	s.metrics = newMetrics()
-	s.cache = pebble.NewCache(o.CacheBytes)
 	logger := &pebbleLogger{store: s}
 	logger.opening.Store(true)
 	defer func() {
@@ -40,18 +39,16 @@ func (s *Store) openDB(o Options) (err error) {
 			err = s.openError(o, fatal.err)
 		}
 	}()
-	options, scheduler := s.pebbleOptions(o, logger), &compactions{}
+	options, scheduler := pebbleOptions(s, o, logger), &compactions{}
 	options.Experimental.CompactionScheduler = scheduler
 	db, err := pebble.Open(o.FS.PathJoin(o.Dir, dbFolder), options)
 	if err != nil {
-		s.cache.Unref()
 		return s.openError(o, err)
 	}
 	logger.opening.Store(false)
 	scheduler.open()
 	s.db = db
 	if err := s.loadPositions(); err != nil {
-		defer s.cache.Unref()
 		return errors.Join(s.openError(o, err), db.Close())
 	}
 	return nil
@@ -73,17 +70,17 @@ func wayOut(err error) string {
 	}
 }
 
-func (s *Store) pebbleOptions(o Options, logger pebble.Logger) *pebble.Options {
+func pebbleOptions(s *Store, o Options, logger pebble.Logger) *pebble.Options {
 	opts := &pebble.Options{
 		FS:                          o.FS,
-		Cache:                       s.cache,
+		CacheSize:                   o.CacheBytes,
 		DisableWAL:                  true, // the changelog is the log
 		FormatMajorVersion:          formatMajorVersion,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: memTableStop,
 		MaxOpenFiles:                min(maxOpenFiles, oslimit.Files()/8), // connections need the others
 		Logger:                      logger,
-		EventListener:               s.listener(),
+		EventListener:               eventListener(s),
 	}
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
@@ -93,8 +90,8 @@ func (s *Store) pebbleOptions(o Options, logger pebble.Logger) *pebble.Options {
 	return opts
 }
 
-// listener turns Pebble's events into figures and failures. Pebble calls it with locks held.
-func (s *Store) listener() *pebble.EventListener {
+// eventListener turns Pebble's events into metrics and failures of the store. Pebble calls the listener with locks held.
+func eventListener(s *Store) *pebble.EventListener {
 	return &pebble.EventListener{
 		FlushBegin: func(pebble.FlushInfo) { s.debt.flushBegan() },
 		FlushEnd: func(info pebble.FlushInfo) {
@@ -116,7 +113,7 @@ func (s *Store) listener() *pebble.EventListener {
 }
 
 func (s *Store) loadPositions() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: positionKey(0)[:prefixBytes]})
+	it, err := dbOf(s).NewIter(&pebble.IterOptions{LowerBound: positionKey(0)[:prefixBytes]})
 	if err != nil {
 		return err
 	}

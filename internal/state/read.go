@@ -57,7 +57,7 @@ func (s *Store) GetTo(dst []byte, p int32, key []byte) ([]byte, bool, error) {
 	buf := keyBuffers.Get().(*[]byte)
 	defer keyBuffers.Put(buf)
 	*buf = rowKey((*buf)[:0], p, key)
-	value, closer, err := s.db.Get(*buf)
+	value, closer, err := dbOf(s).Get(*buf)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return dst, false, nil
 	}
@@ -86,7 +86,7 @@ func (s *Store) Scan(p int32, from, to []byte, limit int, visit func(key, value 
 	if to != nil {
 		upper = rowKey(nil, p, to)
 	}
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: rowKey(nil, p, from), UpperBound: upper})
+	it, err := dbOf(s).NewIter(&pebble.IterOptions{LowerBound: rowKey(nil, p, from), UpperBound: upper})
 	if err != nil {
 		return s.readError(p, err)
 	}

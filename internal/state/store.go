@@ -51,8 +51,7 @@ type Store struct {
 	dir      string
 	log      *slog.Logger
 	identity Identity
-	db       *pebble.DB
-	cache    *pebble.Cache
+	db       any // a *pebble.DB, which dbOf returns
 	lock     io.Closer
 	metrics  *metrics
 	debt     *replayDebt
@@ -65,7 +64,7 @@ type Store struct {
 
 	// Batches are committed by a goroutine of their own (run by writeBatches), so that a caller is told about a full
 	// disk while Pebble waits for room.
-	batches    chan *pebble.Batch
+	batches    chan batch
 	results    chan error
 	writerDone chan struct{}
 
@@ -76,6 +75,17 @@ type Store struct {
 	users  atomic.Int64 // calls in progress
 	closed atomic.Bool
 	idle   chan struct{} // a call that left a closed store says so
+}
+
+// dbOf returns the database of a store. No field of Store, and no signature of one of its methods, may lead to pebble.DB: the compiler
+// follows these types in each package that uses a Store, and compiles all of Pebble's generic code again there. A test in internal/lint
+// notices that.
+func dbOf(s *Store) *pebble.DB { return s.db.(*pebble.DB) }
+
+// batch is a *pebble.Batch as the writer uses it. The type itself leads to pebble.DB; see dbOf.
+type batch interface {
+	Commit(*pebble.WriteOptions) error
+	Close() error
 }
 
 // Open opens the store in a folder, which it makes when there is none. It refuses a folder that another process runs
@@ -93,7 +103,7 @@ func Open(o Options) (*Store, error) {
 		debt:       newReplayDebt(time.Now),
 		filters:    newFilters(max(filterBytes, o.CacheBytes)),
 		positions:  map[int32]Position{},
-		batches:    make(chan *pebble.Batch),
+		batches:    make(chan batch),
 		results:    make(chan error, 1),
 		writerDone: make(chan struct{}),
 		failed:     make(chan struct{}),
@@ -179,9 +189,7 @@ func (s *Store) Close() error {
 		// Pebble may be waiting for room on disk for ever; the process is about to end, and the lock with it.
 		return fmt.Errorf("close the state store: %w", err)
 	}
-	err := s.db.Close()
-	s.cache.Unref()
-	if err = errors.Join(err, s.lock.Close()); err != nil {
+	if err := errors.Join(dbOf(s).Close(), s.lock.Close()); err != nil {
 		return fmt.Errorf("close the state folder %s: %w", s.dir, err)
 	}
 	return nil
@@ -194,7 +202,7 @@ func (s *Store) flushAll() error {
 	case <-s.failed:
 		return s.failure
 	}
-	flushed, err := s.db.AsyncFlush()
+	flushed, err := dbOf(s).AsyncFlush()
 	if err != nil {
 		return fmt.Errorf("flush the state folder %s: %w", s.dir, err)
 	}

@@ -448,7 +448,7 @@ func TestMetricsFollowTheStore(t *testing.T) {
 	if p := s.Pressure(); p.UnflushedRows != 2 || p.UnflushedBytes == 0 || p.Stalled || p.Err != nil {
 		t.Errorf("%+v", p)
 	}
-	if err := s.db.Flush(); err != nil {
+	if err := dbOf(s).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	after := gather(t, registry)

@@ -62,7 +62,7 @@ func (s *Store) AdoptTopicID(p int32, id [16]byte) error {
 		return fmt.Errorf("partition %d holds rows of changelog topic id %x, which is not %x", p, at.TopicID, id)
 	}
 	at.TopicID = id
-	b := s.db.NewBatch()
+	b := dbOf(s).NewBatch()
 	if err := b.Set(positionKey(p), appendPosition(nil, at), nil); err != nil {
 		return errors.Join(fmt.Errorf("store the changelog's topic id for partition %d: %w", p, err), b.Close())
 	}

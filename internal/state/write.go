@@ -33,7 +33,7 @@ func (s *Store) Apply(changes []Change) error {
 	if err != nil {
 		return err
 	}
-	b := s.db.NewBatchWithSize(size)
+	b := dbOf(s).NewBatchWithSize(size)
 	for _, c := range changes {
 		if err := addChange(b, c); err != nil {
 			return fmt.Errorf("apply a change to the state folder %s: %w", s.dir, err)
@@ -77,7 +77,7 @@ func (s *Store) Wipe(p int32) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
-	b := s.db.NewBatch()
+	b := dbOf(s).NewBatch()
 	// Not Excise: that is on disk at once, before batches of other partitions that came earlier.
 	err := errors.Join(
 		b.DeleteRange(rowKey(nil, p, nil), rowKey(nil, p+1, nil), nil),
@@ -161,7 +161,7 @@ func addChange(b *pebble.Batch, c Change) error {
 }
 
 // commit hands the batch to the writer. When the store fails meanwhile, the batch stays with the writer.
-func (s *Store) commit(b *pebble.Batch) error {
+func (s *Store) commit(b batch) error {
 	select {
 	case s.batches <- b:
 	case <-s.failed:
@@ -192,7 +192,7 @@ func (s *Store) writeBatches() {
 		if err != nil || !s.debt.flushDue() {
 			continue
 		}
-		if _, err := s.db.AsyncFlush(); err != nil {
+		if _, err := dbOf(s).AsyncFlush(); err != nil {
 			s.fail(err)
 		}
 	}
