@@ -34,7 +34,7 @@ func NewFollow(store *state.Store, partition int32, topicID [16]byte, next int64
 		return nil, f.wrap(err)
 	}
 	if known {
-		f.level = pos.Level
+		f.level = pos.CaughtUpAt
 	}
 	return f, nil
 }
@@ -77,20 +77,20 @@ func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) erro
 
 // apply writes the batch. The level moves only when nothing committed is left unread.
 func (f *Follow) apply(next int64, level bool, asked time.Time) error {
-	pos := state.Position{Offset: next, TopicID: f.topicID, Level: f.level}
+	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.level}
 	if f.level.IsZero() {
-		pos.Level = asked // of a store that had nothing, when it began: no tombstone before the log's start matters to it
+		pos.CaughtUpAt = asked // of a store that had nothing, when it began: no tombstone before the log's start matters to it
 	}
 	if level {
 		if f.retention > 0 && !f.level.IsZero() && f.now().Sub(f.level) >= f.retention {
 			return f.wrap(ErrTooOld)
 		}
-		pos.Level = asked
+		pos.CaughtUpAt = asked
 	}
 	if err := f.store.Apply([]state.Change{{Partition: f.partition, Rows: f.rows, Position: pos}}); err != nil {
 		return f.wrap(err)
 	}
-	f.next, f.level = next, pos.Level
+	f.next, f.level = next, pos.CaughtUpAt
 	clear(f.rows) // they share the fetch's buffers
 	f.rows = f.rows[:0]
 	return nil

@@ -48,7 +48,7 @@ func TestFollow(t *testing.T) {
 			if got := contents(t, s); !maps.Equal(got, c.rows) {
 				t.Errorf("rows %v", got)
 			}
-			want := state.Position{Offset: c.offset, TopicID: topicID, Level: c.level}
+			want := state.Position{Offset: c.offset, TopicID: topicID, CaughtUpAt: c.level}
 			if pos, _, err := s.Position(partition); err != nil || pos != want {
 				t.Errorf("position %+v, %v", pos, err)
 			}
@@ -77,7 +77,7 @@ func TestAFollowerWhoseTombstonesMayBeGoneIsTooOld(t *testing.T) {
 	if err := f.Records([]*kgo.Record{record(19, "a", "2")}, 20, noon); !errors.Is(err, ErrTooOld) {
 		t.Errorf("at the end: %v", err)
 	}
-	if pos, _, _ := s.Position(partition); !pos.Level.Equal(earlier) {
-		t.Errorf("the level is %v", pos.Level)
+	if pos, _, _ := s.Position(partition); !pos.CaughtUpAt.Equal(earlier) {
+		t.Errorf("the level is %v", pos.CaughtUpAt)
 	}
 }

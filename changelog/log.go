@@ -20,7 +20,7 @@ type Log struct {
 // ids tell.
 func (l Log) createdAfter(p state.Position) bool {
 	told := state.HasTopicID(p.TopicID) && state.HasTopicID(l.TopicID)
-	return !told && l.Began.After(p.Level)
+	return !told && l.Began.After(p.CaughtUpAt)
 }
 
 // Stale returns why a store with that position must be wiped and restored from the log's start, empty when replay can
@@ -34,14 +34,14 @@ func (l Log) Stale(p state.Position, now time.Time) string {
 		return fmt.Sprintf("the changelog was created anew: its topic id is %x, the state on disk is from %x", l.TopicID, p.TopicID)
 	case l.createdAfter(p):
 		return fmt.Sprintf("the changelog was created anew: its first record is of %s, the state on disk was level with it at %s",
-			l.Began.Format(time.RFC3339Nano), p.Level.Format(time.RFC3339Nano))
+			l.Began.Format(time.RFC3339Nano), p.CaughtUpAt.Format(time.RFC3339Nano))
 	case p.Offset < l.Start:
 		return fmt.Sprintf("the changelog begins at offset %d, the state on disk ends before %d", l.Start, p.Offset)
 	case p.Offset > l.End:
 		return fmt.Sprintf("the changelog ends before offset %d, the state on disk goes up to %d", l.End, p.Offset)
-	case l.TombstoneRetention > 0 && now.Sub(p.Level) >= l.TombstoneRetention:
+	case l.TombstoneRetention > 0 && now.Sub(p.CaughtUpAt) >= l.TombstoneRetention:
 		return fmt.Sprintf("the state on disk was level with the changelog at %s, longer ago than the %v that tombstones are kept",
-			p.Level.Format(time.RFC3339), l.TombstoneRetention)
+			p.CaughtUpAt.Format(time.RFC3339), l.TombstoneRetention)
 	}
 	return ""
 }

@@ -112,7 +112,7 @@ func (r *Replay) begin(level time.Time) error {
 	}
 	r.level = level
 	if known {
-		r.level, r.hadLevel, r.report.Next = pos.Level, true, pos.Offset
+		r.level, r.hadLevel, r.report.Next = pos.CaughtUpAt, true, pos.Offset
 	}
 	r.report.From = r.report.Next
 	r.report.Done = r.report.Next > r.barrier
@@ -131,9 +131,9 @@ func (r *Replay) apply(next int64, done bool, level time.Time) error {
 	if done && r.tooOld() {
 		return ErrTooOld
 	}
-	pos := state.Position{Offset: next, TopicID: r.topicID, Level: r.level}
+	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.level}
 	if done {
-		pos.Level = level
+		pos.CaughtUpAt = level
 	}
 	err := r.store.Apply([]state.Change{{Partition: r.partition, Rows: r.rows, Position: pos}})
 	if err != nil {

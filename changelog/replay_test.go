@@ -77,7 +77,7 @@ func holding(t testing.TB, offset int64) *state.Store {
 	t.Helper()
 	s := open(t, vfs.NewMem(), "state")
 	err := s.Apply([]state.Change{{Partition: partition, Rows: []state.Row{row("old", "0")},
-		Position: state.Position{Offset: offset, TopicID: topicID, Level: earlier}}})
+		Position: state.Position{Offset: offset, TopicID: topicID, CaughtUpAt: earlier}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestReplay(t *testing.T) {
 			if got := contents(t, s); !maps.Equal(got, c.rows) {
 				t.Errorf("rows %v", got)
 			}
-			want := state.Position{Offset: c.offset, TopicID: topicID, Level: c.level}
+			want := state.Position{Offset: c.offset, TopicID: topicID, CaughtUpAt: c.level}
 			if pos, _, err := s.Position(partition); err != nil || pos != want {
 				t.Errorf("position %+v, %v", pos, err)
 			}
@@ -138,7 +138,7 @@ func TestARestoreFromNothingIsLevelFromItsBeginning(t *testing.T) {
 		if _, err := r.Records([]*kgo.Record{rec}, earlier); err != nil {
 			t.Fatal(err)
 		}
-		want := state.Position{Offset: rec.Offset + 1, TopicID: topicID, Level: earlier}
+		want := state.Position{Offset: rec.Offset + 1, TopicID: topicID, CaughtUpAt: earlier}
 		if pos, _, err := s.Position(partition); err != nil || pos != want {
 			t.Errorf("position %+v, %v", pos, err)
 		}
@@ -158,7 +158,7 @@ func TestAReplayThatOutlastsTheTombstonesIsNotBelieved(t *testing.T) {
 	if done || !errors.Is(err, ErrTooOld) {
 		t.Errorf("%v, %v", done, err)
 	}
-	if pos, _, err := s.Position(partition); err != nil || pos.Offset != 11 || pos.Level != earlier {
+	if pos, _, err := s.Position(partition); err != nil || pos.Offset != 11 || pos.CaughtUpAt != earlier {
 		t.Errorf("it stands at %+v, %v", pos, err)
 	}
 }
@@ -294,14 +294,14 @@ func TestALogTellsWhatIsStale(t *testing.T) {
 		pos  state.Position
 		want string
 	}{
-		"within the log":             {state.Position{Offset: 15, TopicID: topicID, Level: noon}, ""},
-		"at its start":               {state.Position{Offset: 10, TopicID: topicID, Level: noon}, ""},
-		"at its end":                 {state.Position{Offset: 20, TopicID: topicID, Level: noon}, ""},
-		"level just long enough ago": {state.Position{Offset: 15, TopicID: topicID, Level: earlier.Add(time.Millisecond)}, ""},
-		"of another topic":           {state.Position{Offset: 15, TopicID: [16]byte{2}, Level: noon}, "created anew"},
-		"below the start":            {state.Position{Offset: 9, TopicID: topicID, Level: noon}, "begins at offset 10"},
-		"above the end":              {state.Position{Offset: 21, TopicID: topicID, Level: noon}, "ends before offset 20"},
-		"level longer ago":           {state.Position{Offset: 15, TopicID: topicID, Level: earlier}, "tombstones"},
+		"within the log":             {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"at its start":               {state.Position{Offset: 10, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"at its end":                 {state.Position{Offset: 20, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"level just long enough ago": {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier.Add(time.Millisecond)}, ""},
+		"of another topic":           {state.Position{Offset: 15, TopicID: [16]byte{2}, CaughtUpAt: noon}, "created anew"},
+		"below the start":            {state.Position{Offset: 9, TopicID: topicID, CaughtUpAt: noon}, "begins at offset 10"},
+		"above the end":              {state.Position{Offset: 21, TopicID: topicID, CaughtUpAt: noon}, "ends before offset 20"},
+		"level longer ago":           {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier}, "tombstones"},
 		"never level":                {state.Position{Offset: 15, TopicID: topicID}, "tombstones"},
 	} {
 		got := log.Stale(c.pos, noon)

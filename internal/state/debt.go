@@ -10,7 +10,7 @@ import (
 const (
 	replayRowsLimit  = 150_000
 	replayBytesLimit = 64 << 20
-	// replayAgeLimit keeps the position on disk, and the time it was level, young where there are few rows.
+	// replayAgeLimit keeps the position on disk, with its CaughtUpAt, recent even if few rows are written.
 	replayAgeLimit = 5 * time.Minute
 )
 

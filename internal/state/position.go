@@ -8,15 +8,15 @@ import (
 
 // Position is where a partition stands in its changelog.
 type Position struct {
-	Offset  int64     // the next changelog offset to replay
-	TopicID [16]byte  // of the changelog topic: one created anew has other rows at the same offsets
-	Level   time.Time // when the partition was last known to be level with the changelog's end; to the millisecond
+	Offset     int64     // the next changelog offset to replay
+	TopicID    [16]byte  // of the changelog topic: one created anew has other rows at the same offsets
+	CaughtUpAt time.Time // when the partition was last known to have caught up with the changelog's end; stored to the millisecond
 }
 
 // The row of a position. It is in Pebble only, behind the number that is no partition:
 //
 //	key      0xff 0xff partition:2
-//	value    1 offset:8 topic-id:16 level:8
+//	value    1 offset:8 topic-id:16 caught-up-at:8
 const (
 	positionKeyBytes = 4
 	positionRowBytes = 1 + 8 + 16 + 8
@@ -35,19 +35,19 @@ func parsePositionKey(key []byte) (int32, error) {
 
 func appendPosition(dst []byte, p Position) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, rowVersion), uint64(p.Offset))
-	return appendTime(append(dst, p.TopicID[:]...), p.Level)
+	return appendTime(append(dst, p.TopicID[:]...), p.CaughtUpAt)
 }
 
 func parsePosition(row []byte) (Position, error) {
 	r := newRowReader("position", row)
 	p := Position{Offset: int64(r.uint64())}
 	copy(p.TopicID[:], r.take(uint64(len(p.TopicID))))
-	p.Level = r.time()
+	p.CaughtUpAt = r.time()
 	return p, r.end()
 }
 
 // toMillisecond returns the position as it would be read back.
 func (p Position) toMillisecond() Position {
-	p.Level = time.UnixMilli(p.Level.UnixMilli()).UTC()
+	p.CaughtUpAt = time.UnixMilli(p.CaughtUpAt.UnixMilli()).UTC()
 	return p
 }

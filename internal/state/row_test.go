@@ -57,7 +57,7 @@ var goldenRows = []struct {
 	{"a token", "token", Token{FireAtMs: 258, Seq: 7}, "01" + "0000000000000102" + "0000000000000007"},
 	{"a barrier", "barrier", Barrier{Owner: "w-0", Transaction: "n.1", Time: noon}, "01" + "0000018bcfe56800" + "03772d30" + "036e2e31"},
 	{"an outbox row", "outbox", Outbox{Since: noon, ID: "app/0/7", Sender: "Ada", Payload: []byte{9, 8}}, "01" + "0000018bcfe56800" + "076170702f302f37" + "03416461" + "0908"},
-	{"a position", "position", Position{Offset: 258, TopicID: topicID, Level: noon}, "01" + "0000000000000102" + topicIDHex + "0000018bcfe56800"},
+	{"a position", "position", Position{Offset: 258, TopicID: topicID, CaughtUpAt: noon}, "01" + "0000000000000102" + topicIDHex + "0000018bcfe56800"},
 	{"progress with nothing finished above", "progress", Progress{TopicID: topicID, Position: 5, Transaction: "n.1", Time: noon},
 		"01" + topicIDHex + "0000000000000005" + "0000018bcfe56800" + "036e2e31" + "72" + "00"},
 	{"progress with one far run", "progress", Progress{TopicID: topicID, Position: 5, Finished: []Run{{300, 301}}, Time: noon},

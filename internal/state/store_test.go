@@ -45,7 +45,7 @@ func row(key, value string) Row { return Row{Key: []byte(key), Value: []byte(val
 
 func removed(key string) Row { return Row{Key: []byte(key)} }
 
-func at(offset int64) Position { return Position{Offset: offset, TopicID: topicID, Level: noon} }
+func at(offset int64) Position { return Position{Offset: offset, TopicID: topicID, CaughtUpAt: noon} }
 
 // dump returns the rows of a range as "key=value" in the order they are visited.
 func dump(t testing.TB, s *Store, p int32, from, to []byte, limit int) []string {
@@ -181,7 +181,7 @@ func TestPositions(t *testing.T) {
 	}
 	mustApply(t, s, Change{Partition: 0, Position: at(10)}, Change{Partition: MaxPartition, Position: at(20)})
 	later := noon.Add(time.Hour + 300*time.Microsecond)
-	mustApply(t, s, Change{Partition: 0, Position: Position{Offset: 10, TopicID: topicID, Level: later}})
+	mustApply(t, s, Change{Partition: 0, Position: Position{Offset: 10, TopicID: topicID, CaughtUpAt: later}})
 	for range 2 { // as written, and as read back
 		if pos, known, err := s.Position(0); err != nil || !known || pos != (Position{10, topicID, noon.Add(time.Hour)}) {
 			t.Errorf("of partition 0: %+v, %v, %v", pos, known, err)
@@ -197,7 +197,7 @@ func TestPositions(t *testing.T) {
 }
 
 func TestApplyRefusesAndChangesNothing(t *testing.T) {
-	otherTopic := Position{Offset: 11, TopicID: [16]byte{1}, Level: noon}
+	otherTopic := Position{Offset: 11, TopicID: [16]byte{1}, CaughtUpAt: noon}
 	for fact, c := range map[string]struct {
 		changes []Change
 		want    string

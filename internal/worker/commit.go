@@ -223,7 +223,7 @@ func (c *committer) applyToStore(tx *txContent) error {
 			continue
 		}
 		changes = append(changes, state.Change{Partition: part.id, Rows: part.rows, Position: state.Position{
-			Offset: part.last + 1, TopicID: c.names.changelogID(), Level: tx.cutAt,
+			Offset: part.last + 1, TopicID: c.names.changelogID(), CaughtUpAt: tx.cutAt,
 		}})
 	}
 	for i := range tx.barriers {

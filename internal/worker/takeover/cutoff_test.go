@@ -117,7 +117,7 @@ func cutOff(t *testing.T, applied bool) (w *worker, rows []state.Row, cut func()
 	}
 	w.transact(records, nil)
 	if applied {
-		at := state.Position{Offset: records[len(records)-1].Offset + 1, TopicID: w.env.ChangelogID, Level: time.Now()}
+		at := state.Position{Offset: records[len(records)-1].Offset + 1, TopicID: w.env.ChangelogID, CaughtUpAt: time.Now()}
 		if err := w.env.Store.Apply([]state.Change{{Partition: 0, Rows: rows, Position: at}}); err != nil {
 			t.Fatal(err)
 		}
