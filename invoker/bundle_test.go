@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
 
@@ -182,11 +183,10 @@ func TestCallsThatBeginTogetherShareARequest(t *testing.T) {
 				var url string
 				switch kind {
 				case "tls":
-					authority := newAuthority(t)
-					key := testKey(t)
-					server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{authority.sign(t, key)}, PrivateKey: key}}}
+					authority := certs.NewAuthority(t)
+					server.TLS = &tls.Config{Certificates: authority.Issue(t, certs.Request{Name: "server"}).TLS()}
 					server.StartTLS()
-					tr.TrustCACerts = writePEM(t, t.TempDir(), "ca.pem", "CERTIFICATE", authority.cert.Raw)
+					tr.TrustCACerts = authority.File
 					url = server.URL
 				case "unix":
 					l, err := net.Listen("unix", filepath.Join(t.TempDir(), "f.sock"))

@@ -1,97 +1,27 @@
 package invoker
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"io"
 	"log"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/keystore"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
-// An authority signs certificates for a test.
-type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newAuthority(t *testing.T) authority {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a := authority{key: key, cert: &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test authority"},
-		NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}}
-	der, err := x509.CreateCertificate(rand.Reader, a.cert, a.cert, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	return a
-}
-
-// sign returns a certificate for the key, for servers and clients on this machine.
-func (a authority) sign(t *testing.T, key *ecdsa.PrivateKey) []byte {
-	t.Helper()
-	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "test"}, NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return der
-}
-
-func writePEM(t *testing.T, dir, name, kind string, der []byte) string {
-	t.Helper()
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// testKey is the key that all files of testdata hold, each in its own form.
-func testKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	text, err := os.ReadFile("testdata/key.pem")
-	if err != nil {
-		t.Fatal(err)
-	}
-	block, _ := pem.Decode(text)
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key.(*ecdsa.PrivateKey)
-}
-
 // serveTLS starts an echo server with a certificate of one authority that takes clients of the other.
-func serveTLS(t *testing.T, server, client authority, clients tls.ClientAuthType) *httptest.Server {
+func serveTLS(t *testing.T, server, client *certs.Authority, clients tls.ClientAuthType) *httptest.Server {
 	t.Helper()
-	key := testKey(t)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(echo))
-	pool := x509.NewCertPool()
-	pool.AddCert(client.cert)
-	s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{server.sign(t, key)}, PrivateKey: key}}, ClientCAs: pool, ClientAuth: clients}
+	s.TLS = &tls.Config{Certificates: server.Issue(t, certs.Request{Name: "server"}).TLS(), ClientCAs: client.Pool(), ClientAuth: clients}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
 	t.Cleanup(s.Close)
@@ -99,19 +29,21 @@ func serveTLS(t *testing.T, server, client authority, clients tls.ClientAuthType
 }
 
 func TestTLS(t *testing.T) {
-	server, client, stranger := newAuthority(t), newAuthority(t), newAuthority(t)
+	server, client, stranger := certs.NewAuthority(t), certs.NewAuthority(t), certs.NewAuthority(t)
 	dir := t.TempDir()
-	key := testKey(t)
-	serverCA := writePEM(t, dir, "ca.pem", "CERTIFICATE", server.cert.Raw)
-	strangerCA := writePEM(t, dir, "stranger.pem", "CERTIFICATE", stranger.cert.Raw)
-	own := writePEM(t, dir, "own.pem", "CERTIFICATE", client.sign(t, key))
-	foreign := writePEM(t, dir, "foreign.pem", "CERTIFICATE", stranger.sign(t, key))
+	// All key files in testdata hold this key, each in another format.
+	request := certs.Request{Name: "client", Key: certs.ReadKey(t, "testdata/key.pem")}
+	ownCert := client.Issue(t, request).Cert
+	serverCA, strangerCA := filepath.Join(dir, "ca.pem"), stranger.File
+	own, foreign := filepath.Join(dir, "own.pem"), stranger.Issue(t, request).CertFile
 	absolute, err := filepath.Abs("testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
 	password, withLineFeed := filepath.Join(dir, "password"), filepath.Join(dir, "password2")
-	for path, text := range map[string]string{password: "secret", withLineFeed: "secret\n"} {
+	for path, text := range map[string]string{
+		serverCA: string(certs.CertPEM(server.Cert)), own: string(certs.CertPEM(ownCert)), password: "secret", withLineFeed: "secret\n",
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

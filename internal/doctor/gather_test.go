@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"net"
 	"net/http"
@@ -23,10 +22,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -348,10 +347,7 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 	asking.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
 	asking.StartTLS()
 	defer asking.Close()
-	trusting := module.Transport{TrustCACerts: filepath.Join(t.TempDir(), "ca.pem")}
-	if err := os.WriteFile(trusting.TrustCACerts, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: tlsServer.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	trusting := module.Transport{TrustCACerts: certs.WriteFile(t, certs.CertPEM(tlsServer.Certificate()))}
 	for _, c := range []struct {
 		url       string
 		transport module.Transport
@@ -364,7 +360,7 @@ func TestEndpointsAreConnectedToAsTheyAreCalled(t *testing.T) {
 		{refusing(t), module.Transport{}, "refused", ""},
 		{tlsServer.URL, trusting, "", "valid until"},
 		{tlsServer.URL, module.Transport{TrustCACerts: "missing.pem"}, "", "authority was not checked: read trust_cacerts"},
-		{tlsServer.URL, module.Transport{TrustCACerts: accesstest.New(t).File}, "unknown authority: trust_cacerts", "valid until"},
+		{tlsServer.URL, module.Transport{TrustCACerts: certs.NewAuthority(t).File}, "unknown authority: trust_cacerts", "valid until"},
 		{asking.URL, trusting, "", "asks for a client certificate"},
 		{tlsServer.URL, module.Transport{}, "certificate", "valid until"},
 		{strings.Replace(tlsServer.URL, "127.0.0.1", "localhost", 1), trusting, "localhost", "TLS 1.3"},

@@ -1,25 +1,17 @@
 package kafka
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
-	"net"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -57,90 +49,26 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// An authority issues certificates for a test.
-type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-	pem  []byte
-}
-
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	a := &authority{}
-	a.cert, a.key, a.pem = issue(t, nil, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
-	return a
-}
-
-// issue makes a certificate of the authority, or one that signs itself.
-func issue(t *testing.T, by *authority, template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey, []byte) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template.SerialNumber, template.Subject = big.NewInt(1), pkix.Name{CommonName: "test"}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	parent, signer := template, key
-	if by != nil {
-		parent, signer = by.cert, by.key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-}
-
-func keyPEM(t *testing.T, key any) []byte {
-	t.Helper()
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
-}
-
 func TestCertificates(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
-	leaf := func(by *authority, name string) (chain, key []byte) {
-		_, k, chain := issue(t, by, &x509.Certificate{DNSNames: []string{name}, IPAddresses: addresses(name),
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
-		return chain, keyPEM(t, k)
+	ca, other := certs.NewAuthority(t), certs.NewAuthority(t)
+	client := func(issuer *certs.Authority) (chain, key []byte) {
+		pair := issuer.Issue(t, certs.Request{Name: "client"})
+		return certs.CertPEM(pair.Cert), certs.KeyPEM(t, pair.Key)
 	}
-	cluster := func(name string, clients bool) *kfake.Cluster {
-		pair, err := tls.X509KeyPair(leaf(ca, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		config := &tls.Config{Certificates: []tls.Certificate{pair}}
+	cluster := func(host string, clients bool) *kfake.Cluster {
+		config := &tls.Config{Certificates: ca.Issue(t, certs.Request{Name: "broker", Hosts: []string{host}}).TLS()}
 		if clients {
-			config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, x509.NewCertPool()
-			config.ClientCAs.AddCert(ca.cert)
+			config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, ca.Pool()
 		}
 		c := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(config))
 		t.Cleanup(c.Close)
 		return c
 	}
 	plain, named, mutual := cluster("127.0.0.1", false), cluster("elsewhere", false), cluster("127.0.0.1", true)
-	chain, key := leaf(ca, "client")
-	foreignChain, foreignKey := leaf(other, "client")
-	folder := t.TempDir()
-	file := func(name string, text ...[]byte) string {
-		path := filepath.Join(folder, name)
-		var all []byte
-		for _, part := range text {
-			all = append(all, part...)
-		}
-		if err := os.WriteFile(path, all, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	trust := []string{"security.protocol", "ssl", "ssl.truststore.type", "PEM", "ssl.truststore.location", file("ca", ca.pem)}
+	chain, key := client(ca)
+	foreignChain, foreignKey := client(other)
+	file := func(parts ...[]byte) string { return certs.WriteFile(t, slices.Concat(parts...)) }
+	trust := []string{"security.protocol", "ssl", "ssl.truststore.type", "PEM", "ssl.truststore.location", ca.File}
 	for name, c := range map[string]struct {
 		cluster *kfake.Cluster
 		more    []string
@@ -149,12 +77,12 @@ func TestCertificates(t *testing.T) {
 		"a trusted broker":                        {plain, nil, true},
 		"a broker of another name":                {named, nil, false},
 		"another name, names are not compared":    {named, []string{"ssl.endpoint.identification.algorithm", ""}, true},
-		"an untrusted broker":                     {plain, []string{"ssl.truststore.location", file("other.pem", other.pem)}, false},
-		"untrusted, names are not compared":       {plain, []string{"ssl.truststore.location", file("other.pem", other.pem), "ssl.endpoint.identification.algorithm", ""}, false},
+		"an untrusted broker":                     {plain, []string{"ssl.truststore.location", other.File}, false},
+		"untrusted, names are not compared":       {plain, []string{"ssl.truststore.location", other.File, "ssl.endpoint.identification.algorithm", ""}, false},
 		"no client certificate where one must be": {mutual, nil, false},
-		"a client certificate in one file":        {mutual, []string{"ssl.keystore.location", file("client.pem", key, chain)}, true},
+		"a client certificate in one file":        {mutual, []string{"ssl.keystore.location", file(key, chain)}, true},
 		"a client certificate as text":            {mutual, []string{"ssl.keystore.type", "PEM", "ssl.keystore.certificate.chain", string(chain), "ssl.keystore.key", string(key)}, true},
-		"a client certificate of somebody else":   {mutual, []string{"ssl.keystore.location", file("foreign.pem", foreignKey, foreignChain)}, false},
+		"a client certificate of somebody else":   {mutual, []string{"ssl.keystore.location", file(foreignKey, foreignChain)}, false},
 		"TLS 1.2 alone":                           {plain, []string{"ssl.enabled.protocols", "TLSv1.2"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,13 +92,6 @@ func TestCertificates(t *testing.T) {
 			}
 		})
 	}
-}
-
-func addresses(name string) []net.IP {
-	if ip := net.ParseIP(name); ip != nil {
-		return []net.IP{ip}
-	}
-	return nil
 }
 
 func TestAnEncryptedKeyIsRefusedWithoutItsPassword(t *testing.T) {

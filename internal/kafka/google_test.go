@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // googleTokens reads the source of Google's tokens from the properties of its manual.
@@ -27,7 +29,7 @@ func TestGooglesBrokersGetTheirFormOfAToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	credentials, err := json.Marshal(map[string]string{"type": "service_account", "client_email": "worker@shop.example",
-		"private_key": string(keyPEM(t, key)), "token_uri": clouds.URL + "/google-token"})
+		"private_key": string(certs.KeyPEM(t, key)), "token_uri": clouds.URL + "/google-token"})
 	if err != nil {
 		t.Fatal(err)
 	}

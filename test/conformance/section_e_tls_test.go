@@ -1,23 +1,16 @@
 package conformance
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"io"
 	"log"
-	"math/big"
-	"net"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -43,63 +36,19 @@ func sectionETLS() []Case {
 	}
 }
 
-// authority signs certificates for servers and clients on this machine.
-type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newAuthority(l *lab) authority {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		l.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	cert, err := x509.ParseCertificate(signed(l, template, template, key, key))
-	if err != nil {
-		l.Fatal(err)
-	}
-	return authority{cert, key}
-}
-
-func signed(l *lab, template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) []byte {
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), by)
-	if err != nil {
-		l.Fatal(err)
-	}
-	return der
-}
-
-// certify signs a certificate for a key.
-func (a authority) certify(l *lab, key *ecdsa.PrivateKey) []byte {
-	return signed(l, &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "somebody"}, NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}, a.cert, key, a.key)
-}
-
 // The forms of one key, made by openssl; the password of the encrypted one is secret.
 const keyFiles = "../../invoker/testdata/"
 
-func clientKey(l *lab) *ecdsa.PrivateKey {
-	text, err := os.ReadFile(keyFiles + "key.pem")
-	if err != nil {
-		l.Fatal(err)
-	}
-	block, _ := pem.Decode(text)
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		l.Fatal(err)
-	}
-	return key.(*ecdsa.PrivateKey)
+// certify issues a certificate for the key in keyFiles.
+func certify(l *lab, issuer *certs.Authority) certs.Pair {
+	return issuer.Issue(l, certs.Request{Name: "somebody", Hosts: []string{"127.0.0.1", "localhost"}, Key: certs.ReadKey(l, keyFiles+"key.pem")})
 }
 
 // lay writes PEM files beside the module, where classpath: finds them, and returns the folder. The keys are there too.
-func lay(l *lab, files map[string][]byte) string {
+func lay(l *lab, files map[string]*x509.Certificate) string {
 	folder := l.bench.folder
-	for name, der := range files {
-		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-		if err := os.WriteFile(filepath.Join(folder, l.ns+"-"+name), text, 0o600); err != nil {
+	for name, cert := range files {
+		if err := os.WriteFile(filepath.Join(folder, l.ns+"-"+name), certs.CertPEM(cert), 0o600); err != nil {
 			l.Fatal(err)
 		}
 	}
@@ -119,13 +68,10 @@ func lay(l *lab, files map[string][]byte) string {
 }
 
 // tlsSite is a server with a certificate of one authority that asks clients for one of another.
-func tlsSite(l *lab, server, clients authority, ask tls.ClientAuthType) *site {
+func tlsSite(l *lab, server, clients *certs.Authority, ask tls.ClientAuthType) *site {
 	s := &site{}
 	s.Server = httptest.NewUnstartedServer(s)
-	key := clientKey(l)
-	pool := x509.NewCertPool()
-	pool.AddCert(clients.cert)
-	s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{server.certify(l, key)}, PrivateKey: key}}, ClientCAs: pool, ClientAuth: ask}
+	s.TLS = &tls.Config{Certificates: certify(l, server).TLS(), ClientCAs: clients.Pool(), ClientAuth: ask}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.StartTLS()
 	l.Cleanup(s.Close)
@@ -133,9 +79,9 @@ func tlsSite(l *lab, server, clients authority, ask tls.ClientAuthType) *site {
 }
 
 func tlsTarget(l *lab) {
-	a := newAuthority(l)
+	a := certs.NewAuthority(l)
 	s := tlsSite(l, a, a, tls.NoClientCert)
-	at := lay(l, map[string][]byte{"ca.pem": a.cert.Raw})
+	at := lay(l, map[string]*x509.Certificate{"ca.pem": a.Cert})
 	host := strings.Replace(s.Listener.Addr().String(), "127.0.0.1", "localhost", 1)
 	l.serve("f", endpoint("e1/f", "https://"+host+"/statefun?xyz=5678", async("trust_cacerts: "+at+"ca.pem")...))
 	l.send("x", "one")
@@ -154,9 +100,9 @@ func tlsPort(l *lab) {
 }
 
 func mutualTLS(l *lab) {
-	servers, clients := newAuthority(l), newAuthority(l)
+	servers, clients := certs.NewAuthority(l), certs.NewAuthority(l)
 	s := tlsSite(l, servers, clients, tls.RequireAndVerifyClientCert)
-	at := lay(l, map[string][]byte{"ca.pem": servers.cert.Raw, "own.pem": clients.certify(l, clientKey(l))})
+	at := lay(l, map[string]*x509.Certificate{"ca.pem": servers.Cert, "own.pem": certify(l, clients).Cert})
 	using := func(name, before string, key ...string) string {
 		lines := append([]string{"trust_cacerts: " + before + "ca.pem", "client_cert: " + before + "own.pem"}, key...)
 		return endpoint(l.fn(name), s.URL+"/"+name, async(lines...)...)
@@ -179,19 +125,19 @@ func mutualTLS(l *lab) {
 }
 
 func serverTLS(l *lab) {
-	a := newAuthority(l)
+	a := certs.NewAuthority(l)
 	s := tlsSite(l, a, a, tls.NoClientCert)
-	at := lay(l, map[string][]byte{"ca.pem": a.cert.Raw})
+	at := lay(l, map[string]*x509.Certificate{"ca.pem": a.Cert})
 	l.serve("f", endpoint("e20/f", s.URL, async("trust_cacerts: "+at+"ca.pem")...))
 	l.send("x", "one")
 	equal(l, "certificates of the client", len(s.first(l).TLS.PeerCertificates), 0)
 }
 
 func failingTLS(l *lab) {
-	servers, clients, strangers := newAuthority(l), newAuthority(l), newAuthority(l)
+	servers, clients, strangers := certs.NewAuthority(l), certs.NewAuthority(l), certs.NewAuthority(l)
 	s := tlsSite(l, servers, clients, tls.RequireAndVerifyClientCert)
-	at := lay(l, map[string][]byte{"ca.pem": servers.cert.Raw, "stranger.pem": strangers.cert.Raw,
-		"own.pem": clients.certify(l, clientKey(l)), "foreign.pem": strangers.certify(l, clientKey(l))})
+	at := lay(l, map[string]*x509.Certificate{"ca.pem": servers.Cert, "stranger.pem": strangers.Cert,
+		"own.pem": certify(l, clients).Cert, "foreign.pem": certify(l, strangers).Cert})
 	using := func(name string, lines ...string) string {
 		return endpoint(l.fn(name), s.URL+"/"+name, append(async(lines...), threeAttempts...)...)
 	}

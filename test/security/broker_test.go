@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
@@ -39,15 +40,15 @@ func startCluster(t *testing.T, k *keys, s *tokens) *cluster {
 		ports[i] = port
 	}
 	c := &cluster{secure: "127.0.0.1:" + strconv.Itoa(ports[0]), mutual: "127.0.0.1:" + strconv.Itoa(ports[1])}
-	certificate, private := k.issue(t, "broker", false)
+	pair := k.authority.Issue(t, certs.Request{Name: "broker"})
 	const login = "org.apache.kafka.common.security."
 	properties := map[string]string{
 		"listener.security.protocol.map":                                      "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL,MUTUAL:SSL",
 		"ssl.keystore.type":                                                   "PKCS12",
-		"ssl.keystore.location":                                               k.store(t, "broker.p12", certificate, private, "broker-password"),
+		"ssl.keystore.location":                                               k.store(t, "broker.p12", pair, "broker-password"),
 		"ssl.keystore.password":                                               "broker-password",
 		"ssl.truststore.type":                                                 "PEM",
-		"ssl.truststore.location":                                             k.write(t, "broker-trust.pem", certificatePEM(k.authority)),
+		"ssl.truststore.location":                                             k.authority.File,
 		"listener.name.mutual.ssl.client.auth":                                "required",
 		"listener.name.secure.sasl.enabled.mechanisms":                        "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
 		"listener.name.secure.plain.sasl.jaas.config":                         fmt.Sprintf(`%splain.PlainLoginModule required user_%s="%s";`, login, plainUser, plainSecret),

@@ -1,31 +1,22 @@
 package security
 
 import (
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // keys are the files of one test run: an authority, the broker's key and a client's.
 type keys struct {
 	folder    string
-	authority *x509.Certificate
-	signer    *ecdsa.PrivateKey
-	serial    int64
+	authority *certs.Authority
 }
 
 // The passwords of the stores; none of them may appear in what the worker says.
@@ -34,43 +25,6 @@ const (
 	keyStoreSecret   = "secret-of-the-key-store"
 	keySecret        = "secret-of-the-key-itself"
 )
-
-func newKeys(t *testing.T, folder string) *keys {
-	t.Helper()
-	k := &keys{folder: folder}
-	k.authority, k.signer = k.issue(t, "authority", true)
-	return k
-}
-
-// issue makes a key with a certificate of the authority, which signs itself.
-func (k *keys) issue(t *testing.T, name string, authority bool) (*x509.Certificate, *ecdsa.PrivateKey) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	k.serial++
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(k.serial), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, BasicConstraintsValid: true, IsCA: authority,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	parent, signer := k.authority, k.signer
-	if authority {
-		template.KeyUsage, template.ExtKeyUsage = x509.KeyUsageCertSign, nil
-		parent, signer = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return certificate, key
-}
 
 func (k *keys) write(t *testing.T, name string, data []byte) string {
 	t.Helper()
@@ -81,23 +35,10 @@ func (k *keys) write(t *testing.T, name string, data []byte) string {
 	return path
 }
 
-func certificatePEM(c *x509.Certificate) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
-}
-
-func keyPEM(t *testing.T, key crypto.PrivateKey) []byte {
-	t.Helper()
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
-}
-
 // store writes a PKCS #12 key store.
-func (k *keys) store(t *testing.T, name string, certificate *x509.Certificate, key crypto.PrivateKey, password string) string {
+func (k *keys) store(t *testing.T, name string, pair certs.Pair, password string) string {
 	t.Helper()
-	data, err := pkcs12.Modern.Encode(key, certificate, []*x509.Certificate{k.authority}, password)
+	data, err := pkcs12.Modern.Encode(pair.Key, pair.Cert, []*x509.Certificate{k.authority.Cert}, password)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +48,7 @@ func (k *keys) store(t *testing.T, name string, certificate *x509.Certificate, k
 // trust writes a PKCS #12 trust store of the authority.
 func (k *keys) trust(t *testing.T, name string) string {
 	t.Helper()
-	data, err := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{k.authority}, trustStoreSecret)
+	data, err := pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{k.authority.Cert}, trustStoreSecret)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -159,7 +160,7 @@ func TestTheWorkerGetsInByEveryNameOfTheJavaClients(t *testing.T) {
 	if err := process.Build(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
-	k := newKeys(t, folder)
+	k := &keys{folder: folder, authority: certs.NewAuthority(t)}
 	idp := newTokens(t, k)
 	c := startCluster(t, k, idp)
 	url := echo(t)

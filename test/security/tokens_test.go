@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // tokens is a small identity provider: it gives tokens for a client's secret, and tells brokers the key to check them.
@@ -40,8 +42,7 @@ func newTokens(t *testing.T, k *keys) *tokens {
 	}
 	s := &tokens{key: key, life: time.Hour}
 	s.endpoint = httptest.NewUnstartedServer(http.HandlerFunc(s.give))
-	certificate, private := k.issue(t, "identity provider", false)
-	s.endpoint.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{certificate.Raw}, PrivateKey: private}}}
+	s.endpoint.TLS = &tls.Config{Certificates: k.authority.Issue(t, certs.Request{Name: "identity provider"}).TLS()}
 	s.endpoint.StartTLS()
 	s.jwks = httptest.NewServer(http.HandlerFunc(s.tell))
 	t.Cleanup(func() { s.endpoint.Close(); s.jwks.Close() })

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // files are what a client has on its disk.
@@ -21,15 +23,15 @@ type files struct {
 
 func clientFiles(t *testing.T, k *keys) *files {
 	t.Helper()
-	certificate, private := k.issue(t, "client", false)
-	f := &files{chain: certificate, folder: filepath.Join(k.folder, "secrets")}
-	f.trustPEM = k.write(t, "trust.pem", certificatePEM(k.authority))
+	client := k.authority.Issue(t, certs.Request{Name: "client"})
+	f := &files{chain: client.Cert, folder: filepath.Join(k.folder, "secrets")}
+	f.trustPEM = k.write(t, "trust.pem", certs.CertPEM(k.authority.Cert))
 	f.trustP12 = k.trust(t, "trust.p12")
 	f.trustJKS = k.javaStore(t, f.trustP12, trustStoreSecret)
-	f.keyPEM = k.write(t, "client.pem", append(certificatePEM(certificate), keyPEM(t, private)...))
-	f.keyP12 = k.store(t, "client.p12", certificate, private, keyStoreSecret)
+	f.keyPEM = k.write(t, "client.pem", append(certs.CertPEM(client.Cert), certs.KeyPEM(t, client.Key)...))
+	f.keyP12 = k.store(t, "client.p12", client, keyStoreSecret)
 	f.keyJKS = k.javaStore(t, f.keyP12, keyStoreSecret, "-srcalias", aliasOf(t, f.keyP12), "-destalias", "client", "-destkeypass", keySecret)
-	plain := k.write(t, "client-key.pem", keyPEM(t, private))
+	plain := k.write(t, "client-key.pem", certs.KeyPEM(t, client.Key))
 	f.encrypted = plain + ".encrypted"
 	run(t, "openssl", "pkcs8", "-topk8", "-v2", "aes-256-cbc", "-in", plain, "-out", f.encrypted, "-passout", "pass:"+keySecret)
 	f.secrets = k.write(t, "secrets.properties", []byte("scram.password="+strings.ReplaceAll(strings.ReplaceAll(scramSecret, `\`, `\\\\`), `"`, `\\"`)+"\nkeystore="+keyStoreSecret+"\n"))
@@ -79,7 +81,7 @@ func ways(c *cluster, s *tokens, f *files) map[string]way {
 		"oauthbearer": {c.secure, f.sasl("OAUTHBEARER", fmt.Sprintf(oauthLogin, clientID, f.secret("oauth"), f.trustPEM),
 			append([]string{"sasl.oauthbearer.token.endpoint.url", s.endpoint.URL + "/token"}, pemTrust...)...), nil},
 		"mutual pem": {c.mutual, append([]string{"security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.location", f.keyPEM}, pemTrust...), nil},
-		"mutual text": {c.mutual, append([]string{"security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.certificate.chain", string(certificatePEM(f.chain)),
+		"mutual text": {c.mutual, append([]string{"security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.certificate.chain", string(certs.CertPEM(f.chain)),
 			"ssl.keystore.key", string(encrypted), "ssl.key.password", f.secret("key")}, pemTrust...), nil},
 		"mutual pkcs12": {c.mutual, []string{"security.protocol", "SSL", "ssl.keystore.type", "PKCS12", "ssl.keystore.location", f.keyP12,
 			"ssl.keystore.password", "${file:" + f.secrets + ":keystore}", "ssl.truststore.type", "PKCS12", "ssl.truststore.location", f.trustP12, "ssl.truststore.password", f.secret("trust")}, nil},

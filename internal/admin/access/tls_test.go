@@ -2,7 +2,6 @@ package access_test
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"io"
 	"log/slog"
 	"net/http"
@@ -13,7 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 func guardOf(t *testing.T, c access.Config) *access.Guard {
@@ -23,6 +22,12 @@ func guardOf(t *testing.T, c access.Config) *access.Guard {
 		t.Fatal(err)
 	}
 	return g
+}
+
+// mutualTLS returns the settings of a worker or client that trusts the authority and presents a new certificate from it.
+func mutualTLS(t *testing.T, ca *certs.Authority, name, organization string) access.Config {
+	pair := ca.Issue(t, certs.Request{Name: name, Organization: organization})
+	return access.Config{ClientCA: ca.File, TLSCert: pair.CertFile, TLSKey: pair.KeyFile}
 }
 
 // serveTLS answers with the caller's name and role.
@@ -54,24 +59,22 @@ func get(url string, c *tls.Config) (string, error) {
 }
 
 func TestACertificateTellsNameAndRole(t *testing.T) {
-	ca, stranger := accesstest.New(t), accesstest.New(t)
-	files := ca.Issue(t, "worker-0", "admin")
+	ca, stranger := certs.NewAuthority(t), certs.NewAuthority(t)
+	files := mutualTLS(t, ca, "worker-0", "admin")
 	worker := guardOf(t, files)
 	url := serveTLS(t, worker)
 	for _, tt := range []struct{ name, organization, want string }{
 		{"worker-1", "admin", "worker-1 admin"}, {"ada", "operate", "ada operate"}, {"bob", "Example Ltd", "names no role"},
 	} {
-		g := guardOf(t, ca.Issue(t, tt.name, tt.organization))
+		g := guardOf(t, mutualTLS(t, ca, tt.name, tt.organization))
 		if got, err := get(url, g.ClientTLS()); err != nil || !strings.Contains(got, tt.want) {
 			t.Errorf("%s of %s: %q, %v", tt.name, tt.organization, got, err)
 		}
 	}
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(read(t, ca.File))
-	if got, err := get(url, &tls.Config{RootCAs: pool}); err != nil || !strings.Contains(got, "client certificate") {
+	if got, err := get(url, &tls.Config{RootCAs: ca.Pool()}); err != nil || !strings.Contains(got, "client certificate") {
 		t.Errorf("without a certificate: %q, %v", got, err)
 	}
-	g := guardOf(t, stranger.Issue(t, "eve", "admin"))
+	g := guardOf(t, mutualTLS(t, stranger, "eve", "admin"))
 	if got, err := get(url, g.ClientTLS()); err == nil {
 		t.Errorf("a certificate of another authority: %q", got)
 	}
@@ -94,7 +97,7 @@ func TestACertificateTellsNameAndRole(t *testing.T) {
 	if got := again(); got != "worker-0 admin" {
 		t.Error(got)
 	}
-	other := stranger.Issue(t, "worker-0", "admin")
+	other := mutualTLS(t, stranger, "worker-0", "admin")
 	for from, to := range map[string]string{other.TLSCert: files.TLSCert, other.TLSKey: files.TLSKey, other.ClientCA: files.ClientCA} {
 		writeFile(t, to, string(read(t, from)))
 	}

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // tokenFile has a token for each role, called as the role.
@@ -211,12 +211,16 @@ func TestACallerWithACertificateIsKnownToTheOwner(t *testing.T) {
 }
 
 func testACallerWithACertificateIsKnownToTheOwner(t *testing.T) {
-	ca := accesstest.New(t)
+	ca := certs.NewAuthority(t)
+	mutualTLS := func(name, role string) access.Config {
+		pair := ca.Issue(t, certs.Request{Name: name, Organization: role})
+		return access.Config{ClientCA: ca.File, TLSCert: pair.CertFile, TLSKey: pair.KeyFile}
+	}
 	app := controltest.New(1)
-	base := serve(t, app.Join("a"), adminapi.Config{}, ca.Issue(t, "a", "admin"))
-	serve(t, app.Join("b", 0), adminapi.Config{}, ca.Issue(t, "b", "admin"))
+	base := serve(t, app.Join("a"), adminapi.Config{}, mutualTLS("a", "admin"))
+	serve(t, app.Join("b", 0), adminapi.Config{}, mutualTLS("b", "admin"))
 	for role, want := range map[string]int{"view": http.StatusForbidden, "operate": http.StatusOK} {
-		guard, err := access.New(ca.Issue(t, "ada", role), slog.New(slog.DiscardHandler))
+		guard, err := access.New(mutualTLS("ada", role), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

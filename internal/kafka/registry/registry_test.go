@@ -2,13 +2,10 @@ package registry
 
 import (
 	"encoding/hex"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -330,10 +328,7 @@ func TestARejectedTokenIsReplacedOverTLS(t *testing.T) {
 		r.Handler().ServeHTTP(w, request)
 	}))
 	t.Cleanup(secure.Close)
-	authority := filepath.Join(t.TempDir(), "ca.pem")
-	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	authority := certs.WriteFile(t, certs.CertPEM(secure.Certificate()))
 	var tokens atomic.Int32
 	issuer := issue(t, func(w http.ResponseWriter, request *http.Request) {
 		if id, secret, _ := request.BasicAuth(); id == "shop" && secret == "s" {

@@ -3,17 +3,15 @@ package httpin
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // listening is a service that listens, without a loop.
@@ -56,21 +54,15 @@ func TestListening(t *testing.T) {
 }
 
 func TestTLS(t *testing.T) {
-	ca := accesstest.New(t)
-	files := ca.Issue(t, "worker", "admin")
+	ca := certs.NewAuthority(t)
+	pair := ca.Issue(t, certs.Request{Name: "worker"})
 	in := ingress()
-	in.TLSCert, in.TLSKey = files.TLSCert, files.TLSKey
+	in.TLSCert, in.TLSKey = pair.CertFile, pair.KeyFile
 	s, err := listening(t, in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pem, err := os.ReadFile(ca.File)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(pem)
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, ForceAttemptHTTP2: true}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}, ForceAttemptHTTP2: true}
 	defer transport.CloseIdleConnections()
 	answer, err := (&http.Client{Transport: transport}).Get("https://" + s.Addresses()[0] + "/healthz")
 	if err != nil || answer.StatusCode != http.StatusOK || answer.ProtoMajor != 2 {
