@@ -151,10 +151,10 @@ func (d *dev) send(id, text string) {
 // await runs a command until its output has all the parts.
 func (d *dev) await(args []string, parts ...string) (out string) {
 	d.t.Helper()
-	if _, says := wait.Poll(d.t.Context(), func() (struct{}, bool) {
+	if !wait.Eventually(d.t.Context(), func() bool {
 		out, _ = d.try(args...)
-		return struct{}{}, process.HoldsAll(out, parts)
-	}); !says {
+		return process.HoldsAll(out, parts)
+	}) {
 		d.t.Fatalf("%q does not come to say %q:\n%s", args, parts, out)
 	}
 	return out

@@ -152,7 +152,7 @@ func (h *hazard) contest(f *fleet, s *slot, folder, name string) {
 		return
 	}
 	defer first.told.Store(false)
-	_, decided := wait.Poll(h.ctx, func() (struct{}, bool) { return struct{}{}, first.Ended() || second.Ended() })
+	decided := wait.Eventually(h.ctx, func() bool { return first.Ended() || second.Ended() })
 	if !decided && h.ctx.Err() == nil && !h.run.cluster.disturbed(began) {
 		h.run.violate("name", "two workers called %s run side by side for %v; their logs are %s and %s", s.name, wait.Patience, first.Log, second.Log)
 	}

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -110,12 +111,8 @@ func (b *bench) createTopics(names ...string) error {
 // usable waits until the topics have so many partitions, each with a leader: Kafka answers a creation before its brokers
 // have heard of it.
 func (b *bench) usable(ctx context.Context, n int, names ...string) error {
-	for b.led(ctx, names) != n*len(names) {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait for leaders of the topics %s: %w", strings.Join(names, ", "), ctx.Err())
-		case <-time.After(20 * time.Millisecond):
-		}
+	if !wait.Eventually(ctx, func() bool { return b.led(ctx, names) == n*len(names) }) {
+		return fmt.Errorf("wait for leaders of the topics %s: %w", strings.Join(names, ", "), cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
@@ -141,17 +140,13 @@ func (b *browser) until(expression string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, wait.Patience)
 	defer cancel()
-	for {
+	if !wait.Eventually(ctx, func() bool {
 		// A page that is being left has no answer.
-		if is, err := chromedp.Run(ctx, chromedp.Evaluate[bool](expression, chromedp.EvalAwaitPromise)); err == nil && is {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			text, _ := chromedp.Run(b.ctx, chromedp.Text("body"))
-			b.t.Fatalf("%s does not become true; the page shows:\n%s", expression, text)
-		case <-time.After(20 * time.Millisecond):
-		}
+		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool](expression, chromedp.EvalAwaitPromise))
+		return err == nil && is
+	}) {
+		text, _ := chromedp.Run(b.ctx, chromedp.Text("body"))
+		b.t.Fatalf("%s does not become true; the page shows:\n%s", expression, text)
 	}
 }
 

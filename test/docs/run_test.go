@@ -209,7 +209,7 @@ func endless(c *command) bool {
 // await waits until a program that runs is where it should be.
 func (r *reader) await(p *process.Process, c *command, met func() bool) {
 	r.t.Helper()
-	if _, done := wait.Poll(r.t.Context(), func() (struct{}, bool) { return struct{}{}, met() || p.Ended() }); !done || !met() {
+	if !wait.Eventually(r.t.Context(), func() bool { return met() || p.Ended() }) || !met() {
 		r.t.Fatalf("%s:%d: %s is not ready (ended: %v):\n%s\n%s", c.page, c.line, c, p.Ended(), r.printed, p.Tail(20))
 	}
 }

@@ -97,10 +97,10 @@ func (p *prometheus) checkPanels(all []dashboard) {
 				p.t.Errorf("%s, panel %q lacks a description, a unit or a query", d.Title, panel.Title)
 			}
 			fault := ""
-			if _, good := wait.Poll(p.t.Context(), func() (struct{}, bool) {
+			if !wait.Eventually(p.t.Context(), func() bool {
 				fault = p.fault(panel)
-				return struct{}{}, fault == ""
-			}); !good {
+				return fault == ""
+			}) {
 				p.t.Errorf("%s, panel %q: %s", d.Title, panel.Title, fault)
 			}
 		}

@@ -134,9 +134,9 @@ func awaitUnready(t *testing.T, w *process.Worker, reason string) {
 	t.Helper()
 	status, body := 0, ""
 	says := func() bool { return status == http.StatusServiceUnavailable && strings.Contains(body, reason) }
-	wait.Poll(t.Context(), func() (struct{}, bool) {
+	wait.Eventually(t.Context(), func() bool {
 		status, body = w.Get("/readyz")
-		return struct{}{}, says() || w.Ended()
+		return says() || w.Ended()
 	})
 	if !says() {
 		t.Fatalf("/readyz says %d %s, want %q", status, body, reason)

@@ -41,9 +41,9 @@ func (f *function) deploy(deployment string) error {
 		return err
 	}
 	var conn net.Conn
-	wait.Poll(context.Background(), func() (struct{}, bool) {
+	wait.Eventually(context.Background(), func() bool {
 		conn, err = net.Dial("tcp", "127.0.0.1:"+f.port)
-		return struct{}{}, err == nil || f.current().Ended()
+		return err == nil || f.current().Ended()
 	})
 	if err != nil {
 		return fmt.Errorf("the function on %s does not listen:\n%s", f.sdk.Package, f.current().Tail(30))

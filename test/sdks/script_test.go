@@ -150,24 +150,13 @@ func (s *stage) expect(id string, st step) (ids, addresses []string) {
 }
 
 // await waits until everything wanted of these has come, for as long as any record comes.
-func (s *stage) await(ctx context.Context, ids, addresses []string) error {
-	for {
-		more := s.reader.More()
-		wrong := s.compare(ids, addresses)
-		if wrong == nil {
-			return nil
-		}
-		if errors.Is(wrong, errForGood) {
-			return wrong
-		}
-		select {
-		case <-more:
-		case <-time.After(wait.Patience):
-			return wrong
-		case <-ctx.Done():
-			return wrong
-		}
-	}
+func (s *stage) await(ctx context.Context, ids, addresses []string) (wrong error) {
+	wait.Poll(ctx, func() (int, bool) {
+		records, _ := s.reader.All()
+		wrong = s.compare(ids, addresses)
+		return len(records), wrong == nil || errors.Is(wrong, errForGood)
+	})
+	return wrong
 }
 
 // errForGood says that nothing that may still come can make it right.

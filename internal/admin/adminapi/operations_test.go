@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // begin begins an operation.
@@ -35,9 +36,11 @@ func begin(t *testing.T, base, request string, header ...string) adminapi.Operat
 // await asks a worker for an operation until that has ended.
 func await(t *testing.T, base string, op adminapi.Operation, header ...string) adminapi.Operation {
 	t.Helper()
-	for op.Ended == nil {
-		time.Sleep(time.Millisecond)
+	if op.Ended == nil && !wait.Every(time.Millisecond, wait.Patience, func() bool {
 		ask(t, "GET", base+"/operations/"+op.ID, "", header...).into(t, &op)
+		return op.Ended != nil
+	}) {
+		t.Fatalf("the operation does not end: %+v", op)
 	}
 	return op
 }
@@ -432,9 +435,9 @@ func TestAnOperationEndsWithTheTokenOfWhoAskedForIt(t *testing.T) {
 		if err := os.WriteFile(tokens.Tokens, []byte(strings.Join(lines, "")), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for ask(t, "GET", base+"/functions", "", "Authorization", "Bearer operate").status == http.StatusOK { // the file is read once a second
-			time.Sleep(10 * time.Millisecond)
-		}
+		wait.Until(t, "the token to be refused", func() bool { // the file is read once a second
+			return ask(t, "GET", base+"/functions", "", "Authorization", "Bearer operate").status != http.StatusOK
+		})
 		close(c.next)
 		op = await(t, base, op, "Authorization", "Bearer view")
 		if op.State != operations.Failed || !strings.Contains(op.Reason, "operate-user may not change anything any more") || op.Done == 0 || op.Done == 100 {

@@ -97,22 +97,17 @@ func (r *room) join(name string, positions map[int32]int64) *client {
 	return c
 }
 
-// until waits until the group looks as wanted.
+// until waits until the group looks as wanted, which must take at most 30 seconds.
 func (r *room) until(what string, holds func() bool) {
 	r.t.Helper()
-	timeout := time.After(30 * time.Second)
-	for {
+	began, state := time.Now(), ""
+	if !wait.OnChange(func() (bool, <-chan struct{}) {
 		r.mu.Lock()
-		ok, changed, state := holds(), r.changed, r.state()
-		r.mu.Unlock()
-		if ok {
-			return
-		}
-		select {
-		case <-changed:
-		case <-timeout:
-			r.t.Fatalf("%s did not come to be: %s", what, state)
-		}
+		defer r.mu.Unlock()
+		state = r.state()
+		return holds(), r.changed
+	}) || time.Since(began) > 30*time.Second {
+		r.t.Fatalf("%s did not come to be: %s", what, state)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 func TestAStandbyHasWhatTheOwnerCommits(t *testing.T) {
@@ -34,13 +35,12 @@ func testAStandbyHasWhatTheOwnerCommits(t *testing.T) {
 	}()
 	await := func(r state.Row) {
 		t.Helper()
-		for !second.has(r) || lag.Load() != 0 {
-			select {
-			case err := <-ended:
-				t.Fatalf("it ended: %v", err)
-			case <-time.After(5 * time.Millisecond):
+		wait.Until(t, "the standby to have the row and no lag", func() bool {
+			if len(ended) > 0 {
+				t.Fatalf("it ended: %v", <-ended)
 			}
-		}
+			return second.has(r) && lag.Load() == 0
+		})
 	}
 	await(early)
 	owner.processed(0, late)

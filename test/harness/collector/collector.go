@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	common "go.opentelemetry.io/proto/otlp/common/v1"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
@@ -135,21 +134,17 @@ func (c *Collector) Requests() []http.Header {
 // Await waits until what came is enough, and returns it.
 func (c *Collector) Await(t testing.TB, what string, enough func([]Span) bool) []Span {
 	t.Helper()
-	late := time.After(wait.Patience)
-	for {
+	var spans []Span
+	if !wait.OnChange(func() (bool, <-chan struct{}) {
 		c.mu.Lock()
 		changed := c.changed
 		c.mu.Unlock()
-		spans := c.Spans()
-		if enough(spans) {
-			return spans
-		}
-		select {
-		case <-changed:
-		case <-late:
-			t.Fatalf("%s: only these spans came:\n%s", what, Text(spans))
-		}
+		spans = c.Spans()
+		return enough(spans), changed
+	}) {
+		t.Fatalf("%s: only these spans came:\n%s", what, Text(spans))
 	}
+	return spans
 }
 
 // Text shows spans, a line each.

@@ -96,13 +96,13 @@ func (p *Process) AwaitMatch(ctx context.Context, pattern *regexp.Regexp) (match
 // await shows the log's lines to found until that is true.
 func (p *Process) await(ctx context.Context, found func(line string) bool) {
 	next, done := int64(0), false
-	wait.Poll(ctx, func() (struct{}, bool) {
+	wait.Eventually(ctx, func() bool {
 		ended := p.Ended() // asked before looking: the line may be the last one
 		next = scan(p.Log, next, func(line string) bool {
 			done = found(line)
 			return done
 		})
-		return struct{}{}, done || ended
+		return done || ended
 	})
 }
 

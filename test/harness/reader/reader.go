@@ -91,12 +91,6 @@ func (r *Reader) All() (records []*kgo.Record, more <-chan struct{}) {
 	return r.records[:len(r.records):len(r.records)], r.changed
 }
 
-// More is a channel that closes when something came after this call.
-func (r *Reader) More() <-chan struct{} {
-	_, more := r.All()
-	return more
-}
-
 // Of is what was seen of a topic and key.
 func (r *Reader) Of(topic, key string) []*kgo.Record {
 	r.mu.Lock()

@@ -1,10 +1,10 @@
 package realkafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,9 +24,8 @@ func CreateTopics(ctx context.Context, client *kgo.Client, partitions int32, set
 	if err == nil {
 		err = created.Error()
 	}
-	for err == nil && !HaveLeaders(ctx, client, partitions, names...) {
-		time.Sleep(10 * time.Millisecond) // the broker tells nobody
-		err = ctx.Err()
+	if err == nil && !wait.Eventually(ctx, func() bool { return HaveLeaders(ctx, client, partitions, names...) }) {
+		err = cmp.Or(ctx.Err(), context.DeadlineExceeded)
 	}
 	if err != nil {
 		return fmt.Errorf("create the topics %v: %w", names, err)
