@@ -38,7 +38,7 @@ func TestRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	// pip takes what it needs from the folder that the set-up has filled.
-	links, err := command(ctx, "..", nil, "go", "run", "./test/sdks/setup", "-wheels")
+	links, err := command(ctx, "..", nil, "go", "run", "./test/harness/sdks/setup", "-wheels")
 	if err != nil {
 		t.Fatal(err)
 	}

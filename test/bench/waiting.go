@@ -14,7 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // waitingOptions are about functions that wait for somebody else, or compute, for each of their inputs.

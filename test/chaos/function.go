@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/manycalls"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
-	"github.com/statefun-kafka/statefun-kafka/test/manycalls"
 )
 
 // The moods of the function process.

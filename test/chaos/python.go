@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // The SDKs that the function process can be written with.

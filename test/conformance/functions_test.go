@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/manycalls"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/manycalls"
 )
 
 // call is one request that a function got.

@@ -24,7 +24,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // serve serves the console of an application with one worker.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
 )
 
 // reader types the commands of pages, in a folder that has the examples and the program where a checkout has them. Only the ports are

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/manycalls"
 )
 
 // A fleet is the servers behind one address. New connections go to them in turn.
@@ -65,7 +67,7 @@ func (f *fleet) become(kinds ...http.Handler) {
 		}
 		s.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.Context().Value(connectionKey{}).(*connection).used()
-			if r.Header.Get("Content-Type") == Type {
+			if r.Header.Get("Content-Type") == manycalls.Type {
 				s.bundles.Add(1)
 			}
 			kind.ServeHTTP(w, r)

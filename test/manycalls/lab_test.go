@@ -1,3 +1,4 @@
+// Package manycalls runs a whole worker with function servers that take many calls in one request, and with servers that do not.
 package manycalls
 
 import (

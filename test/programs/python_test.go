@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // withPython are the releases that have the Python package.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 const (

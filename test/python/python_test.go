@@ -4,7 +4,7 @@ package python
 import (
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 func TestOwnPythonSDK(t *testing.T) {

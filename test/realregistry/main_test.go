@@ -1,3 +1,4 @@
+// Package realregistry_test runs the built worker with Apicurio Registry, a real broker and Confluent's Python client.
 package realregistry_test
 
 import (
@@ -20,8 +21,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
-	"github.com/statefun-kafka/statefun-kafka/test/realregistry"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realregistry"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // limit is how long client.py may run before a test takes it for hung.

@@ -21,8 +21,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
 )
 
 var names = []string{"Ada", "Grace", "Edsger", "Barbara", "Tony", "Leslie", "Frances", "Niklaus"}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // quickJava are the flags of a Java that does not run for long.
@@ -18,7 +20,7 @@ func TestAdapters(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs processes; not with -short")
 	}
-	tools, err := Adapters(t.Context(), "functions")
+	tools, err := sdks.Adapters(t.Context(), "functions")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,13 +29,13 @@ func TestAdapters(t *testing.T) {
 		t.Fatal(err)
 	}
 	types := "MYPY_CACHE_DIR=" + filepath.Join(cache, "statefun-kafka", "mypy") // mostly of Python's own library, which takes longest to read
-	python, node := tools.python, func(program string) string { return filepath.Join("node_modules", program) }
+	python, node := tools.Python, func(program string) string { return filepath.Join("node_modules", program) }
 	for _, adapter := range []struct {
 		name     string
 		commands [][]string
 	}{
 		{"python", [][]string{
-			{python, "-m", "unittest", "discover", "-s", "tests"}, {tools.fork, "-m", "unittest", "discover", "-s", "tests", "-p", "test_quick.py"},
+			{python, "-m", "unittest", "discover", "-s", "tests"}, {tools.ForkPython, "-m", "unittest", "discover", "-s", "tests", "-p", "test_quick.py"},
 			{python, "-m", "mypy"}, {python, "-m", "ruff", "check"}, {python, "-m", "ruff", "format", "--check"},
 		}},
 		{"javascript", [][]string{{"node", "--test", "tests"}, {"node", node("eslint/bin/eslint.js"), "."}, {"node", node("typescript/bin/tsc")}}},
@@ -50,7 +52,7 @@ func TestAdapters(t *testing.T) {
 			if err := os.RemoveAll(modules); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.Symlink(tools.modules, modules); err != nil {
+			if err := os.Symlink(tools.NodeModules, modules); err != nil {
 				t.Fatal(err)
 			}
 			for _, command := range adapter.commands {
@@ -71,18 +73,18 @@ func TestOwnPythonSDK(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs processes; not with -short")
 	}
-	tools, err := Adapters(t.Context(), "functions")
+	tools, err := sdks.Adapters(t.Context(), "functions")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, command := range map[string][]string{
-		"oldest Python": {tools.oldest, "--ignore", "tests/official"},
-		"newest Python": {tools.newest, "--ignore", "tests/official"},
-		"official API":  {tools.beside, "tests/official"},
+		"oldest Python": {tools.OldestPython, "--ignore", "tests/official"},
+		"newest Python": {tools.NewestPython, "--ignore", "tests/official"},
+		"official API":  {tools.BothSDKsPython, "tests/official"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if err := Pytest(t.Context(), command[0], "../../python", t.TempDir(), command[1:]...); err != nil {
+			if err := sdks.Pytest(t.Context(), command[0], "../../python", t.TempDir(), command[1:]...); err != nil {
 				t.Error(err)
 			}
 		})
@@ -92,7 +94,7 @@ func TestOwnPythonSDK(t *testing.T) {
 // bundles shows that the worker sent many calls in a request to each server with an adapter.
 func (th *theatre) bundles() {
 	for _, s := range th.stages {
-		if s.sdk.Mode != many {
+		if s.sdk.Mode != sdks.Many {
 			continue
 		}
 		var err error

@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
-func inTopic(sdk SDK) string  { return "in-" + sdk.Name }
-func outTopic(sdk SDK) string { return "out-" + sdk.Name }
+func inTopic(sdk sdks.SDK) string  { return "in-" + sdk.Name }
+func outTopic(sdk sdks.SDK) string { return "out-" + sdk.Name }
 
 // headersTopic is an ingress topic whose headers go to the functions.
-func headersTopic(sdk SDK) string { return "headers-" + sdk.Name }
+func headersTopic(sdk sdks.SDK) string { return "headers-" + sdk.Name }
 
 // app is one application: modules with the functions of all SDKs, and its worker.
 type app struct {

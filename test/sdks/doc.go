@@ -23,5 +23,5 @@
 //
 // What a program shows goes to one Kafka topic an SDK, under the id of the address as key.
 //
-// Install puts the SDKs into the user's cache folder with the ordinary clients of their languages (pip, npm, mvn, cargo).
+// The package test/harness/sdks lists and installs the SDKs.
 package sdks

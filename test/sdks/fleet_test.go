@@ -6,19 +6,21 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // function is the program of one SDK. It listens on the same port through all its processes.
 type function struct {
-	sdk     SDK
-	program program
+	sdk     sdks.SDK
+	program sdks.Program
 	port    string
 	front   string // the port for the worker, if that is another one
 	marks   string // folder for the command fail
@@ -59,10 +61,10 @@ func (f *function) current() *process.Process {
 
 // begin starts a process; the caller holds the lock.
 func (f *function) begin() (err error) {
-	arguments := append(f.program.command[1:len(f.program.command):len(f.program.command)],
+	arguments := append(slices.Clone(f.program.Command[1:]),
 		f.port, f.sdk.Name, outTopic(f.sdk), f.deployment, f.marks, f.sdk.Mode)
-	cmd := exec.Command(f.program.command[0], arguments...)
-	cmd.Env = append(os.Environ(), f.program.env...)
+	cmd := exec.Command(f.program.Command[0], arguments...)
+	cmd.Env = append(os.Environ(), f.program.Env...)
 	if f.process, err = process.Start(f.sdk.Name, process.LogFile(folder, f.sdk.Name), cmd); err == nil && f.sdk.Restarts {
 		f.watches.Add(1)
 		go f.watch(f.process)
@@ -94,10 +96,10 @@ func (f *function) retire() {
 }
 
 // fleet starts the programs of some SDKs; they end with the test.
-func fleet(t *testing.T, sdks []SDK, programs map[string]program) map[string]*function {
+func fleet(t *testing.T, selected []sdks.SDK, programs map[string]sdks.Program) map[string]*function {
 	t.Helper()
 	functions, marks := map[string]*function{}, t.TempDir()
-	for _, sdk := range sdks {
+	for _, sdk := range selected {
 		f := &function{sdk: sdk, program: programs[sdk.Name], port: freePort(t), marks: fmt.Sprintf("%s/%s", marks, sdk.Name)}
 		if err := os.Mkdir(f.marks, 0o755); err != nil {
 			t.Fatal(err)

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // headerCase is a record with headers, and what its function shows of them. In want, ORIGIN is the place of the record.
 type headerCase struct {
 	name    string
-	topic   func(SDK) string
+	topic   func(sdks.SDK) string
 	send    string
 	want    []string
 	written bool // the record that is written has the headers and the time of the one that was read

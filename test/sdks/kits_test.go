@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // kitStep is a step for the programs that play scripts on a test kit; see functions/own/kit.go.
@@ -23,15 +25,15 @@ type kitStep struct {
 func TestKitsAreLikeTheWorker(t *testing.T) {
 	t.Parallel()
 	_, programs := prepare(t)
-	for _, sdk := range All() {
-		if sdk.Name != Own && sdk.Name != OwnPython {
+	for _, sdk := range sdks.All() {
+		if sdk.Name != sdks.Own && sdk.Name != sdks.OwnPython {
 			continue
 		}
 		t.Run(sdk.Name, func(t *testing.T) {
 			t.Parallel()
 			p := programs[sdk.Name]
-			cmd := exec.CommandContext(t.Context(), p.command[0], append(p.command[1:len(p.command):len(p.command)], "kit", sdk.Name, outTopic(sdk), "1", t.TempDir(), "")...)
-			cmd.Env, cmd.Stderr = append(os.Environ(), p.env...), t.Output()
+			cmd := exec.CommandContext(t.Context(), p.Command[0], append(slices.Clone(p.Command[1:]), "kit", sdk.Name, outTopic(sdk), "1", t.TempDir(), "")...)
+			cmd.Env, cmd.Stderr = append(os.Environ(), p.Env...), t.Output()
 			in, err := cmd.StdinPipe()
 			if err != nil {
 				t.Fatal(err)
@@ -57,7 +59,7 @@ func TestKitsAreLikeTheWorker(t *testing.T) {
 	}
 }
 
-func playOnKit(t *testing.T, sdk SDK, sc script, to *json.Encoder, from *json.Decoder) {
+func playOnKit(t *testing.T, sdk sdks.SDK, sc script, to *json.Encoder, from *json.Decoder) {
 	t.Helper()
 	id := sc.name
 	want := map[string][]string{}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // embedded is the program's own development broker.
@@ -44,7 +45,7 @@ func TestMain(m *testing.M) {
 }
 
 // prepare gives the worker's program and those of the SDKs. A missing toolchain fails the test.
-func prepare(t *testing.T) (worker string, programs map[string]program) {
+func prepare(t *testing.T) (worker string, programs map[string]sdks.Program) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("runs processes; not with -short")
@@ -65,8 +66,8 @@ var built = sync.OnceValues(func() (string, error) {
 })
 
 // installed are the programs of all SDKs. That of this checkout is built for the run, as the worker is.
-var installed = sync.OnceValues(func() (map[string]program, error) {
-	programs, err := Install(context.Background(), "functions")
+var installed = sync.OnceValues(func() (map[string]sdks.Program, error) {
+	programs, err := sdks.Install(context.Background(), "functions", sdks.All())
 	if err != nil {
 		return nil, err
 	}
@@ -74,13 +75,13 @@ var installed = sync.OnceValues(func() (map[string]program, error) {
 	if out, err := exec.Command("go", "build", "-o", path, "./functions/own").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build the program on this project's SDK: %w\n%s", err, out)
 	}
-	programs[Own] = program{command: []string{path}}
+	programs[sdks.Own] = sdks.Program{Command: []string{path}}
 	return programs, nil
 })
 
 // chosen are the SDKs that are to run.
-func chosen() []SDK {
-	return slices.DeleteFunc(All(), func(s SDK) bool {
+func chosen() []sdks.SDK {
+	return slices.DeleteFunc(sdks.All(), func(s sdks.SDK) bool {
 		return *sdksFlag != "" && !strings.Contains(","+*sdksFlag+",", ","+s.Name+",")
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // A script is what a function of this suite does. So a change is planted by giving a saved call another script, after the SDK's answer to the
@@ -73,7 +74,7 @@ func (th *theatre) rehearsals(name string, test func(*rehearser) error) {
 
 type rehearser struct {
 	program, host, folder string
-	sdk                   SDK
+	sdk                   sdks.SDK
 }
 
 func (r *rehearser) file() string { return filepath.Join(r.folder, "calls.jsonl") }

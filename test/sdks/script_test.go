@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -47,7 +48,7 @@ type difference struct {
 }
 
 // of gives the steps for an SDK, and why they are not everybody's.
-func (s script) of(sdk SDK) (steps []step, why string) {
+func (s script) of(sdk sdks.SDK) (steps []step, why string) {
 	names := []string{sdk.Name, family(sdk)}
 	for _, name := range names {
 		if d, differs := s.differs[name]; differs {
@@ -58,7 +59,7 @@ func (s script) of(sdk SDK) (steps []step, why string) {
 }
 
 // family is the name that a table of differences may use for several SDKs.
-func family(sdk SDK) string {
+func family(sdk sdks.SDK) string {
 	if sdk.Legacy {
 		return "2.2"
 	}
@@ -70,7 +71,7 @@ const deadLetters = application + "-dead-letter"
 
 // stage is where the scripts of one SDK run: a cluster, an application and what comes out of it.
 type stage struct {
-	sdk     SDK
+	sdk     sdks.SDK
 	cluster *cluster
 	reader  *reader.Reader
 

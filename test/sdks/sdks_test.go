@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // theatre is one run: all SDKs on one cluster, in one application with one worker.
@@ -42,8 +44,8 @@ func TestSDKs(t *testing.T) {
 		th.together(append(conformance[:len(conformance):len(conformance)], before, typedBefore)...)
 		th.together(timed...)
 		th.inOrder(failures...)
-		th.inTurn("many-awaits-in-flight", (*stage).concurrent, OwnPython, "official-api", "python-async", "fork-async", "python22-async", "javascript", "python-many", "javascript-many", "java-many")
-		th.inTurn("headers-come-and-go", (*stage).headers, Own, OwnPython)
+		th.inTurn("many-awaits-in-flight", (*stage).concurrent, sdks.OwnPython, "official-api", "python-async", "fork-async", "python22-async", "javascript", "python-many", "javascript-many", "java-many")
+		th.inTurn("headers-come-and-go", (*stage).headers, sdks.Own, sdks.OwnPython)
 		th.ring()
 		th.bundles()
 		th.rehearsals("rehearse-ignores-times-and-random-ids", (*rehearser).onlyNoise)
@@ -71,12 +73,12 @@ func open(t *testing.T, kind string) *theatre {
 	began := time.Now()
 	worker, programs := prepare(t)
 	t.Logf("%8v to build the worker", time.Since(began).Round(time.Millisecond))
-	sdks := chosen()
+	selected := chosen()
 	c := startCluster(t, kind, worker)
-	th := &theatre{t: t, functions: fleet(t, sdks, programs), first: strings.Split(*brokersFlag, ",")[0] == kind}
+	th := &theatre{t: t, functions: fleet(t, selected, programs), first: strings.Split(*brokersFlag, ",")[0] == kind}
 	var current, legacy []*function
 	var ins, outs []string
-	for _, sdk := range sdks {
+	for _, sdk := range selected {
 		if sdk.Legacy {
 			legacy = append(legacy, th.functions[sdk.Name])
 		} else {
@@ -168,9 +170,9 @@ func (th *theatre) note(o outcome) {
 }
 
 // inTurn runs a test of its own for some SDKs, each with the machine for itself.
-func (th *theatre) inTurn(name string, test func(*stage, context.Context) error, sdks ...string) {
+func (th *theatre) inTurn(name string, test func(*stage, context.Context) error, selected ...string) {
 	for _, s := range th.stages {
-		if slices.Contains(sdks, s.sdk.Name) {
+		if slices.Contains(selected, s.sdk.Name) {
 			th.note(outcome{s.sdk.Name, name, test(s, th.t.Context()), ""})
 		}
 	}

@@ -3,6 +3,8 @@ package sdks
 import (
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // stored are values of each state of the third deployment, as text: ordinary ones, the ends of their ranges, and those that
@@ -25,9 +27,9 @@ func TestStateOfOneGoSDKIsReadByTheOther(t *testing.T) {
 	onEachBroker(t, func(t *testing.T, kind string) {
 		const id = "shared-state"
 		worker, programs := prepare(t)
-		sdk := SDK{Name: "shared", Package: "both Go SDKs, one at a time"}
+		sdk := sdks.SDK{Name: "shared", Package: "both Go SDKs, one at a time"}
 		c := startCluster(t, kind, worker)
-		f := fleet(t, []SDK{sdk}, programs)[sdk.Name]
+		f := fleet(t, []sdks.SDK{sdk}, programs)[sdk.Name]
 		c.createTopics(t, 4, inTopic(sdk), headersTopic(sdk))
 		c.createTopics(t, 2, outTopic(sdk))
 		a := newApp(t, c, worker, id, module(c, id, []*function{f}))
@@ -45,7 +47,7 @@ func TestStateOfOneGoSDKIsReadByTheOther(t *testing.T) {
 				}
 			}
 		}
-		for _, pair := range [][2]string{{"go", Own}, {Own, "go"}} {
+		for _, pair := range [][2]string{{"go", sdks.Own}, {sdks.Own, "go"}} {
 			var writes, reads, readsAgain []script
 			for name, values := range stored {
 				write, read, again := exchange(values)

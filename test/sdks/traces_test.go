@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/collector"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // wire notes the traceparent of each call on its way to a function.
@@ -48,16 +49,8 @@ func TestATraceGoesThroughTheOfficialSDKs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sdks := slices.DeleteFunc(All(), func(s SDK) bool { return s.Name != "go" && s.Name != "python-sync" })
-	programs := map[string]program{}
-	err = withInstaller(t.Context(), "sdks", "functions", func(i *installer) (err error) {
-		for _, sdk := range sdks {
-			if programs[sdk.Name], err = sdk.install(i); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	selected := slices.DeleteFunc(sdks.All(), func(s sdks.SDK) bool { return s.Name != "go" && s.Name != "python-sync" })
+	programs, err := sdks.Install(t.Context(), "functions", selected)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,19 +58,19 @@ func TestATraceGoesThroughTheOfficialSDKs(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", spans.URL)
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50")
 
-	c, functions, calls := startCluster(t, embedded, worker), fleet(t, sdks, programs), &wire{}
+	c, functions, calls := startCluster(t, embedded, worker), fleet(t, selected, programs), &wire{}
 	deployAll(t, functions, "1")
 	var reached []*function
-	for _, sdk := range sdks {
+	for _, sdk := range selected {
 		c.createTopics(t, 2, inTopic(sdk), headersTopic(sdk), outTopic(sdk))
 		reached = append(reached, calls.through(t, functions[sdk.Name]))
 	}
 	a := newApp(t, c, worker, "traced", module(c, "traced", reached))
 	a.start()
-	out := c.read(t, outTopic(sdks[0]), outTopic(sdks[1]))
+	out := c.read(t, outTopic(selected[0]), outTopic(selected[1]))
 
-	for i, from := range sdks {
-		to := sdks[1-i]
+	for i, from := range selected {
+		to := selected[1-i]
 		t.Run(from.Name+" to "+to.Name, func(t *testing.T) {
 			trace, sender := fmt.Sprintf("%032x", i+1), fmt.Sprintf("%016x", i+1)
 			record := &kgo.Record{Topic: inTopic(from), Key: []byte(from.Name), Value: scriptValue(from.Name, "send "+to.Name+"/other %-peer egress+done"),

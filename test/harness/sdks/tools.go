@@ -10,11 +10,11 @@ import (
 )
 
 // golang builds the program with the SDK that go.mod names.
-func (i *installer) golang() (program, error) {
+func (i *installer) golang() (Program, error) {
 	folder, err := i.built("go", []string{"main.go", "typed.go"}, func(folder string) error {
 		return i.run(filepath.Join(i.sources, "go"), nil, "go", "build", "-o", filepath.Join(folder, "function"), ".")
 	})
-	return program{command: []string{filepath.Join(folder, "function")}}, err
+	return Program{Command: []string{filepath.Join(folder, "function")}}, err
 }
 
 // built is the folder of a program that is compiled from some files of its source folder.
@@ -34,31 +34,31 @@ func (i *installer) built(name string, files []string, build func(folder string)
 const aiohttp = "aiohttp==3.14.5"
 
 // python is the program of a Python SDK: packages are the SDK and what it needs.
-func python(packages []string) func(i *installer) (program, error) {
-	return func(i *installer) (program, error) {
+func python(packages []string) func(i *installer) (Program, error) {
+	return func(i *installer) (Program, error) {
 		source := "python"
 		if strings.Contains(packages[0], "==2.") {
 			source = "python22"
 		}
 		interpreter, err := i.interpreter(packages)
-		return program{command: []string{interpreter, filepath.Join(i.sources, source, "function.py")}}, err
+		return Program{Command: []string{interpreter, filepath.Join(i.sources, source, "function.py")}}, err
 	}
 }
 
 // ownPython is the program of this project's Python SDK, whose folder is in its path.
-func (i *installer) ownPython() (program, error) { return i.onOwnPython("statefunkafka") }
+func (i *installer) ownPython() (Program, error) { return i.onOwnPython("statefunkafka") }
 
 // officialAPI is the program of the official Python SDK, with other imports.
-func (i *installer) officialAPI() (program, error) { return i.onOwnPython("python") }
+func (i *installer) officialAPI() (Program, error) { return i.onOwnPython("python") }
 
 // ownNeeds is what this project's Python SDK depends on.
 const ownNeeds = "msgspec==0.23.0"
 
-func (i *installer) onOwnPython(source string) (program, error) {
+func (i *installer) onOwnPython(source string) (Program, error) {
 	interpreter, err := i.interpreterOf(newestPython, []string{ownNeeds})
-	return program{
-		command: []string{interpreter, filepath.Join(i.sources, source, "function.py")},
-		env:     []string{"PYTHONPATH=" + filepath.Join(i.sources, "..", "..", "..", "python", "src")},
+	return Program{
+		Command: []string{interpreter, filepath.Join(i.sources, source, "function.py")},
+		Env:     []string{"PYTHONPATH=" + filepath.Join(i.sources, "..", "..", "..", "python", "src")},
 	}, err
 }
 
@@ -111,12 +111,12 @@ func (i *installer) environment(python string, packages []string, name string) (
 }
 
 // javascript installs what its package.json names.
-func (i *installer) javascript() (program, error) {
+func (i *installer) javascript() (Program, error) {
 	if err := need("node", "runs the JavaScript SDK"); err != nil {
-		return program{}, err
+		return Program{}, err
 	}
 	if err := need("npm", "installs the JavaScript SDK"); err != nil {
-		return program{}, err
+		return Program{}, err
 	}
 	manifest := filepath.Join(i.sources, "javascript", "package.json")
 	folder, err := i.built("javascript", []string{"package.json"}, func(folder string) error {
@@ -125,9 +125,9 @@ func (i *installer) javascript() (program, error) {
 		}
 		return i.run(folder, nil, "npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts")
 	})
-	return program{
-		command: []string{"node", filepath.Join(i.sources, "javascript", "function.js")},
-		env:     []string{"NODE_PATH=" + filepath.Join(folder, "node_modules")},
+	return Program{
+		Command: []string{"node", filepath.Join(i.sources, "javascript", "function.js")},
+		Env:     []string{"NODE_PATH=" + filepath.Join(folder, "node_modules")},
 	}, err
 }
 
@@ -144,9 +144,9 @@ const javaSDK = "org.apache.flink:statefun-sdk-java:3.3.0"
 
 // java fetches the SDK's jar alone, because the only dependency that its pom names was never published and lies in the jar,
 // and compiles the program.
-func (i *installer) java() (program, error) {
+func (i *installer) java() (Program, error) {
 	if err := need("javac", "compiles the program on the Java SDK (a JDK of version 17 or later)"); err != nil {
-		return program{}, err
+		return Program{}, err
 	}
 	folder, err := i.built("java", []string{"Function.java"}, func(folder string) error {
 		if err := i.mavenCopy(folder, javaSDK); err != nil {
@@ -154,7 +154,7 @@ func (i *installer) java() (program, error) {
 		}
 		return i.run("", nil, "javac", "-cp", filepath.Join(folder, "*"), "-d", folder, filepath.Join(i.sources, "java", "Function.java"))
 	})
-	return program{command: []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
+	return Program{Command: []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m",
 		"-cp", folder + string(os.PathListSeparator) + filepath.Join(folder, "*"), "Function"}}, err
 }
 
@@ -189,9 +189,9 @@ func (i *installer) protoc() (string, error) {
 }
 
 // rust builds the program. Cargo's own folder of what is built stays, so that a changed program takes seconds.
-func (i *installer) rust() (program, error) {
+func (i *installer) rust() (Program, error) {
 	if err := need("cargo", "builds the Rust SDK"); err != nil {
-		return program{}, err
+		return Program{}, err
 	}
 	files := []string{"Cargo.toml", filepath.Join("src", "main.rs")}
 	folder, err := i.built("rust", files, func(folder string) error {
@@ -211,5 +211,5 @@ func (i *installer) rust() (program, error) {
 		}
 		return os.Rename(filepath.Join(built, "release", "function"), filepath.Join(folder, "function"))
 	})
-	return program{command: []string{filepath.Join(folder, "function")}}, err
+	return Program{Command: []string{filepath.Join(folder, "function")}}, err
 }

@@ -1,4 +1,4 @@
-// Command registry runs Apicurio Registry in the foreground until Ctrl-C. With --download it only gets what the tests of package realregistry need.
+// Command registry runs Apicurio Registry in the foreground until Ctrl-C. With --download it only gets what the tests in test/realregistry need.
 package main
 
 import (
@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/statefun-kafka/statefun-kafka/test/realregistry"
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realregistry"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 func main() {

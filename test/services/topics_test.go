@@ -1,3 +1,5 @@
+// Package services_test checks the application's topics and requests against the limits of hosted Kafka services, which
+// test/harness/services emulates.
 package services_test
 
 import (

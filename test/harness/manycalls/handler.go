@@ -1,5 +1,4 @@
-// Package manycalls lets any function server of a test take many calls in one request. Its tests run a whole worker with such servers and
-// with others.
+// Package manycalls lets any function server of a test take many calls in one request.
 package manycalls
 
 import (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // typed is what mypy checks, from the folder python, whose settings are strict. The official SDK has no types, so programs on it are left out.

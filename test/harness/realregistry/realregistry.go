@@ -1,5 +1,4 @@
-// Package realregistry runs Apicurio Registry from its published archive on this machine, for tests. Its own tests run the built worker
-// with that registry, a real broker and Confluent's Python client.
+// Package realregistry runs Apicurio Registry from its published archive on this machine, for tests.
 //
 // The archive comes from Maven Central once and is kept in the user's cache folder. A registry keeps its schemas in memory, so a test that
 // needs it to be away cuts it off with a proxy. The process dies with the program that started it.

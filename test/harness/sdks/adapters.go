@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// many is the mode of a program whose server takes many calls in a request, with the adapter of its language.
-const many = "many"
+// Many is the mode of a program whose server takes many calls in a request, with the adapter of its language.
+const Many = "many"
 
 // What Python code is tested and checked with.
 const (
@@ -28,36 +28,36 @@ var (
 	linterPackages = []string{ownNeeds, pytest, mypy, ruff, hatchling}
 )
 
-// adapterTools run the tests and the linters of the adapters.
-type adapterTools struct {
-	python  string // the interpreter
-	fork    string // that with the fork of the Python SDK
-	modules string // the folder node_modules
-	oldest  string // the interpreter of the oldest Python that this project's own SDK is for, with its tests' packages
-	newest  string // that of the newest one
-	beside  string // that with the official SDK beside what the own one needs
+// AdapterTools are the paths of the tools that test and lint the adapters and this project's Python SDK.
+type AdapterTools struct {
+	Python         string // an interpreter with the official SDK, web servers and linters
+	ForkPython     string // an interpreter with the fork of the official SDK
+	OldestPython   string // the oldest interpreter that this project's SDK supports, with the packages of its tests
+	NewestPython   string // the newest such interpreter
+	BothSDKsPython string // an interpreter with the official SDK and the dependencies of this project's SDK
+	NodeModules    string // the folder node_modules of the JavaScript adapter
 }
 
-// Adapters gets what the tests of the adapters need; sources is the folder functions of this package.
-func Adapters(ctx context.Context, sources string) (tools adapterTools, err error) {
+// Adapters installs the tools for the tests of the adapters. The argument sources is the path of test/sdks/functions.
+func Adapters(ctx context.Context, sources string) (tools AdapterTools, err error) {
 	err = withInstaller(ctx, "sdks", sources, func(i *installer) error {
 		packages := append(officialPython[:len(officialPython):len(officialPython)], "starlette==1.11.2", "uvicorn==0.58.0", mypy, ruff)
-		if tools.python, err = i.interpreter(packages); err != nil {
+		if tools.Python, err = i.interpreter(packages); err != nil {
 			return err
 		}
-		if tools.fork, err = i.interpreter(forkPython); err != nil {
+		if tools.ForkPython, err = i.interpreter(forkPython); err != nil {
 			return err
 		}
-		if tools.oldest, err = i.interpreterOf(oldestPython, testPackages); err != nil {
+		if tools.OldestPython, err = i.interpreterOf(oldestPython, testPackages); err != nil {
 			return err
 		}
-		if tools.newest, err = i.interpreterOf(newestPython, linterPackages); err != nil {
+		if tools.NewestPython, err = i.interpreterOf(newestPython, linterPackages); err != nil {
 			return err
 		}
-		if tools.beside, err = i.interpreter(append(officialPython[:len(officialPython):len(officialPython)], ownNeeds, pytest)); err != nil {
+		if tools.BothSDKsPython, err = i.interpreter(append(officialPython[:len(officialPython):len(officialPython)], ownNeeds, pytest)); err != nil {
 			return err
 		}
-		if tools.modules, err = i.adapterModules(); err != nil {
+		if tools.NodeModules, err = i.adapterModules(); err != nil {
 			return err
 		}
 		return i.adapterJars()
@@ -107,20 +107,20 @@ func (i *installer) adapterJars() error {
 }
 
 // pythonMany is the program of the official Python SDK with the adapter's folder in its path.
-func (i *installer) pythonMany() (program, error) {
+func (i *installer) pythonMany() (Program, error) {
 	p, err := python(officialPython)(i)
-	p.env = append(p.env, "PYTHONPATH="+i.adapter("python", "src"))
+	p.Env = append(p.Env, "PYTHONPATH="+i.adapter("python", "src"))
 	return p, err
 }
 
 // javaMany compiles the part of the adapter that needs nothing but the JDK and the SDK, and adds it to the program's class path.
-func (i *installer) javaMany() (program, error) {
+func (i *installer) javaMany() (Program, error) {
 	p, err := i.java()
 	if err != nil {
 		return p, err
 	}
-	classes := 1 + slices.Index(p.command, "-cp")
-	arguments, recipe := []string{"-cp", p.command[classes], "-d", ""}, ""
+	classes := 1 + slices.Index(p.Command, "-cp")
+	arguments, recipe := []string{"-cp", p.Command[classes], "-d", ""}, ""
 	for _, name := range []string{"Frames.java", "InvalidMessageException.java", "ManyCalls.java", "JdkCalls.java"} {
 		file := i.adapter("java", "src", "main", "java", "org", "statefunkafka", "calls", name)
 		text, err := os.ReadFile(file)
@@ -133,6 +133,6 @@ func (i *installer) javaMany() (program, error) {
 		arguments[3] = folder
 		return i.run("", nil, "javac", arguments...)
 	})
-	p.command[classes] = strings.Join([]string{folder, p.command[classes]}, string(os.PathListSeparator))
+	p.Command[classes] = strings.Join([]string{folder, p.Command[classes]}, string(os.PathListSeparator))
 	return p, err
 }

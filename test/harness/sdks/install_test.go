@@ -16,7 +16,7 @@ import (
 func testInstaller(t *testing.T) *installer {
 	t.Helper()
 	t.Setenv(offline.Variable, "")
-	return &installer{ctx: t.Context(), tier: "sdks", cache: t.TempDir(), sources: "functions"}
+	return &installer{ctx: t.Context(), tier: "sdks", cache: t.TempDir(), sources: "../../sdks/functions"}
 }
 
 func TestAnInterruptedInstallIsMadeAnew(t *testing.T) {
@@ -98,25 +98,6 @@ func TestAMissingToolIsNamed(t *testing.T) {
 		}
 		if _, err := sdk.install(i); err == nil || !strings.Contains(err.Error(), tool) {
 			t.Errorf("without any tool, installing %s says %v and does not name %s", sdk.Name, err, tool)
-		}
-	}
-}
-
-func TestTheDocumentNamesEverySDK(t *testing.T) {
-	text, err := os.ReadFile("../../docs/functions.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, sdk := range All() {
-		if !strings.Contains(string(text), sdk.Package) {
-			t.Errorf("docs/functions.md does not name %s", sdk.Package)
-		}
-	}
-	for _, sc := range slices.Concat(conformance, timed, failures) {
-		for sdk, d := range sc.differs {
-			if !strings.Contains(string(text), d.why) {
-				t.Errorf("docs/functions.md does not say how %s differs in %s: %s", sdk, sc.name, d.why)
-			}
 		}
 	}
 }

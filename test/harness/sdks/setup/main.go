@@ -1,6 +1,6 @@
 // Command setup installs into the cache folder what the tests of some tiers take from package sdks. Run it in the top folder:
 //
-//	go run ./test/sdks/setup core programs kafka sdks deploy
+//	go run ./test/harness/sdks/setup core programs kafka sdks deploy
 //
 // With -wheels it prints the folder of sdks.Wheels, for the tests of other Go modules.
 package main
@@ -14,7 +14,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/statefun-kafka/statefun-kafka/test/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
 // A need installs one thing if it is missing, and gives its path.
@@ -31,7 +31,7 @@ var tiers = map[string][]need{
 
 func allLanguages(ctx context.Context) (string, error) {
 	const sources = "test/sdks/functions"
-	if _, err := sdks.Install(ctx, sources); err != nil {
+	if _, err := sdks.Install(ctx, sources, sdks.All()); err != nil {
 		return "", err
 	}
 	_, err := sdks.Adapters(ctx, sources)

@@ -20,15 +20,15 @@ type installer struct {
 	ctx     context.Context
 	tier    string // the tier of tests whose set-up installs this
 	cache   string // folder of all installs
-	sources string // the folder functions
+	sources string // the folder test/sdks/functions
 }
 
-// Install gets the packages of all SDKs, those that are missing; sources is the folder functions of this package.
+// Install installs those of the SDKs that are missing, and returns their programs by name. The argument sources is the path of test/sdks/functions.
 // Test packages and targets may run at once: the first takes the lock, the others wait for it.
-func Install(ctx context.Context, sources string) (map[string]program, error) {
-	programs := map[string]program{}
+func Install(ctx context.Context, sources string, sdks []SDK) (map[string]Program, error) {
+	programs := map[string]Program{}
 	err := withInstaller(ctx, "sdks", sources, func(i *installer) error {
-		for _, sdk := range All() {
+		for _, sdk := range sdks {
 			if sdk.install == nil {
 				continue
 			}
