@@ -2,33 +2,27 @@ package kafka
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 )
 
 // A certificate has ended and its file was replaced, as clusters do each few days: the settings that are in use go on with the new one.
 func TestANewCertificateIsReadFromItsFile(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
-	pair := func(by *authority) []byte {
-		_, key, chain := issue(t, by, &x509.Certificate{IPAddresses: addresses("127.0.0.1"),
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}})
-		return append(chain, keyPEM(t, key)...)
+	ca, other := certs.NewAuthority(t), certs.NewAuthority(t)
+	pair := func(issuer *certs.Authority) []byte {
+		client := issuer.Issue(t, certs.Request{Name: "client"})
+		return append(certs.CertPEM(client.Cert), certs.KeyPEM(t, client.Key)...)
 	}
-	server := pair(ca)
-	own, err := tls.X509KeyPair(server, server)
-	if err != nil {
-		t.Fatal(err)
-	}
-	trusted := x509.NewCertPool()
-	trusted.AddCert(ca.cert)
-	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{own}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: trusted}))
+	broker := ca.Issue(t, certs.Request{Name: "broker"})
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: broker.TLS(), ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool()}))
 	defer cluster.Close()
 	path := write(t, string(pair(other)))
-	s, err := NewSettings(cluster.ListenAddrs(), props("security.protocol", "SSL", "ssl.truststore.certificates", string(ca.pem), "ssl.keystore.location", path))
+	s, err := NewSettings(cluster.ListenAddrs(), props("security.protocol", "SSL", "ssl.truststore.certificates", string(certs.CertPEM(ca.Cert)), "ssl.keystore.location", path))
 	if err != nil {
 		t.Fatal(err)
 	}
