@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -126,11 +127,10 @@ func (c *Catalog) refuseTopicLocked(t *topic, err error, now time.Time) {
 	if now.Before(t.refusedUntil) {
 		return // of the same transaction
 	}
-	t.pause = 2 * t.pause
-	if t.pause == 0 || now.Sub(t.refusedUntil) > c.opt.FactsAge {
-		t.pause = c.opt.RefusalAge
+	if now.Sub(t.refusedUntil) > c.opt.FactsAge {
+		t.pause = 0
 	}
-	t.pause = min(t.pause, max(c.opt.FactsAge, c.opt.RefusalAge))
+	t.pause = backoff.Next(t.pause, c.opt.RefusalAge, max(c.opt.FactsAge, c.opt.RefusalAge))
 	t.refusedErr, t.refusedUntil = err, now.Add(t.pause)
 	t.factsUntil = time.Time{} // look it up before the next trial
 }

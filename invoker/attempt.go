@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -224,7 +226,7 @@ func (c *Caller) judge(cn *conn) *Error {
 		c.finish(cn)
 		return &Error{Kind: KindRequestTooLarge, Status: a.status, Err: ErrTooLarge}
 	case a.status/100 != 2:
-		after, said := retryAfter(a.retryAfter, time.Now())
+		after, said := backoff.ParseRetryAfter(string(a.retryAfter), time.Second, time.Now(), longestRetryAfter)
 		return refusal(a.status, c.finish(cn), after, said)
 	case !c.rules.accepts(a.contentType):
 		err := fmt.Errorf("the answer has content-type %.100q, want %q", a.contentType, mediaType)

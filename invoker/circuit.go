@@ -2,10 +2,11 @@ package invoker
 
 import (
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -289,12 +290,12 @@ func (c *Circuit) probed(e *Error, began, now time.Time) {
 		longest = answeredPause
 	}
 	c.probe = time.Time{}
-	c.pause = min(2*c.pause, longest)
+	c.pause = backoff.Next(c.pause, firstProbe, longest)
 	c.schedule(now)
 }
 
-// schedule sets the time of the next probe, spread so that many workers do not knock together.
-func (c *Circuit) schedule(now time.Time) { c.next = now.Add(c.pause*3/4 + rand.N(c.pause/2)) }
+// schedule sets the time of the next probe, with jitter, so that many workers do not probe together.
+func (c *Circuit) schedule(now time.Time) { c.next = now.Add(backoff.Jitter(c.pause, 0.75, 1.25)) }
 
 // trouble notes that a call has failed for the first time and goes on; eased that it has ended.
 func (c *Circuit) trouble() {

@@ -3,9 +3,9 @@ package invoker
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -18,7 +18,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, r
 		return nil, c.give(t, err, 0)
 	}
 	deadline, last := begin.Add(c.rules.call), begin.Add(c.rules.lasts())
-	pause, panicked := c.rules.backoff(), false
+	pause, panicked := c.rules.retrySchedule(), false
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
 		body, failure, end := c.try(ctx, t, request, attempt, begin, deadline)
@@ -101,9 +101,8 @@ const retriesHidden = time.Minute
 
 // logRetry says that a call is tried again after a pause.
 func (c *calls) logRetry(t *target, address protocol.Address, pause time.Duration, failure *Error) {
-	now, last := time.Now().UnixNano(), t.warned.Load()
 	level, text := slog.LevelDebug, "call failed; retrying"
-	if (last == 0 || now-last >= int64(retriesHidden)) && t.warned.CompareAndSwap(last, now) {
+	if t.warned.Allow(time.Now(), retriesHidden) {
 		level, text = slog.LevelWarn, "call failed; retrying (further failures of this function are hidden for one minute)"
 	}
 	c.log.Log(context.Background(), level, text, "function", address.Type.String(), "key", address.ID, "pause", pause.String(), "error", failure)
@@ -153,28 +152,31 @@ func retryableStatus(status int) bool {
 // half a minute is called by some addresses half a minute later.
 const longestPause = 2 * time.Second
 
-// A backoff holds the pauses between the attempts of one call.
-type backoff struct {
+// longestRetryAfter bounds the pause that an answer may ask for: a wrong clock or a slip must not keep an address waiting for a year.
+const longestRetryAfter = time.Minute
+
+// A retrySchedule holds the pauses between the attempts of one call.
+type retrySchedule struct {
 	pause   time.Duration
 	reserve time.Duration
 	jitter  func(time.Duration) time.Duration
 }
 
-// backoff returns the pauses of a new call. A last attempt keeps a share of the budget for itself:
+// retrySchedule returns the pauses of a new call. A last attempt keeps a share of the budget for itself:
 // a pause up to the very end of the budget would be a pause for nothing.
-func (r *rules) backoff() backoff {
-	return backoff{pause: r.firstPause, reserve: min(r.lasts()/4, time.Second), jitter: spread}
+func (r *rules) retrySchedule() retrySchedule {
+	return retrySchedule{pause: r.firstPause, reserve: min(r.lasts()/4, time.Second), jitter: spread}
 }
 
 // next returns the pause before the next attempt, and false when the remaining budget is too small for one.
-func (b *backoff) next(remaining time.Duration) (time.Duration, bool) {
+func (b *retrySchedule) next(remaining time.Duration) (time.Duration, bool) {
 	if remaining <= max(b.reserve, time.Millisecond) {
 		return 0, false
 	}
 	p := min(b.jitter(b.pause), remaining-b.reserve)
-	b.pause = min(2*b.pause, longestPause)
+	b.pause = backoff.Next(b.pause, 0, longestPause)
 	return p, true
 }
 
 // spread moves d by up to half of it either way, so that addresses that failed together do not come back together.
-func spread(d time.Duration) time.Duration { return d/2 + rand.N(d) }
+func spread(d time.Duration) time.Duration { return backoff.Jitter(d, 0.5, 1.5) }

@@ -12,30 +12,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-func TestRetryAfterIsSecondsOrADate(t *testing.T) {
-	now := time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
-	for value, want := range map[string]struct {
-		after time.Duration
-		said  bool
-	}{
-		"":                              {0, false},
-		"soon":                          {0, false},
-		"-5":                            {0, false},
-		"1.5":                           {0, false},
-		"0":                             {0, true},
-		"7":                             {7 * time.Second, true},
-		"3600":                          {time.Minute, true},
-		"99999999999999999999999999":    {time.Minute, true},
-		"Fri, 18 Dec 2026 12:00:09 GMT": {9 * time.Second, true},
-		"Fri, 18 Dec 2026 11:00:00 GMT": {0, true},
-		"Fri, 18 Dec 2099 12:00:00 GMT": {time.Minute, true},
-	} {
-		if after, said := retryAfter([]byte(value), now); after != want.after || said != want.said {
-			t.Errorf("%q: %v, %v; want %v, %v", value, after, said, want.after, want.said)
-		}
-	}
-}
-
 // Refusals for their number end the call at once and never open the circuit, of however many addresses. Only Retry-After
 // tells a 503 of a server that is busy from one of a proxy whose server is down.
 func TestTooManyCallsAreNoOutage(t *testing.T) {

@@ -78,7 +78,7 @@ func TestPausesDouble(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := rulesOf(t, tt.transport)
-			b := r.backoff()
+			b := r.retrySchedule()
 			b.jitter = func(d time.Duration) time.Duration { return d }
 			var got []time.Duration
 			for range tt.want {
@@ -97,7 +97,7 @@ func TestPausesDouble(t *testing.T) {
 
 // E12, with what we add to it: the pauses end a little before the budget, so that a last attempt can use it.
 func TestPausesFillTheBudgetAndLeaveTimeForALastAttempt(t *testing.T) {
-	b := backoff{pause: time.Second, reserve: time.Second, jitter: func(d time.Duration) time.Duration { return d }}
+	b := retrySchedule{pause: time.Second, reserve: time.Second, jitter: func(d time.Duration) time.Duration { return d }}
 	remaining := time.Minute
 	for {
 		d, again := b.next(remaining)
@@ -109,7 +109,7 @@ func TestPausesFillTheBudgetAndLeaveTimeForALastAttempt(t *testing.T) {
 	if remaining != time.Second {
 		t.Errorf("%s are left of the budget, want 1s", remaining)
 	}
-	b = backoff{pause: time.Second, jitter: func(d time.Duration) time.Duration { return d }}
+	b = retrySchedule{pause: time.Second, jitter: func(d time.Duration) time.Duration { return d }}
 	if d, again := b.next(2 * time.Millisecond); !again || d != 2*time.Millisecond {
 		t.Errorf("pause %s, %v; want it cut to the budget", d, again)
 	}

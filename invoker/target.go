@@ -6,10 +6,10 @@ import (
 	"net"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/lograte"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -35,7 +35,7 @@ type target struct {
 	name     protocol.TypeName // in process
 	function string            // as the metrics name it
 	latency  prometheus.Observer
-	warned   *atomic.Int64 // when a failure of the function was last logged as a warning, in Unix nanoseconds
+	warned   *lograte.Limiter // limits the warnings about failures of the function
 }
 
 func (c *Caller) newTarget(u *url.URL, d destination) *target {

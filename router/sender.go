@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
@@ -225,9 +226,7 @@ func (s *Sender) LearnEnds(ctx context.Context, begun Switches) {
 				return
 			}
 			s.Log.Warn("could not read the end offsets of the mailbox topic, trying again", "error", err)
-			select {
-			case <-time.After(retryEnds):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, retryEnds) {
 				return
 			}
 		}

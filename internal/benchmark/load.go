@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -176,9 +177,7 @@ func (t *trial) await(ctx context.Context, atMost time.Duration, done func(sampl
 		if err != nil || done(s) || time.Since(began) > atMost {
 			return s, err
 		}
-		select {
-		case <-time.After(poll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, poll) {
 			return s, ctx.Err()
 		}
 	}

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 // Kafka limits a fetch by its compressed bytes, and the client decompresses all of it at once: one megabyte can become gigabytes. But
@@ -73,8 +74,7 @@ func (l *fetchLimit) backoff(failures int) time.Duration {
 	if l.refused.Swap(false) {
 		return 0
 	}
-	pause := least << min(max(failures-1, 0), 5)
-	return min(pause*4/5+rand.N(pause*2/5), most)
+	return min(backoff.Jitter(backoff.After(failures, least, 2*most), 0.8, 1.2), most)
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead. It begins the count of a fetch.

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -265,11 +266,11 @@ func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
 // renew asks until there is a token, the endpoint refuses, or its patience is at an end. While the old token still serves, logins do not wait
 // for an endpoint that fails: it is asked once, and again by a later login.
 func (s *tokenSource) renew(ctx context.Context, serves bool) error {
-	began, wait := time.Now(), 100*time.Millisecond
+	began, first := time.Now(), 100*time.Millisecond
 	if s.azure {
-		wait = azurePause
+		first = azurePause
 	}
-	for ; ; wait = min(2*wait, tokenPatience) {
+	for wait := first; ; wait = backoff.Next(wait, first, tokenPatience) {
 		token, life, err := s.fetch(ctx)
 		now := s.now()
 		if err == nil {
@@ -284,9 +285,7 @@ func (s *tokenSource) renew(ctx context.Context, serves bool) error {
 		if !errors.As(err, &passing) || time.Since(began)+wait > tokenPatience+passing.lasts {
 			return err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return err
 		}
 	}

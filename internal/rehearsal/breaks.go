@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
@@ -47,7 +48,7 @@ func (e *endpoint) send(ctx context.Context, c *recording.Call, request []byte) 
 		return nil, broken
 	}
 	for _, pause := range pausesAlone {
-		sleep(ctx, pause)
+		backoff.Sleep(ctx, pause)
 		if body, err := e.sendPatiently(ctx, c.Target.Type, request); !isBroken(err) {
 			if b.victims == nil {
 				b.victims = map[*recording.Call]bool{}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -146,14 +147,14 @@ func isBusy(e *invoker.Error) bool { return e.TooMany || e.Status == 503 }
 // sendPatiently waits for a server that is busy, and for one that was there before and is being started again.
 func (e *endpoint) sendPatiently(ctx context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
 	end := time.Now().Add(e.patience)
-	for pause := firstPause; ; pause = min(2*pause, time.Second) {
+	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, time.Second) {
 		body, err := e.caller.Rehearse(ctx, fn, request)
 		var failed *invoker.Error
 		again := errors.As(err, &failed) && (isBusy(failed) || failed.Kind == invoker.KindConnect && (e.wasReached() || e.breaks.any.Load()))
 		if !again || ctx.Err() != nil || time.Until(end) < max(pause, failed.RetryAfter) {
 			return body, err
 		}
-		sleep(ctx, max(pause, failed.RetryAfter))
+		backoff.Sleep(ctx, max(pause, failed.RetryAfter))
 	}
 }
 
@@ -161,13 +162,6 @@ func (e *endpoint) wasReached() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.reached
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // saw notes whether a function has shown itself. A wrong path or port fails every call, which must not look like a finding.

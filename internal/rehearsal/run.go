@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
@@ -242,7 +243,7 @@ func recorded(c *recording.Call) *result {
 func (r *Rehearsal) secondRun(ctx context.Context, t *trial) (more bool, err error) {
 	runs := []*result{t.first}
 	if broke := t.first.failures != nil && t.first.failures[0].where == invoker.KindClosed; !broke { // else it was repeated, and may end a process
-		sleep(ctx, time.Until(t.firstAt.Add(r.Pause)))
+		backoff.Sleep(ctx, time.Until(t.firstAt.Add(r.Pause)))
 		second, err := r.next.call(ctx, t.call)
 		if err != nil {
 			return false, err

@@ -10,10 +10,11 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -145,7 +146,7 @@ func (e *exporter) send(batch []*span) {
 		body = zipped(body)
 	}
 	until := time.Now().Add(retryFor)
-	for pause := firstRetry; ; pause = min(2*pause, longestRetry) {
+	for pause := firstRetry; ; pause = backoff.Next(pause, firstRetry, longestRetry) {
 		refused, again, err := e.post(body)
 		if err == nil {
 			e.count(len(batch), refused)
@@ -223,8 +224,8 @@ func (e *exporter) post(body []byte) (refused refusal, again time.Duration, err 
 	case http.StatusOK, http.StatusAccepted, http.StatusNoContent:
 		return refusalOf(said), 0, nil
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After"))
-		return refused, time.Duration(max(seconds, 0)) * time.Second, errors.New(answer.Status)
+		again, _ = backoff.ParseRetryAfter(answer.Header.Get("Retry-After"), time.Second, time.Now(), time.Hour)
+		return refused, again, errors.New(answer.Status)
 	}
 	return refused, -1, fmt.Errorf("%s: %.*q", answer.Status, answerText, said)
 }

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 // Kind is what an error means for whoever has asked.
@@ -86,8 +87,8 @@ func refused(resp *http.Response, body []byte) error {
 	if e.Detail == "" {
 		e.Detail = "the worker answers with status " + resp.Status
 	}
-	if seconds, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && e.Kind == Unavailable {
-		e.again = time.Duration(max(seconds, 1)) * time.Second
+	if pause, ok := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Second, time.Now(), time.Hour); ok && e.Kind == Unavailable {
+		e.again = max(pause, time.Second)
 	}
 	switch {
 	case resp.StatusCode != http.StatusUnauthorized:

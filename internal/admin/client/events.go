@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
@@ -69,9 +70,7 @@ func (w *watch) run(ctx context.Context) error {
 			w.away = true
 			w.Away(err, time.Until(w.until))
 		}
-		select {
-		case <-time.After(awayPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, awayPause) {
 			return ctx.Err()
 		}
 	}

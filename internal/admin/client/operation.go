@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 // firstLook and lastLook are the times between two questions for the progress of an operation, which grow: many need milliseconds.
@@ -42,7 +43,7 @@ func (c *Client) Cancel(ctx context.Context, id string) (*adminapi.Operation, er
 // waits for the changes that are being made.
 func (c *Client) Await(ctx context.Context, op *adminapi.Operation, tell func(op *adminapi.Operation, cancelled bool)) (*adminapi.Operation, error) {
 	asking, interrupted := context.WithoutCancel(ctx), ctx.Done()
-	for pause := firstLook; op.Ended == nil; pause = min(2*pause, lastLook) {
+	for pause := firstLook; op.Ended == nil; pause = backoff.Next(pause, firstLook, lastLook) {
 		look, cancelled := c.Operation, false
 		select {
 		case <-time.After(pause):

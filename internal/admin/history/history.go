@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -68,14 +70,8 @@ func New(metrics prometheus.Gatherer, waiting Waiting) *Recorder {
 
 // Run takes samples until ctx is done.
 func (r *Recorder) Run(ctx context.Context) {
-	for {
-		now := time.Now()
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(now.Truncate(Step).Add(Step).Sub(now)):
-			_ = r.Sample(ctx, time.Now()) // metrics that cannot be read are missing from /metrics too, where somebody is told
-		}
+	for now := time.Now(); backoff.Sleep(ctx, now.Truncate(Step).Add(Step).Sub(now)); now = time.Now() {
+		_ = r.Sample(ctx, time.Now()) // metrics that cannot be read are missing from /metrics too, which reports the error
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -206,10 +208,7 @@ func (o *Operation) make(ctx context.Context, c Change) {
 			o.note(c, err)
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-o.going.Done():
-		}
+		backoff.Sleep(o.going, pause)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 )
 
@@ -89,10 +90,8 @@ func (s *snapshot) wait(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	s.waited += moment
-	select {
-	case <-time.After(moment):
-		return true, nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, moment) {
 		return false, ctx.Err()
 	}
+	return true, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -37,9 +38,7 @@ func ID(ctx context.Context, client *kgo.Client, log *slog.Logger) (string, erro
 			log.Warn("the cluster does not report its id: the state folder is not bound to it", "id", *answer.ClusterID, "waited", idWait)
 			return *answer.ClusterID, nil
 		}
-		select {
-		case <-time.After(idRetry):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, idRetry) {
 			return "", ctx.Err()
 		}
 	}

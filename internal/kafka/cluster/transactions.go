@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
@@ -127,9 +128,7 @@ func (c *Client) Fence(ctx context.Context, id string, timeout time.Duration) er
 		if !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress) {
 			return fmt.Errorf("fence %s: %w", id, err)
 		}
-		select {
-		case <-time.After(fenceAgain):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, fenceAgain) {
 			return fmt.Errorf("fence %s: %w", id, ctx.Err())
 		}
 	}

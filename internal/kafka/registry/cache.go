@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 )
 
@@ -161,7 +162,7 @@ func (c *Client) noteLocked(e *entry, got answer, err error) {
 	failed := e.failure != nil
 	close(e.running)
 	e.running, e.failure = nil, err
-	e.pause = min(max(2*e.pause, shortestPause), longestPause)
+	e.pause = backoff.Next(e.pause, shortestPause, longestPause)
 	switch {
 	case err != nil:
 		outcome = outcomeFailed

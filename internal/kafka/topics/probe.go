@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -65,9 +67,7 @@ func probeTransactions(ctx context.Context, cl *kgo.Client, applicationID string
 		if !errors.Is(err, context.DeadlineExceeded) {
 			last = err
 		}
-		select {
-		case <-time.After(probePause):
-		case <-bounded.Done():
+		if !backoff.Sleep(bounded, probePause) {
 			facts, err := diagnose(ctx, cl)
 			if err != nil {
 				return nil, fmt.Errorf("try a transaction with transactional id %s: %w", id, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 // Offset is what the group's offset of a partition becomes.
@@ -62,7 +62,7 @@ func (p *Producer) CommitOffsets(ctx context.Context, member func() (Member, err
 		default:
 			return err
 		}
-		if !kafka.Pause(ctx, offsetsRetry) {
+		if !backoff.Sleep(ctx, offsetsRetry) {
 			return err
 		}
 	}

@@ -36,6 +36,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 )
 
@@ -136,7 +137,7 @@ func OpenWithRetries(ctx context.Context, c Config) (*Producer, error) {
 			c.Waiting(err)
 			told = true
 		}
-		if !kafka.Pause(ctx, openRetry) {
+		if !backoff.Sleep(ctx, openRetry) {
 			return nil, ctx.Err()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -246,7 +246,7 @@ func (s *Sender) Outcome(ctx context.Context, group *cluster.Group, transaction 
 		if errors.Is(err, kerr.UnstableOffsetCommit) && time.Since(began) > outcomeHeld {
 			return false, fmt.Errorf("%w: %w: group %s still waits for the end of transaction %s: %w", ErrOwnership, ErrUntold, group.Name, transaction, err)
 		}
-		if !kafka.Pause(ctx, outcomeRetry) {
+		if !backoff.Sleep(ctx, outcomeRetry) {
 			return false, fmt.Errorf("look for the outcome of transaction %s: %w", transaction, err)
 		}
 	}

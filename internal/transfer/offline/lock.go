@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
@@ -143,7 +143,7 @@ func (a *Application) awaitEmpty(ctx context.Context) error {
 		case time.Now().After(until):
 			return a.refuse("another rescale, import or restore of application %s is running: wait for its end", a.id)
 		}
-		if !kafka.Pause(ctx, lockRetry) {
+		if !backoff.Sleep(ctx, lockRetry) {
 			return context.Cause(ctx)
 		}
 	}

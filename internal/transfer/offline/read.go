@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -49,7 +49,7 @@ func (a *Application) Spans(ctx context.Context, topic string, partitions int32,
 	for began := time.Now(); ; {
 		spans, err := a.spansNow(ctx, topic, partitions, from)
 		electing := errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition)
-		if !electing || time.Since(began) > electionTime || !kafka.Pause(ctx, electionPause) {
+		if !electing || time.Since(began) > electionTime || !backoff.Sleep(ctx, electionPause) {
 			return spans, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
@@ -106,7 +106,7 @@ func (j *job) createLimited(ctx context.Context, name string, configs map[string
 			j.Writer.Limit(name, int32(bytesOf(got[maxMessageBytes])))
 			return nil
 		}
-		if !kerr.IsRetriable(err) || !kafka.Pause(ctx, topicRetry) { // another broker may not know the topic yet
+		if !kerr.IsRetriable(err) || !backoff.Sleep(ctx, topicRetry) { // another broker may not know the topic yet
 			return errors.Join(err, context.Cause(ctx))
 		}
 	}
@@ -134,7 +134,7 @@ func (j *job) createTopic(ctx context.Context, name string, partitions int32, co
 			j.existing = g.Topics
 			return nil
 		}
-		if !kafka.Pause(ctx, topicRetry) {
+		if !backoff.Sleep(ctx, topicRetry) {
 			return fmt.Errorf("create topic %s: %w", name, errors.Join(context.Cause(ctx), err, look))
 		}
 	}
@@ -190,7 +190,7 @@ func (j *job) awaitGone(ctx context.Context, before map[string]topics.Existing, 
 		if err == nil && !still {
 			return nil
 		}
-		if !kafka.Pause(ctx, topicRetry) {
+		if !backoff.Sleep(ctx, topicRetry) {
 			return fmt.Errorf("delete the topics %v: %w", names, errors.Join(context.Cause(ctx), err))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
@@ -108,7 +108,7 @@ func (j *job) awaitStable(ctx context.Context, names ...string) error {
 		if errors.Is(err, offline.ErrForgotten) {
 			return err
 		}
-		if !kafka.Pause(ctx, stableRetry) {
+		if !backoff.Sleep(ctx, stableRetry) {
 			return fmt.Errorf("wait for open transactions to end: %w", errors.Join(context.Cause(ctx), err))
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -379,7 +379,7 @@ func (j *job) even(ctx context.Context, u *unevenError) error {
 		if t := g.Topics[u.less]; err == nil && t.Usable && t.Partitions == u.partitions {
 			return nil
 		}
-		if !kafka.Pause(ctx, topicRetry) {
+		if !backoff.Sleep(ctx, topicRetry) {
 			return fmt.Errorf("wait for the new partitions of topic %s: %w", u.less, errors.Join(context.Cause(ctx), err))
 		}
 	}

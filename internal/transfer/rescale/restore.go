@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/backup"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
@@ -232,7 +232,7 @@ func (r *restoration) workers(ctx context.Context) ([]string, error) {
 		if !kerr.IsRetriable(err) || time.Now().After(until) {
 			return workers, err
 		}
-		if !kafka.Pause(ctx, topicRetry) {
+		if !backoff.Sleep(ctx, topicRetry) {
 			return nil, context.Cause(ctx)
 		}
 	}

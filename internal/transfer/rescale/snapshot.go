@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
@@ -142,10 +143,8 @@ func (s *snapshot) awaitCut(ctx context.Context) (*cut, error) {
 		if err == nil && (c.quiet() || !s.repeat || time.Since(began) > cutRound) {
 			return c, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, cutPause) {
 			return nil, context.Cause(ctx)
-		case <-time.After(cutPause):
 		}
 	}
 }

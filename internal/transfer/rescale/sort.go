@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
@@ -95,7 +95,7 @@ func (s *snapshot) awaitCommitted(ctx context.Context, all ends) (ends, error) {
 		if err == nil && committed.cover(all) {
 			return committed, nil
 		}
-		if !kafka.Pause(ctx, cutPause) {
+		if !backoff.Sleep(ctx, cutPause) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
@@ -101,7 +101,7 @@ func (m *move) awaitJournal(done func(topics.Generations) bool) error {
 		case time.Now().After(until):
 			return errors.Join(fmt.Errorf("topic %s has not changed for %s: look at the brokers, and run it again",
 				topics.RescaleJournal(m.report.Application), journalPatience), err)
-		case !kafka.Pause(m.ctx, journalRetry):
+		case !backoff.Sleep(m.ctx, journalRetry):
 			return context.Cause(m.ctx)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -211,7 +211,7 @@ func (r *running) send(ctx context.Context, entries []*entry) error {
 	if err != nil {
 		return r.cutShort(err)
 	}
-	kafka.Pause(ctx, min(time.Since(began), longestRest)) // functions get every other transaction for themselves
+	backoff.Sleep(ctx, min(time.Since(began), longestRest)) // functions get every other transaction for themselves
 	waits := map[int]bool{}
 	for _, u := range left {
 		waits[u.Index] = true
@@ -263,9 +263,9 @@ func (r *running) postpone(e *entry, u Unwritten) {
 // settle sends values again that had to wait, until at most some of them are left.
 func (r *running) settle(ctx context.Context, most int) error {
 	r.again = time.Now()
-	for pause := firstPause; len(r.later) > most; pause = min(2*pause, longestPause) {
+	for pause := firstPause; len(r.later) > most; pause = backoff.Next(pause, firstPause, longestPause) {
 		r.Meter.Add(0) // shows that nothing comes
-		if !kafka.Pause(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
 		if err := r.resend(ctx); err != nil {

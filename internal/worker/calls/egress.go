@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -202,9 +203,7 @@ func (c *Calls) place(a *Answer, r *kgo.Record) error {
 		}
 		// The cluster's fault, not the answer's: only this call waits, until it is abandoned.
 		c.Log.Warn("could not look up an egress topic", "topic", r.Topic, "error", err)
-		select {
-		case <-time.After(learnAgain):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, learnAgain) {
 			return fmt.Errorf("look up egress topic %s: %w", r.Topic, err)
 		}
 	}

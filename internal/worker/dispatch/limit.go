@@ -1,6 +1,10 @@
 package dispatch
 
-import "time"
+import (
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+)
 
 const (
 	// FewestCalls is what an endpoint may have in flight that refuses none: enough to keep a few cores busy on both sides.
@@ -170,7 +174,7 @@ func (l *limit) verdict(now time.Time, rate float64, cost time.Duration) {
 // rest is longer.
 func (l *limit) pause(now time.Time) {
 	held := l.times.held()
-	l.rest = min(max(2*l.rest, firstRest, 8*held), max(longestRest, 32*held))
+	l.rest = backoff.Next(l.rest, max(firstRest, 8*held), max(longestRest, 32*held))
 	l.resting = now.Add(l.rest)
 	l.cost, l.careful = 0, false
 	l.down = l.rest > firstRest && !l.down // chance may have held back the first step up: it gets another try

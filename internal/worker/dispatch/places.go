@@ -1,7 +1,10 @@
 package dispatch
 
 import (
+	"math/rand/v2"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 // places are the calls that an endpoint may have in flight. After refusals some of them rest: they stay empty.
@@ -29,7 +32,7 @@ type places struct {
 	// none where the number of calls is limited, more the fewer addresses are served.
 	worth, allowed float64
 
-	jitter jitter
+	random *rand.Rand // the source of jitter, which a test seeds; nil stands for the global source
 }
 
 const (
@@ -131,7 +134,7 @@ func (p *places) rest(now time.Time, limit, ready, fewest int, longest time.Dura
 	case p.asked == 0: // only addresses were called that had been refused before
 		p.asked = fewest
 	case p.lost >= p.asked:
-		p.asked, p.pause = max(p.asked/4, fewest), min(max(2*p.pause, longest/8), longest)
+		p.asked, p.pause = max(p.asked/4, fewest), backoff.Next(p.pause, longest/8, longest)
 	default:
 		p.asked, p.pause = 2*p.asked, p.pause/4
 	}
@@ -139,6 +142,6 @@ func (p *places) rest(now time.Time, limit, ready, fewest int, longest time.Dura
 	p.resting = min(p.resting, limit)
 	p.asked = min(p.asked, p.resting, ready)
 	p.resting -= p.asked
-	p.lost, p.tried, p.next = 0, now, now.Add(p.pause*3/4+p.jitter.upTo(p.pause/2))
+	p.lost, p.tried, p.next = 0, now, now.Add(backoff.JitterFrom(p.random, p.pause, 0.75, 1.25))
 	return p.resting
 }

@@ -4,6 +4,7 @@ import (
 	heaps "container/heap"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
 
@@ -158,8 +159,8 @@ func (t *throttle) refuse(m *task.Queue, started, now time.Time, flight, limit i
 		t.refused[m] = r
 		t.places.refused(started, now, flight, limit)
 	case r.probes:
-		t.pause = min(max(2*t.pause, firstRefusal), t.longestPause())
-		t.next = now.Add(t.pause*3/4 + t.places.jitter.upTo(t.pause/2))
+		t.pause = backoff.Next(t.pause, firstRefusal, t.longestPause())
+		t.next = now.Add(backoff.JitterFrom(t.places.random, t.pause, 0.75, 1.25))
 		t.places.refusedAgain(started, now)
 	default:
 		t.refusedRate += (1 - t.refusedRate) / 16
@@ -179,9 +180,8 @@ func (t *throttle) longestPause() time.Duration {
 
 // postpone lets an address that was refused wait, at least for as long as the endpoint said. It returns for how long.
 func (t *throttle) postpone(r *refusal, now time.Time, atLeast time.Duration) time.Duration {
-	first := min(max(t.took, firstRefusal), longestRefusal)
-	pause := max(min(first<<min(r.times-1, 10), longestRefusal), atLeast)
-	r.due = now.Add(pause + t.places.jitter.upTo(pause/4)) // never earlier than the endpoint said
+	pause := max(backoff.After(r.times, max(t.took, firstRefusal), longestRefusal), atLeast)
+	r.due = now.Add(backoff.JitterFrom(t.places.random, pause, 1, 1.25)) // never earlier than the endpoint said
 	r.waits = true
 	heaps.Push(&t.waiting, r)
 	return pause

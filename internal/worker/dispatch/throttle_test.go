@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -17,7 +18,7 @@ import (
 type server struct {
 	*Endpoint
 	now, began time.Time
-	chance     jitter // seeded: with other numbers, one run in some hundreds has a second that misses its bound
+	chance     *rand.Rand // seeded: with other numbers, one run in some hundreds has a second that misses its bound
 	events     events
 	turn       time.Time // when the loop turns next by itself
 
@@ -58,8 +59,8 @@ func newServer(addresses int) (*server, []*task.Queue) {
 		next:  func(*task.Queue) time.Duration { return 0 },
 		ready: map[*task.Queue]time.Time{}, latest: map[*task.Queue]time.Duration{},
 	}
-	s.chance = jitter{rand.New(rand.NewPCG(1, 2))}
-	s.throttle.places.jitter = s.chance
+	s.chance = rand.New(rand.NewPCG(1, 2))
+	s.throttle.places.random = s.chance
 	all := make([]*task.Queue, addresses)
 	for i := range all {
 		all[i] = &task.Queue{}
@@ -115,7 +116,7 @@ func (s *server) wake(is bool, at time.Time) {
 
 // way is how long a request or an answer travels.
 func (s *server) way() time.Duration {
-	return 500*time.Microsecond + s.chance.upTo(500*time.Microsecond)
+	return backoff.JitterFrom(s.chance, time.Millisecond, 0.5, 1)
 }
 
 func (s *server) send(m *task.Queue) {
@@ -216,7 +217,7 @@ func TestRefusedAddressesLeaveTheOthersAtFullSpeed(t *testing.T) {
 			refused[m] = true
 		}
 		s.refuses = func(m *task.Queue) (bool, time.Duration) { return refused[m], 0 }
-		s.chance.seeded.Shuffle(addresses, func(i, j int) { all[i], all[j] = all[j], all[i] })
+		s.chance.Shuffle(addresses, func(i, j int) { all[i], all[j] = all[j], all[i] })
 		s.run(all, 10)
 		s.check(t, 0, 0, 2000) // to find out takes a tenth of a second mostly, and two seconds where chance misleads
 		s.check(t, 3, 1100, 2000)
@@ -235,7 +236,7 @@ func TestAnAddressThatIsWellDoesNotWaitForRefusedOnes(t *testing.T) {
 		if refused[m] {
 			return 0
 		}
-		return time.Second + s.chance.upTo(time.Minute)
+		return time.Second + backoff.JitterFrom(s.chance, time.Minute, 0, 1)
 	}
 	s.run(all, 120)
 	if longest := s.longest(all[300:]); longest > 30*time.Second { // at first, while nothing is known of any

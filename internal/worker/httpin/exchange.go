@@ -5,10 +5,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -79,7 +79,7 @@ func (e *exchange) run(ctx context.Context) *reply {
 		if r != nil {
 			why = fmt.Errorf("a later attempt got status %d: %s", r.status, r.reason())
 		}
-		e.pause = min(max(2*e.pause, firstPause), longestPause)
+		e.pause = backoff.Next(e.pause, firstPause, longestPause)
 		if r != nil && !r.isTemporary() || !e.mayTryAgain(why) || !e.rest(patience) {
 			return e.uncertain(why)
 		}
@@ -96,7 +96,7 @@ func (e *exchange) mayTryAgain(why error) bool {
 // rest waits before the next attempt, and reports whether there is time for one.
 func (e *exchange) rest(ctx context.Context) bool {
 	select {
-	case <-time.After(e.pause/2 + rand.N(e.pause)):
+	case <-time.After(backoff.Jitter(e.pause, 0.5, 1.5)):
 		return true
 	case <-e.server.service.ended:
 	case <-ctx.Done():

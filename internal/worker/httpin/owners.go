@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
@@ -35,10 +36,7 @@ func (e *exchange) watchOwner(ctx context.Context, owner control.Member, moved f
 				moved()
 				return
 			}
-			select {
-			case <-time.After(watchEvery):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, watchEvery)
 		}
 	})
 	return func() { timer.Stop(); cancel() }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -95,7 +96,7 @@ func (g *gate) begun(now time.Time, perSecond float64) (era int) {
 	g.under++
 	g.latest = now
 	if g.down {
-		g.pause = min(2*g.pause, longestProbe)
+		g.pause = backoff.Next(g.pause, firstPause, longestProbe)
 		g.probe = now.Add(g.pause)
 	}
 	if perSecond > 0 {

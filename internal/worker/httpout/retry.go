@@ -1,11 +1,12 @@
 package httpout
 
 import (
-	"math/rand/v2"
 	"net/http"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -66,9 +67,5 @@ func (o *outcome) repeats(doubt *outcome) bool {
 
 // pauseAfter is the pause after so many attempts. Requests that failed together come back one after the other.
 func pauseAfter(attempts int) time.Duration {
-	pause := longestPause
-	if attempts < 10 {
-		pause = min(firstPause<<max(attempts-1, 0), longestPause)
-	}
-	return pause - rand.N(pause/4)
+	return backoff.Jitter(backoff.After(attempts, firstPause, longestPause), 0.75, 1)
 }

@@ -138,8 +138,7 @@ func (s *Service) counts(r *run, o *outcome, own bool) bool {
 func (s *Service) finish(r *run, o outcome) {
 	r.ended = time.Now()
 	s.failures.note(&o, r.ended)
-	if o.denied() && r.ended.Sub(s.warnedOfDenial) >= hiddenFor {
-		s.warnedOfDenial = r.ended
+	if o.denied() && s.warnedOfDenial.Allow(r.ended, hiddenFor) {
 		s.Logger.Warn("an HTTP egress denies a request: check the secret in its headers (further denials are hidden for a minute)",
 			"egress", s.Egress.ID.String(), "id", r.id.String(), "error", o.why)
 	}
@@ -227,8 +226,8 @@ const hiddenFor = time.Minute
 // logFailure says that an attempt has failed and is followed by another one.
 func (s *Service) logFailure(r *run, now time.Time) {
 	log := s.Logger.Debug
-	if now.Sub(s.warned) >= hiddenFor {
-		s.warned, log = now, s.Logger.Warn
+	if s.warned.Allow(now, hiddenFor) {
+		log = s.Logger.Warn
 	}
 	log("a request of a function failed: trying again (further failures of this egress are hidden for a minute)",
 		"egress", s.Egress.ID.String(), "id", r.id.String(), "function", r.sender.function.name.String(), "key", r.sender.id, "attempts", r.attempts, "error", r.last.why)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/lograte"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -40,7 +41,7 @@ type queues struct {
 	failures          failures
 	drains            []*drain
 
-	warned, warnedOfDenial time.Time
+	warned, warnedOfDenial lograte.Limiter
 
 	expiry    time.Time // when to look for requests whose time is up
 	forgetful time.Time // when to look for what is kept for long

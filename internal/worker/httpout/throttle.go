@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"net/http"
 	"regexp"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
 	// longestHold bounds what a service may ask for: a wrong clock must not stop an egress for a year.
 	longestHold = 24 * time.Hour
-	// firstTimestamp is the number from which on a service means a Unix time, and no duration. It is a time in the year 2001.
-	firstTimestamp = 1e9
 	// errorBytes is how much of a body is searched for the code of an error.
 	errorBytes = 4 << 10
 )
@@ -29,7 +27,6 @@ var (
 		`"reason"\s*:\s*"(rateLimitExceeded|userRateLimitExceeded)"|"message"\s*:\s*"You have exceeded a secondary rate limit`)
 	// retryDelay is of google.rpc.RetryInfo.
 	retryDelay = regexp.MustCompile(`"retryDelay"\s*:\s*"([0-9.]+)s"`)
-	decimal    = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
 )
 
 // readThrottling finds out from an answer whether the service refuses requests as too many, and how long it wants the worker to wait.
@@ -75,26 +72,10 @@ func quotaReset(headers http.Header, now time.Time) time.Duration {
 	return 0
 }
 
-// waitOf reads a number of units, which may have a fraction, a Unix time in seconds or milliseconds, or a date. Anything else is 0.
+// waitOf returns the pause that the value of a header asks for, or 0.
 func waitOf(value string, unit time.Duration, now time.Time) time.Duration {
-	first, _, _ := strings.Cut(value, ",") // a proxy may have added its own
-	if decimal.MatchString(first) {
-		number, _ := strconv.ParseFloat(first, 64) // one that is too large is infinite
-		seconds := number * unit.Seconds()
-		if seconds >= 1000*firstTimestamp {
-			seconds /= 1000
-		}
-		if seconds >= firstTimestamp {
-			seconds -= float64(now.UnixMilli()) / 1000
-		}
-		return time.Duration(min(max(seconds, 0), longestHold.Seconds()) * float64(time.Second)).Round(time.Millisecond)
-	}
-	for _, layout := range []string{time.RFC1123, time.RFC1123Z, time.RFC850, time.ANSIC, time.RFC3339} {
-		if at, err := time.Parse(layout, value); err == nil {
-			return min(max(at.Sub(now), 0), longestHold)
-		}
-	}
-	return 0
+	pause, _ := backoff.ParseRetryAfter(value, unit, now, longestHold)
+	return pause
 }
 
 // holdsAll reports whether the wait that an answer asks for is meant for all requests, and not only for its own.

@@ -57,7 +57,7 @@ func TestTheNextAttemptComesWhenTheServiceSays(t *testing.T) {
 				w.WriteHeader(c.status)
 				io.WriteString(w, c.body)
 			}, func(b *server, l *loop) {
-				began := time.Unix(firstTimestamp, 0)
+				began := time.Unix(1e9, 0)
 				pass(time.Until(began))
 				l.send("ada", `{"tag":1}`)
 				pass(time.Hour)

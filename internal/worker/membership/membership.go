@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -71,7 +71,7 @@ func (w *Worker) CheckName(ctx context.Context, identity state.Identity, folder 
 			w.Log.Warn("waiting before joining the group", "for", "its coordinator, or the session of another process under this name", "error", errors.Join(err, copied))
 			said = true
 		}
-		if !kafka.Pause(ctx, checkRetry) {
+		if !backoff.Sleep(ctx, checkRetry) {
 			return ctx.Err()
 		}
 	}

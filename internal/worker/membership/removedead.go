@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 )
 
@@ -117,16 +117,14 @@ func (w *Watch) Look() {
 // Run watches until ctx is done.
 func (w *Watch) Run(ctx context.Context) {
 	soon := w.patience()
-	for pause := soon; ; pause = min(2*pause, lookLate) {
-		timer := time.NewTimer(pause)
+	for pause := soon; ; pause = backoff.Next(pause, soon, lookLate) {
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-w.changed:
-			pause = soon / 2
-			kafka.Pause(ctx, soon) // a group that has just changed does not tell everything
+			pause = 0
+			backoff.Sleep(ctx, soon) // a group that has just changed does not tell everything
 		case <-ctx.Done():
 		}
-		timer.Stop()
 		if ctx.Err() != nil {
 			return
 		}
@@ -283,7 +281,7 @@ func (w *Watch) member(ctx context.Context, p Peer) (*cluster.Member, error) {
 // be over already if the group was slow to answer. It returns a new connection to a process that lives.
 func (w *Watch) isGone(ctx context.Context, p Peer, ended time.Time) (line io.ReadCloser, gone bool) {
 	for looked := false; !looked || time.Since(ended) < w.restart(); looked = true {
-		if !kafka.Pause(ctx, dialAgain) {
+		if !backoff.Sleep(ctx, dialAgain) {
 			return nil, false
 		}
 		line, err := w.watcher.Connect(ctx, p.Admin, p.Nonce)
@@ -348,7 +346,7 @@ func (w *Watch) lives(p Peer) {
 	if !tried || t.process != p.Nonce {
 		return
 	}
-	doubt := min(doubtTime<<min(t.wrong, 20), mostDoubt)
+	doubt := backoff.After(t.wrong+1, doubtTime, mostDoubt)
 	t.process, t.wrong, t.until = "", t.wrong+1, time.Now().Add(doubt)
 	w.trials[p.Name] = t
 	w.Log.Warn("worker is alive, but its admin address refuses connections: check for a firewall or proxy",

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -240,13 +240,8 @@ func (l *Lane) wait(ctx context.Context, fault error) {
 	if l.pause == 0 {
 		l.Logger.Warn("the outbox could not deliver: its rows are kept, trying again", "target", l.Target, "partition", l.Partition, "error", fault)
 	}
-	l.pause = min(max(2*l.pause, firstPause), longestPause)
-	timer := time.NewTimer(l.pause + rand.N(l.pause/4))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	l.pause = backoff.Next(l.pause, firstPause, longestPause)
+	backoff.Sleep(ctx, backoff.Jitter(l.pause, 1, 1.25))
 }
 
 // flight is a round that was handed on.

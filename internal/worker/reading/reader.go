@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -194,7 +195,7 @@ func (r *reader) run(ctx context.Context) {
 		r.learnSize()
 		r.rewind()
 		if rest := r.rest(); rest > 0 {
-			kafka.Pause(ctx, rest)
+			backoff.Sleep(ctx, rest)
 		}
 	}
 }
@@ -279,7 +280,7 @@ func (r *reader) fault(ctx context.Context, topic string, partition int32, err e
 		r.cutOff(name, partition, err)
 		return
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		kafka.Pause(ctx, fetchRetry) // else a broker that is wrong about it would keep the worker busy with take-overs
+		backoff.Sleep(ctx, fetchRetry) // else a broker that is wrong about it would keep the worker busy with take-overs
 		r.cutOff(name, partition, err)
 		return
 	}
@@ -291,7 +292,7 @@ func (r *reader) fault(ctx context.Context, topic string, partition int32, err e
 	}
 	rs.LookSoon()
 	rs.Log.Warn("could not read a topic, trying again", "topic", name, "partition", partition, "error", err)
-	kafka.Pause(ctx, fetchRetry) // such an error comes back with every poll
+	backoff.Sleep(ctx, fetchRetry) // such an error comes back with every poll
 }
 
 // cutOff ends the reader and lets all partitions be taken over again.

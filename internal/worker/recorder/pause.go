@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -77,7 +78,7 @@ func (r *Recorder) Refused(err error, now time.Time) {
 	if now.Sub(t.refused) > 2*longestPause {
 		t.pause = 0
 	}
-	t.pause, t.refused = min(max(2*t.pause, r.FirstPause), longestPause), now
+	t.pause, t.refused = backoff.Next(t.pause, r.FirstPause, longestPause), now
 	r.pause(err, now, now.Add(t.pause))
 }
 

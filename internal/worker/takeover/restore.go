@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
@@ -212,11 +213,11 @@ func (r *restore) poll() error {
 			err = fault
 		default:
 			r.Log.Warn("could not read the changelog, trying again", "partition", p, "error", fault)
-			kafka.Pause(r.ctx, fenceEvery) // such an error comes back with every poll
+			backoff.Sleep(r.ctx, fenceEvery) // such an error comes back with every poll
 		}
 	})
 	if err != nil {
-		kafka.Pause(r.ctx, fenceEvery)
+		backoff.Sleep(r.ctx, fenceEvery)
 		return err
 	}
 	rows := 0

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -48,7 +49,7 @@ func (s *Standby) Run(ctx context.Context) error {
 			return err
 		}
 		s.env.Log.Warn("could not follow the changelog as a standby, trying again", "error", err)
-		kafka.Pause(ctx, standbyRetry)
+		backoff.Sleep(ctx, standbyRetry)
 	}
 	return nil
 }

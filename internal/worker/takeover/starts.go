@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -91,7 +91,7 @@ func (f *startFinder) retry(what string, step func() (done bool, err error)) err
 			f.Log.Warn("take-over waits longer than a transaction may last: check the logs of the brokers", "for", what, "partitions", f.partitions)
 			said = true
 		}
-		if !kafka.Pause(f.ctx, wait) {
+		if !backoff.Sleep(f.ctx, wait) {
 			return f.ctx.Err()
 		}
 	}
