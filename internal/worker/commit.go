@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -41,9 +42,8 @@ type committer struct {
 
 	// member is this worker in the group as it is now, and an error when it has lost its partitions since their take-over.
 	member      func(captured string) (transaction.Member, error)
-	deadLetters *deadLetters // only what fits them to their topic, and notes that it refuses them
-	mail        *mail        // likewise
-	audit       *auditTopic  // likewise
+	deadLetters *deadLetters // only what fits them to their topic
+	held        *heldback.Set
 
 	slot int // of the sender that was used last
 }
@@ -181,12 +181,7 @@ func (c *committer) endTransaction(ctx context.Context, s *transaction.Sender, t
 
 // late notes that the records of a transaction were not taken in time, and returns why it has failed.
 func (c *committer) late(ctx context.Context, tx *txContent, err error) error {
-	if len(tx.letters) > 0 {
-		c.deadLetters.late(ctx, err)
-	}
-	if len(tx.requests) > 0 {
-		_ = c.audit.own.late(ctx, c.audit.name, err) // the next change is refused with it
-	}
+	c.held.TimedOut(ctx, len(tx.letters) > 0, len(tx.requests) > 0, err)
 	if len(tx.pages) > 0 { // perhaps their topic was the cause
 		return fmt.Errorf("%w, or other records: %w", errRecording, err)
 	}

@@ -186,10 +186,7 @@ func (w *runningWorker) committed(tx *txContent, took time.Duration) {
 	operate.EndAll(tx.requests, tx.id, tx.cutAt, nil)
 	w.web.Committed(tx.web)
 	w.committedEvents(tx)
-	w.deadLetters.own.took(tx.records)
-	w.audit.own.took(tx.records)
-	w.deadLetters.took(tx.letters)
-	w.mail.took(tx.records)
+	w.held.Committed(tx.records, tx.letters)
 	w.effects.committed(tx, took, w.TransactionTimeout)
 	w.owned.reached()
 	if tx.orphan {

@@ -59,7 +59,7 @@
 //	                              trace.go, loop_canary.go (answers of a new version, which package canary judges)
 //	waiting                       waits.go: what a call or a topic waits for, in metrics and in the log
 //	messages                      packages router (from one partition to another) and recordsize (what fits a record);
-//	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; heldback.go (what their topics refuse)
+//	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; package heldback (what their topics refuse)
 //	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, commit.go,
 //	                              shipment.go (its records), abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
 //	                              package transaction writes one to Kafka
@@ -75,7 +75,7 @@
 //	the module changes            revise.go, package revision
 //	asking the cluster            package cluster
 //	reading state from outside    loop_view.go, package view
-//	operators                     package operate answers them; loop_operate.go (what it is given of the loop), audit.go (the topic that has
-//	                              their changes), events.go (what they watch), hindrances.go, progress.go, retries.go (the problems that a worker
+//	operators                     package operate answers them; loop_operate.go (what it is given of the loop),
+//	                              events.go (what they watch), hindrances.go, progress.go, retries.go (the problems that a worker
 //	                              finds), metrics_failing.go; packages control, events, failures
 package worker

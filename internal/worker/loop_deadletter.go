@@ -1,22 +1,20 @@
 package worker
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
-	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
 // errSkipped is why a message is in the dead-letter topic that an operator has skipped.
@@ -30,21 +28,15 @@ type deadLetters struct {
 	written    prometheus.Counter
 	metrics    *metrics
 	log        *slog.Logger
-
-	own *ownTopics
-	// keyed and keyless hold records back that the topic refuses. It may refuse only those without a key, when it is compacted.
-	keyed, keyless *holding
+	held       *heldback.Set
 }
 
 // newDeadLetters finds the dead-letter topic.
-func (w *runningWorker) newDeadLetters(own *ownTopics) deadLetters {
+func (w *runningWorker) newDeadLetters() deadLetters {
 	t, _ := w.plan.Topic(topics.RoleDeadLetter)
-	ids := router.IDs(w.plan.Partitions)
 	d := deadLetters{
-		effects: &w.effects, partitions: w.partitions, written: w.metrics.deadLetters, metrics: w.metrics, log: w.log, own: own,
-		Topic:   &deadletter.Topic{Name: t.Name, Application: w.ApplicationID, Limits: w.recordSize, Log: w.log},
-		keyed:   &holding{name: "dead-letters", what: "dead letters", topic: t, own: own, log: w.log, ids: ids, recreate: true},
-		keyless: &holding{name: "dead-letters-without-key", what: "dead letters without a key", topic: t, own: own, log: w.log, ids: ids, recreate: true},
+		effects: &w.effects, partitions: w.partitions, written: w.metrics.deadLetters, metrics: w.metrics, log: w.log, held: w.held,
+		Topic: &deadletter.Topic{Name: t.Name, Application: w.ApplicationID, Limits: w.recordSize, Log: w.log},
 	}
 	d.Partitions.Store(t.Partitions)
 	return d
@@ -59,65 +51,28 @@ func (d *deadLetters) addMessage(partition int32, function protocol.TypeName, r 
 // addRecord adds a record that ends something of a partition to the next transaction: for the topic, or for the outbox while the topic
 // refuses it.
 func (d *deadLetters) addRecord(partition int32, r *kgo.Record) {
-	h := d.keyed
+	queue := d.held.Keyed
 	if r.Key == nil {
-		h = d.keyless
+		queue = d.held.Keyless
 	}
-	if !h.holds() {
+	if !queue.Holds() {
 		d.write(r)
 		return
 	}
-	h.put(d.partitions[partition], string(r.Key), d.Hold(r))
+	queue.Put(partition, d.partitions[partition].outbox, string(r.Key), d.Hold(r))
 }
 
 // release writes a record that was held back, in the transaction that removes its row.
-func (d *deadLetters) release(h *holding, row outbox.Result) {
+func (d *deadLetters) release(queue *heldback.Queue, row outbox.Result) {
 	r, err := d.Held(row.Payload)
 	if err != nil { // which the target has read
 		d.log.Error("a dead letter that was held back cannot be read", "id", row.ID, "error", err)
 		return
 	}
-	if n := h.partitions.Load(); n > 0 {
+	if n := queue.Partitions(); n > 0 {
 		d.Partitions.Store(n)
 	}
 	d.write(r)
-}
-
-// refused notes that the topic did not take a record of a transaction with these letters.
-func (d *deadLetters) refused(r *kgo.Record, letters []*kgo.Record, err error) {
-	if why := egress.Explain(r.Topic, err); why != nil && why.Reason == egress.InvalidRecord {
-		for _, other := range letters { // a broker refuses a batch as a whole
-			if other.Key == nil {
-				r = other
-			}
-		}
-		if r.Key == nil {
-			d.own.refused(r, err)
-			d.keyless.refuse(err)
-			return
-		}
-	}
-	if d.own.refused(r, err) {
-		d.keyed.refuse(err)
-		d.keyless.refuse(err)
-	}
-}
-
-// late notes that a transaction with letters ran out of time.
-func (d *deadLetters) late(ctx context.Context, err error) {
-	err = d.own.late(ctx, d.Name, err)
-	d.keyed.refuse(err)
-	d.keyless.refuse(err)
-}
-
-// took notes that letters are committed.
-func (d *deadLetters) took(letters []*kgo.Record) {
-	for _, r := range letters {
-		if r.Key == nil {
-			d.keyless.took()
-		}
-		d.keyed.took()
-	}
 }
 
 // write adds a record to the next transaction.

@@ -69,7 +69,7 @@ func (o operated) PrepareModule(ctx context.Context, to *module.Module, changes 
 }
 
 // PrepareAudit is operate.Loop's.
-func (o operated) PrepareAudit(ctx context.Context) error { return o.w.audit.prepare(ctx) }
+func (o operated) PrepareAudit(ctx context.Context) error { return o.w.held.Audit.Prepare(ctx) }
 
 // Now is operate.InLoop's.
 func (o operated) Now() time.Time { return o.w.now }
@@ -119,7 +119,7 @@ func (o operated) Partitions() []operate.Partition {
 			one.Restore = &control.Restore{Rows: t.Progress().Rows, SecondsLeft: t.Progress().Remaining.Seconds()}
 		}
 		if p.task != nil {
-			one.HeldBack = heldBackOf(p, w.mail.held, w.deadLetters.keyed, w.deadLetters.keyless)
+			one.HeldBack = w.held.Status(p.outbox)
 		}
 		list = append(list, one)
 	}

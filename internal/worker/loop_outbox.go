@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -76,15 +77,15 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	for name, service := range w.services.all {
 		destinations[name] = outbox.Destination{Carry: service.Carry, Shown: true}
 	}
-	keep := func(h *holding, release func(outbox.Result)) {
-		destinations[h.name] = outbox.Destination{
-			Open:  func() (outbox.Target, error) { return h, nil },
+	keep := func(queue *heldback.Queue, release func(outbox.Result)) {
+		destinations[queue.Name] = outbox.Destination{
+			Open:  func() (outbox.Target, error) { return queue, nil },
 			Taken: func(_ int32, r outbox.Result) { release(r) },
 		}
 	}
-	keep(w.mail.held, w.mail.release)
-	for _, h := range []*holding{w.deadLetters.keyed, w.deadLetters.keyless} {
-		keep(h, func(r outbox.Result) { w.deadLetters.release(h, r) })
+	keep(w.held.Mail, w.mail.release)
+	for _, queue := range []*heldback.Queue{w.held.Keyed, w.held.Keyless} {
+		keep(queue, func(r outbox.Result) { w.deadLetters.release(queue, r) })
 	}
 	limits := w.Module.Application.Limits
 	return outbox.New(outbox.Needs{

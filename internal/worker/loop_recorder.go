@@ -3,17 +3,14 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -21,12 +18,8 @@ import (
 // errRecording marks a transaction that has failed over its recorded calls, or may have.
 var errRecording = errors.New("write the recorded calls")
 
-const (
-	// recordedTopicWait is how long a start or a reload waits for the topic of recorded calls. They go on without it then.
-	recordedTopicWait = 5 * time.Second
-	// recordedTopicRetry is the pause between two looks for that topic after its creation, which brokers learn of one by one.
-	recordedTopicRetry = 50 * time.Millisecond
-)
+// recordedTopicWait is how long a start or a reload waits for the topic of recorded calls, before it goes on without the topic.
+const recordedTopicWait = 5 * time.Second
 
 // newRecorder returns a recorder that records the first call already, if the module asks for it and the topic is there in time.
 func (w *runningWorker) newRecorder(ctx context.Context) *recorder.Recorder {
@@ -68,29 +61,12 @@ func (w *runningWorker) lookAfterRecording() {
 func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *module.Recording) (batchBytes int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recordedTopicWait)
 	defer cancel()
-	wanted, own := w.plan.RecordedCalls(setting), newOwnTopics(w.admin, w.peers.Cluster, untold)
-	partitions, err := own.takes(ctx, wanted.Name, nil)
-	if isUnknownTopic(err) {
-		if _, err := topics.CreateTopic(ctx, w.admin, wanted); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return 0, fmt.Errorf("topic %s cannot be created: create it with statefun-kafka topics --create, or allow this worker to: %w", wanted.Name, err)
-		}
-		w.peers.Cluster.Requests.PurgeTopicsFromClient(wanted.Name) // it remembers that there was none
-		for (isUnknownTopic(err) || kerr.IsRetriable(err)) && kafka.Pause(ctx, recordedTopicRetry) {
-			own.catalog.Forget(wanted.Name)
-			partitions, err = own.takes(ctx, wanted.Name, nil)
-		}
-	}
-	if err == nil {
-		err = own.hangs(ctx, wanted.Name)
-	}
-	switch {
-	case err != nil:
+	wanted := w.plan.RecordedCalls(setting)
+	batch, err := heldback.PrepareTopic(ctx, w.admin, w.peers.Cluster, wanted)
+	if err != nil {
 		return 0, err
-	case partitions < wanted.Partitions:
-		return 0, fmt.Errorf("topic %s has %d partitions and the application %d: add the others, or delete the topic", wanted.Name, partitions, wanted.Partitions)
 	}
 	w.compareRetention(ctx, wanted)
-	batch := own.catalog.BatchBytes(wanted.Name, time.Now())
 	w.senders.catalog.Reserve(wanted.Name)
 	w.senders.recordedBytes.Store(batch)
 	return int(batch), nil

@@ -1,12 +1,12 @@
 package worker
 
 import (
-	"slices"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -16,26 +16,19 @@ type mail struct {
 	effects    *nextTransaction
 	partitions partitions // of the worker
 	count      int32      // partitions of the application
-	held       *holding
-}
-
-// newMail finds the mailbox topic.
-func (w *runningWorker) newMail(own *ownTopics) mail {
-	t, _ := w.plan.Topic(topics.RoleMailbox)
-	return mail{effects: &w.effects, partitions: w.partitions, count: w.plan.Partitions, held: &holding{
-		name: "messages", what: "messages between functions", topic: t, own: own, log: w.log, ids: router.IDs(w.plan.Partitions),
-	}}
+	held       *heldback.Queue
+	log        *slog.Logger
 }
 
 // addRecord adds a message of a partition to the next transaction: for the topic, or for the outbox while the topic refuses it, or has not yet
 // got what the partition has sent before.
 func (m *mail) addRecord(from int32, r *kgo.Record) {
 	p := m.partitions[from]
-	if p == nil || !m.held.holds() && !p.outbox.Has(m.held.name) {
+	if p == nil || !m.held.Holds() && !p.outbox.Has(m.held.Name) {
 		m.effects.addRecord(r)
 		return
 	}
-	m.held.put(p, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value}))
+	m.held.Put(p.id, p.outbox, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value}))
 }
 
 // senderOf gives the id of the function that has sent a message; empty: it comes from elsewhere. With it messages keep their order in a
@@ -52,7 +45,7 @@ func senderOf(envelope []byte) string {
 // waits reports whether messages are held back.
 func (m *mail) waits() bool {
 	for _, p := range m.partitions {
-		if p.outbox != nil && p.outbox.Has(m.held.name) {
+		if p.outbox != nil && p.outbox.Has(m.held.Name) {
 			return true
 		}
 	}
@@ -64,23 +57,9 @@ func (m *mail) waits() bool {
 func (m *mail) release(row outbox.Result) {
 	r, err := outbox.ParseRecord(row.Payload)
 	if err != nil { // which the target has read
-		m.held.log.Error("a message that was held back cannot be read", "id", row.ID, "error", err)
+		m.log.Error("a message that was held back cannot be read", "id", row.ID, "error", err)
 		return
 	}
-	r.Topic, r.Partition = m.held.topic.Name, router.Partition(string(r.Key), m.count)
+	r.Topic, r.Partition = m.held.Topic.Name, router.Partition(string(r.Key), m.count)
 	m.effects.addRecord(r)
-}
-
-// refused notes that the topic did not take a message.
-func (m *mail) refused(r *kgo.Record, err error) {
-	if m.held.own.refused(r, err) {
-		m.held.refuse(err)
-	}
-}
-
-// took notes that a transaction with these records is committed.
-func (m *mail) took(records []*kgo.Record) {
-	if m.held.holds() && slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.Topic == m.held.topic.Name }) {
-		m.held.took()
-	}
 }

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
@@ -30,7 +30,7 @@ type runningWorker struct {
 	watch       *membership.Watch // over the other workers
 	mail        mail
 	deadLetters deadLetters
-	audit       auditTopic
+	held        *heldback.Set
 	committer   committer
 	calls       *calls.Calls
 
@@ -92,13 +92,13 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.recorder = w.newRecorder(ctx)
 	w.effects.limits, w.effects.recorder = w.Module.Application.Limits, w.recorder
 
-	own := newOwnTopics(w.admin, w.peers.Cluster, untold)
-	w.mail, w.deadLetters = w.newMail(own), w.newDeadLetters(own)
-	w.audit = auditTopic{name: topics.AuditName(w.ApplicationID), own: newOwnTopics(w.admin, w.peers.Cluster, untoldAudit), create: w.createAuditTopic}
+	w.held = heldback.New(w.ApplicationID, w.plan, w.admin, w.peers.Cluster, w.log)
+	w.mail = mail{effects: &w.effects, partitions: w.partitions, count: w.plan.Partitions, held: w.held.Mail, log: w.log}
+	w.deadLetters = w.newDeadLetters()
 	w.committer = committer{
 		senders: w.senders, log: w.log, metrics: w.metrics, timeout: w.TransactionTimeout, store: w.store, folder: w.StateDir, peers: w.peers,
 		member:      func(captured string) (transaction.Member, error) { return w.owned.member.holding(captured) },
-		deadLetters: &w.deadLetters, mail: &w.mail, audit: &w.audit,
+		deadLetters: &w.deadLetters, held: w.held,
 	}
 	var err error
 	if w.services, err = w.newServices(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 )
 
 // produce writes all records and waits for their acknowledgement. A transaction some of whose records failed would
@@ -139,24 +140,17 @@ func (s *senders) largeCodec(r *kgo.Record) kgo.CompressionCodecType {
 func (c *committer) refused(ctx context.Context, tx *txContent, r *kgo.Record, alongside int, err error) error {
 	fault := fmt.Errorf("produce to %s partition %d, key %q: %w", r.Topic, r.Partition, r.Key, err)
 	if c.records(r.Topic) {
-		if isOfProducer(err) {
+		if heldback.IsProducerError(err) {
 			return fault
 		}
 		return fmt.Errorf("%w to %s partition %d: %w", errRecording, r.Topic, r.Partition, err)
 	}
 	if !c.names.isEgress(r.Topic) {
 		c.sizes.Refused(ctx, r, alongside, err)
-		switch r.Topic {
-		case c.names.deadLetter:
-			c.deadLetters.refused(r, tx.letters, err)
-		case c.names.mailbox:
-			c.mail.refused(r, err)
-		}
+		c.held.Refused(r, tx.letters, err)
 		return fault
 	}
-	if r.Topic == c.audit.name {
-		c.audit.refused(r, err)
-	}
+	c.held.Refused(r, tx.letters, err) // the audit topic counts as an egress topic
 	if alongside > 0 && (errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTimestamp)) {
 		c.topics.SendOneByOne(r.Topic)
 		return fault
