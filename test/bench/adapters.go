@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
-	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
 
 // pythons ask how fast a Python function is when each record has an id of its own: with the official SDK alone, with the adapter for many calls
@@ -47,8 +47,8 @@ func (c cell) drain(ctx context.Context, l *lab, s system, name string, records 
 	if err != nil {
 		return res, err
 	}
-	r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: "bench/toil", work: work, partitions: partitions, program: program,
-		flags: append([]string{"--work", toil.Work{}.String()}, flags...)})
+	r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: "bench/work", work: work, partitions: partitions, program: program,
+		flags: append([]string{"--work", servicetime.Profile{}.String()}, flags...)})
 	if err != nil {
 		return res, err
 	}

@@ -44,11 +44,11 @@ func measureGuests(ctx context.Context, l *lab, s system, o options, name string
 	if err != nil {
 		return res, err
 	}
-	look, err := newLookout(ctx, f)
+	monitor, err := startMonitor(ctx, f)
 	if err != nil {
 		return res, err
 	}
-	defer func() { err = errors.Join(err, look.end()) }()
+	defer func() { err = errors.Join(err, monitor.end()) }()
 	if err := w.produceAll(ctx, l.client, in, o.Addresses); err != nil {
 		return res, err
 	}
@@ -85,7 +85,7 @@ func measureGuests(ctx context.Context, l *lab, s system, o options, name string
 		return res, err
 	}
 	f.reader.check.expect(sent)
-	res = look.finish(sent)
+	res = monitor.finish(sent)
 	after.enter(&res, before, sent-load.at(began), 0)
 	res.Pressure.Pages = len(p.took)
 	res.Pressure.Page = newSpread(p.took)

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
 
 // allowedCalls is how many calls the worker may have in flight by default, all of them for the only endpoint.
@@ -23,16 +23,16 @@ func (c *calls) Pop() any {
 	return last
 }
 
-// possible is how long a workload takes when nothing but the waits of its inputs takes time: one call for each id, with
-// all its inputs one after the other, as many at once as are allowed. Who splits the inputs of an id may be a little faster.
-func possible(w *workload, work toil.Work, allowed int) time.Duration {
+// possible returns how long a workload takes if only the waits of its inputs take time. It assumes one call for each id, with all inputs of
+// the id in sequence, and as many calls at once as are allowed. A system that splits the inputs of an id may be a little faster.
+func possible(w *workload, profile servicetime.Profile, allowed int) time.Duration {
 	var order []uint32
 	waits := map[uint32]time.Duration{}
 	for seq, id := range w.ids {
 		if w.rank[seq] == 1 {
 			order = append(order, id)
 		}
-		waits[id] += work.Of(uint64(seq))
+		waits[id] += profile.WaitOf(uint64(seq))
 	}
 	busy := make(calls, min(allowed, len(order)))
 	var end time.Duration

@@ -76,7 +76,7 @@ func measureSlow(ctx context.Context, l *lab, s system, o options) (res result, 
 	if err != nil {
 		return res, err
 	}
-	w, err := l.newWard(ctx, s, job{scenario: "slow", in: in, target: "bench/sleeper", work: work}, o.SlowSleep, "", "")
+	w, err := l.newTroubledFleet(ctx, s, job{scenario: "slow", in: in, target: "bench/sleeper", work: work}, o.SlowSleep, "", "")
 	if err != nil {
 		return res, err
 	}
@@ -99,7 +99,7 @@ func measureOutage(ctx context.Context, l *lab, s system, o options) (res result
 	if err := l.createTopic(ctx, in, partitions); err != nil {
 		return res, err
 	}
-	w, err := l.newWard(ctx, s, job{scenario: "outage", in: in, target: "bench/counter", work: work}, 0, "", "")
+	w, err := l.newTroubledFleet(ctx, s, job{scenario: "outage", in: in, target: "bench/counter", work: work}, 0, "", "")
 	if err != nil {
 		return res, err
 	}
@@ -190,7 +190,7 @@ func measureNeighbour(ctx context.Context, l *lab, s system, n neighbour, o opti
 		return res, err
 	}
 	second := strings.ReplaceAll(neighbourText, "FUNCTION", "bench/"+n.name)
-	w, err := l.newWard(ctx, s, job{scenario: n.name, in: in, target: "bench/counter", work: work}, 0, "", second)
+	w, err := l.newTroubledFleet(ctx, s, job{scenario: n.name, in: in, target: "bench/counter", work: work}, 0, "", second)
 	if err != nil {
 		return res, err
 	}
@@ -238,7 +238,7 @@ func measurePoison(ctx context.Context, l *lab, s system, policy string, o optio
 	if policy != "none" {
 		settings += "  onFailure: " + policy + "\n"
 	}
-	w, err := l.newWard(ctx, s, job{scenario: "poison", in: in, target: "bench/counter", work: work}, 0, settings, "")
+	w, err := l.newTroubledFleet(ctx, s, job{scenario: "poison", in: in, target: "bench/counter", work: work}, 0, settings, "")
 	if err != nil {
 		return res, err
 	}
@@ -263,7 +263,7 @@ func measurePoison(ctx context.Context, l *lab, s system, policy string, o optio
 	w.pressure.Poisoned = w.poisoned.Load()
 	w.mended.Store(true)
 	left := func() (string, error) { // a parked address resumes by itself
-		if s := w.glance(ctx); s.Parked+s.Pending > 0 {
+		if s := w.sample(ctx); s.Parked+s.Pending > 0 {
 			return fmt.Sprintf("%.0f addresses parked, %.0f inputs pending", s.Parked, s.Pending), nil
 		}
 		return "", nil

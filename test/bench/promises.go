@@ -177,7 +177,7 @@ func measureStop(ctx context.Context, l *lab, s system, stalled bool) (res resul
 	if err != nil {
 		return res, err
 	}
-	w, err := l.newWard(ctx, s, job{scenario: "stop", in: in, target: target, work: work}, 0, "", "")
+	w, err := l.newTroubledFleet(ctx, s, job{scenario: "stop", in: in, target: target, work: work}, 0, "", "")
 	if err != nil {
 		return res, err
 	}

@@ -178,16 +178,16 @@ func (n neighbourhood) module(r *run, trouble string) string {
 	return endpoints.String() + strings.NewReplacer("BROKERS", r.lab.brokers, "APP", r.name, "PROPERTIES", "").Replace(ingress)
 }
 
-// street is ten functions and their workers.
-type street struct {
-	*lookout
-	tenth  *measured // nil when there is none to connect to
-	meters string    // where it tells how much it has served
+// tenFunctions is a running scenario: nine healthy functions, a tenth in trouble, and their workers.
+type tenFunctions struct {
+	*monitoredFleet
+	tenth  *measured // the tenth function's server; nil if that function refuses connections
+	meters string    // the URL at which that server reports its calls
 	topics []string
 }
 
-func (s *street) end() error {
-	err := s.lookout.end()
+func (s *tenFunctions) end() error {
+	err := s.monitoredFleet.end()
 	if s.tenth != nil {
 		s.tenth.stop()
 	}
@@ -196,9 +196,9 @@ func (s *street) end() error {
 	return errors.Join(err, gone)
 }
 
-// ledger counts the tenth among the functions.
-func (s *street) ledger() (ledger, error) {
-	l, err := s.lookout.ledger()
+// ledger adds the tenth function's processor time to that of the other functions.
+func (s *tenFunctions) ledger() (ledger, error) {
+	l, err := s.monitoredFleet.ledger()
 	if err != nil || s.tenth == nil {
 		return l, err
 	}
@@ -208,7 +208,7 @@ func (s *street) ledger() (ledger, error) {
 }
 
 // start makes the topics and starts all functions and workers.
-func (n neighbourhood) start(ctx context.Context, l *lab, s system, work *workload) (_ *street, err error) {
+func (n neighbourhood) start(ctx context.Context, l *lab, s system, work *workload) (_ *tenFunctions, err error) {
 	plan := fleetPlan{workers: n.workers, partitions: tenPartitions}
 	in := fmt.Sprintf("bench-in-%s-%d", n.name(), l.runs)
 	topics := []string{in + "-trouble", in + "-verbose"}
@@ -229,7 +229,7 @@ func (n neighbourhood) start(ctx context.Context, l *lab, s system, work *worklo
 	if err != nil {
 		return nil, errors.Join(err, f.end())
 	}
-	fail := func(err error) (*street, error) {
+	fail := func(err error) (*tenFunctions, error) {
 		if server != nil {
 			server.stop()
 		}
@@ -245,11 +245,11 @@ func (n neighbourhood) start(ctx context.Context, l *lab, s system, work *worklo
 	if err := f.whole(ctx, 0); err != nil {
 		return fail(err)
 	}
-	o, err := newLookout(ctx, f)
+	monitor, err := startMonitor(ctx, f)
 	if err != nil {
 		return fail(err)
 	}
-	return &street{lookout: o, tenth: server, meters: "http://" + address + "/meter", topics: topics}, nil
+	return &tenFunctions{monitoredFleet: monitor, tenth: server, meters: "http://" + address + "/meter", topics: topics}, nil
 }
 
 // tenth starts the function in trouble. One that refuses connections is an address where nobody listens.
@@ -268,12 +268,12 @@ func (n neighbourhood) measure(ctx context.Context, l *lab, s system, o options)
 	inputs := int((settling + 2*o.BesideFor).Seconds() * float64(o.PressureRate))
 	work := newWorkload(inputs, min(o.IDs, inputs))
 	work.topics, work.linger = neighbours, 5*time.Millisecond
-	street, err := n.start(ctx, l, s, work)
+	ten, err := n.start(ctx, l, s, work)
 	if err != nil {
 		return res, err
 	}
-	defer func() { err = errors.Join(err, street.end()) }()
-	backlog, err := l.hide(ctx, street.in+"-trouble", n.backlog(o), o.BacklogIDs)
+	defer func() { err = errors.Join(err, ten.end()) }()
+	backlog, err := l.hide(ctx, ten.in+"-trouble", n.backlog(o), o.BacklogIDs)
 	if backlog != nil {
 		defer backlog.client.Close()
 	}
@@ -282,18 +282,18 @@ func (n neighbourhood) measure(ctx context.Context, l *lab, s system, o options)
 	}
 	syscall.Sync() // else the disk would be busy with the backlog while nothing is to happen
 	produced := make(chan error, 1)
-	go func() { produced <- work.producePaced(ctx, l.client, street.in, 0, inputs, o.PressureRate) }()
+	go func() { produced <- work.producePaced(ctx, l.client, ten.in, 0, inputs, o.PressureRate) }()
 	if err := rest(ctx, settling); err != nil {
 		return res, err
 	}
-	before, err := street.ledger()
+	before, err := ten.ledger()
 	if err != nil {
 		return res, err
 	}
 	if err := rest(ctx, o.BesideFor); err != nil {
 		return res, err
 	}
-	between, err := street.ledger()
+	between, err := ten.ledger()
 	if err != nil {
 		return res, err
 	}
@@ -303,16 +303,16 @@ func (n neighbourhood) measure(ctx context.Context, l *lab, s system, o options)
 	if err := <-produced; err != nil {
 		return res, err
 	}
-	after, err := street.ledger()
+	after, err := ten.ledger()
 	if err != nil {
 		return res, err
 	}
-	late := street.await(ctx, "all outputs of the neighbours", street.reader.reached(inputs), fleetPatience)
-	return street.judge(inputs, o, before, between, after, late)
+	late := ten.await(ctx, "all outputs of the neighbours", ten.reader.reached(inputs), fleetPatience)
+	return ten.judge(inputs, o, before, between, after, late)
 }
 
 // judge compares the two halves. late says that not all outputs came, which the checker counts.
-func (s *street) judge(inputs int, o options, before, between, after ledger, late error) (res result, err error) {
+func (s *tenFunctions) judge(inputs int, o options, before, between, after ledger, late error) (res result, err error) {
 	var served struct{ Calls, Invocations int64 }
 	if s.tenth != nil {
 		if served.Calls, served.Invocations, err = readMeter(s.meters); err != nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
-	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
@@ -35,11 +35,11 @@ func (o *waitingOptions) check() error {
 type cell struct {
 	name, title string
 	python      bool
-	own         bool      // it is Python on this project's SDK, not on the official one
-	each        int       // records of an id, on average
-	work        toil.Work // ThenFrom is a share of the records here, in percent
-	perSecond   int       // records that can be expected at best: it decides how many there are
-	waits       bool      // what takes time is the waiting, and not the processors of a small machine
+	own         bool                // it is Python on this project's SDK, not on the official one
+	each        int                 // records of an id, on average
+	work        servicetime.Profile // ThenFrom is a share of the records here, in percent
+	perSecond   int                 // records that can be expected at best: it decides how many there are
+	waits       bool                // what takes time is the waiting, and not the processors of a small machine
 }
 
 // hashed takes a processor some 100 µs.
@@ -48,12 +48,12 @@ const hashed = 128
 // cells are the matrix. The sizes of go-200ms and go-half are those of 200,000 and 20,000 records at 20 s and 40 s.
 func cells() []cell {
 	var (
-		compute = toil.Work{Hash: hashed}
-		tenth   = toil.Work{Wait: 1, Slow: 200, SlowEvery: 10}
-		half    = toil.Work{Slow: 2000, SlowEvery: 2}
-		change  = toil.Work{Wait: 100, Then: 1000, ThenFrom: 91}
+		compute = servicetime.Profile{Hash: hashed}
+		tenth   = servicetime.Profile{Wait: 1, Slow: 200, SlowEvery: 10}
+		half    = servicetime.Profile{Slow: 2000, SlowEvery: 2}
+		change  = servicetime.Profile{Wait: 100, Then: 1000, ThenFrom: 91}
 	)
-	wait := func(ms float64) toil.Work { return toil.Work{Wait: ms} }
+	wait := func(ms float64) servicetime.Profile { return servicetime.Profile{Wait: ms} }
 	return []cell{
 		{name: "go-compute", title: "computes", each: 10, work: compute, perSecond: 10_000},
 		{name: "go-1ms", title: "1 ms an input", each: 10, work: wait(1), perSecond: 60_000},
@@ -107,11 +107,11 @@ func (c cell) records(o options) int {
 	return max(c.each, int(o.CellFor.Seconds()*float64(c.perSecond))/c.each*c.each)
 }
 
-//go:embed function/toil.py
-var pythonToil []byte
+//go:embed function/official_sdk.py
+var officialSDKSource []byte
 
-//go:embed function/toil_own.py
-var ownPythonToil []byte
+//go:embed function/own_sdk.py
+var ownSDKSource []byte
 
 // ownPython is the version of Python on which this project's SDK is measured. The official SDK does not run on it, and gets python3.
 const ownPython = "3.14"
@@ -121,17 +121,17 @@ func (c cell) program(ctx context.Context, l *lab) (program []string, missing st
 	if !c.python {
 		return nil, "", nil
 	}
-	interpreter, toil := sdks.Python, pythonToil
+	interpreter, source := sdks.Python, officialSDKSource
 	if c.own {
-		toil = ownPythonToil
+		source = ownSDKSource
 		interpreter = func(ctx context.Context) (string, error) { return sdks.PythonOf(ctx, ownPython) }
 	}
 	python, err := interpreter(ctx)
 	if err != nil {
 		return nil, err.Error(), ctx.Err()
 	}
-	path := filepath.Join(l.dir, "toil.py")
-	if err := os.WriteFile(path, toil, 0o644); err != nil {
+	path := filepath.Join(l.dir, "function.py")
+	if err := os.WriteFile(path, source, 0o644); err != nil {
 		return nil, "", fmt.Errorf("write the Python function: %w", err)
 	}
 	if c.own {
@@ -147,14 +147,14 @@ func (c cell) measure(ctx context.Context, l *lab, s system, o options) (res res
 	}
 	records := c.records(o)
 	work := newWorkload(records, records/c.each)
-	toil := c.work
-	toil.ThenFrom = toil.ThenFrom * uint64(records) / 100
+	profile := c.work
+	profile.ThenFrom = profile.ThenFrom * uint64(records) / 100
 	in, err := l.backlog(ctx, fmt.Sprintf("waiting-%d-%d", records, records/c.each), work)
 	if err != nil {
 		return res, err
 	}
-	f, err := l.newFleet(ctx, s, job{scenario: waitingPrefix + c.name, in: in, target: "bench/toil", work: work, program: program, flags: []string{"--work", toil.String()}},
-		fleetPlan{partitions: partitions, batch: manyInputs})
+	f, err := l.newFleet(ctx, s, job{scenario: waitingPrefix + c.name, in: in, target: "bench/work", work: work, program: program,
+		flags: []string{"--work", profile.String()}}, fleetPlan{partitions: partitions, batch: manyInputs})
 	if err != nil {
 		return res, err
 	}
@@ -165,12 +165,12 @@ func (c cell) measure(ctx context.Context, l *lab, s system, o options) (res res
 	if err := f.enlist(1); err != nil {
 		return res, errors.Join(err, f.end())
 	}
-	w, err := newLookout(ctx, f)
+	monitor, err := startMonitor(ctx, f)
 	if err != nil {
 		return res, err
 	}
-	defer func() { err = errors.Join(err, w.end()) }()
-	if err := w.race(ctx, records, 3*o.CellFor); err != nil {
+	defer func() { err = errors.Join(err, monitor.end()) }()
+	if err := monitor.awaitOutputs(ctx, records, 3*o.CellFor); err != nil {
 		return res, err
 	}
 	after, err := f.ledger()
@@ -181,19 +181,19 @@ func (c cell) measure(ctx context.Context, l *lab, s system, o options) (res res
 	if err != nil {
 		return res, err
 	}
-	res = w.finish(records)
-	took, done := w.reader.last().Sub(w.began), w.reader.progress()
+	res = monitor.finish(records)
+	took, done := monitor.reader.last().Sub(monitor.began), monitor.reader.progress()
 	after.enter(&res, before, done, 0)
 	res.Workers, res.Seconds, res.PerSecond = 1, took.Seconds(), float64(done)/took.Seconds()
 	res.PerCall = float64(invocations) / float64(max(1, calls))
-	if best := possible(work, toil, allowedCalls); best > 0 {
+	if best := possible(work, profile, allowedCalls); best > 0 {
 		res.Ideal = float64(records) / best.Seconds()
 	}
 	return res, nil
 }
 
-// race waits for all outputs, but not longer than limit: who has not made them by then has shown his speed.
-func (o *lookout) race(ctx context.Context, records int, limit time.Duration) error {
+// awaitOutputs waits for all outputs, but at most for limit. A system that has not finished by then has shown its speed.
+func (o *monitoredFleet) awaitOutputs(ctx context.Context, records int, limit time.Duration) error {
 	done, late := o.reader.reached(records), time.After(limit)
 	return o.until(ctx, "outputs", limit+fleetPatience, func() (string, error) {
 		select {

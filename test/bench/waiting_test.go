@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
 
 func TestPossibleDealsIDsToFreeCalls(t *testing.T) {
 	// Ids 0, 1, 0, 2: two calls at once take id 0 with 2 s and then nothing, id 1 and then id 2 with 1 s each.
 	w := &workload{ids: []uint32{0, 1, 0, 2}, rank: []int64{1, 1, 2, 1}}
-	work := toil.Work{Wait: 1000}
+	profile := servicetime.Profile{Wait: 1000}
 	for allowed, want := range map[int]time.Duration{1: 4 * time.Second, 2: 2 * time.Second, 100: 2 * time.Second} {
-		if got := possible(w, work, allowed); got != want {
+		if got := possible(w, profile, allowed); got != want {
 			t.Errorf("%d calls take %v, want %v", allowed, got, want)
 		}
 	}

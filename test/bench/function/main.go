@@ -2,7 +2,7 @@
 //
 // bench/counter counts the records of its id in its state, writes the count into the value and sends it to the
 // egress topic. bench/hop0 … bench/hop3 do the same, but the first three pass the value on to the next hop.
-// bench/sleeper counts too and sleeps before it answers, bench/toil works on each input as its number says, and
+// bench/sleeper counts too and sleeps before it answers, bench/work spends on each input the time that --work gives, and
 // bench/neighbour0 to 8 count like bench/counter. bench/storm0 sends one message to each of many bench/storm1,
 // each of which does so to bench/storm2, which counts. bench/web counts and answers its caller. bench/order counts
 // orders in JSON.
@@ -25,7 +25,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
-	"github.com/statefun-kafka/statefun-kafka/test/bench/toil"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
 
 // lastHop is the number of the hop that writes to the egress.
@@ -137,14 +137,14 @@ func sleepy(sleep time.Duration, next func(statefun.Context, []byte) error) func
 	}
 }
 
-// toiling works on each input before it passes it on.
-func toiling(work toil.Work, next func(statefun.Context, []byte) error) func(statefun.Context, []byte) error {
+// withServiceTime spends the service time of each input, and then passes the input on.
+func withServiceTime(profile servicetime.Profile, next func(statefun.Context, []byte) error) func(statefun.Context, []byte) error {
 	return func(ctx statefun.Context, value []byte) error {
 		p, err := record.Parse(value)
 		if err != nil {
 			return fmt.Errorf("read the input: %w", err)
 		}
-		work.Do(p.Seq)
+		profile.Spend(p.Seq)
 		return next(ctx, value)
 	}
 }
@@ -175,7 +175,7 @@ type options struct {
 	topic  string // that the last of each chain writes to
 	sleep  time.Duration
 	fanOut uint64
-	work   toil.Work
+	work   servicetime.Profile
 }
 
 // functions are all functions by name.
@@ -185,7 +185,7 @@ func functions(m *meter, o options) map[string]statefun.StatefulFunctionPointer 
 		"bench/counter": m.counting(out),
 		"bench/order":   m.countingAs(record.OfOrder, out),
 		"bench/sleeper": m.counting(sleepy(o.sleep, out)),
-		"bench/toil":    m.counting(toiling(o.work, out)),
+		"bench/work":    m.counting(withServiceTime(o.work, out)),
 		"bench/web":     m.counting(toCaller),
 		"bench/storm0":  m.fanning("bench/storm1", o.fanOut),
 		"bench/storm1":  m.fanning("bench/storm2", o.fanOut),
@@ -228,8 +228,8 @@ func main() {
 	flag.StringVar(&o.topic, "egress-topic", "bench-out", "topic that the functions write to")
 	flag.DurationVar(&o.sleep, "sleep", 5*time.Millisecond, "how long bench/sleeper sleeps in each call")
 	flag.Uint64Var(&o.fanOut, "fan-out", 1000, "messages that each call of the storm sends")
-	flag.Func("work", "what bench/toil does for each input: JSON of the package toil", func(text string) (err error) {
-		o.work, err = toil.Parse(text)
+	flag.Func("work", "what bench/work does for each input: JSON of the package servicetime", func(text string) (err error) {
+		o.work, err = servicetime.Parse(text)
 		return err
 	})
 	trouble := flag.String("trouble", "", "serve bench/trouble instead, which is in this kind of trouble")

@@ -16,9 +16,9 @@ const (
 	slowCall = 15 * time.Second
 	// forever is longer than any caller waits.
 	forever = 24 * time.Hour
-	// seats is how many calls a function takes at once that refuses those beyond, and servedCall how long each takes.
-	seats      = 20
-	servedCall = time.Second
+	// concurrencyLimit is how many calls the throttled function takes at once, and servedCall is how long each of them takes.
+	concurrencyLimit = 20
+	servedCall       = time.Second
 	// verboseCall is how long a call takes that answers too much: long enough that its output keeps no processor busy.
 	verboseCall = 5 * time.Second
 )
@@ -83,9 +83,9 @@ func newTrouble(kind, topic string) (http.Handler, error) {
 	return mux, nil
 }
 
-// throttled lets so many calls in as there are seats, and refuses the others as a service with a rate limit does.
+// throttled admits concurrencyLimit calls at once, and refuses the others as a service with a rate limit does.
 func throttled(next http.Handler) http.Handler {
-	taken := make(chan struct{}, seats)
+	taken := make(chan struct{}, concurrencyLimit)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case taken <- struct{}{}:

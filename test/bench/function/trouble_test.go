@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestAThrottledFunctionRefusesCallsBeyondItsSeats(t *testing.T) {
+func TestAThrottledFunctionRefusesCallsBeyondItsLimit(t *testing.T) {
 	leave := make(chan struct{})
 	inside := make(chan struct{})
 	h := throttled(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { inside <- struct{}{}; <-leave }))
@@ -16,7 +16,7 @@ func TestAThrottledFunctionRefusesCallsBeyondItsSeats(t *testing.T) {
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/functions", http.NoBody))
 		return w
 	}
-	for range seats {
+	for range concurrencyLimit {
 		go call()
 		<-inside
 	}
@@ -36,7 +36,7 @@ func TestAThrottledFunctionRefusesCallsBeyondItsSeats(t *testing.T) {
 	select {
 	case <-inside:
 	case <-time.After(10 * time.Second):
-		t.Fatal("a free seat is not given away")
+		t.Fatal("no call is admitted after the others have ended")
 	}
 	<-again
 }

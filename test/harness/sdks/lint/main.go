@@ -18,7 +18,7 @@ import (
 
 // typed is what mypy checks, from the folder python, whose settings are strict. The official SDK has no types, so programs on it are left out.
 var typed = []string{
-	"src", "tests/typed.py", "../examples/cart-python", "../examples/order-python", "../test/chaos/function.py", "../test/bench/function/toil_own.py",
+	"src", "tests/typed.py", "../examples/cart-python", "../examples/order-python", "../test/chaos/function.py", "../test/bench/function/own_sdk.py",
 }
 
 func main() {

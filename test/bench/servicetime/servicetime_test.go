@@ -1,19 +1,19 @@
-package toil
+package servicetime
 
 import (
 	"testing"
 	"time"
 )
 
-func TestWorkGoesByTheNumberOfTheInput(t *testing.T) {
-	w, err := Parse(Work{Wait: 1, Slow: 200, SlowEvery: 10, Then: 2.5, ThenFrom: 100}.String())
+func TestTheWaitGoesByTheNumberOfTheInput(t *testing.T) {
+	p, err := Parse(Profile{Wait: 1, Slow: 200, SlowEvery: 10, Then: 2.5, ThenFrom: 100}.String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seq, want := range map[uint64]time.Duration{
 		1: time.Millisecond, 10: 200 * time.Millisecond, 99: time.Millisecond, 100: 2500 * time.Microsecond,
 	} {
-		if got := w.Of(seq); got != want {
+		if got := p.WaitOf(seq); got != want {
 			t.Errorf("input %d waits %v, want %v", seq, got, want)
 		}
 	}

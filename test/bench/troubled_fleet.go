@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ward is a worker whose functions are in trouble, and who watches it.
-type ward struct {
-	*lookout
+// troubledFleet is one monitored worker, with a server of functions that a scenario can make misbehave.
+type troubledFleet struct {
+	*monitoredFleet
 	*troubled
 }
 
-// endpointText is one endpoint of a ward.
+// endpointText is the endpoint of a troubledFleet in module.yaml.
 const endpointText = `kind: io.statefun.endpoints.v2/http
 spec:
   functions: FUNCTION
@@ -27,8 +27,8 @@ spec:
 SETTINGS---
 `
 
-// newWard starts functions and one worker. settings are lines of the endpoint of the target.
-func (l *lab) newWard(ctx context.Context, s system, j job, sleep time.Duration, settings, more string) (_ *ward, err error) {
+// newTroubledFleet starts the functions and one worker. The lines in settings are added to the target's endpoint, and the documents in more to the module.
+func (l *lab) newTroubledFleet(ctx context.Context, s system, j job, sleep time.Duration, settings, more string) (_ *troubledFleet, err error) {
 	j.partitions = partitions
 	s.Remote = false // its functions are here
 	r, err := l.newRun(ctx, s, j)
@@ -50,22 +50,23 @@ func (l *lab) newWard(ctx context.Context, s system, j job, sleep time.Duration,
 	if err := f.enlist(1); err != nil {
 		return nil, errors.Join(err, f.end())
 	}
-	o, err := newLookout(ctx, f)
+	m, err := startMonitor(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	return &ward{o, troubled}, nil
+	return &troubledFleet{m, troubled}, nil
 }
 
 // end stops everything; it may be called after finish or without it.
-func (w *ward) end() error {
-	err := w.lookout.end()
+func (w *troubledFleet) end() error {
+	err := w.monitoredFleet.end()
 	w.down()
 	return err
 }
 
-// phases splits the latencies of the first inputs by when they were due after the very first. Those due before from do not count.
-func (o *lookout) phases(inputs, perSecond int, from, before, during time.Duration) {
+// phases splits the latencies into those before, during and after the trouble, by the time at which each input was due. Times count from
+// the first input, and inputs that were due before from are left out.
+func (m *monitoredFleet) phases(inputs, perSecond int, from, before, during time.Duration) {
 	var parts [3][]time.Duration
 	for seq := range inputs {
 		due := time.Duration(seq) * time.Second / time.Duration(perSecond)
@@ -76,16 +77,16 @@ func (o *lookout) phases(inputs, perSecond int, from, before, during time.Durati
 		case due < before+during:
 			part = 1
 		}
-		edge := due < before && due > before-time.Second // on their way when it begins
-		if took := o.reader.latency[seq]; took > 0 && due > from && !edge {
+		edge := due < before && due > before-time.Second // these inputs are in flight when the trouble begins
+		if took := m.reader.latency[seq]; took > 0 && due > from && !edge {
 			parts[part] = append(parts[part], took)
 		}
 	}
-	p := &o.pressure
+	p := &m.pressure
 	p.Before, p.During, p.After = newSpread(parts[0]), newSpread(parts[1]), newSpread(parts[2])
 }
 
-// count is the number of records of a topic that were committed.
+// count returns the number of committed records in a topic.
 func (l *lab) count(ctx context.Context, topic string) (n int, err error) {
 	ends, err := l.admin.ListCommittedOffsets(ctx, topic)
 	if err != nil {

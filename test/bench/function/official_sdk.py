@@ -1,7 +1,7 @@
 """The benchmark's function that waits, on the official Python SDK under aiohttp, with an async handler.
 
-It does what bench/toil of the Go program does: counts the records of its id in its state, works on each input as long
-as test/bench/toil says, writes the count into the value and sends it to the egress topic. The first line of its output
+Like bench/work of the Go program, it counts the records of its id in its state, spends on each input the time that
+--work gives, writes the count into the value and sends the value to the egress topic. The first line of its output
 is the address that it serves on."""
 
 import argparse
@@ -18,7 +18,7 @@ arguments.add_argument("--egress-topic", required=True)
 arguments.add_argument("--work", type=json.loads, required=True)
 arguments.add_argument("--adapter", help="folder of the package statefun_calls, to take many calls in a request")
 options = arguments.parse_args()
-work = options.work
+profile = options.work
 block = bytes(1 << 10)
 
 calls = 0
@@ -27,22 +27,22 @@ functions = StatefulFunctions()
 
 
 def wait(seq):
-    """Seconds, by the rules of toil.Work.Of."""
-    if 0 < work["thenFrom"] <= seq:
-        return work["then"] / 1000
-    if work["slowEvery"] > 0 and seq % work["slowEvery"] == 0:
-        return work["slow"] / 1000
-    return work["wait"] / 1000
+    """Seconds, by the rules of servicetime.Profile.WaitOf."""
+    if 0 < profile["thenFrom"] <= seq:
+        return profile["then"] / 1000
+    if profile["slowEvery"] > 0 and seq % profile["slowEvery"] == 0:
+        return profile["slow"] / 1000
+    return profile["wait"] / 1000
 
 
-@functions.bind(typename="bench/toil", specs=[ValueSpec(name="count", type=LongType)])
-async def toil(context, message):
+@functions.bind(typename="bench/work", specs=[ValueSpec(name="count", type=LongType)])
+async def work(context, message):
     global invocations
     invocations += 1
     value = message.raw_value()
-    if work["hash"] > 0:
+    if profile["hash"] > 0:
         digest = hashlib.sha256()
-        for _ in range(work["hash"]):
+        for _ in range(profile["hash"]):
             digest.update(block)
         digest.digest()
     seconds = wait(int.from_bytes(value[8:16], "big"))

@@ -1,4 +1,4 @@
-"""The function of toil.py on this project's Python SDK: it counts the records of its id, and writes the count into the value."""
+"""The function of official_sdk.py on this project's SDK: it counts the records of its id, and writes the count into the value."""
 
 import argparse
 import asyncio
@@ -20,12 +20,12 @@ invocations = 0
 
 
 @dataclass
-class Toil:
+class State:
     count: int = 0
 
 
 @app.function
-async def toil(ctx: sf.Context[Toil], message: sf.Value) -> None:
+async def work(ctx: sf.Context[State], message: sf.Value) -> None:
     global invocations
     invocations += 1
     state = ctx.state
