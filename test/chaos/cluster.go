@@ -57,17 +57,17 @@ func findKind(name string) (kind, error) {
 	return kinds[at], nil
 }
 
-// mostWorkers is how many workers a run may have; each has a way to the brokers of its own.
+// mostWorkers is how many workers a run may have; each has its own proxies to the brokers.
 const mostWorkers = 4
 
-// cluster is one broker or several, with a door for each worker and a straight way for the suite itself.
+// cluster is one broker or several, with proxies for each worker. The suite itself connects without a proxy.
 type cluster struct {
-	kind    kind
-	brokers *realkafka.Cluster
-	doors   []door
-	office  door        // of the commands that an operator runs
-	client  *kgo.Client // puts records on the partition that they name
-	admin   *kadm.Client
+	kind            kind
+	brokers         *realkafka.Cluster
+	workerProxies   []brokerProxies
+	operatorProxies brokerProxies // for the commands that an operator runs
+	client          *kgo.Client   // puts records on the partition that they name
+	admin           *kadm.Client
 
 	away   sync.Mutex // held while a broker is away: one at a time, so that of three two are there
 	moving sync.Mutex // held while partitions are given to other brokers
@@ -98,8 +98,8 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 		}
 	}
 	for i := range mostWorkers {
-		d, err := newDoor(i, nodes, k.filter)
-		c.doors = append(c.doors, d)
+		proxies, err := startProxies(i, nodes, k.filter)
+		c.workerProxies = append(c.workerProxies, proxies)
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 	if filter == nil {
 		filter = &proxy.Filter{} // it delivers answers late
 	}
-	if c.office, err = newDoor(mostWorkers, nodes, filter); err != nil {
+	if c.operatorProxies, err = startProxies(mostWorkers, nodes, filter); err != nil {
 		return nil, err
 	}
 	if c.brokers, err = realkafka.StartCluster(ctx, nodes...); err != nil {
@@ -139,8 +139,8 @@ func (c *cluster) close() {
 	if c.client != nil {
 		c.client.Close()
 	}
-	for _, d := range append(c.doors, c.office) {
-		d.close()
+	for _, proxies := range append(c.workerProxies, c.operatorProxies) {
+		proxies.close()
 	}
 	if c.brokers != nil {
 		_ = c.brokers.Kill()
@@ -169,8 +169,8 @@ func (c *cluster) disturbed(since time.Time) bool {
 
 // setNetwork changes the network of all workers.
 func (c *cluster) setNetwork(w proxy.Network) {
-	for _, d := range c.doors {
-		d.setNetwork(w)
+	for _, proxies := range c.workerProxies {
+		proxies.setNetwork(w)
 	}
 }
 

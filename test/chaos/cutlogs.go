@@ -48,7 +48,7 @@ func newCutLogs(ctx context.Context, c *cluster, seed uint64, topics map[string]
 	for i := range cutBrokers {
 		l.brokers = append(l.brokers, 1+int32((seed+uint64(i))%uint64(c.kind.brokers)))
 	}
-	least, seats := "1", map[seat][]int32{}
+	least, assignment := "1", map[topicPartition][]int32{}
 	for name, partitions := range topics {
 		l.topics = append(l.topics, name)
 		answer, err := c.admin.CreateTopic(ctx, partitions, cutBrokers, map[string]*string{"min.insync.replicas": &least}, name)
@@ -56,14 +56,15 @@ func newCutLogs(ctx context.Context, c *cluster, seed uint64, topics map[string]
 			return nil, fmt.Errorf("create topic %s: %w", name, err)
 		}
 		for p := range partitions {
-			seats[seat{name, p}] = l.brokers
+			assignment[topicPartition{name, p}] = l.brokers
 		}
 	}
-	if err := c.persist(ctx, func(ctx context.Context) error { return c.assign(ctx, seats) }); err != nil {
+	if err := c.persist(ctx, func(ctx context.Context) error { return c.assign(ctx, assignment) }); err != nil {
 		return nil, err
 	}
-	err := c.awaitSeats(ctx, "the topics to cut are on their brokers", func(s seat, p kadm.PartitionDetail) bool {
-		return !l.has(s.topic) || len(p.Replicas) == cutBrokers && len(p.ISR) == cutBrokers && slices.Contains(p.Replicas, l.brokers[0]) && slices.Contains(p.Replicas, l.brokers[1])
+	err := c.awaitPartitions(ctx, "the topics to cut are on their brokers", func(tp topicPartition, p kadm.PartitionDetail) bool {
+		return !l.has(tp.topic) || len(p.Replicas) == cutBrokers && len(p.ISR) == cutBrokers &&
+			slices.Contains(p.Replicas, l.brokers[0]) && slices.Contains(p.Replicas, l.brokers[1])
 	})
 	if err != nil {
 		return nil, err

@@ -98,7 +98,7 @@ func (l *cutLogs) setUnclean(ctx context.Context, c *cluster, may string) error 
 
 // awaitAlone waits until a broker leads all partitions of the topics, and no other is in sync with it.
 func (l *cutLogs) awaitAlone(ctx context.Context, c *cluster, id int32) error {
-	return c.awaitSeats(ctx, "a broker is alone with the topics to cut", func(s seat, p kadm.PartitionDetail) bool {
-		return !l.has(s.topic) || p.Leader == id && slices.Equal(p.ISR, []int32{id})
+	return c.awaitPartitions(ctx, "a broker is alone with the topics to cut", func(tp topicPartition, p kadm.PartitionDetail) bool {
+		return !l.has(tp.topic) || p.Leader == id && slices.Equal(p.ISR, []int32{id})
 	})
 }

@@ -44,11 +44,11 @@ func coordinatorKill(h *hazard) {
 
 // killLeader kills the broker that leads a partition of a topic, whichever.
 func (h *hazard) killLeader(topic string) {
-	seats, err := h.run.cluster.seats(h.ctx)
-	var led []seat
-	for s, p := range seats {
-		if s.topic == topic && p.Leader > 0 {
-			led = append(led, s)
+	details, err := h.run.cluster.describePartitions(h.ctx)
+	var led []topicPartition
+	for tp, p := range details {
+		if tp.topic == topic && p.Leader > 0 {
+			led = append(led, tp)
 		}
 	}
 	if err != nil || len(led) == 0 {
@@ -56,9 +56,9 @@ func (h *hazard) killLeader(topic string) {
 		h.run.skipped(h.kind)
 		return
 	}
-	slices.SortFunc(led, seat.compare)
+	slices.SortFunc(led, topicPartition.compare)
 	one := led[h.random.IntN(len(led))]
-	h.killBroker(seats[one].Leader, fmt.Sprintf("which leads %s %d", topic, one.partition))
+	h.killBroker(details[one].Leader, fmt.Sprintf("which leads %s %d", topic, one.partition))
 }
 
 // killBroker kills a broker, which comes back soon, or when all that it led has other leaders.
@@ -108,7 +108,7 @@ func brokerRolling(h *hazard) {
 // leadersElect lets other brokers lead, by a new order of the copies and an election.
 func leadersElect(h *hazard) {
 	c := h.run.cluster
-	h.moveLeaders(3+h.random.IntN(3), func(ctx context.Context, order map[seat][]int32) error {
+	h.moveLeaders(3+h.random.IntN(3), func(ctx context.Context, order map[topicPartition][]int32) error {
 		if err := c.assign(ctx, order); err != nil {
 			return err
 		}
@@ -119,10 +119,10 @@ func leadersElect(h *hazard) {
 // leadersReassign takes partitions away from the brokers that lead them, and gives them back as to one that has nothing.
 func leadersReassign(h *hazard) {
 	c := h.run.cluster
-	h.moveLeaders(2, func(ctx context.Context, order map[seat][]int32) error {
-		fewer := map[seat][]int32{}
-		for s, brokers := range order {
-			fewer[s] = brokers[:len(brokers)-1]
+	h.moveLeaders(2, func(ctx context.Context, order map[topicPartition][]int32) error {
+		fewer := map[topicPartition][]int32{}
+		for tp, brokers := range order {
+			fewer[tp] = brokers[:len(brokers)-1]
 		}
 		if err := c.assign(ctx, fewer); err != nil {
 			return err
@@ -134,17 +134,17 @@ func leadersReassign(h *hazard) {
 
 // moveLeaders does something to half of all partitions, several times. move gets their copies in a new order, the present
 // leader last; each has all of them again in the end.
-func (h *hazard) moveLeaders(rounds int, move func(context.Context, map[seat][]int32) error) {
+func (h *hazard) moveLeaders(rounds int, move func(context.Context, map[topicPartition][]int32) error) {
 	c := h.run.cluster
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	for range rounds {
-		seats, err := c.seats(h.ctx)
+		details, err := c.describePartitions(h.ctx)
 		if err != nil {
 			h.note("%v", err)
 			continue
 		}
-		order := h.drawOrder(seats)
+		order := h.drawOrder(details)
 		if err := move(h.ctx, order); err != nil {
 			h.note("%v", err) // a broker may be away just now
 		}
@@ -155,10 +155,10 @@ func (h *hazard) moveLeaders(rounds int, move func(context.Context, map[seat][]i
 }
 
 // drawOrder gives half of the partitions a new order of their copies, with the present leader behind the others.
-func (h *hazard) drawOrder(seats map[seat]kadm.PartitionDetail) map[seat][]int32 {
-	order := map[seat][]int32{}
-	for _, s := range slices.SortedFunc(maps.Keys(seats), seat.compare) {
-		p := seats[s]
+func (h *hazard) drawOrder(details map[topicPartition]kadm.PartitionDetail) map[topicPartition][]int32 {
+	order := map[topicPartition][]int32{}
+	for _, tp := range slices.SortedFunc(maps.Keys(details), topicPartition.compare) {
+		p := details[tp]
 		if h.random.IntN(2) == 0 || len(p.Replicas) < 2 {
 			continue
 		}
@@ -167,7 +167,7 @@ func (h *hazard) drawOrder(seats map[seat]kadm.PartitionDetail) map[seat][]int32
 		if at := slices.Index(brokers, p.Leader); at >= 0 {
 			brokers = append(slices.Delete(brokers, at, at+1), p.Leader)
 		}
-		order[s] = brokers
+		order[tp] = brokers
 	}
 	return order
 }
@@ -179,7 +179,7 @@ func partWay(h *hazard) {
 		w, name := h.outage()
 		d, id := h.between(2*time.Second, 12*time.Second), h.anyBroker()
 		h.note("%s from broker %d, %s for %v", s.name, id, name, d.Round(time.Millisecond))
-		way := h.run.cluster.doors[slices.Index(f.slots, s)][id-1]
+		way := h.run.cluster.workerProxies[slices.Index(f.slots, s)][id-1]
 		way.Set(w)
 		process.Pause(h.ctx, d)
 		way.Set(proxy.Working)

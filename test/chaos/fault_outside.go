@@ -82,11 +82,11 @@ func netCut(h *hazard) {
 		w, name := h.outage()
 		d := sessionTimeout + h.between(0, 6*time.Second)
 		h.note("%s %s for %v", s.name, name, d.Round(time.Millisecond))
-		for i, door := range h.run.cluster.doors {
+		for i, proxies := range h.run.cluster.workerProxies {
 			if f.slots[i] == s {
-				door.setNetwork(w)
+				proxies.setNetwork(w)
 				process.Pause(h.ctx, d)
-				door.setNetwork(proxy.Working)
+				proxies.setNetwork(proxy.Working)
 			}
 		}
 	})
@@ -97,8 +97,8 @@ func netBreak(h *hazard) {
 	n := 3 + h.random.IntN(8)
 	h.note("%d times", n)
 	for range n {
-		for _, door := range h.run.cluster.doors {
-			door.breakAll()
+		for _, proxies := range h.run.cluster.workerProxies {
+			proxies.breakAll()
 		}
 		h.pause(20*time.Millisecond, 800*time.Millisecond)
 	}

@@ -16,9 +16,9 @@ func peerRefuse(h *hazard) {
 		h.note("%s for %v, cut off from the brokers: %v", s.name, d.Round(time.Millisecond), alone)
 		if alone {
 			defer h.run.cluster.disturb()()
-			door := h.run.cluster.doors[slices.Index(f.slots, s)]
-			door.setNetwork(proxy.Vanishing)
-			defer door.setNetwork(proxy.Working)
+			proxies := h.run.cluster.workerProxies[slices.Index(f.slots, s)]
+			proxies.setNetwork(proxy.Vanishing)
+			defer proxies.setNetwork(proxy.Working)
 		}
 		way := s.worker.peers
 		way.refused.Store(true)

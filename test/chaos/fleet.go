@@ -24,15 +24,15 @@ const (
 
 // slot is the place of one worker: its name, its disk and its way to the brokers. Whoever holds mu decides about it.
 type slot struct {
-	mu     sync.Mutex
-	name   string
-	folder string
-	door   string
-	older  bool   // runs the program of an earlier version
-	worker *child // nil before the first start and after a wanted end
-	size   string // of its disk; empty: as large as it gets
-	began  time.Time
-	asked  atomic.Pointer[child] // the worker as anybody sees it, who does not hold mu
+	mu      sync.Mutex
+	name    string
+	folder  string
+	brokers string // the addresses of its proxies
+	older   bool   // runs the program of an earlier version
+	worker  *child // nil before the first start and after a wanted end
+	size    string // of its disk; empty: as large as it gets
+	began   time.Time
+	asked   atomic.Pointer[child] // the worker as anybody sees it, who does not hold mu
 }
 
 func (s *slot) running() bool { return s.worker != nil && !s.worker.Ended() }
@@ -56,7 +56,7 @@ func newFleet(r *run, program, module string) *fleet {
 	for i := range mostWorkers {
 		name := fmt.Sprintf("w%d", i)
 		f.slots = append(f.slots, &slot{
-			name: name, folder: filepath.Join(r.dir, "state-"+name), door: r.cluster.doors[i].addr(),
+			name: name, folder: filepath.Join(r.dir, "state-"+name), brokers: r.cluster.workerProxies[i].addr(),
 			older: r.options.Earlier != "" && i%2 == 1,
 		})
 	}
@@ -124,7 +124,7 @@ func (f *fleet) launch(s *slot, log, folder, name string, change func(*exec.Cmd)
 	} else {
 		args = append(args, "--admin-advertise", way.Addr())
 	}
-	args = append(args, "--admin-addr", way.admin, "--module", f.module, "--brokers", s.door, "--application-id", f.run.id, "--state-dir", folder,
+	args = append(args, "--admin-addr", way.admin, "--module", f.module, "--brokers", s.brokers, "--application-id", f.run.id, "--state-dir", folder,
 		"--log-level", f.run.options.LogLevel)
 	if name != "" {
 		args = append(args, "--worker-id", name)

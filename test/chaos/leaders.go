@@ -15,29 +15,29 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
-// seat is one partition, whose leader may change.
-type seat struct {
+// topicPartition names one partition of a topic.
+type topicPartition struct {
 	topic     string
 	partition int32
 }
 
 // internal says whether the topic is Kafka's own.
-func (s seat) internal() bool { return strings.HasPrefix(s.topic, "__") }
+func (tp topicPartition) internal() bool { return strings.HasPrefix(tp.topic, "__") }
 
-func (s seat) compare(o seat) int {
-	return cmp.Or(cmp.Compare(s.topic, o.topic), cmp.Compare(s.partition, o.partition))
+func (tp topicPartition) compare(o topicPartition) int {
+	return cmp.Or(cmp.Compare(tp.topic, o.topic), cmp.Compare(tp.partition, o.partition))
 }
 
-// seats are all partitions of the cluster, Kafka's own too.
-func (c *cluster) seats(ctx context.Context) (map[seat]kadm.PartitionDetail, error) {
+// describePartitions returns all partitions of the cluster, also those of Kafka's internal topics.
+func (c *cluster) describePartitions(ctx context.Context) (map[topicPartition]kadm.PartitionDetail, error) {
 	topics, err := c.admin.ListTopicsWithInternal(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask who leads what: %w", err)
 	}
-	all := map[seat]kadm.PartitionDetail{}
+	all := map[topicPartition]kadm.PartitionDetail{}
 	for name, t := range topics {
 		for _, p := range t.Partitions {
-			all[seat{name, p.Partition}] = p
+			all[topicPartition{name, p.Partition}] = p
 		}
 	}
 	return all, nil
@@ -50,7 +50,7 @@ const lookEvery = 200 * time.Millisecond
 type watch struct {
 	cancel context.CancelFunc
 	ended  sync.WaitGroup
-	leads  map[seat]int32
+	leads  map[topicPartition]int32
 	moves  moves // read after ended
 }
 
@@ -60,11 +60,11 @@ type moves struct{ application, internal int }
 // watchLeaders looks at the leaders until the watch is stopped.
 func (c *cluster) watchLeaders() *watch {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{cancel: cancel, leads: map[seat]int32{}}
+	w := &watch{cancel: cancel, leads: map[topicPartition]int32{}}
 	w.ended.Go(func() {
 		for process.Pause(ctx, lookEvery) {
-			if seats, err := c.seats(ctx); err == nil {
-				w.look(seats)
+			if details, err := c.describePartitions(ctx); err == nil {
+				w.look(details)
 			}
 		}
 	})
@@ -72,16 +72,16 @@ func (c *cluster) watchLeaders() *watch {
 }
 
 // look notes the leaders that are others than before.
-func (w *watch) look(seats map[seat]kadm.PartitionDetail) {
-	for s, p := range seats {
+func (w *watch) look(details map[topicPartition]kadm.PartitionDetail) {
+	for tp, p := range details {
 		if p.Leader < 0 {
 			continue
 		}
-		before, known := w.leads[s]
-		w.leads[s] = p.Leader
+		before, known := w.leads[tp]
+		w.leads[tp] = p.Leader
 		switch {
 		case !known || before == p.Leader:
-		case s.internal():
+		case tp.internal():
 			w.moves.internal++
 		default:
 			w.moves.application++
@@ -110,23 +110,23 @@ func (c *cluster) persist(ctx context.Context, do func(context.Context) error) e
 
 // awaitDeposed waits until a broker leads nothing.
 func (c *cluster) awaitDeposed(ctx context.Context, id int32) error {
-	return c.awaitSeats(ctx, fmt.Sprintf("broker %d has lost what it led", id), func(_ seat, p kadm.PartitionDetail) bool { return p.Leader != id })
+	return c.awaitPartitions(ctx, fmt.Sprintf("broker %d has lost what it led", id), func(_ topicPartition, p kadm.PartitionDetail) bool { return p.Leader != id })
 }
 
 // awaitInSync waits until every partition has all its copies in sync.
 func (c *cluster) awaitInSync(ctx context.Context) error {
-	return c.awaitSeats(ctx, "all copies are in sync", func(_ seat, p kadm.PartitionDetail) bool { return len(p.ISR) == len(p.Replicas) })
+	return c.awaitPartitions(ctx, "all copies are in sync", func(_ topicPartition, p kadm.PartitionDetail) bool { return len(p.ISR) == len(p.Replicas) })
 }
 
-func (c *cluster) awaitSeats(ctx context.Context, what string, good func(seat, kadm.PartitionDetail) bool) error {
+func (c *cluster) awaitPartitions(ctx context.Context, what string, good func(topicPartition, kadm.PartitionDetail) bool) error {
 	return c.persist(ctx, func(ctx context.Context) error {
-		seats, err := c.seats(ctx)
+		details, err := c.describePartitions(ctx)
 		if err != nil {
 			return err
 		}
-		for s, p := range seats {
-			if !good(s, p) {
-				return fmt.Errorf("wait until %s: %s %d is led by %d, in sync on %v of %v", what, s.topic, s.partition, p.Leader, p.ISR, p.Replicas)
+		for tp, p := range details {
+			if !good(tp, p) {
+				return fmt.Errorf("wait until %s: %s %d is led by %d, in sync on %v of %v", what, tp.topic, tp.partition, p.Leader, p.ISR, p.Replicas)
 			}
 		}
 		return nil
@@ -134,10 +134,10 @@ func (c *cluster) awaitSeats(ctx context.Context, what string, good func(seat, k
 }
 
 // assign gives partitions to brokers, the preferred leader first.
-func (c *cluster) assign(ctx context.Context, to map[seat][]int32) error {
+func (c *cluster) assign(ctx context.Context, to map[topicPartition][]int32) error {
 	request := kadm.AlterPartitionAssignmentsReq{}
-	for s, brokers := range to {
-		request.Assign(s.topic, s.partition, brokers)
+	for tp, brokers := range to {
+		request.Assign(tp.topic, tp.partition, brokers)
 	}
 	answer, err := c.admin.AlterPartitionAssignments(ctx, request)
 	if err = errors.Join(err, answer.Error()); err != nil {
@@ -147,10 +147,10 @@ func (c *cluster) assign(ctx context.Context, to map[seat][]int32) error {
 }
 
 // elect asks for the preferred leaders. A partition whose preferred leader is not in sync keeps the one it has.
-func (c *cluster) elect(ctx context.Context, of map[seat][]int32) error {
+func (c *cluster) elect(ctx context.Context, of map[topicPartition][]int32) error {
 	set := kadm.TopicsSet{}
-	for s := range of {
-		set.Add(s.topic, s.partition)
+	for tp := range of {
+		set.Add(tp.topic, tp.partition)
 	}
 	if _, err := c.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, set); err != nil {
 		return fmt.Errorf("elect the preferred leaders of %d partitions: %w", len(of), err)

@@ -203,7 +203,7 @@ spec:
     - session.timeout.ms: "%[7]d"
   topics:
 `, application, load.Namespace, r.functions.url(), callBudget, egressName,
-		r.cluster.doors[0].addr(), sessionTimeout.Milliseconds(), largestAnswer)
+		r.cluster.workerProxies[0].addr(), sessionTimeout.Milliseconds(), largestAnswer)
 	for _, in := range r.ingresses {
 		text += fmt.Sprintf("    - topic: %s\n      valueType: %s\n      targets:\n", in.Topic, load.CommandType)
 		for _, target := range in.Targets {

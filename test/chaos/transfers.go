@@ -139,16 +139,16 @@ func (t *transfer) insist(ctx context.Context, application string, args ...strin
 // attempt runs a command once. With trouble a broker goes away meanwhile, answers with records are late or broken off, and the
 // command itself may be killed.
 func (t *transfer) attempt(ctx context.Context, troubled bool, application string, args ...string) (string, error) {
-	c, way := t.run.cluster, t.run.cluster.office
-	args = append(args, "--application-id", application, "--brokers", way.addr())
+	c, proxies := t.run.cluster, t.run.cluster.operatorProxies
+	args = append(args, "--application-id", application, "--brokers", proxies.addr())
 	cmd := exec.CommandContext(ctx, t.run.command, args...)
 	killed := make(chan struct{})
 	if !troubled {
-		way.deliver(kmsg.Fetch, proxy.Delivery{})
+		proxies.deliver(kmsg.Fetch, proxy.Delivery{})
 		close(killed)
 	} else {
 		d := t.lateness()
-		way.deliver(kmsg.Fetch, d)
+		proxies.deliver(kmsg.Fetch, d)
 		restart, pause, brokers := t.between(0, 2*time.Second), t.between(0, time.Second), c.brokers.Brokers()
 		id, end := brokers[t.random.IntN(len(brokers))].ID(), []func(*realkafka.Broker) error{(*realkafka.Broker).Kill, (*realkafka.Broker).End}[t.random.IntN(2)]
 		t.run.note("%s of %s: broker %d goes away after %v, and answers come with %+v", args[0], application, id, restart.Round(time.Millisecond), d)
