@@ -3,6 +3,7 @@ package invoker
 import (
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"io"
 	"log"
 	"net/http"
@@ -33,20 +34,15 @@ func TestTLS(t *testing.T) {
 	dir := t.TempDir()
 	// All key files in testdata hold this key, each in another format.
 	request := certs.Request{Name: "client", Key: certs.ReadKey(t, "testdata/key.pem")}
-	ownCert := client.Issue(t, request).Cert
-	serverCA, strangerCA := filepath.Join(dir, "ca.pem"), stranger.File
-	own, foreign := filepath.Join(dir, "own.pem"), stranger.Issue(t, request).CertFile
+	serverCA, strangerCA := server.File, stranger.File
+	own, foreign := client.Issue(t, request).CertFile, stranger.Issue(t, request).CertFile
 	absolute, err := filepath.Abs("testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
-	password, withLineFeed := filepath.Join(dir, "password"), filepath.Join(dir, "password2")
-	for path, text := range map[string]string{
-		serverCA: string(certs.CertPEM(server.Cert)), own: string(certs.CertPEM(ownCert)), password: "secret", withLineFeed: "secret\n",
-	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	password, withLineFeed := certs.WriteFile(t, []byte("secret")), certs.WriteFile(t, []byte("secret\n"))
+	if err := errors.Join(os.Link(serverCA, filepath.Join(dir, "ca.pem")), os.Link(own, filepath.Join(dir, "own.pem"))); err != nil {
+		t.Fatal(err)
 	}
 	mutual, serverOnly := serveTLS(t, server, client, tls.RequireAndVerifyClientCert), serveTLS(t, server, client, tls.NoClientCert)
 	tests := []struct {

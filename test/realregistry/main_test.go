@@ -1,5 +1,5 @@
-// Package realregistry_test runs the built worker with Apicurio Registry, a real broker and Confluent's Python client.
-package realregistry_test
+// Package realregistry runs the built worker with Apicurio Registry, a real broker and Confluent's Python client.
+package realregistry
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package realregistry_test
+package realregistry
 
 import (
 	"fmt"

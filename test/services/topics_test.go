@@ -1,6 +1,6 @@
-// Package services_test checks the application's topics and requests against the limits of hosted Kafka services, which
+// Package services checks the application's topics and requests against the limits of hosted Kafka services, which
 // test/harness/services emulates.
-package services_test
+package services
 
 import (
 	"strings"

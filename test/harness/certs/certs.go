@@ -122,7 +122,7 @@ func ReadKey(t testing.TB, path string) *ecdsa.PrivateKey {
 	return key.(*ecdsa.PrivateKey)
 }
 
-// WriteFile writes PEM text to a new file that is removed when the test ends, and returns the path.
+// WriteFile writes text, such as PEM, to a new file that is removed when the test ends, and returns the path.
 func WriteFile(t testing.TB, text []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file.pem")
