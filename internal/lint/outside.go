@@ -100,7 +100,8 @@ var starts = map[string]int{
 	"internal/worker/reading":     1, // the program's routes, which may end their goroutine
 	"internal/worker/deadletter":  1, // the same for a letter that is decoded again, which its request waits for
 	"internal/traces":             2, // the exporter and the timer that ends its last requests; Tracer.Close waits for it
-	"internal/worker":             3, // spawn, the producers' opening, what the loop starts
+	"internal/worker":             2, // what the loop starts, which run waits for; the timer that ends the clients of a worker that stops
+	"internal/worker/commit":      1, // the opening of the producers, which Senders.Open waits for
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
 	"internal/kafka/cluster":      1, // the looks at the partitions of a changelog, which CheckLayout waits for

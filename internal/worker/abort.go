@@ -11,18 +11,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
 // notCommitted goes on after a transaction that was not committed.
-func (w *runningWorker) notCommitted(tx *txContent, err error) {
+func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.committing = nil
-	w.standstill.failed(tx, err)
+	w.standstill.failed(&tx.Transaction, err)
 	close(tx.ended)
-	operate.EndAll(tx.requests, tx.id, tx.cutAt, whatOfRequests(err))
-	if errors.Is(err, errRecording) {
+	operate.EndAll(tx.requests, tx.ID, tx.CutAt, whatOfRequests(err))
+	if errors.Is(err, commit.ErrRecording) {
 		w.recorder.Refused(err, w.now)
 	}
 	if tx.orphan {
@@ -35,16 +36,16 @@ func (w *runningWorker) notCommitted(tx *txContent, err error) {
 	}
 	switch {
 	case errors.Is(err, transaction.ErrOwnership):
-		w.log.Warn("transaction not committed, all partitions are lost", "transaction", tx.id, "error", err)
+		w.log.Warn("transaction not committed, all partitions are lost", "transaction", tx.ID, "error", err)
 		w.lose("ownership was lost")
 		w.owned.refused(w.now)
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch), errors.Is(err, kerr.InvalidProducerIDMapping):
 		// A loss of the producer id means that somebody may have taken over.
-		w.log.Warn("transaction not committed, the producer was fenced", "transaction", tx.id, "error", err)
+		w.log.Warn("transaction not committed, the producer was fenced", "transaction", tx.ID, "error", err)
 		w.lose("the producer was fenced")
 		w.owned.takeOverAll()
 	default:
-		said := []any{"transaction", tx.id, "error", err}
+		said := []any{"transaction", tx.ID, "error", err}
 		if w.standstill.why != "" {
 			said = append(said, "why", w.standstill.why)
 		}
@@ -67,7 +68,7 @@ func abortReason(err error) string {
 	switch {
 	case errors.Is(err, transaction.ErrOwnership):
 		return "ownership"
-	case errors.Is(err, errRecord):
+	case errors.Is(err, commit.ErrRecordRefused):
 		return "record"
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
 		return "fenced"
@@ -174,9 +175,9 @@ func (w *runningWorker) start(p *partition) error {
 			return takeover.ErrNoProgress(s)
 		}
 		source := task.NewSource(s.Topic, s.Partition, w.sources.TopicID(s.Topic), progress)
-		source.Ingress = s.Topic != w.names.mailbox
+		source.Ingress = s.Topic != w.topics.Mailbox
 		t.AddSource(source)
-		if s.Topic == w.names.mailbox {
+		if s.Topic == w.topics.Mailbox {
 			p.mailbox = source
 		}
 	}

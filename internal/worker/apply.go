@@ -99,7 +99,7 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	w.failures.progress.answered(a.Target.Type, w.now.Sub(c.Started), w.now)
 	w.metrics.flows.answered(a)
 	sender := w.metrics.function(a.Target.Type)
-	w.effects.calls = append(w.effects.calls, latency{sender.latency, since})
+	w.effects.latencies = append(w.effects.latencies, latency{sender.latency, since})
 	for _, e := range a.Effects.Messages {
 		if w.messages.Send(p.id, e, w.now) {
 			sender.sentThroughMailbox.Inc()

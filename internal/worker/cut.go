@@ -5,14 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/traces"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -27,46 +23,19 @@ const (
 	shortestWait = 4 * time.Millisecond
 )
 
-// txContent is what was collected between two cuts. From its cut on it belongs to the goroutine that commits it,
-// until it is posted back.
-type txContent struct {
-	id          string
-	cutAt       time.Time
-	parts       []part
-	records     []*kgo.Record
-	letters     []*kgo.Record // those of the records that are dead letters
-	barriers    []*takeover.Barrier
-	switches    router.Switches    // that began at this cut
-	requests    []*operate.Request // of operators
-	web         []*task.WebRequest // that it changes
-	growths     []*growth          // whose sources have their progress rows among the rows
-	calls       []latency          // whose effects it has; the committing goroutine's
-	traced      traces.Calls       // likewise, those that are recorded
-	recorded    *recorder.Pages
-	pages       []*kgo.Record // made of recorded; the committing goroutine's
+// cutTransaction is a transaction from its cut to its end. The committer gets only the commit.Transaction; the rest is what the loop needs
+// when it learns the outcome.
+type cutTransaction struct {
+	commit.Transaction
+	waiters
+
+	tasks       []*task.Task    // whose rows are in the transaction
+	switches    router.Switches // that began at this cut
+	growths     []*growth       // whose sources have their progress rows in the transaction
 	effectCount int
-	bytes       int // of the effects
-	captured    string
-	orphan      bool          // its partitions were lost while it ran
-	ended       chan struct{} // closed when the loop has it back
-}
-
-// part is what a transaction does to one partition.
-type part struct {
-	id      int32
-	task    *task.Task // nil: under restore
-	rows    []state.Row
-	offsets []sourceOffset
-	guess   bool
-	run     string // of recording, which is named beside the offsets
-	last    int64  // changelog offset of the last row, once acknowledged
-}
-
-// sourceOffset is what the group's offset of a source becomes.
-type sourceOffset struct {
-	topic     string
-	partition int32
-	offset    int64
+	bytes       int           // the size of the effects
+	orphan      bool          // the worker has lost its partitions since the cut
+	ended       chan struct{} // closed when the loop has learned the outcome
 }
 
 // maybeCut begins a transaction when it is time, and returns when to think of it again, zero for not by itself.
@@ -117,76 +86,79 @@ func (w *runningWorker) cutTime() time.Time {
 	return at
 }
 
-// cut closes what is collected into a transaction and begins to commit it. It lies between two steps of the loop,
-// so all effects of an answer are on one side of it.
+// cut closes the next transaction and begins to commit it. A cut lies between two steps of the loop, so all effects of an answer are on one
+// side of it.
 func (w *runningWorker) cut() {
 	e := &w.effects
 	e.cuts++
 	_, size := e.size()
 	w.calls.Salt.Store(uint32(e.cuts))
-	tx := &txContent{
-		id:    fmt.Sprintf("%s/%s/%d", w.names.worker, w.store.Identity().Nonce, e.cuts),
-		cutAt: w.now, bytes: size, captured: w.owned.captured, barriers: e.barriers, ended: make(chan struct{}),
+	tx := &cutTransaction{bytes: size, ended: make(chan struct{})}
+	tx.ID, tx.CutAt, tx.Token = fmt.Sprintf("%s/%s/%d", w.self.Name, w.store.Identity().Nonce, e.cuts), w.now, w.owned.captured
+	for _, b := range e.barriers {
+		tx.AddBarrier(b, w.self.Name)
 	}
-	for _, b := range tx.barriers {
-		tx.addBarrier(b, w.names.worker)
-	}
-	tx.switches = w.messages.Cut(w.now) // BEFORE the partitions, which may get rows by it
+	tx.switches = w.messages.Cut(w.now) // BEFORE the partitions are cut, because it may give them rows
 	for _, p := range w.partitions {
-		if p.task == nil || !p.task.Touched() {
-			continue
+		if p.task != nil && p.task.Touched() {
+			tx.addPartition(p)
 		}
-		p.cutAt = w.now
-		c := p.task.Cut(tx.id, w.now)
-		part := part{id: p.id, task: p.task, rows: c.Rows}
-		p.outbox.Cut()
-		for _, s := range p.task.Sources() {
-			if !module.HasIngressID(s.Topic) { // the group has nothing to do with another cluster
-				part.offsets = append(part.offsets, sourceOffset{s.Topic, s.Partition, s.Written()})
-			}
-		}
-		tx.parts = append(tx.parts, part)
-		tx.effectCount += len(c.Rows)
 	}
 	w.cutRecorded(tx)
 	tx.growths = w.growths.takeCut()
-	tx.records, tx.letters, tx.requests, tx.web, tx.calls, tx.traced = e.records, e.letters, e.requests, e.web, e.calls, e.traced
-	tx.effectCount += len(tx.records)
+	tx.Records, tx.Letters = e.records, e.letters // only AFTER messages.Cut, which adds records for the mailbox: they would be lost
+	tx.waiters, tx.Audited = e.waiters, len(e.requests) > 0
+	tx.effectCount += len(tx.Records)
 	e.clear()
 	e.since, e.lastCut = time.Time{}, w.now
 	w.committing, w.writers.commit = tx, tx.ended
 	w.metrics.effects.Observe(float64(tx.effectCount))
-	ctx := w.background.ctx
 	w.background.run(func() {
 		began := time.Now()
-		aborted, err := w.committer.commit(ctx, tx)
+		aborted, err := w.committer.Commit(w.background.ctx, &tx.Transaction)
 		ended := time.Now()
-		took := ended.Sub(began)
-		w.background.post(func() {
-			w.traceCommit(tx, errors.Join(aborted, err))
-			switch {
-			case err != nil:
-				w.end.fail(err)
-			case aborted != nil:
-				w.notCommitted(tx, aborted)
-			default:
-				w.committed(tx, took)
-			}
-		})
+		w.background.post(func() { w.transactionEnded(tx, ended.Sub(began), aborted, err) })
 		if err == nil && aborted == nil {
-			observeLatencies(tx.calls, ended)
+			observeLatencies(tx.latencies, ended)
 		}
 	})
 }
 
+// addPartition cuts the task and the outbox of a partition, and adds its rows and offsets to the transaction.
+func (tx *cutTransaction) addPartition(p *partition) {
+	p.cutAt = tx.CutAt
+	part := commit.Part{Partition: p.id, Rows: p.task.Cut(tx.ID, tx.CutAt).Rows}
+	p.outbox.Cut()
+	for _, s := range p.task.Sources() {
+		if !module.HasIngressID(s.Topic) { // the group has no offsets for an ingress with a reader of its own
+			part.Offsets = append(part.Offsets, transaction.Offset{Topic: s.Topic, Partition: s.Partition, Offset: s.Written()})
+		}
+	}
+	tx.Parts, tx.tasks = append(tx.Parts, part), append(tx.tasks, p.task)
+	tx.effectCount += len(part.Rows)
+}
+
+// transactionEnded takes in the outcome of commit.Committer.Commit.
+func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration, aborted, err error) {
+	w.traceCommit(tx, errors.Join(aborted, err))
+	switch {
+	case err != nil:
+		w.end.fail(err)
+	case aborted != nil:
+		w.notCommitted(tx, aborted)
+	default:
+		w.committed(tx, took)
+	}
+}
+
 // committed goes on after a transaction whose rows are in the store.
-func (w *runningWorker) committed(tx *txContent, took time.Duration) {
+func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.committing = nil
 	close(tx.ended)
-	operate.EndAll(tx.requests, tx.id, tx.cutAt, nil)
+	operate.EndAll(tx.requests, tx.ID, tx.CutAt, nil)
 	w.web.Committed(tx.web)
 	w.committedEvents(tx)
-	w.held.Committed(tx.records, tx.letters)
+	w.held.Committed(tx.Records, tx.Letters)
 	w.effects.committed(tx, took, w.TransactionTimeout)
 	w.owned.reached()
 	if tx.orphan {
@@ -194,15 +166,14 @@ func (w *runningWorker) committed(tx *txContent, took time.Duration) {
 		return
 	}
 	w.metrics.commits.Observe(took.Seconds())
-	w.recorder.Committed(tx.recorded)
-	for i := range tx.parts {
-		t := tx.parts[i].task
-		if p := w.partitions[tx.parts[i].id]; t != nil && p != nil && p.task == t {
+	w.recorder.Committed(tx.Recorded)
+	for _, t := range tx.tasks {
+		if p := w.partitions[t.Partition]; p != nil && p.task == t {
 			t.Committed()
 			p.outbox.Committed()
 		}
 	}
-	for _, b := range tx.barriers {
+	for _, b := range tx.Barriers {
 		b.Committed()
 	}
 	for _, g := range tx.growths {

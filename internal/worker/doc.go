@@ -49,7 +49,7 @@
 // # Where to look
 //
 //	the worker and its loop       worker.go (what needs no cluster), prepare.go (what is found there), running.go (all parts of a worker that
-//	                              runs), config.go, clients.go, names.go (of topics), loop.go (the loop), background.go (what runs around it),
+//	                              runs), config.go, clients.go, loop.go (the loop), background.go (what runs around it),
 //	                              ending.go, housekeeping.go, chore.go and brief.go (shorten its log), metrics.go, metrics_lag.go, metrics_latency.go,
 //	                              flows.go (who sends to whom, in metrics)
 //	reading                       package reading (polls, decodes, decides which topics wait and who uses the memory);
@@ -60,8 +60,8 @@
 //	waiting                       waits.go: what a call or a topic waits for, in metrics and in the log
 //	messages                      packages router (from one partition to another) and recordsize (what fits a record);
 //	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; package heldback (what their topics refuse)
-//	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, commit.go,
-//	                              shipment.go (its records), abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
+//	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, package commit,
+//	                              abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
 //	                              package transaction writes one to Kafka
 //	ownership                     member.go (this worker in the group), ownership.go (what the group has given to it), revoke.go
 //	                              (what goes to others), partition.go, spare.go (a worker without any), heartbeats.go (outages under the consumer

@@ -56,8 +56,8 @@ func (w *Worker) circuitChanged(endpoint module.Pattern, to invoker.CircuitState
 }
 
 // committedEvents notes what a transaction has done that operators watch for. Dead letters know where their records lie by now.
-func (w *runningWorker) committedEvents(tx *txContent) {
-	if len(tx.requests)+len(tx.letters) == 0 {
+func (w *runningWorker) committedEvents(tx *cutTransaction) {
+	if len(tx.requests)+len(tx.Letters) == 0 {
 		return
 	}
 	w.background.run(func() { // beside the loop: there may be very many letters
@@ -69,7 +69,7 @@ func (w *runningWorker) committedEvents(tx *txContent) {
 			}
 			w.events.Add(e)
 		}
-		for _, r := range tx.letters {
+		for _, r := range tx.Letters {
 			w.wroteLetter(r)
 		}
 	})

@@ -19,13 +19,13 @@ import (
 func (w *runningWorker) hindrances() (list []control.Hindrance) {
 	if why, since := w.hindered(); why != "" && !w.end.stopping() {
 		list = append(list, control.Hindrance{
-			Kind: control.HindranceNotReady, What: "worker " + w.names.worker + " is not ready", Why: why, Since: timeOrNil(since),
+			Kind: control.HindranceNotReady, What: "worker " + w.self.Name + " is not ready", Why: why, Since: timeOrNil(since),
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
-	list = append(list, w.recorder.Hindrances(w.names.worker)...)
-	return slices.Concat(list, w.retries.hindrances(w.names.worker, w.now), w.hidden.hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
-		w.skipping(), w.failures.progress.hindrances(w.now), w.slowCalls(), w.waits.hindrances(), w.web.Hindrances(w.names.worker))
+	list = append(list, w.recorder.Hindrances(w.self.Name)...)
+	return slices.Concat(list, w.retries.hindrances(w.self.Name, w.now), w.hidden.hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
+		w.skipping(), w.failures.progress.hindrances(w.now), w.slowCalls(), w.waits.hindrances(), w.web.Hindrances(w.self.Name))
 }
 
 // skipping tells of the topics of which a partition drops every record. Nothing waits then, and there are no dead letters.

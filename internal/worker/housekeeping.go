@@ -59,7 +59,7 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 }
 
 // keep does what is due. Transaction is the one that is on its way.
-func (h *housekeeping) keep(now time.Time, transaction *txContent) error {
+func (h *housekeeping) keep(now time.Time, transaction *cutTransaction) error {
 	if h.trimming.due(now) {
 		h.trimming.trim(now, transaction)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -49,7 +50,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 			w.now = time.Now()
 			w.beginStop()
 		case <-w.store.Failed():
-			return fmt.Errorf("%w %s: %w", errStore, w.StateDir, w.store.Err())
+			return fmt.Errorf("%w %s: %w", commit.ErrStore, w.StateDir, w.store.Err())
 		case <-deadline:
 			w.log.Warn("the last commit takes too long and is left to the next start")
 			return nil

@@ -83,9 +83,9 @@ func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 
 // newCalls returns what makes the calls.
 func (w *runningWorker) newCalls() *calls.Calls {
-	topics := calls.NewTopics(w.peers.Cluster, w.senders.catalog, w.CreateTopics)
+	topics := calls.NewTopics(w.peers.Cluster, w.senders.Catalog, w.CreateTopics)
 	return calls.New(calls.Config{
-		State: w.store.Get, Serves: w.router.Endpoint, Module: w.Module, Sizes: w.recordSize, Changelog: w.names.changelog, Catalog: w.senders.catalog,
+		State: w.store.Get, Serves: w.router.Endpoint, Module: w.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog, Catalog: w.senders.Catalog,
 		Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.Tracer, Bodies: w.callers.Bodies,
 	}, w.background.done)
 }

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
@@ -15,16 +14,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// errRecording marks a transaction that has failed over its recorded calls, or may have.
-var errRecording = errors.New("write the recorded calls")
-
 // recordedTopicWait is how long a start or a reload waits for the topic of recorded calls, before it goes on without the topic.
 const recordedTopicWait = 5 * time.Second
 
 // newRecorder returns a recorder that records the first call already, if the module asks for it and the topic is there in time.
 func (w *runningWorker) newRecorder(ctx context.Context) *recorder.Recorder {
 	r := recorder.New(recorder.Config{
-		Topic: w.names.recorded, Process: w.store.Identity().Nonce, FirstPause: w.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
+		Topic: w.topics.Recorded, Process: w.store.Identity().Nonce, FirstPause: w.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
 	})
 	r.Set(w.Module.Application.Recording)
 	if setting, due := r.Look(time.Now()); due {
@@ -67,8 +63,7 @@ func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *modul
 		return 0, err
 	}
 	w.compareRetention(ctx, wanted)
-	w.senders.catalog.Reserve(wanted.Name)
-	w.senders.recordedBytes.Store(batch)
+	w.senders.AllowRecording(batch)
 	return int(batch), nil
 }
 
@@ -94,17 +89,17 @@ func (w *runningWorker) settleRecording() {
 }
 
 // cutRecorded gives a transaction the recorded calls of the partitions that it changes.
-func (w *runningWorker) cutRecorded(tx *txContent) {
-	changed := make([]int32, 0, len(tx.parts))
-	for i := range tx.parts {
-		if tx.parts[i].task != nil {
-			changed = append(changed, tx.parts[i].id)
+func (w *runningWorker) cutRecorded(tx *cutTransaction) {
+	changed := make([]int32, 0, len(tx.Parts))
+	for i := range tx.Parts {
+		if !tx.Parts[i].Restoring {
+			changed = append(changed, tx.Parts[i].Partition)
 		}
 	}
-	tx.recorded = w.recorder.Cut(tx.id, changed)
-	for i := range tx.parts {
-		if tx.parts[i].task != nil {
-			tx.parts[i].run = tx.recorded.Run
+	tx.Recorded = w.recorder.Cut(tx.ID, changed)
+	for i := range tx.Parts {
+		if !tx.Parts[i].Restoring {
+			tx.Parts[i].RecordingRun = tx.Recorded.Run
 		}
 	}
 	w.recorder.Settle(w.now)

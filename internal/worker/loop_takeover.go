@@ -14,7 +14,7 @@ import (
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
 		Log: w.log, Module: w.Module, Plan: w.plan, Store: w.store, Sources: w.sources,
-		Cluster: w.peers.Cluster, Group: w.peers, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.names.changelogID(),
+		Cluster: w.peers.Cluster, Group: w.peers, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
 		StateFolder: w.StateDir, AcceptOffsetReset: w.AcceptOffsetReset, TransactionTimeout: w.TransactionTimeout,
 		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished,
 		Commit:   func(b *takeover.Barrier) { w.background.post(func() { w.effects.addBarrier(b) }) },
@@ -126,26 +126,6 @@ func (w *runningWorker) dropTakeover(id int32) {
 	w.effects.barriers = slices.DeleteFunc(w.effects.barriers, func(b *takeover.Barrier) bool { return b.Takeover == t })
 	delete(w.partitions, id)
 	w.takeOver(slices.DeleteFunc(slices.Clone(t.Partitions()), func(other int32) bool { return other == id }))
-}
-
-// addBarrier adds the rows and offsets of a barrier to a transaction that is being cut.
-func (tx *txContent) addBarrier(b *takeover.Barrier, worker string) {
-	for _, id := range b.Partitions() {
-		p := part{id: id, rows: b.Rows(id, tx.id, worker, tx.cutAt), guess: true, run: b.Last(id).Run}
-		for _, o := range b.Offsets(id) {
-			p.offsets = append(p.offsets, sourceOffset{o.Topic, o.Partition, o.At})
-		}
-		tx.parts = append(tx.parts, p)
-	}
-}
-
-// acknowledged tells a barrier where its rows came to lie.
-func acknowledged(b *takeover.Barrier, tx *txContent) {
-	for i := range tx.parts {
-		if part := &tx.parts[i]; part.task == nil && slices.Contains(b.Partitions(), part.id) {
-			b.Acknowledged(part.id, part.last)
-		}
-	}
 }
 
 // runRestored lets partitions run that are restored.

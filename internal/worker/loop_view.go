@@ -25,7 +25,7 @@ func (w *Worker) View(ctx context.Context, a protocol.Address) (view.State, erro
 
 // view is View once the worker runs.
 func (w *runningWorker) view(ctx context.Context, a protocol.Address) (view.State, error) {
-	r := view.Reader{Worker: w.names.worker, Partitions: w.plan.Partitions, Store: w.store, Inspect: w.inspect, Owner: w.ownerOf}
+	r := view.Reader{Worker: w.self.Name, Partitions: w.plan.Partitions, Store: w.store, Inspect: w.inspect, Owner: w.ownerOf}
 	return r.Read(ctx, a)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -27,7 +28,8 @@ import (
 type member struct {
 	config     *Config
 	module     *currentModule
-	names      *names
+	topics     *commit.Topics
+	name       string
 	partitions int32 // of the application
 	store      *state.Store
 	admin      *kgo.Client // asks the application's cluster
@@ -51,28 +53,28 @@ type member struct {
 func (w *runningWorker) join() (*member, error) {
 	ctx, cancel := context.WithCancel(w.clients.ctx)
 	m := &member{
-		config: &w.Config, module: &w.module, names: w.names, partitions: w.plan.Partitions, store: w.store, admin: w.admin,
+		config: &w.Config, module: &w.module, topics: w.topics, name: w.self.Name, partitions: w.plan.Partitions, store: w.store, admin: w.admin,
 		background: w.background, owned: &w.owned, standbys: &w.standbys, end: &w.end, regrouped: w.watch.Look, log: w.log, cancel: cancel,
 	}
 	client, err := w.clients.settings.Open(append(m.protocol(),
-		kgo.WithContext(ctx), kgo.ConsumerGroup(m.config.ApplicationID), kgo.ConsumeTopics(m.names.mailbox), kgo.DisableAutoCommit(),
-		kgo.ClientID(cluster.ClientID(m.names.worker, m.store.Identity().Nonce)),
-		kgo.Rack(rackOf(m.names.worker, w.control.Admin(), m.names.changelogID())),
+		kgo.WithContext(ctx), kgo.ConsumerGroup(m.config.ApplicationID), kgo.ConsumeTopics(m.topics.Mailbox), kgo.DisableAutoCommit(),
+		kgo.ClientID(cluster.ClientID(m.name, m.store.Identity().Nonce)),
+		kgo.Rack(rackOf(m.name, w.control.Admin(), m.topics.ChangelogID())),
 		kgo.SessionTimeout(m.config.SessionTimeout), kgo.HeartbeatInterval(heartbeatInterval), kgo.RebalanceTimeout(rebalanceTimeout),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, added map[string][]int32) {
 			token := m.token(cl)
-			ids := m.laidOut(added[m.names.mailbox])
+			ids := m.laidOut(added[m.topics.Mailbox])
 			m.background.post(func() { m.owned.assign(token, ids) })
 			m.grouped.Store(time.Now().UnixNano())
 			m.regrouped()
 		}),
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, gone map[string][]int32) {
-			m.revoked(cl, m.laidOut(gone[m.names.mailbox]))
+			m.revoked(cl, m.laidOut(gone[m.topics.Mailbox]))
 		}),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
 			m.lapses.Add(1)
-			ids := m.laidOut(gone[m.names.mailbox])
+			ids := m.laidOut(gone[m.topics.Mailbox])
 			m.background.post(func() { m.owned.lost(ids) })
 		}),
 		kgo.WithHooks(m, &heartbeats{patience: silentSessions * w.SessionTimeout, background: w.background, owned: &w.owned}),
@@ -81,7 +83,7 @@ func (w *runningWorker) join() (*member, error) {
 		cancel()
 		return nil, fmt.Errorf("open the group client: %w", err)
 	}
-	client.PauseFetchTopics(m.names.mailbox)
+	client.PauseFetchTopics(m.topics.Mailbox)
 	m.client = client // which tells the loop alone of what it hears, so nobody has looked for it before
 	return m, nil
 }
@@ -93,13 +95,13 @@ func (m *member) protocol() []kgo.Opt {
 		return []kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer())}
 	}
 	balancer := balance.New(balance.Options{
-		Topic: m.names.mailbox, Local: m.local, AcceptableLag: acceptableLag,
+		Topic: m.topics.Mailbox, Local: m.local, AcceptableLag: acceptableLag,
 		Follow: func(list []balance.Follow) {
 			list = slices.DeleteFunc(list, func(f balance.Follow) bool { return f.Partition >= m.partitions })
 			m.background.post(func() { m.standbys.want(list) })
 		},
 	})
-	return []kgo.Opt{kgo.InstanceID(m.names.worker), kgo.Balancers(balancer)}
+	return []kgo.Opt{kgo.InstanceID(m.name), kgo.Balancers(balancer)}
 }
 
 // laidOut are those of the partitions that the application has. Somebody may give the mailbox more while workers run, which have no use
@@ -109,7 +111,7 @@ func (m *member) laidOut(ids []int32) []int32 {
 	if len(ours) < len(ids) && m.grown.Swap(max(m.grown.Load(), slices.Max(ids)+1)) == 0 {
 		m.log.Error("somebody has given the mailbox topic more partitions: "+
 			"this worker continues without them, but none can start until all workers are stopped and the application is rescaled, which keeps the state",
-			"topic", m.names.mailbox, "partitions", m.partitions, "command", "statefun-kafka rescale --partitions N")
+			"topic", m.topics.Mailbox, "partitions", m.partitions, "command", "statefun-kafka rescale --partitions N")
 	}
 	return ours
 }
@@ -125,7 +127,7 @@ func (m *member) local() balance.Local {
 		Round:    m.round.Load(), Positions: map[int32]int64{}, Nonce: m.store.Identity().Nonce,
 	}
 	for id, at := range m.store.Positions() {
-		if state.SameTopic(at.TopicID, m.names.changelogID()) && id < m.partitions {
+		if state.SameTopic(at.TopicID, m.topics.ChangelogID()) && id < m.partitions {
 			l.Positions[id] = at.Offset
 		}
 	}
@@ -150,7 +152,7 @@ func (m *member) rejoin(since time.Time) {
 // one thing that does not mend itself.
 func (m *member) OnGroupManageError(err error) {
 	if errors.Is(err, kerr.FencedInstanceID) {
-		m.background.post(func() { m.end.fail(errFencedName(m.names.worker)) })
+		m.background.post(func() { m.end.fail(errFencedName(m.name)) })
 		return
 	}
 	m.background.post(func() { m.owned.unreachable(err) })
@@ -192,7 +194,7 @@ func (m *member) instance() *string {
 	if m.config.Module.Application.GroupProtocol == module.GroupConsumer {
 		return nil
 	}
-	return &m.names.worker
+	return &m.name
 }
 
 // revoked returns once the loop has committed what the partitions did. Kafka gives them to nobody before it.

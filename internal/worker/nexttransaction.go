@@ -29,16 +29,22 @@ type nextTransaction struct {
 	doneAt   time.Time     // when that had grown
 	letters  []*kgo.Record // those of the records that are dead letters
 	barriers []*takeover.Barrier
-	requests []*operate.Request // of operators, which are answered when the transaction has ended
-	web      []*task.WebRequest // that it changes, of which clients hear when it is committed
-	calls    []latency          // whose effects it has
-	traced   traces.Calls       // likewise, those that are recorded
-	since    time.Time          // when the first effect came; zero: there is none
+	waiters
+	since time.Time // when the first effect came; zero: there is none
 
 	cuts       uint64 // transactions so far
 	lastCut    time.Time
 	lastCommit time.Duration // how long the last transaction took
 	halvings   int           // of the limits, after a transaction that did not end within its time-out
+}
+
+// waiters are all who wait for the outcome of a transaction. A cut moves them from the next transaction with one assignment. A new feature that
+// waits for a commit adds a field here, and handles both outcomes: see committed and notCommitted.
+type waiters struct {
+	requests  []*operate.Request // of operators, who are answered after either outcome
+	web       []*task.WebRequest // of web clients, who are answered only after a commit
+	latencies []latency          // of the applied calls; the commit's goroutine observes them
+	traced    traces.Calls       // the applied calls that are traced
 }
 
 // dueShare: a transaction that is full for everybody else takes a quarter more for delayed messages whose time has come
@@ -118,13 +124,14 @@ func (e *nextTransaction) drop() {
 
 // clear is drop for what a transaction has taken over.
 func (e *nextTransaction) clear() {
-	e.letters, e.bytes, e.barriers, e.requests, e.web, e.traced = nil, 0, nil, nil, nil, traces.Calls{}
+	e.letters, e.bytes, e.barriers = nil, 0, nil
 	e.bulk.bytes, e.begun, e.done = 0, 0, 0
-	e.records, e.calls = make([]*kgo.Record, 0, len(e.records)), make([]latency, 0, len(e.calls)) // the next transaction has about as many
+	e.records = make([]*kgo.Record, 0, len(e.records)) // the next transaction has about as many
+	e.waiters = waiters{latencies: make([]latency, 0, len(e.latencies))}
 }
 
 // committed notes how long a transaction took. After a quick one that was large for the limits they may grow again.
-func (e *nextTransaction) committed(tx *txContent, took, timeout time.Duration) {
+func (e *nextTransaction) committed(tx *cutTransaction, took, timeout time.Duration) {
 	e.lastCommit = took
 	e.bulk.committed(tx.bytes, took)
 	if large := tx.effectCount >= e.limits.TransactionEffects>>e.halvings/2; large && took < timeout/8 && e.halvings > 0 {

@@ -86,7 +86,7 @@ func (w *runningWorker) askMembers(ctx context.Context) (list []membership.Peer,
 		return nil, err
 	}
 	for _, m := range live {
-		list = append(list, membership.Peer{Member: m, Admin: adminOf(m, admins, w.names.changelogID())})
+		list = append(list, membership.Peer{Member: m, Admin: adminOf(m, admins, w.topics.ChangelogID())})
 	}
 	return list, nil
 }
@@ -130,7 +130,7 @@ func adminOf(m cluster.Member, beside map[int32]transaction.Metadata, changelog 
 func (w *runningWorker) admins(ctx context.Context) (map[int32]transaction.Metadata, error) {
 	var asked []module.TopicPartition
 	for p := range w.plan.Partitions {
-		asked = append(asked, module.TopicPartition{Topic: w.names.mailbox, Partition: p})
+		asked = append(asked, module.TopicPartition{Topic: w.topics.Mailbox, Partition: p})
 	}
 	offsets, err := w.peers.Offsets(ctx, asked)
 	if err != nil {

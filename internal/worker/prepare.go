@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -38,11 +39,11 @@ type found struct {
 	plan       *topics.Plan
 	store      *state.Store
 	clusterID  string
-	names      *names
+	topics     *commit.Topics
 	peers      *cluster.Group     // the workers of the application
 	self       *membership.Worker // this one among them
 	recordSize *recordsize.Limits
-	senders    *senders
+	senders    *commit.Senders
 }
 
 // open waits for the brokers, creates and checks the topics, and opens the store and the producers. After an error, what is open by then has
@@ -66,36 +67,36 @@ func (f *found) open(ctx context.Context, w *Worker) (err error) {
 	if f.store, err = f.openStore(clusterID, w.log); err != nil {
 		return err
 	}
-	f.names = namesOf(plan, f.store.Identity().WorkerID)
-	w.log.Info("worker starts", "worker", f.names.worker, "application", f.ApplicationID, "partitions", plan.Partitions,
+	f.topics = commit.TopicsOf(plan)
+	name := f.store.Identity().WorkerID
+	w.log.Info("worker starts", "worker", name, "application", f.ApplicationID, "partitions", plan.Partitions,
 		"transaction_version", plan.TransactionVersion, "state", f.StateDir)
 	f.peers = &cluster.Group{
 		Cluster: cluster.New(f.admin), Name: f.ApplicationID, Consumer: f.Module.Application.GroupProtocol == module.GroupConsumer,
-		Topic: f.names.mailbox, TopicIDs: f.names.topicIDs,
+		Topic: f.topics.Mailbox, TopicIDs: f.topics.IDs,
 	}
 	f.self = &membership.Worker{
-		Name: f.names.worker, Group: f.peers, TransactionTimeout: f.TransactionTimeout, SessionTimeout: f.SessionTimeout, Log: w.log,
-		Slots: producerSlots,
+		Name: name, Group: f.peers, TransactionTimeout: f.TransactionTimeout, SessionTimeout: f.SessionTimeout, Log: w.log,
+		Slots: transaction.Slots,
 	}
 	if err := f.self.CheckName(ctx, f.store.Identity(), f.StateDir); err != nil { // before the producers: opening them fences whoever has the name
 		return err
 	}
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
 	f.recordSize = recordsize.New(recordsize.Config{
-		Mailbox: f.names.mailbox, Changelog: f.names.changelog, DeadLetter: f.names.deadLetter,
+		Mailbox: f.topics.Mailbox, Changelog: f.topics.Changelog, DeadLetter: f.topics.DeadLetter,
 		RecordBytes: int(plan.MaxRecordBytes()), DeadLetterBytes: deadLetter.MaxMessageBytes(), Describe: f.peers.Cluster.DescribeTopicConfigs, Log: w.log,
 	})
 	f.recordSize.Learn(ctx)
-	f.senders = newSenders(f.names, f.recordSize, reserved(plan))
-	f.senders.turns = turnsOn(clusterID)
-	return f.senders.open(ctx, f.self.TransactionalID, w.log, transaction.Config{
+	f.senders = commit.NewSenders(clusterID, f.topics, f.recordSize, reserved(plan))
+	return f.senders.Open(ctx, f.self.TransactionalID, w.log, transaction.Config{
 		Group: f.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: f.TransactionTimeout, Kafka: w.clients.producing,
 	})
 }
 
 func (f *found) close(log *slog.Logger) {
 	if f.senders != nil {
-		f.senders.close()
+		f.senders.Close()
 	}
 	if f.admin != nil {
 		f.admin.Close()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 )
 
 // An egress topic is deleted and created anew while the worker runs: it goes on by itself, soon, and what the functions do
@@ -24,7 +26,7 @@ func TestAnEgressTopicThatIsCreatedAnewGetsAllThatComes(t *testing.T) {
 		}
 		create()
 		l.up()
-		for i := range 2 * producerSlots { // each producer knows the topic
+		for i := range 2 * transaction.Slots { // each producer knows the topic
 			l.put("in", 0, "X", fmt.Sprint("r", i))
 			l.until("the topic has it", func() bool { return len(l.read("anew")) == i+1 })
 			l.settled()

@@ -129,8 +129,8 @@ func (v *version) findTopics(ctx context.Context) (err error) {
 	}
 	ids := maps.Clone(v.plan.IDs())
 	// If one that is known is another topic now, its reader finds out.
-	maps.DeleteFunc(ids, func(topic string, _ [16]byte) bool { return w.names.topicIDs.Of(topic) != [16]byte{} })
-	w.names.topicIDs.Add(ids) // BEFORE the group is asked for offsets of the new ones
+	maps.DeleteFunc(ids, func(topic string, _ [16]byte) bool { return w.topics.IDs.Of(topic) != [16]byte{} })
+	w.topics.IDs.Add(ids) // BEFORE the group is asked for offsets of the new ones
 	var env takeover.Env
 	has := map[int32][]sources.Source{}
 	err = w.background.ask(ctx, func() {

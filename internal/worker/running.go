@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
@@ -31,7 +32,7 @@ type runningWorker struct {
 	mail        mail
 	deadLetters deadLetters
 	held        *heldback.Set
-	committer   committer
+	committer   *commit.Committer
 	calls       *calls.Calls
 
 	loop
@@ -57,7 +58,7 @@ type loop struct {
 	epoch     epoch
 
 	effects       nextTransaction // of the next transaction
-	committing    *txContent      // the transaction that is on its way, nil: none
+	committing    *cutTransaction // the transaction that is on its way, nil: none
 	standstill    standstill
 	spare         spareInquiry
 	schemaTrouble string     // see awaitedSchema
@@ -95,18 +96,18 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.held = heldback.New(w.ApplicationID, w.plan, w.admin, w.peers.Cluster, w.log)
 	w.mail = mail{effects: &w.effects, partitions: w.partitions, count: w.plan.Partitions, held: w.held.Mail, log: w.log}
 	w.deadLetters = w.newDeadLetters()
-	w.committer = committer{
-		senders: w.senders, log: w.log, metrics: w.metrics, timeout: w.TransactionTimeout, store: w.store, folder: w.StateDir, peers: w.peers,
-		member:      func(captured string) (transaction.Member, error) { return w.owned.member.holding(captured) },
-		deadLetters: &w.deadLetters, held: w.held,
-	}
+	w.committer = commit.New(w.senders, commit.Config{
+		Store: w.store, StateDir: w.StateDir, Group: w.peers, HeldBack: w.held, Timeout: w.TransactionTimeout, Log: w.log,
+		Phases: w.metrics.phases, UnknownOutcomes: w.metrics.unknown, Fit: w.deadLetters.Fit,
+		Member: func(token string) (transaction.Member, error) { return w.owned.member.holding(token) },
+	})
 	var err error
 	if w.services, err = w.newServices(); err != nil {
 		return nil, err
 	}
 	w.outbox = w.newOutbox()
 	w.messages = router.NewSender(router.SenderConfig{
-		Topic: w.names.mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.peers.Cluster.Ends,
+		Topic: w.topics.Mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.peers.Cluster.Ends,
 		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log,
 	})
 	w.calls = w.newCalls()
@@ -118,7 +119,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 
 	w.sources = sources.New(sources.Config{Module: w.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
 	w.separates = separates{
-		all: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, names: w.names, sizes: w.recordSize,
+		all: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
 		report: w.report, extend: w.growths.extend,
 	}
 	env := w.newTakeoverEnv()
@@ -182,8 +183,8 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 // application is what operators' requests need of what was found.
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
-		ID: w.ApplicationID, Partitions: w.plan.Partitions, Worker: w.names.worker, DeadLetter: w.names.deadLetter, Routes: w.Routes,
-		Mailbox: w.names.mailbox, RecordedCalls: w.names.recorded,
+		ID: w.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.Routes,
+		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
 		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
 	}
 	if w.WipeOtherCluster && len(w.Brokers) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
 
@@ -49,7 +50,7 @@ type separates struct {
 	log        *slog.Logger
 	background *background
 	waiting    *prometheus.GaugeVec // 1 while an ingress waits, by ingress
-	names      *names
+	topics     *commit.Topics
 	sizes      *recordsize.Limits // of the application's topics
 	report     func()             // tells readiness that an ingress waits, or does no more: a deployment must not continue meanwhile
 	extend     func()             // looks for sources that can begin
@@ -119,8 +120,8 @@ func (ss *separates) warnOfLarge(s *separate) {
 			s.warned[t.Name] = true
 			ss.log.Warn("topic of another cluster allows larger records than the application's topics: "+
 				"one that does not fit there compressed is an invalid record: raise max.message.bytes of the application's topics and restart",
-				"topic", t.Name, "its_max_message_bytes", t.Largest, "changelog", ss.names.changelog,
-				"dead_letter_topic", ss.names.deadLetter, "max_message_bytes", most, "needed", needed)
+				"topic", t.Name, "its_max_message_bytes", t.Largest, "changelog", ss.topics.Changelog,
+				"dead_letter_topic", ss.topics.DeadLetter, "max_message_bytes", most, "needed", needed)
 		}
 	}
 }

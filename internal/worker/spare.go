@@ -28,7 +28,7 @@ func (w *runningWorker) noticeSpare() {
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, cluster.Timeout)
 		defer cancel()
-		spare, err := w.peers.IsSpare(ctx, w.names.worker, w.plan.Partitions)
+		spare, err := w.peers.IsSpare(ctx, w.self.Name, w.plan.Partitions)
 		w.background.post(func() {
 			s.asking = false
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 )
 
 const (
@@ -30,19 +31,19 @@ type standstill struct {
 	uncommitted prometheus.Gauge // seconds
 	changed     func()           // why has changed
 
-	committing *txContent // the one of the last look
-	since      time.Time  // begin of the first transaction that was not committed, zero: all is well
-	fault      error      // of the last transaction that was not committed
-	waiting    time.Time  // since when the worker waits for the group or for its partitions, zero: it does not
+	committing *commit.Transaction // the one of the last look
+	since      time.Time           // begin of the first transaction that was not committed, zero: all is well
+	fault      error               // of the last transaction that was not committed
+	waiting    time.Time           // since when the worker waits for the group or for its partitions, zero: it does not
 	inquired   time.Time
 	inquiring  bool
 	why        string // in the words of readiness; empty: all is well
 }
 
 // failed notes a transaction that was not committed.
-func (s *standstill) failed(tx *txContent, err error) {
+func (s *standstill) failed(tx *commit.Transaction, err error) {
 	if s.since.IsZero() {
-		s.since = tx.cutAt
+		s.since = tx.CutAt
 	}
 	s.committing, s.fault = nil, err
 }
@@ -50,12 +51,16 @@ func (s *standstill) failed(tx *txContent, err error) {
 // watchCommits notices that nothing is committed for a while, finds out why, and notices the next commit.
 func (w *runningWorker) watchCommits() {
 	s := &w.standstill
-	s.look(w.now, w.committing, len(w.partitions) > 0)
+	var running *commit.Transaction
+	if w.committing != nil {
+		running = &w.committing.Transaction
+	}
+	s.look(w.now, running, len(w.partitions) > 0)
 	waits := !w.end.stopping() && (w.owned.away != nil || len(w.takeovers.now) > 0)
 	if !s.inquire(w.now, waits) {
 		return
 	}
-	written := w.names.writtenBy(s.committing)
+	written := w.topics.WrittenBy(s.committing)
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)
 		defer cancel()
@@ -69,7 +74,7 @@ func (w *runningWorker) watchCommits() {
 }
 
 // look takes in which transaction runs now, and whether the worker has partitions.
-func (s *standstill) look(now time.Time, running *txContent, owns bool) {
+func (s *standstill) look(now time.Time, running *commit.Transaction, owns bool) {
 	if s.committing != nil && s.committing != running { // what is over and did not fail is committed
 		if s.why != "" {
 			s.log.Info("transactions are committed again", "after", now.Sub(s.since).Round(time.Millisecond))
@@ -105,7 +110,7 @@ func (s *standstill) inquire(now time.Time, waits bool) bool {
 func (s *standstill) stuckSince(now time.Time, waits bool) time.Time {
 	since := s.since
 	if since.IsZero() && s.committing != nil {
-		since = s.committing.cutAt
+		since = s.committing.CutAt
 	}
 	if !since.IsZero() {
 		s.waiting = time.Time{}

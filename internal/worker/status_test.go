@@ -258,7 +258,7 @@ var holds = map[string]hold{
 		l := newLab(t, setting{partitions: 1}, echo).shown()
 		l.cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 			l.cluster.KeepControl()
-			return refusedFetch(r.(*kmsg.FetchRequest), l.running().names.topicIDs.Of("in"))
+			return refusedFetch(r.(*kmsg.FetchRequest), l.running().topics.IDs.Of("in"))
 		})
 		return l
 	}},

@@ -31,11 +31,11 @@ func (w *runningWorker) traceApplied(a *calls.Answer) {
 }
 
 // traceCommit records a transaction that has ended, if it has effects of recorded calls.
-func (w *runningWorker) traceCommit(tx *txContent, err error) {
+func (w *runningWorker) traceCommit(tx *cutTransaction, err error) {
 	if w.Tracer == nil {
 		return
 	}
-	c := traces.Commit{Calls: tx.traced, ID: tx.id, Effects: tx.effectCount, Began: tx.cutAt, Ended: w.now}
+	c := traces.Commit{Calls: tx.traced, ID: tx.ID, Effects: tx.effectCount, Began: tx.CutAt, Ended: w.now}
 	if err != nil {
 		c.Failure = &traces.Failure{Kind: "aborted", Cause: err}
 	}

@@ -28,7 +28,7 @@ type trimming struct {
 func (t *trimming) due(now time.Time) bool { return now.Sub(t.last) >= trimEvery }
 
 // trim deletes what can be deleted now. While a transaction runs it stays due: under load there is only a moment now and then.
-func (t *trimming) trim(now time.Time, transaction *txContent) {
+func (t *trimming) trim(now time.Time, transaction *cutTransaction) {
 	if transaction != nil {
 		return
 	}
@@ -47,7 +47,7 @@ func (t *trimming) trim(now time.Time, transaction *txContent) {
 
 // deletable are the positions below which nothing is read again, for those topics. While a transaction runs there are
 // none: it takes positions along that are not committed, and after an abort or a crash the records below them are needed.
-func (t *trimming) deletable(transaction *txContent) kadm.Offsets {
+func (t *trimming) deletable(transaction *cutTransaction) kadm.Offsets {
 	below := kadm.Offsets{}
 	if transaction != nil {
 		return below

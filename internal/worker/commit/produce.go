@@ -1,0 +1,143 @@
+package commit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
+)
+
+// produce sends all records of tx and waits until the brokers have acknowledged them. The first record that fails aborts the transaction, because Kafka would
+// commit the others without it.
+func (c *Committer) produce(ctx context.Context, s *transaction.Sender, tx *Transaction) error {
+	for _, r := range tx.Records {
+		if r.Topic == c.topics.DeadLetter { // a dead letter that is too large would abort one transaction after another
+			c.Fit(r)
+		}
+	}
+	tx.pages = tx.Recorded.Records(tx.CutAt)
+	results, err := s.Begin(ctx, c.hasLarge(s, tx), c.topics.Changelog)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := c.send(ctx, s, tx); err != nil {
+		return err
+	}
+	if r, alongside, err := results.Failed(); err != nil {
+		if errors.Is(err, kerr.TopicAuthorizationFailed) && results.Elsewhere() && c.batching.SendApart() {
+			return fmt.Errorf("produce to one of several topics, which the next transaction identifies: %w", err)
+		}
+		return c.refused(ctx, tx, withoutSendTime(r, began), alongside, err)
+	}
+	for i := range tx.Parts {
+		tx.Parts[i].lastOffset = results.Last(tx.Parts[i].Partition)
+	}
+	return nil
+}
+
+func (c *Committer) send(ctx context.Context, s *transaction.Sender, tx *Transaction) error {
+	for i := range tx.Parts {
+		records := changelog.EncodeAll(c.topics.Changelog, tx.Parts[i].Partition, tx.Parts[i].Rows)
+		for j := range records {
+			if err := s.Send(ctx, &records[j]); err != nil {
+				return err
+			}
+		}
+	}
+	if c.batching.SendsApart() {
+		slices.SortStableFunc(tx.Records, func(a, b *kgo.Record) int { return strings.Compare(a.Topic, b.Topic) })
+	}
+	for _, r := range tx.Records {
+		if c.topics.isEgress(r.Topic) || r.Topic == c.topics.DeadLetter {
+			s.Compress(r, egress.SmallCodec(r))
+		}
+		if err := s.Send(ctx, r); err != nil {
+			return err
+		}
+	}
+	for _, r := range tx.pages {
+		s.Compress(r, kgo.CodecNone) // a page is compressed already
+		if err := s.Send(ctx, r); err != nil {
+			return err
+		}
+	}
+	return s.Flush(ctx)
+}
+
+// hasLarge reports whether a record of the transaction is larger than the batches that a client makes by itself.
+func (c *Committer) hasLarge(s *transaction.Sender, tx *Transaction) bool {
+	const rowBytes = 128 // more than the head of a batch and of a record
+	most := s.BatchBytes(c.topics.Changelog) - rowBytes
+	for i := range tx.Parts {
+		for j := range tx.Parts[i].Rows {
+			if row := &tx.Parts[i].Rows[j]; len(row.Key)+len(row.Value) > most {
+				return true
+			}
+		}
+	}
+	topic := ""
+	for _, r := range tx.Records {
+		if r.Topic != topic {
+			topic, most = r.Topic, s.BatchBytes(r.Topic)
+		}
+		if !transaction.FitsBatch(r, most) {
+			return true
+		}
+	}
+	return false
+}
+
+// refused notes that a broker has refused the record r, together with alongside others, and returns why tx is aborted. The catalog remembers a fault of the
+// record itself, so that the answer with that record is refused when it comes again.
+//
+// A broker refuses a batch as a whole. So if several records have failed together, none is blamed yet: for a while the records of that topic are sent one by
+// one, and the record that fails alone is at fault.
+func (c *Committer) refused(ctx context.Context, tx *Transaction, r *kgo.Record, alongside int, err error) error {
+	fault := fmt.Errorf("produce to %s partition %d, key %q: %w", r.Topic, r.Partition, r.Key, err)
+	if c.recordsCallsIn(r.Topic) {
+		if heldback.IsProducerError(err) {
+			return fault
+		}
+		return fmt.Errorf("%w to %s partition %d: %w", ErrRecording, r.Topic, r.Partition, err)
+	}
+	if !c.topics.isEgress(r.Topic) {
+		c.sizes.Refused(ctx, r, alongside, err)
+		c.HeldBack.Refused(r, tx.Letters, err)
+		return fault
+	}
+	c.HeldBack.Refused(r, tx.Letters, err) // the audit topic counts as an egress topic
+	if alongside > 0 && (errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTimestamp)) {
+		c.batching.SendOneByOne(r.Topic)
+		return fault
+	}
+	if errors.Is(err, kerr.UnknownTopicID) { // the topic was deleted, and perhaps recreated: the check of the next answer looks it up again
+		c.Catalog.Forget(r.Topic)
+		return fmt.Errorf("%w: %w", ErrRecordRefused, fault)
+	}
+	if c.Catalog.Refuse(r, err, time.Now()) {
+		return fmt.Errorf("%w: %w", ErrRecordRefused, fault)
+	}
+	return fault
+}
+
+// withoutSendTime returns the record as its function gave it, which is how the catalog will see it when the answer comes again. The producer stamps a record
+// that has no timestamp with the time of sending.
+func withoutSendTime(r *kgo.Record, began time.Time) *kgo.Record {
+	if r.Timestamp.Before(began.Truncate(time.Millisecond)) || r.Timestamp.After(time.Now()) {
+		return r
+	}
+	given := *r
+	given.Timestamp = time.Time{}
+	return &given
+}
