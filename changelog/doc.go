@@ -21,8 +21,8 @@
 //
 //  5. While a replay runs. Each batch of a replay moves the position with its rows, so the next replay goes on where
 //     the store stands, by 3. Until the barrier is reached nobody is served from the store, so it does not matter
-//     that, for example, a pending row is there whose tombstone is still to be read. The level is not moved on by an
-//     unfinished replay: what is missing are tombstones from after the old level, and they vanish by the old age.
+//     that, for example, a pending row is there whose tombstone is still to be read. CaughtUpAt is not moved on by an
+//     unfinished replay: what is missing are tombstones from after the old CaughtUpAt, and they vanish by the old age.
 //
 //  6. After the barrier row was written, before its replay ends. The changelog ends in a barrier and nothing else of
 //     this owner. The next owner writes its own and reads past this one.

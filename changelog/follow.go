@@ -18,10 +18,10 @@ type Follow struct {
 	retention time.Duration // of tombstones; 0: not compared
 	now       func() time.Time
 
-	next  int64
-	level time.Time // as of the store; zero: it had nothing
-	end   int64     // the log's end that was seen last
-	rows  []state.Row
+	next       int64
+	caughtUpAt time.Time // as the store has it; zero: the store had nothing
+	end        int64     // the log's end that was seen last
+	rows       []state.Row
 }
 
 // NewFollow returns a follower of a changelog partition from the offset next on, which is the store's position or, for
@@ -34,13 +34,13 @@ func NewFollow(store *state.Store, partition int32, topicID [16]byte, next int64
 		return nil, f.wrap(err)
 	}
 	if known {
-		f.level = pos.CaughtUpAt
+		f.caughtUpAt = pos.CaughtUpAt
 	}
 	return f, nil
 }
 
 // Records applies fetched records, control records included, in the order of their offsets. stable is the end of what
-// is committed, and asked the time before the fetch was asked for: with all of it applied the partition is level as of
+// is committed, and asked the time before the fetch was asked for: with all of it applied the partition has caught up as of
 // then. It returns ErrTooOld like Replay does.
 func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) error {
 	f.end = max(f.end, stable)
@@ -75,14 +75,14 @@ func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) erro
 	return f.apply(next, next >= f.end, asked)
 }
 
-// apply writes the batch. The level moves only when nothing committed is left unread.
-func (f *Follow) apply(next int64, level bool, asked time.Time) error {
-	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.level}
-	if f.level.IsZero() {
+// apply writes the batch. CaughtUpAt moves only when nothing committed is left unread.
+func (f *Follow) apply(next int64, caughtUp bool, asked time.Time) error {
+	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.caughtUpAt}
+	if f.caughtUpAt.IsZero() {
 		pos.CaughtUpAt = asked // of a store that had nothing, when it began: no tombstone before the log's start matters to it
 	}
-	if level {
-		if f.retention > 0 && !f.level.IsZero() && f.now().Sub(f.level) >= f.retention {
+	if caughtUp {
+		if f.retention > 0 && !f.caughtUpAt.IsZero() && f.now().Sub(f.caughtUpAt) >= f.retention {
 			return f.wrap(ErrTooOld)
 		}
 		pos.CaughtUpAt = asked
@@ -90,7 +90,7 @@ func (f *Follow) apply(next int64, level bool, asked time.Time) error {
 	if err := f.store.Apply([]state.Change{{Partition: f.partition, Rows: f.rows, Position: pos}}); err != nil {
 		return f.wrap(err)
 	}
-	f.next, f.level = next, pos.CaughtUpAt
+	f.next, f.caughtUpAt = next, pos.CaughtUpAt
 	clear(f.rows) // they share the fetch's buffers
 	f.rows = f.rows[:0]
 	return nil

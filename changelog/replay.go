@@ -32,10 +32,10 @@ type Replay struct {
 	retention time.Duration // of tombstones; 0: not compared
 	now       func() time.Time
 
-	level    time.Time // of the store before the replay; of a store that had nothing, when the replay began
-	hadLevel bool
-	rows     []state.Row // of the batch being filled; kept for its capacity
-	bytes    int64       // of them
+	caughtUpAt  time.Time // when the store had last caught up before the replay; for a store that had nothing, when the replay began
+	hadPosition bool
+	rows        []state.Row // of the batch being filled; kept for its capacity
+	bytes       int64       // of them
 
 	mu     sync.Mutex
 	began  time.Time // zero until the first records come
@@ -54,9 +54,9 @@ func NewReplay(store *state.Store, partition int32, topicID [16]byte, from, barr
 func (r *Replay) KeepsTombstones(retention time.Duration) { r.retention = retention }
 
 // Records applies fetched records, in the order of their offsets, and says whether the barrier is reached; records
-// behind it are left alone. level is the time of the barrier, which becomes the partition's level when it is reached.
-func (r *Replay) Records(recs []*kgo.Record, level time.Time) (done bool, err error) {
-	if err := r.begin(level); err != nil {
+// behind it are left alone. barrierTime becomes the partition's CaughtUpAt when the replay reaches the barrier.
+func (r *Replay) Records(recs []*kgo.Record, barrierTime time.Time) (done bool, err error) {
+	if err := r.begin(barrierTime); err != nil {
 		return false, r.wrap(err)
 	}
 	r.rows, r.bytes = r.rows[:0], 0
@@ -78,17 +78,17 @@ func (r *Replay) Records(recs []*kgo.Record, level time.Time) (done bool, err er
 		r.rows = append(r.rows, row)
 		r.bytes += int64(len(row.Key) + len(row.Value))
 		next, done = rec.Offset+1, rec.Offset >= r.barrier
-		if done && rec.Timestamp.After(level) { // the store is level with the barrier, which may be the first record there is (Log.Began)
-			level = rec.Timestamp
+		if done && rec.Timestamp.After(barrierTime) { // the store has caught up with the barrier, which may be the first record there is (Log.Began)
+			barrierTime = rec.Timestamp
 		}
 		if done || len(r.rows) == batchRows || r.bytes >= batchBytes {
-			if err := r.apply(next, done, level); err != nil {
+			if err := r.apply(next, done, barrierTime); err != nil {
 				return false, r.wrap(err)
 			}
 		}
 	}
 	if len(r.rows) > 0 {
-		if err := r.apply(next, done, level); err != nil {
+		if err := r.apply(next, done, barrierTime); err != nil {
 			return false, r.wrap(err)
 		}
 	}
@@ -96,7 +96,7 @@ func (r *Replay) Records(recs []*kgo.Record, level time.Time) (done bool, err er
 }
 
 // begin looks, with the first records, where the store stands.
-func (r *Replay) begin(level time.Time) error {
+func (r *Replay) begin(barrierTime time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.began.IsZero() {
@@ -110,9 +110,9 @@ func (r *Replay) begin(level time.Time) error {
 		return fmt.Errorf("the store stands at offset %d and the records begin at %d: wipe the partition, or begin at its position",
 			pos.Offset, r.from)
 	}
-	r.level = level
+	r.caughtUpAt = barrierTime
 	if known {
-		r.level, r.hadLevel, r.report.Next = pos.CaughtUpAt, true, pos.Offset
+		r.caughtUpAt, r.hadPosition, r.report.Next = pos.CaughtUpAt, true, pos.Offset
 	}
 	r.report.From = r.report.Next
 	r.report.Done = r.report.Next > r.barrier
@@ -126,14 +126,14 @@ func (r *Replay) reached() (next int64, done bool) {
 	return r.report.Next, r.report.Done
 }
 
-// apply writes the batch. Only the one that reaches the barrier makes the partition level with its changelog.
-func (r *Replay) apply(next int64, done bool, level time.Time) error {
+// apply writes the batch. Only the batch that reaches the barrier moves the partition's CaughtUpAt.
+func (r *Replay) apply(next int64, done bool, barrierTime time.Time) error {
 	if done && r.tooOld() {
 		return ErrTooOld
 	}
-	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.level}
+	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.caughtUpAt}
 	if done {
-		pos.CaughtUpAt = level
+		pos.CaughtUpAt = barrierTime
 	}
 	err := r.store.Apply([]state.Change{{Partition: r.partition, Rows: r.rows, Position: pos}})
 	if err != nil {
@@ -150,7 +150,7 @@ func (r *Replay) apply(next int64, done bool, level time.Time) error {
 }
 
 func (r *Replay) tooOld() bool {
-	return r.retention > 0 && r.hadLevel && r.now().Sub(r.level) >= r.retention
+	return r.retention > 0 && r.hadPosition && r.now().Sub(r.caughtUpAt) >= r.retention
 }
 
 func (r *Replay) wrap(err error) error {

@@ -126,9 +126,9 @@ func (w *world) restore(args []string) error {
 	return w.start()
 }
 
-func (w *world) relieve(args []string) error {
+func (w *world) spill(args []string) error {
 	before := w.held
-	found := w.task.Relieve(int64(number(args[0], 0)), nil)
+	found := w.task.SpillOldest(int64(number(args[0], 0)), nil)
 	if w.held != before {
 		return errors.New("memory is given back before the commit")
 	}

@@ -41,7 +41,7 @@ func init() {
 		"committed": (*world).committed,  // the same, and the task is told
 		"commit":    (*world).commit,     // cut and committed
 		"restore":   (*world).restore,    // [fresh]: a new task made of the store, perhaps in a new process
-		"relieve":   (*world).relieve,    // bytes
+		"spill":     (*world).spill,      // bytes
 		"unblock":   (*world).unblock,    // in/0 records=4 age=5s
 		"sweep":     (*world).sweep,      // expired state
 		"unserved":  (*world).isUnserved, // f: no endpoint serves this function; without f: all are served

@@ -127,7 +127,7 @@ func (t *Task) NextMillis() int64 {
 // toDisk makes rows of all messages of a queue that will not be called soon, and takes them out of memory.
 func (t *Task) toDisk(q *Queue) {
 	if n := q.memory(); n > 0 && q.at(n-1).seq != 0 && len(t.committing.rows) == 0 {
-		t.release(t.relieved(q, 0)) // all is in the changelog already: a transaction would say nothing new
+		t.release(t.evictStored(q, 0)) // all is in the changelog already: a transaction would say nothing new
 		return
 	}
 	t.spill(q)

@@ -73,7 +73,7 @@ func (a Target) String() string { return a.Address().String() }
 // id, and its place in a ready queue.
 const EntryCost = 192
 
-// usualID is how long an id may be before it weighs by itself. What is on disk cannot be relieved of its id: if a URL or a combined key weighed,
+// usualID is how long an id may be before it weighs by itself. An address on disk keeps its id in memory: if a URL or a combined key weighed,
 // some hundred thousand addresses that wait for a function that is down would use up the read budget, and all other functions would stand still.
 const usualID = 1024
 
@@ -137,7 +137,7 @@ func (t *Task) count(f *function, queues, inMemory int) {
 	}
 }
 
-// entries is what the entries of addresses weigh in the read budget: those with a message in memory, which can be relieved of it,
+// entries is what the entries of addresses weigh in the read budget: those with a message in memory, which a spill can free,
 // the others beyond limits.addresses, and all long ids.
 func (t *Task) entries() int64 {
 	return EntryCost*int64(t.inMemory+max(t.addresses-t.inMemory-t.limits.addresses, 0)) + t.idBytes

@@ -17,7 +17,7 @@ type limits struct {
 	// next call.
 	kept int
 	// addresses is how many addresses may have all of their messages on disk before each further one weighs in the read budget, with
-	// EntryCost. The first ones do not: an entry without a message in memory cannot be relieved of anything, and those of one
+	// EntryCost. The first ones do not: an entry without a message in memory has nothing to spill, and those of one
 	// endpoint that is down would soon keep everybody's ingresses from being read.
 	addresses int
 	// swept is how many expiry rows one sweep looks at.

@@ -65,7 +65,7 @@ type Queue struct {
 	born        bool // has messages that were born inside and have no row, maybe
 	spill       bool // its messages become rows at the next cuts and leave memory after that
 	paused      bool // by an operator: its messages wait on disk, and it is not called
-	relieve     bool // all of them leave memory, though the address can be called; it lasts longer than spill, until that is committed
+	evictAll    bool // all messages leave memory, though the address can be called; it stays set until the spill is committed
 }
 
 // turn is what the caller of functions knows of an address.

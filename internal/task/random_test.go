@@ -57,10 +57,10 @@ func unlessGiven(t testing.TB, name, value string) {
 func (s *schedule) step(t *rapid.T) {
 	actions := map[string]func(*rapid.T){
 		"read": s.read, "answer": s.answer, "take": s.take, "request": s.request, "cut": s.cut, "committed": s.committed,
-		"clock": s.clock, "fire": s.fire, "relief": s.relief, "stored": s.stored, "fail": s.fail, "crash": s.crash, "operate": s.operate,
+		"clock": s.clock, "fire": s.fire, "spill": s.spill, "stored": s.stored, "fail": s.fail, "crash": s.crash, "operate": s.operate,
 	}
 	names := []string{"read", "answer", "request", "take", "read", "cut", "committed", "fire", "answer", "request", "take",
-		"clock", "relief", "stored", "fail", "operate", "nothing", "crash", "nothing"}
+		"clock", "spill", "stored", "fail", "operate", "nothing", "crash", "nothing"}
 	if action := actions[rapid.SampledFrom(names).Draw(t, "step")]; action != nil {
 		action(t)
 	}
@@ -453,8 +453,8 @@ func (s *schedule) fireUpTo(t *rapid.T, limit int) {
 	}
 }
 
-func (s *schedule) relief(t *rapid.T) {
-	switch rapid.SampledFrom([]string{"sweep", "relieve", "copies", "records", "age", "hold"}).Draw(t, "what") {
+func (s *schedule) spill(t *rapid.T) {
+	switch rapid.SampledFrom([]string{"sweep", "spill", "copies", "records", "age", "hold"}).Draw(t, "what") {
 	case "hold":
 		names := slices.Sorted(maps.Keys(s.model.queues))
 		if len(names) == 0 {
@@ -466,8 +466,8 @@ func (s *schedule) relief(t *rapid.T) {
 				s.task.Hold(q)
 			}
 		}
-	case "relieve":
-		s.task.Relieve(int64(rapid.IntRange(1, 800).Draw(t, "bytes")), nil)
+	case "spill":
+		s.task.SpillOldest(int64(rapid.IntRange(1, 800).Draw(t, "bytes")), nil)
 	case "copies":
 		s.task.LimitCopies(rapid.SampledFrom([]int{0, 1, 3, 1000}).Draw(t, "copies"), 1<<30, rapid.SampledFrom([]time.Duration{0, 20 * time.Millisecond}).Draw(t, "within"))
 	case "records":

@@ -46,22 +46,22 @@ func (t *Task) putProgress(s *Source, transaction string, now time.Time) {
 }
 
 // Committed says that the rows of the last cut are in the store. Messages that were copied for their queue's
-// sake, or to relieve memory, leave it now.
+// sake, or to free memory, leave it now.
 func (t *Task) Committed() {
 	t.overlay.committed()
 	for _, q := range t.evicts {
 		keep := 0
-		if q.flight == nil && q.attempts == 0 && !q.paused && !q.relieve && q.turn != onDisk {
+		if q.flight == nil && q.attempts == 0 && !q.paused && !q.evictAll && q.turn != onDisk {
 			keep = t.limits.kept
 		}
-		q.relieve = q.relieve && q.spill // there is more of it to come
-		t.release(t.relieved(q, keep))
+		q.evictAll = q.evictAll && q.spill // there is more of it to come
+		t.release(t.evictStored(q, keep))
 	}
 	t.evicts = t.evicts[:0]
 }
 
-// relieved takes the committed rows of a queue out of memory, but for the first keep.
-func (t *Task) relieved(q *Queue, keep int) *Queue {
+// evictStored takes the committed rows of a queue out of memory, but for the first keep.
+func (t *Task) evictStored(q *Queue, keep int) *Queue {
 	before, had := q.stored, q.memory() > 0
 	q.hold(-q.evict(keep))
 	t.weigh(q, had)

@@ -60,7 +60,7 @@ type Task struct {
 	partial  []partial // records some of whose messages are done and some not
 	retries  retryHeap
 	retryNow retryNow
-	evicts   []*Queue // queues to be relieved of stored rows once the cut is committed
+	evicts   []*Queue // queues whose stored rows leave memory once the cut is committed
 	rows     Rows
 	copied   map[string]int // messages that were records and have a pending row, by topic
 	shelved  int            // addresses

@@ -222,14 +222,14 @@ func TestAddressesBeyondTheirLimitWeighInTheReadBudgetThoughTheirInputsAreOnDisk
 	}
 }
 
-func TestReliefDoesNotLookForInputsAmongEntries(t *testing.T) {
+func TestSpillingDoesNotLookForInputsAmongEntries(t *testing.T) {
 	w := waitingFor(t, "f/a", "f/b", "f/c")
 	w.toDisk(t)
 	w.task.Deliver(newMessage(address("f/d"), nil, "m"), w.millis())
-	if found := w.task.Relieve(100*EntryCost, nil); found != 0 {
+	if found := w.task.SpillOldest(100*EntryCost, nil); found != 0 {
 		t.Errorf("for %d bytes of entries all addresses were looked at, to free %d", 100*EntryCost, found)
 	}
-	if found := w.task.Relieve(EntryCost, nil); found == 0 {
+	if found := w.task.SpillOldest(EntryCost, nil); found == 0 {
 		t.Error("a message that is worth it was not found")
 	}
 }

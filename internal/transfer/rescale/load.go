@@ -190,7 +190,7 @@ func (j *job) survey(ctx context.Context, s *source, n int32) error {
 	if !errors.As(err, &misplaced) {
 		return err
 	}
-	if err := j.putRight(ctx, s); err != nil {
+	if err := j.repairMisplaced(ctx, s); err != nil {
 		return err
 	}
 	return j.count(s, n)

@@ -20,7 +20,7 @@ import (
 )
 
 // Somebody may have given the application's topics more partitions, as with kafka-topics.sh --alter. Its rows then lie where the earlier
-// number put them. Each names its id or its source, so they are put right in a store of their own, before anything else is done:
+// number put them. Each names its id or its source, so a repair moves them into a new store, before anything else is done:
 //
 //	states            where their address belongs now; marks of dead letters too
 //	waiting messages  the same, in front of those that came there later
@@ -29,13 +29,13 @@ import (
 // Workers of earlier versions have run on such topics. Functions then began again without their state, so an address may have states in
 // both places. What it had first is kept, because it has the whole history up to then; what began again goes into a file.
 
-// misplacedError is a row that lies in another partition than it belongs to.
+// A misplacedError reports a row that lies in another partition than it belongs to.
 type misplacedError struct {
 	kind        byte
 	lies, owner int32
 }
 
-// Error is for a topic in which that cannot be.
+// Error describes the row, for a topic in which no row may be misplaced.
 func (e *misplacedError) Error() string {
 	return fmt.Sprintf("a row of kind %q lies in partition %d and belongs to %d: the topic's partitions were changed by hand", e.kind, e.lies, e.owner)
 }
@@ -49,15 +49,15 @@ type Second struct {
 	File   string `json:"file,omitempty"`
 }
 
-// putRight replaces the store of a source by one in which all rows are where they belong.
-func (j *job) putRight(ctx context.Context, s *source) error {
+// repairMisplaced replaces the store of a source by one in which all rows are where they belong.
+func (j *job) repairMisplaced(ctx context.Context, s *source) error {
 	store, err := j.OpenStore("right")
 	if err != nil {
 		return err
 	}
 	j.Meter.Phase("put in place what lies in partitions of an earlier number", 0)
 	defer j.Meter.Say()
-	r := &righting{ctx: ctx, job: j, from: s, store: store, rows: map[int32][]state.Row{}, n: s.partitions, topics: newTally(s.partitions, 0)}
+	r := &repair{ctx: ctx, job: j, from: s, store: store, rows: map[int32][]state.Row{}, n: s.partitions, topics: newTally(s.partitions, 0)}
 	r.mover = newMover(r.n, r.put)
 	err = r.run()
 	if r.file != nil {
@@ -68,32 +68,32 @@ func (j *job) putRight(ctx context.Context, s *source) error {
 	}
 	s.store = store
 	j.report.Misplaced = r.misplaced
-	if r.second.States > 0 {
-		j.report.Second = &r.second
+	if r.duplicates.States > 0 {
+		j.report.Second = &r.duplicates
 	}
 	return nil
 }
 
-// righting is a putRight under way.
-type righting struct {
+// A repair holds the state of one call of repairMisplaced.
+type repair struct {
 	*job
 	ctx       context.Context
 	from      *source
 	store     *state.Store
 	n         int32
-	visiting  int32  // partition
-	topics    *tally // whose ingresses the partitions have
+	visiting  int32  // the partition that is being read
+	topics    *tally // collects the ingress topics that the partitions have begun to read
 	mover     *mover
 	misplaced int64
 
 	rows  map[int32][]state.Row // to be put into the store
 	bytes int
 
-	second Second
-	file   io.WriteCloser
+	duplicates Second
+	file       io.WriteCloser
 }
 
-func (r *righting) run() error {
+func (r *repair) run() error {
 	ascending := make([]int32, r.n)
 	for p := range ascending {
 		ascending[p] = int32(p)
@@ -142,8 +142,8 @@ func (r *righting) run() error {
 
 func isState(kind byte) bool { return kind == state.KindValue || kind == state.KindExpiry }
 
-// visit walks through partitions, and takes those of the rows that lie in a wrong one, or of the others.
-func (r *righting) visit(partitions []int32, wrong bool, wants func(*carried) bool, take func(*carried) error) error {
+// visit walks through partitions, and passes the wanted rows to take: the misplaced rows if wrong is set, else the other rows.
+func (r *repair) visit(partitions []int32, wrong bool, wants func(*carried) bool, take func(*carried) error) error {
 	for _, p := range partitions {
 		r.visiting = p
 		w := &walker{store: r.from.store, partition: p, mailbox: r.from.mailbox, paused: r.from.paused, visit: func(c *carried) error {
@@ -169,7 +169,7 @@ func (r *righting) visit(partitions []int32, wrong bool, wants func(*carried) bo
 }
 
 // ingresses lets all partitions know of the topics that some have begun to read.
-func (r *righting) ingresses() error {
+func (r *repair) ingresses() error {
 	for _, topic := range r.topics.ingress {
 		if err := r.mover.move(&carried{kind: state.KindIngress, row: topic.row}); err != nil {
 			return err
@@ -179,7 +179,7 @@ func (r *righting) ingresses() error {
 }
 
 // progress keeps the position that is further. The later owner of a source went on where the group's offset was.
-func (r *righting) progress(c *carried) error {
+func (r *repair) progress(c *carried) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (r *righting) progress(c *carried) error {
 
 // mark keeps a mark of an operator, as those of dead letters that were replayed. There is one for each letter, so those in both places
 // count, and the later one if a letter has two.
-func (r *righting) mark(c *carried) error {
+func (r *repair) mark(c *carried) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
@@ -214,13 +214,13 @@ func (r *righting) mark(c *carried) error {
 	return r.mover.move(c)
 }
 
-// setAside takes the states of an address out of the store that began again, and writes them to the file.
-func (r *righting) setAside(a protocol.Address, p int32) error {
+// setAside removes the states with which an address began again from the store, and writes them to the file.
+func (r *repair) setAside(a protocol.Address, p int32) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
 	prefix := state.ValuePrefix(a)
-	var states []secondState
+	var states []duplicateState
 	from, to := state.PrefixRange(prefix)
 	err := r.store.Scan(p, from, to, 0, func(key, value []byte) error {
 		_, name, err := state.ParseValueKey(key)
@@ -231,20 +231,20 @@ func (r *righting) setAside(a protocol.Address, p int32) error {
 		if err != nil {
 			return err
 		}
-		states = append(states, secondState{Function: a.Type.String(), ID: a.ID, State: name, Type: v.Type, Bytes: bytes.Clone(v.Bytes)})
+		states = append(states, duplicateState{Function: a.Type.String(), ID: a.ID, State: name, Type: v.Type, Bytes: bytes.Clone(v.Bytes)})
 		r.rows[p] = append(r.rows[p], state.Row{Key: bytes.Clone(key)}, state.Row{Key: state.ExpiryKey(a, name)})
 		return nil
 	})
 	if err != nil || len(states) == 0 {
 		return err
 	}
-	r.second.Addresses++
-	r.second.States += int64(len(states))
+	r.duplicates.Addresses++
+	r.duplicates.States += int64(len(states))
 	return r.write(states)
 }
 
-// secondState is a line of the file, as state import reads it.
-type secondState struct {
+// duplicateState is a line of the file, as state import reads it.
+type duplicateState struct {
 	Function string            `json:"function"`
 	ID       string            `json:"id"`
 	State    string            `json:"state"`
@@ -253,8 +253,8 @@ type secondState struct {
 	Binary   map[string][]byte `json:"binary,omitempty"`
 }
 
-// readable has texts that are not UTF-8 apart, as bytes.
-func (s secondState) readable() secondState {
+// readable moves texts that are not UTF-8 to Binary, because a JSON string cannot hold them.
+func (s duplicateState) readable() duplicateState {
 	binary := map[string][]byte{}
 	for key, text := range map[string]*string{"id": &s.ID, "state": &s.State, "type": &s.Type} {
 		if !utf8.ValidString(*text) {
@@ -267,8 +267,8 @@ func (s secondState) readable() secondState {
 	return s
 }
 
-// write writes states to the file, which is opened for the first. Who only looks writes none.
-func (r *righting) write(states []secondState) (err error) {
+// write writes states to the file, which it opens on first use. A command that changes nothing writes no file.
+func (r *repair) write(states []duplicateState) (err error) {
 	if r.report.Command != whatRescale && r.report.Command != whatRestore {
 		return nil
 	}
@@ -276,20 +276,20 @@ func (r *righting) write(states []secondState) (err error) {
 		if r.OpenSecond == nil {
 			return refuse("function %s has states of id %q in two partitions, and there is no file for the later ones", states[0].Function, states[0].ID)
 		}
-		if r.file, r.second.File, err = r.OpenSecond(); err != nil {
+		if r.file, r.duplicates.File, err = r.OpenSecond(); err != nil {
 			return fmt.Errorf("open a file for states that addresses have twice: %w", err)
 		}
 	}
 	encoder := json.NewEncoder(r.file)
 	for _, s := range states {
 		if err := encoder.Encode(s.readable()); err != nil {
-			return fmt.Errorf("write %s: %w", r.second.File, err)
+			return fmt.Errorf("write %s: %w", r.duplicates.File, err)
 		}
 	}
 	return nil
 }
 
-func (r *righting) put(p int32, row state.Row) error {
+func (r *repair) put(p int32, row state.Row) error {
 	r.rows[p] = append(r.rows[p], row)
 	r.bytes += len(row.Key) + len(row.Value)
 	if r.bytes < offline.TransactionBytes {
@@ -299,7 +299,7 @@ func (r *righting) put(p int32, row state.Row) error {
 }
 
 // flush puts the rows into the store.
-func (r *righting) flush() error {
+func (r *repair) flush() error {
 	var changes []state.Change
 	for p, rows := range r.rows {
 		at, _, err := r.store.Position(p)
@@ -363,7 +363,7 @@ func (j *job) resumeEven(ctx context.Context) error {
 	return j.resume(ctx)
 }
 
-// even gives the other topic as many partitions. What lies in the wrong place then is put right as where both were given more.
+// even gives the other topic as many partitions. The rows that are misplaced then are repaired as if both topics had been given more.
 func (j *job) even(ctx context.Context, u *unevenError) error {
 	answers, err := j.Adm.UpdatePartitions(ctx, int(u.partitions), u.less)
 	if err == nil {

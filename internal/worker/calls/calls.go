@@ -64,8 +64,8 @@ type Calls struct {
 	identified atomic.Bool // see identifies
 	answers    chan *Answer
 	done       <-chan struct{}
-	remote     carriers
-	local      carriers // functions in process
+	remote     goroutinePool
+	local      goroutinePool // functions in process
 	end        sync.Once
 }
 
@@ -76,7 +76,7 @@ const answersWaiting = 256
 func New(c Config, done <-chan struct{}) *Calls {
 	calls := &Calls{
 		Config: c, answers: make(chan *Answer, answersWaiting), done: done,
-		remote: carriers{next: make(chan *dispatch.Call)}, local: carriers{next: make(chan *dispatch.Call)},
+		remote: goroutinePool{next: make(chan *dispatch.Call)}, local: goroutinePool{next: make(chan *dispatch.Call)},
 	}
 	calls.SetModule(c.Module)
 	return calls
@@ -85,48 +85,47 @@ func New(c Config, done <-chan struct{}) *Calls {
 // Answers gives each call back.
 func (c *Calls) Answers() <-chan *Answer { return c.answers }
 
-// carriers are goroutines that carry calls, one after the other: on a new one each call would first grow its stack, which
-// costs more than a small function does. A call is given to one that waits, else to a new one, so none ever waits behind a
-// function that is slow.
-type carriers struct {
+// A goroutinePool reuses goroutines for calls, because on a new goroutine each call would first grow the stack, which costs more than a small function
+// does. A call goes to an idle goroutine, or else to a new one, so no call waits behind a slow function.
+type goroutinePool struct {
 	group sync.WaitGroup
 	next  chan *dispatch.Call // without a buffer; closed by Wait
 	idle  atomic.Int32
 }
 
-// idleCarriers is how many of them wait for a call at most: about as many as the calls whose answers the loop applies at once. Each keeps
-// a stack of some 8 KiB.
-const idleCarriers = 256
+// maxIdleGoroutines bounds the goroutines of a pool that wait for a call. It is about the number of answers that the loop applies at once. Each
+// goroutine keeps a stack of some 8 KiB.
+const maxIdleGoroutines = 256
 
 // Make makes a call, on a goroutine of its own for as long as it takes.
 func (c *Calls) Make(call *dispatch.Call) {
-	k := &c.remote
+	pool := &c.remote
 	if call.Spec.Transport.Kind == module.TransportInProcess {
-		k = &c.local
+		pool = &c.local
 	}
 	select {
-	case k.next <- call:
+	case pool.next <- call:
 	default:
-		k.group.Go(func() { c.carryAll(k, call) })
+		pool.group.Go(func() { c.serve(pool, call) })
 	}
 }
 
-// carryAll carries a call, and then others that come until there are enough who wait.
-func (c *Calls) carryAll(k *carriers, call *dispatch.Call) {
+// serve executes a call, and then further calls of the pool, until the pool has enough idle goroutines.
+func (c *Calls) serve(pool *goroutinePool, call *dispatch.Call) {
 	defer func() {
 		if call != nil { // else its address would wait for ever, and say nothing
 			c.hand(&Answer{Call: call, Err: errGoexit, Ended: time.Now()})
 		}
 	}()
 	for {
-		c.carry(call)
+		c.execute(call)
 		call = nil
-		if k.idle.Add(1) > idleCarriers {
-			k.idle.Add(-1)
+		if pool.idle.Add(1) > maxIdleGoroutines {
+			pool.idle.Add(-1)
 			return
 		}
-		call = <-k.next // no select with done, whose lock all of them would share
-		if k.idle.Add(-1); call == nil {
+		call = <-pool.next // no select with done, whose lock all of them would share
+		if pool.idle.Add(-1); call == nil {
 			return
 		}
 	}

@@ -24,8 +24,8 @@ var requests = sync.Pool{New: func() any { return new([]byte) }}
 // requestKept bounds the buffers that are kept.
 const requestKept = 1 << 20
 
-// carry takes a call to the function and its answer to the loop.
-func (c *Calls) carry(call *dispatch.Call) {
+// execute sends a call to its function, and gives the answer to the loop.
+func (c *Calls) execute(call *dispatch.Call) {
 	a := &Answer{Call: call}
 	if c.Tracer != nil && call.Trace == nil { // else it is sent once more
 		call.Trace = c.Tracer.Begin(call.Target, call.Invocations(), call.Started, call.Waited)

@@ -18,6 +18,6 @@
 //	owners.go     who owns a partition
 //	forward.go    the way to another worker; outgoing.go: what that worker gets
 //	answer.go     what the client gets; problem.go: if it is an error
-//	desk.go       the loop's side
+//	admission.go  the queue from which the loop takes requests
 //	metrics.go    what can be counted; troubles.go: clients that wait or fail, for the status
 package httpin

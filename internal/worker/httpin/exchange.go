@@ -143,7 +143,7 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 		return refusal, nil
 	}
 	s := e.server.service
-	s.desk.submit(t)
+	s.admission.submit(t)
 	enough := time.NewTimer(time.Until(e.began.Add(e.wait)))
 	defer enough.Stop()
 	accepted, waited := t.accepted, enough.C
@@ -152,13 +152,13 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 		case <-accepted:
 			e.known.accepted, e.known.perhaps, accepted = true, true, nil
 			if waited == nil {
-				s.desk.withdraw(t)
+				s.admission.withdraw(t)
 				return e.later(), nil
 			}
 		case <-waited:
 			waited = nil
 			if e.known.accepted {
-				s.desk.withdraw(t)
+				s.admission.withdraw(t)
 				return e.later(), nil
 			}
 		case out := <-t.ended:
@@ -169,10 +169,10 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 				return e.settle(out)
 			default:
 			}
-			e.known.perhaps = s.desk.withdraw(t) || e.known.perhaps
+			e.known.perhaps = s.admission.withdraw(t) || e.known.perhaps
 			return nil, errStopping
 		case <-ctx.Done():
-			e.known.perhaps = s.desk.withdraw(t) || e.known.perhaps
+			e.known.perhaps = s.admission.withdraw(t) || e.known.perhaps
 			return nil, errors.New("it was not committed in time")
 		}
 	}
@@ -182,7 +182,7 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 func (e *exchange) ticket(partition int32) (*ticket, error) {
 	s := e.server.service
 	now := time.Now()
-	t := &ticket{partition: partition, message: e.message, accepted: make(chan struct{}), ended: make(chan outcome, 1), turn: s.desk.turn.Load()}
+	t := &ticket{partition: partition, message: e.message, accepted: make(chan struct{}), ended: make(chan outcome, 1), turn: s.admission.turn.Load()}
 	t.leaves, t.anonymous = e.began.Add(e.wait), e.server.functions[e.to.Type].Anonymous
 	t.request = &task.WebRequest{Address: e.address(), Status: e.status, Keep: e.keep, Until: now.Add(e.keep)}
 	if e.status == task.WebOpen {

@@ -83,7 +83,7 @@ func TestALookAtTheDiskThatIsTooOldDoesNotCount(t *testing.T) {
 		w.app.mu.Unlock()
 		first.gets(200, "1")
 		w.request("POST", pay, `1`).gets(200, "1") // another transaction
-		w.desk.submit(before)
+		w.admission.submit(before)
 		synctest.Wait()
 		if out := <-before.ended; out.request == nil || out.request.Status != task.WebAnswered {
 			t.Errorf("the request was not found: %+v", out)
@@ -113,7 +113,7 @@ func TestAnAnswerCanBeFetchedLater(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.gets(202, "")
 		w.do(func() {})
-		if n := len(w.desk.waiting); n > 0 {
+		if n := len(w.admission.waiting); n > 0 {
 			t.Errorf("%d requests are kept for which nobody waits", n)
 		}
 		if waited := time.Since(began); waited != 5*time.Second || c.answer.Header().Get("Retry-After") == "" {

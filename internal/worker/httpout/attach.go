@@ -9,25 +9,25 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// attach lets a carrier take the place of the last one of its partition.
-func (s *Service) attach(c *carrier) {
-	if before := s.carriers[c.Partition]; before != nil {
+// attach lets a feed take the place of the last one of its partition.
+func (s *Service) attach(feed *partitionFeed) {
+	if before := s.feeds[feed.Partition]; before != nil {
 		s.detach(before)
 	}
-	s.carriers[c.Partition] = c
+	s.feeds[feed.Partition] = feed
 	for _, d := range s.drains {
-		d.take(c)
+		d.take(feed)
 	}
 }
 
 // detach takes the requests of a partition out of the queues, and keeps what is known of those that have begun.
-func (s *Service) detach(c *carrier) {
-	if s.carriers[c.Partition] != c {
+func (s *Service) detach(feed *partitionFeed) {
+	if s.feeds[feed.Partition] != feed {
 		return
 	}
-	delete(s.carriers, c.Partition)
+	delete(s.feeds, feed.Partition)
 	now := time.Now()
-	for q := c.first; q != nil; q = q.newer {
+	for q := feed.first; q != nil; q = q.newer {
 		if r := q.run; r != nil {
 			s.release(r)
 			s.pauses.drop(r)
@@ -36,20 +36,20 @@ func (s *Service) detach(c *carrier) {
 		}
 		s.count(q.address.function, -1)
 	}
-	s.addresses -= len(c.addresses)
-	c.first, c.last, c.addresses = nil, nil, nil
-	s.fresh.keep(func(a *address) bool { return a.carrier != c })
+	s.addresses -= len(feed.addresses)
+	feed.first, feed.last, feed.addresses = nil, nil, nil
+	s.fresh.keep(func(a *address) bool { return a.feed != feed })
 	s.again.keep(func(r *run) bool { return r.request != nil })
 	s.failed.keep(func(r *run) bool { return r.request != nil })
 }
 
-// add takes rows that a carrier has found.
-func (s *Service) add(c *carrier, all []facts) {
-	if s.carriers[c.Partition] != c {
+// add takes rows that a feed has found.
+func (s *Service) add(feed *partitionFeed, all []facts) {
+	if s.feeds[feed.Partition] != feed {
 		return
 	}
 	if s.Waiting() == 0 {
-		s.gate.rest(time.Now())
+		s.circuit.rest(time.Now())
 	}
 	for i := range all {
 		f := &all[i]
@@ -61,15 +61,15 @@ func (s *Service) add(c *carrier, all []facts) {
 		s.count(fn, 1)
 		s.expiry = earlier(s.expiry, s.ends(f.since))
 		of := sender{fn, f.sender}
-		a := c.addresses[of]
+		a := feed.addresses[of]
 		if a == nil {
-			a = &address{sender: of, carrier: c}
-			c.addresses[of] = a
+			a = &address{sender: of, feed: feed}
+			feed.addresses[of] = a
 			s.addresses++
 		}
-		q := &request{address: a, seq: f.seq, since: f.since, id: f.id, key: f.key, bytes: f.bytes, inherited: f.seq < c.Inherited}
+		q := &request{address: a, seq: f.seq, since: f.since, id: f.id, key: f.key, bytes: f.bytes, inherited: f.seq < feed.Inherited}
 		q.doubtful = q.inherited && a.requests < s.Egress.PerAddress
-		c.link(q)
+		feed.link(q)
 		a.requests++
 		if r := s.kept[q.id]; r != nil {
 			delete(s.kept, q.id)
@@ -97,39 +97,39 @@ func (s *Service) resume(r *run, q *request) {
 }
 
 // forgetOthers drops what is kept of a partition's requests, when all its rows are read: the others have no row any more.
-func (s *Service) forgetOthers(c *carrier) {
-	if s.carriers[c.Partition] == c {
-		maps.DeleteFunc(s.kept, func(_ id, r *run) bool { return r.partition == c.Partition })
+func (s *Service) forgetOthers(feed *partitionFeed) {
+	if s.feeds[feed.Partition] == feed {
+		maps.DeleteFunc(s.kept, func(_ id, r *run) bool { return r.partition == feed.Partition })
 	}
 }
 
-func (c *carrier) link(q *request) {
-	q.older = c.last
-	if c.last == nil {
-		c.first = q
-		c.oldest.Store(q.since)
+func (f *partitionFeed) link(q *request) {
+	q.older = f.last
+	if f.last == nil {
+		f.first = q
+		f.oldest.Store(q.since)
 	} else {
-		c.last.newer = q
+		f.last.newer = q
 	}
-	c.last = q
+	f.last = q
 }
 
-func (c *carrier) unlink(q *request) {
+func (f *partitionFeed) unlink(q *request) {
 	if q.older != nil {
 		q.older.newer = q.newer
 	} else {
-		c.first = q.newer
+		f.first = q.newer
 	}
 	if q.newer != nil {
 		q.newer.older = q.older
 	} else {
-		c.last = q.older
+		f.last = q.older
 	}
 	oldest := int64(0)
-	if c.first != nil {
-		oldest = c.first.since
+	if f.first != nil {
+		oldest = f.first.since
 	}
-	c.oldest.Store(oldest)
+	f.oldest.Store(oldest)
 }
 
 // count notes a request that has come, or one that is gone.

@@ -4,10 +4,10 @@
 // sender. Until then the request is made again after a crash, by whoever owns the partition, with the same Idempotency-Key.
 //
 // There is one Service for each egress of the module. Its goroutine decide has all requests of the worker in its queues and makes all
-// decisions, so they need no locks. A carrier for each partition finds new rows and gives the answers to the worker's loop; attempts have
+// decisions, so they need no locks. A partitionFeed for each partition finds new rows and gives the answers to the worker's loop; attempts have
 // goroutines of their own. Bodies stay in the store until their turn comes.
 //
-// After an abort the worker opens the partition anew, with a new carrier that finds the same rows. The service keeps what it knows of those
+// After an abort the worker opens the partition anew, with a new feed that finds the same rows. The service keeps what it knows of those
 // that have begun, so no request is made twice for it, also not one that is still under way.
 //
 // # When an attempt may have acted
@@ -21,7 +21,7 @@
 //
 // A request that always fails has to end, and an outage must fail none. So an attempt counts for maxAttempts only if the request is alone with
 // its failure. It does not if nothing was sent, if several addresses fail in a row with no success between, or if the service refuses others as
-// too many too. While a service is down or wants to be left alone, one request at a time tries for all; see gate.
+// too many too. While a service is down or wants to be left alone, one request at a time tries for all; see circuit.
 //
 // The price: a few requests that always fail, with no other traffic, look like an outage. They are tried until giveUpAfter, or until another
 // request succeeds.

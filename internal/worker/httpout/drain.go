@@ -25,20 +25,20 @@ func (s *Service) Drain(ctx context.Context, leaves func(partition int32) bool, 
 	d := &drain{ctx: ctx, leaves: leaves, deadline: deadline, done: done}
 	s.post(func() {
 		s.drains = append(s.drains, d)
-		for _, c := range s.carriers {
-			d.take(c)
+		for _, feed := range s.feeds {
+			d.take(feed)
 		}
 	})
 	return done
 }
 
-// take stops a carrier whose partition leaves.
-func (d *drain) take(c *carrier) {
-	if d.ctx.Err() != nil || !d.leaves(c.Partition) {
+// take stops a feed whose partition leaves.
+func (d *drain) take(feed *partitionFeed) {
+	if d.ctx.Err() != nil || !d.leaves(feed.Partition) {
 		return
 	}
-	c.leaving = true
-	for q := c.first; q != nil; q = q.newer {
+	feed.leaving = true
+	for q := feed.first; q != nil; q = q.newer {
 		if q.run != nil {
 			d.runs = append(d.runs, q.run)
 		}

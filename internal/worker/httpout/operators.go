@@ -53,7 +53,7 @@ func (s *Service) Open(ctx context.Context, which Selection) (some []Open, err e
 func (s *Service) shown(q *request) Open {
 	a := q.address
 	o := Open{ID: q.id.String(), Key: q.idempotencyKey(), Sender: protocol.Address{Type: a.function.name, ID: a.id},
-		Partition: a.carrier.Partition, Since: time.UnixMilli(q.since), Bytes: int(q.bytes)}
+		Partition: a.feed.Partition, Since: time.UnixMilli(q.since), Bytes: int(q.bytes)}
 	r := q.run
 	if r == nil {
 		return o
@@ -61,7 +61,7 @@ func (s *Service) shown(q *request) Open {
 	o.Attempts, o.Calling, o.Last, o.Ended = r.attempts, r.calling, r.last.why, r.outcome != nil
 	if r.index >= 0 {
 		o.Next = r.due
-		if at := s.gate.next(); at.After(o.Next) {
+		if at := s.circuit.next(); at.After(o.Next) {
 			o.Next = at
 		}
 	}
@@ -75,7 +75,7 @@ func (s *Service) Retry(ctx context.Context, id string, dryRun bool) error {
 		switch {
 		case s.Paused():
 			return ErrPaused
-		case q.address.carrier.leaving:
+		case q.address.feed.leaving:
 			return ErrLeaving
 		case r == nil && (q.address.first != q || q.address.open >= s.Egress.PerAddress):
 			return ErrBehind
@@ -133,16 +133,16 @@ func (s *Service) End(ctx context.Context, id string, removing func()) error {
 
 // Body returns what the function has sent, as JSON.
 func (s *Service) Body(ctx context.Context, id string) (body []byte, err error) {
-	var c *carrier
+	var feed *partitionFeed
 	var seq uint64
 	err = s.change(ctx, id, func(q *request) error {
-		c, seq = q.address.carrier, q.seq
+		feed, seq = q.address.feed, q.seq
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	item, there, err := c.item(seq)
+	item, there, err := feed.item(seq)
 	if err != nil {
 		return nil, err
 	} else if !there {
@@ -171,8 +171,8 @@ func (s *Service) find(text string) *request {
 	if !ok {
 		return nil
 	}
-	for _, c := range s.carriers {
-		for q := c.first; q != nil; q = q.newer {
+	for _, feed := range s.feeds {
+		for q := feed.first; q != nil; q = q.newer {
 			if q.id == id {
 				return q
 			}

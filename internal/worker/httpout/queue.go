@@ -6,14 +6,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// What waits is kept by carrier, that is, by partition: all requests in the order of their rows, and by address those that have not begun.
+// Each partitionFeed keeps the waiting requests of its partition: all requests in the order of their rows, and by address those that have not begun.
 // Each is one object of about a hundred bytes, and so is its address.
 
 // A request is a row that is in the store.
 type request struct {
 	address      *address
 	next         *request // of the address, while it has not begun
-	older, newer *request // of the carrier
+	older, newer *request // the neighbours in the feed's list
 	run          *run     // nil: it has not begun
 	seq          uint64
 	since        int64 // in milliseconds
@@ -48,7 +48,7 @@ func (s sender) address() protocol.Address { return protocol.Address{Type: s.fun
 // An address takes turns with others. Its requests begin in their order.
 type address struct {
 	sender
-	carrier     *carrier
+	feed        *partitionFeed
 	first, last *request // that have not begun
 	requests    int      // all whose rows are there
 	open        int      // those of them that have begun

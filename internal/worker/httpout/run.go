@@ -46,7 +46,7 @@ var inheritedDoubt = &outcome{fault: faultConnection, why: mayHaveBeenMade}
 // inherit notes that the last owner of the partition may have made a request.
 func (r *run) inherit(q *request) {
 	if q.doubtful {
-		r.doubt, r.taken = cmp.Or(r.doubt, inheritedDoubt), q.address.carrier.opened
+		r.doubt, r.taken = cmp.Or(r.doubt, inheritedDoubt), q.address.feed.opened
 	}
 }
 
@@ -75,8 +75,8 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 	if r.outcome != nil { // an operator has broken the attempt off, which says nothing about the service
 		o = *r.outcome
 	}
-	before := s.gate.down
-	own := s.gate.ended(r.began, now, r.sender.address(), &o, era, s.addresses)
+	before := s.circuit.open
+	own := s.circuit.ended(r.began, now, r.sender.address(), &o, era, s.addresses)
 	s.logService(before)
 	if r.outcome != nil {
 		return
@@ -93,7 +93,7 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 		r.due = asked
 	}
 	next := r.due
-	if at := s.gate.next(); at.After(next) {
+	if at := s.circuit.next(); at.After(next) {
 		next = at
 	}
 	if lasting || !o.repeats(r.doubt) || own && r.own >= s.Egress.MaxAttempts || s.expired(r.since, next) {
@@ -101,12 +101,12 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 		return
 	}
 	s.logFailure(r, now)
-	if !own && o.transient() && s.gate.holds(now) { // the pause is that of all
+	if !own && o.transient() && s.circuit.holds(now) { // the pause is that of all
 		r.due = now
 	}
 	if r.request != nil {
-		c := r.request.address.carrier
-		c.Metrics.Failed(c.Target)
+		feed := r.request.address.feed
+		feed.Metrics.Failed(feed.Target)
 		s.pauses.add(r)
 	}
 }
@@ -157,13 +157,13 @@ func (s *Service) finish(r *run, o outcome) {
 // giveUp ends a request whose time is up.
 func (s *Service) giveUp(r *run) { s.finish(r, r.result()) }
 
-// giveBack hands the outcome of a request to its carrier.
+// giveBack hands the outcome of a request to its feed.
 func (s *Service) giveBack(r *run) {
 	if r.open {
 		s.answers++
 		s.answerBytes += len(r.outcome.body)
 	}
-	r.request.address.carrier.finished(r)
+	r.request.address.feed.finished(r)
 }
 
 // rowRemoved ends what is kept of a request, when the transaction is committed that has its answer.
@@ -180,7 +180,7 @@ func (s *Service) rowRemoved(r *run) {
 	}
 	s.release(r)
 	a := q.address
-	a.carrier.unlink(q)
+	a.feed.unlink(q)
 	s.count(a.function, -1)
 	if r.open {
 		a.open--
@@ -202,7 +202,7 @@ func (s *Service) release(r *run) {
 func (s *Service) takesTurn(a *address) {
 	switch {
 	case a.requests == 0:
-		delete(a.carrier.addresses, a.sender)
+		delete(a.feed.addresses, a.sender)
 		s.addresses--
 	case a.first != nil && !a.turn && a.open < s.Egress.PerAddress:
 		a.turn = true
@@ -213,9 +213,9 @@ func (s *Service) takesTurn(a *address) {
 // logService says when the service goes down and comes back.
 func (s *Service) logService(before bool) {
 	switch {
-	case s.gate.down && !before:
-		s.Logger.Warn("an HTTP egress fails for everybody: its requests are kept, and one tries for all", "egress", s.Egress.ID.String(), "error", s.gate.why)
-	case before && !s.gate.down:
+	case s.circuit.open && !before:
+		s.Logger.Warn("an HTTP egress fails for everybody: its requests are kept, and one tries for all", "egress", s.Egress.ID.String(), "error", s.circuit.why)
+	case before && !s.circuit.open:
 		s.Logger.Info("an HTTP egress gets answers again", "egress", s.Egress.ID.String())
 	}
 }

@@ -21,11 +21,11 @@ const (
 )
 
 // queues are all requests of a service. Three lines wait for their turn: addresses with a request that has not begun; requests whose last
-// attempt failed for everybody; and requests that fail by themselves, which get half of the attempts at most: each may hang until its
+// attempt failed together with those of others; and requests that fail by themselves, which get half of the attempts at most: each may hang until its
 // time-out.
 type queues struct {
-	gate      gate
-	carriers  map[int32]*carrier
+	circuit   circuit
+	feeds     map[int32]*partitionFeed
 	functions map[protocol.TypeName]*function
 	addresses int
 	kept      map[id]*run // of partitions that nobody carries
@@ -48,7 +48,7 @@ type queues struct {
 }
 
 func newQueues() queues {
-	return queues{carriers: map[int32]*carrier{}, functions: map[protocol.TypeName]*function{}, kept: map[id]*run{}}
+	return queues{feeds: map[int32]*partitionFeed{}, functions: map[protocol.TypeName]*function{}, kept: map[id]*run{}}
 }
 
 // step begins what may begin now, and returns when to come back; the zero time: when something has happened.
@@ -118,9 +118,9 @@ func (s *Service) share() (atOnce int, perSecond float64) {
 // begin makes attempts for as long as there is room.
 func (s *Service) begin(now time.Time) (next time.Time) {
 	atOnce, perSecond := s.share()
-	s.gate.pace(perSecond)
+	s.circuit.pace(perSecond)
 	for s.calling < atOnce && s.hasRoom() {
-		if at := s.gate.next(); at.After(now) {
+		if at := s.circuit.next(); at.After(now) {
 			if s.fresh.len()+s.again.len()+s.failed.len() == 0 {
 				return next
 			}
@@ -171,7 +171,7 @@ func (s *Service) pickFresh(now time.Time) *run {
 		for a.first != nil && s.expired(a.first.since, now) {
 			s.giveUp(s.start(a.first, false))
 		}
-		if a.first == nil || a.open >= s.Egress.PerAddress || a.carrier.leaving {
+		if a.first == nil || a.open >= s.Egress.PerAddress || a.feed.leaving {
 			continue
 		}
 		r := s.start(a.first, true)
@@ -187,7 +187,7 @@ func (s *Service) pickRun(l *line[*run], now time.Time) *run {
 		if r.request == nil || r.outcome != nil || r.calling {
 			continue // an operator was quicker
 		}
-		if r.request.address.carrier.leaving {
+		if r.request.address.feed.leaving {
 			continue
 		}
 		if s.expired(r.since, now) {
@@ -209,8 +209,8 @@ func (s *Service) expire(now time.Time) (next time.Time) {
 	if s.expiry.IsZero() || now.Before(s.expiry) {
 		return s.expiry
 	}
-	for _, c := range s.carriers {
-		r := c.first
+	for _, feed := range s.feeds {
+		r := feed.first
 		for ; r != nil && s.expired(r.since, now); r = r.newer {
 			switch {
 			case r.run == nil && r.address.first == r && r.address.open < s.Egress.PerAddress:
@@ -219,7 +219,7 @@ func (s *Service) expire(now time.Time) (next time.Time) {
 				s.giveUp(r.run)
 			}
 		}
-		if r != c.first {
+		if r != feed.first {
 			next = earlier(next, now.Add(lookAgain))
 		}
 		if r != nil {
@@ -233,7 +233,7 @@ func (s *Service) expire(now time.Time) (next time.Time) {
 // start takes a request out of the queue of its address. Open says that an attempt follows, and later requests of the address wait.
 func (s *Service) start(q *request, open bool) *run {
 	q.address.remove(q)
-	q.run = &run{request: q, id: q.id, sender: q.address.sender, seq: q.seq, since: q.since, partition: q.address.carrier.Partition, open: open, index: -1}
+	q.run = &run{request: q, id: q.id, sender: q.address.sender, seq: q.seq, since: q.since, partition: q.address.feed.Partition, open: open, index: -1}
 	q.run.inherit(q)
 	if open {
 		q.address.open++
@@ -246,22 +246,22 @@ func (s *Service) attempt(r *run, now time.Time, perSecond float64) {
 	ctx, end := context.WithCancel(s.ctx)
 	r.calling, r.began, r.end = true, now, end
 	s.calling++
-	era := s.gate.begun(now, perSecond)
-	c := r.request.address.carrier
+	era := s.circuit.begun(now, perSecond)
+	feed := r.request.address.feed
 	s.tasks.Go(func() {
 		defer end()
-		o := s.make(ctx, c, r)
+		o := s.make(ctx, feed, r)
 		s.post(func() { s.attempted(r, o, era) })
 	})
 }
 
 // make reads a request and makes one attempt.
-func (s *Service) make(ctx context.Context, c *carrier, of *run) outcome {
-	item, there, err := c.item(of.seq)
+func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run) outcome {
+	item, there, err := feed.item(of.seq)
 	if err != nil {
 		return outcome{fault: faultUnread, why: err.Error()}
 	} else if !there {
-		return outcome{fault: faultUnread, why: "its row is gone"} // the carrier finds out when it gives it back
+		return outcome{fault: faultUnread, why: "its row is gone"} // the feed finds out when it gives it back
 	}
 	stored, r, err := requestOf(item)
 	if err != nil {

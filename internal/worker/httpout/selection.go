@@ -35,8 +35,8 @@ func (s *Service) selected(which Selection) (found []*request) {
 			found = found[:min(len(found), which.Limit)]
 		}
 	}
-	for _, c := range s.carriers {
-		for q := c.first; q != nil; q = q.newer {
+	for _, feed := range s.feeds {
+		for q := feed.first; q != nil; q = q.newer {
 			a := q.address
 			switch {
 			case which.Sender != "" && (!strings.HasSuffix(which.Sender, a.id) || a.text() != which.Sender):

@@ -141,7 +141,7 @@ func (s *Service) troubles(now time.Time) (list []Trouble) {
 // waits counts the requests that wait for longer than a moment, by their reasons. Detail is the last outcome only.
 func (s *Service) waits(now time.Time) map[Reason]Trouble {
 	found := map[Reason]Trouble{}
-	held := s.gate.trouble(now)
+	held := s.circuit.trouble(now)
 	switch {
 	case s.Waiting() == 0:
 	case s.Paused():
@@ -157,9 +157,9 @@ func (s *Service) waits(now time.Time) map[Reason]Trouble {
 }
 
 func (s *Service) oldest() (since time.Time) {
-	for _, c := range s.carriers {
-		if c.first != nil {
-			since = earlier(since, time.UnixMilli(c.first.since))
+	for _, feed := range s.feeds {
+		if feed.first != nil {
+			since = earlier(since, time.UnixMilli(feed.first.since))
 		}
 	}
 	return since
@@ -167,8 +167,8 @@ func (s *Service) oldest() (since time.Time) {
 
 func (s *Service) countWaits(found map[Reason]Trouble, now time.Time) {
 	limit := s.limit()
-	for _, c := range s.carriers {
-		for q := c.first; q != nil; q = q.newer {
+	for _, feed := range s.feeds {
+		for q := feed.first; q != nil; q = q.newer {
 			reason, since, last := q.waitsFor(limit, now.Add(-s.Egress.Timeout/2))
 			if reason == "" {
 				continue

@@ -87,22 +87,22 @@ type suspicion struct {
 // judge says whether it is clear now, and with an error that the worker must not join. A rebalance that begins just when
 // the wait is over, as another worker's end makes one, does not clear what was told before it.
 func (s *suspicion) judge(now time.Time, copied error) (over bool, err error) {
-	untold := errors.Is(copied, errUntold)
-	s.told = s.told || copied != nil && !untold
+	unknown := errors.Is(copied, errProcessUnknown)
+	s.told = s.told || copied != nil && !unknown
 	switch {
 	case copied == nil:
 		return true, nil
-	case now.Before(s.until), untold && s.told && now.Before(s.until.Add(s.longer)):
+	case now.Before(s.until), unknown && s.told && now.Before(s.until.Add(s.longer)):
 		return false, nil
-	case untold:
+	case unknown:
 		return true, nil // should it be a copy, one of the two is fenced by the group
 	default:
 		return true, copied
 	}
 }
 
-// errUntold says that the group has a member of this worker's name and does not report which process it is.
-var errUntold = errors.New("the group rebalances and does not report which process has this worker's name")
+// errProcessUnknown says that the group has a member of this worker's name and does not report which process it is.
+var errProcessUnknown = errors.New("the group rebalances and does not report which process has this worker's name")
 
 // namesake is an error for a live member of this worker's name that never ran on its folder.
 func (w *Worker) namesake(identity state.Identity, folder string, members []cluster.Member) error {
@@ -110,7 +110,7 @@ func (w *Worker) namesake(identity state.Identity, folder string, members []clus
 		switch {
 		case m.Name != w.Name || identity.Had(m.Nonce):
 		case m.Nonce == "":
-			return errUntold
+			return errProcessUnknown
 		default:
 			return fmt.Errorf("a live worker on host %s has the name %q, and its process never ran on the state folder %s: this folder is a copy of that worker's, "+
 				"or the name is used twice: start with an empty folder, which is restored from the changelog, and with a name of its own",

@@ -22,10 +22,10 @@ func TestANameIsClearedOnlyByWhatTheGroupTells(t *testing.T) {
 		"a process that is dead, until its session is over": {[]look{{0, copied}, {2 * time.Second, copied}}, false, nil},
 		"a process that was dead":                           {[]look{{0, copied}, {2 * time.Second, nil}}, true, nil},
 		"a process that lives":                              {[]look{{0, copied}, {4 * time.Second, copied}}, true, copied},
-		"a group that rebalances all the time":              {[]look{{0, errUntold}, {4 * time.Second, errUntold}}, true, nil},
-		"a group that rebalances when the wait is over":     {[]look{{0, copied}, {4 * time.Second, errUntold}}, false, nil},
-		"a process that lives, told late":                   {[]look{{0, copied}, {4 * time.Second, errUntold}, {5 * time.Second, copied}}, true, copied},
-		"a group that rebalances for longer than that":      {[]look{{0, copied}, {4 * time.Second, errUntold}, {8 * time.Second, errUntold}}, true, nil},
+		"a group that rebalances all the time":              {[]look{{0, errProcessUnknown}, {4 * time.Second, errProcessUnknown}}, true, nil},
+		"a group that rebalances when the wait is over":     {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}}, false, nil},
+		"a process that lives, told late":                   {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}, {5 * time.Second, copied}}, true, copied},
+		"a group that rebalances for longer than that":      {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}, {8 * time.Second, errProcessUnknown}}, true, nil},
 	} {
 		began := time.Now()
 		s := suspicion{until: began.Add(session), longer: session}

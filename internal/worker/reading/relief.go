@@ -92,7 +92,7 @@ func (rs *Readers) running() (tasks []*task.Task) {
 func (rs *Readers) toDisk(bytes int64, of func(fn protocol.TypeName) bool) {
 	for _, t := range rs.running() {
 		if bytes > 0 {
-			bytes -= t.Relieve(bytes, of)
+			bytes -= t.SpillOldest(bytes, of)
 		}
 	}
 }

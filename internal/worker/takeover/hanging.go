@@ -53,7 +53,7 @@ func (r *restore) endHanging() error {
 	return err
 }
 
-var errUntold = errors.New("nothing shows whether it was committed")
+var errOutcomeUnknown = errors.New("nothing shows whether it was committed")
 
 // isLater tells whether a transaction is a later one of the same process than another.
 func isLater(id, other string) bool {
@@ -105,7 +105,7 @@ func (w *written) committed(f *startFinder, partition int32) (bool, error) {
 	case len(w.transactions) == 0 && !w.more: // a barrier row, which says nothing once its owner is gone
 		return false, nil
 	case len(w.transactions) != 1 || f.outdated:
-		return false, errUntold
+		return false, errOutcomeUnknown
 	}
 	id, aborted := w.transactions[0], false
 	for _, s := range f.sources[partition] {
@@ -119,13 +119,13 @@ func (w *written) committed(f *startFinder, partition int32) (bool, error) {
 		case m.Transaction == id:
 			return true, nil
 		case isLater(m.Transaction, id): // its process went on, as it does after a commit and after an abort
-			return false, errUntold
+			return false, errOutcomeUnknown
 		case !m.Guess, o.At < w.progress[source]:
 			aborted = true
 		}
 	}
 	if !aborted {
-		return false, errUntold
+		return false, errOutcomeUnknown
 	}
 	return false, nil
 }

@@ -40,11 +40,11 @@ func TestTheOffsetsTellWhetherAForgottenTransactionWasCommitted(t *testing.T) {
 			}
 			w := &written{transactions: []string{id}, progress: map[module.TopicPartition]int64{mailbox: 5, in: 7}, more: true}
 			got, err := w.committed(f, 2)
-			if got != c.want || errors.Is(err, errUntold) != c.untold || err != nil && !c.untold {
+			if got != c.want || errors.Is(err, errOutcomeUnknown) != c.untold || err != nil && !c.untold {
 				t.Errorf("committed: %v, %v; want %v, untold %v", got, err, c.want, c.untold)
 			}
 			if f.outdated = true; !c.untold {
-				if _, err := w.committed(f, 2); !errors.Is(err, errUntold) {
+				if _, err := w.committed(f, 2); !errors.Is(err, errOutcomeUnknown) {
 					t.Errorf("by offsets that may be outdated it is %v", err)
 				}
 			}

@@ -33,17 +33,17 @@ const (
 // restore replays the changelog of the partitions of a take-over, up to their barriers.
 type restore struct {
 	*Takeover
-	client  *kgo.Client
-	replays map[int32]*changelog.Replay
-	level   time.Time
-	fenced  time.Time // last looked for open transactions
-	stuck   time.Time // since when nothing has come, or last looked for transactions that hang
-	began   time.Time
-	logged  time.Time
-	read    int // rows so far
+	client      *kgo.Client
+	replays     map[int32]*changelog.Replay
+	barrierTime time.Time
+	fenced      time.Time // last looked for open transactions
+	stuck       time.Time // since when nothing has come, or last looked for transactions that hang
+	began       time.Time
+	logged      time.Time
+	read        int // rows so far
 }
 
-// restore brings the store level with the barriers. It begins again when what is on disk turns out to be too old, or to end
+// restore replays the changelog into the store up to the barriers. It begins again when what is on disk turns out to be too old, or to end
 // below the log's start.
 func (t *Takeover) restore(b *Barrier) error {
 	for {
@@ -56,7 +56,7 @@ func (t *Takeover) restore(b *Barrier) error {
 
 // replay reads the changelog from where the store stands up to the barriers.
 func (t *Takeover) replay(b *Barrier) error {
-	r := &restore{Takeover: t, level: b.cutAt, replays: map[int32]*changelog.Replay{}, fenced: time.Now(), stuck: time.Now(), began: time.Now(), logged: time.Now()}
+	r := &restore{Takeover: t, barrierTime: b.cutAt, replays: map[int32]*changelog.Replay{}, fenced: time.Now(), stuck: time.Now(), began: time.Now(), logged: time.Now()}
 	start := map[int32]kgo.Offset{}
 	positions, err := t.positions()
 	if err != nil {
@@ -228,7 +228,7 @@ func (r *restore) poll() error {
 		}
 		rows += len(p.Records)
 		var done bool
-		done, err = replay.Records(p.Records, r.level)
+		done, err = replay.Records(p.Records, r.barrierTime)
 		if done {
 			delete(r.replays, p.Partition)
 			r.client.PauseFetchPartitions(map[string][]int32{r.changelog(): {p.Partition}})

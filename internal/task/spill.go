@@ -7,10 +7,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// Relieve makes rows of what uses up the read budget: the messages of those addresses first whose oldest one waits
-// longest, of addresses that are in no call before the others. It takes them of the functions that of picks, of all when it is
-// nil, stops when it has found bytes of them, and returns what it found. They leave memory once they are committed.
-func (t *Task) Relieve(bytes int64, of func(fn protocol.TypeName) bool) (found int64) {
+// SpillOldest frees the read budget by turning messages into rows, which leave memory once they are committed. It begins with the addresses that are in
+// no call, and among them with the address whose first message has waited longest. It takes the functions that of selects, or all if of is nil, stops
+// when it has found the given bytes, and returns the bytes that it found.
+func (t *Task) SpillOldest(bytes int64, of func(fn protocol.TypeName) bool) (found int64) {
 	if t.addresses-t.inMemory > t.limits.addresses && t.heap < bytes/8 {
 		return 0 // the entries of those on disk weigh: to look at all of them, again and again, would free next to nothing
 	}
@@ -26,7 +26,7 @@ func (t *Task) Relieve(bytes int64, of func(fn protocol.TypeName) bool) (found i
 		for _, q := range f.queues {
 			switch taken := q.taken(); {
 			case q.memory() == taken:
-			case q.relieve: // it goes already, in portions
+			case q.evictAll: // it goes already, in portions
 				found += q.waits()
 			default:
 				all = append(all, waiting{q, q.at(taken).arrived})
@@ -44,13 +44,14 @@ func (t *Task) Relieve(bytes int64, of func(fn protocol.TypeName) bool) (found i
 			break
 		}
 		found += m.waits()
-		m.relieve = true
+		m.evictAll = true
 		t.spill(m.Queue)
 	}
 	return found
 }
 
-// waits is the heap of the messages in memory that are in no call, with the entry if it does not weigh without them.
+// waits returns the memory that spilling the queue would free: that of the messages that are in no call, and that of the queue's entry if the entry
+// stops counting without them.
 func (q *Queue) waits() (bytes int64) {
 	if t := q.Task; q.taken() == 0 && q.memory() > 0 && t.addresses-t.inMemory < t.limits.addresses {
 		bytes = EntryCost

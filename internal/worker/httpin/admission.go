@@ -10,7 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
 
-// Loop is what only the loop's goroutine may use of the worker.
+// Loop is the part of the worker that only the loop's goroutine may use.
 type Loop interface {
 	// Now is when the loop's step began.
 	Now() time.Time
@@ -30,7 +30,7 @@ type Loop interface {
 	Fail(err error)
 }
 
-// ticket is a request on its way through the loop, and where it hears of it. A request that is repeated gets a new one.
+// A ticket takes a request through the loop, and brings the outcome back to the request's handler. A request that is repeated gets a new ticket.
 type ticket struct {
 	partition int32
 	request   *task.WebRequest   // as it begins; nobody writes to it afterwards
@@ -39,13 +39,13 @@ type ticket struct {
 	anonymous bool               // the function checks who has sent it
 	leaves    time.Time          // when the client stops waiting for the answer
 	stored    task.Stored
-	turn      uint64 // of the store, when stored was read; see desk.turn
+	turn      uint64 // the value of admissionQueue.turn when stored was read
 
 	settled  atomic.Bool   // the loop has begun with it, or nobody waits for it any more: whoever sets it decides
 	accepted chan struct{} // closed when the request is committed, and has no answer yet
 	ended    chan outcome  // gets one
 
-	task *task.Task // that has it; the loop's
+	task *task.Task // the task that has the request; only the loop touches this field
 }
 
 // outcome is how a ticket ends.
@@ -54,18 +54,18 @@ type outcome struct {
 	err     error            // nothing is known, because the partition is not here any more, or an abort has undone the request
 }
 
-// desk is where the loop takes tickets, and tells them of commits.
-type desk struct {
+// An admissionQueue passes tickets from the HTTP handlers to the loop, and keeps each ticket until a commit decides its request.
+type admissionQueue struct {
 	loop Loop
 	wake func() // lets the loop take a step soon
 
 	// turn changes whenever rows of requests may have reached the store.
 	turn atomic.Uint64
 
-	mu         sync.Mutex
-	came, left []*ticket
+	mu                   sync.Mutex
+	submitted, withdrawn []*ticket
 
-	// The loop's.
+	// Only the loop touches these fields.
 	next    []*ticket // to be begun
 	waiting map[protocol.Address][]*ticket
 }
@@ -73,90 +73,90 @@ type desk struct {
 const (
 	// beginsAtOnce bounds the requests that one step of the loop begins: it takes about a millisecond.
 	beginsAtOnce = 512
-	// lookEvery is after how many it is asked again whether the transaction is full, which goes over all partitions.
+	// lookEvery is the number of requests after which the loop asks again whether the transaction is full, because that question visits all partitions.
 	lookEvery = 32
 )
 
-func newDesk(loop Loop, wake func()) *desk {
-	return &desk{loop: loop, wake: wake, waiting: map[protocol.Address][]*ticket{}}
+func newAdmissionQueue(loop Loop, wake func()) *admissionQueue {
+	return &admissionQueue{loop: loop, wake: wake, waiting: map[protocol.Address][]*ticket{}}
 }
 
 // submit gives a ticket to the loop. Any goroutine may call it.
-func (d *desk) submit(t *ticket) {
-	d.mu.Lock()
-	first := len(d.came) == 0
-	d.came = append(d.came, t)
-	d.mu.Unlock()
+func (q *admissionQueue) submit(t *ticket) {
+	q.mu.Lock()
+	first := len(q.submitted) == 0
+	q.submitted = append(q.submitted, t)
+	q.mu.Unlock()
 	if first { // else somebody wakes the loop already
-		d.wake()
+		q.wake()
 	}
 }
 
-// withdraw says that nobody waits for a ticket any more. It reports false when the loop has never begun with it, and never will. Any goroutine
-// may call it.
-func (d *desk) withdraw(t *ticket) (begun bool) {
+// withdraw notes that nobody waits for a ticket any more. It returns false if the loop has not begun the request, and then the loop never will. Any
+// goroutine may call withdraw.
+func (q *admissionQueue) withdraw(t *ticket) (begun bool) {
 	if t.settled.CompareAndSwap(false, true) {
 		return false
 	}
-	d.mu.Lock()
-	d.left = append(d.left, t) // the next step takes it
-	d.mu.Unlock()
+	q.mu.Lock()
+	q.withdrawn = append(q.withdrawn, t) // the next step takes it
+	q.mu.Unlock()
 	return true
 }
 
-// proceed begins with the tickets that have come, and reports whether there are more than one step takes.
-func (d *desk) proceed() (more bool) {
-	d.mu.Lock()
-	came, left := d.came, d.left
-	d.came, d.left = nil, nil
-	d.mu.Unlock()
-	for _, t := range left {
-		d.remove(t)
+// proceed begins the requests of submitted tickets, and reports whether tickets are left for the loop's next step.
+func (q *admissionQueue) proceed() (more bool) {
+	q.mu.Lock()
+	submitted, withdrawn := q.submitted, q.withdrawn
+	q.submitted, q.withdrawn = nil, nil
+	q.mu.Unlock()
+	for _, t := range withdrawn {
+		q.remove(t)
 	}
-	d.next = append(d.next, came...)
+	q.next = append(q.next, submitted...)
 	n := 0
-	for ; n < min(len(d.next), beginsAtOnce); n++ {
-		if n%lookEvery == 0 && d.loop.Full() {
+	for ; n < min(len(q.next), beginsAtOnce); n++ {
+		if n%lookEvery == 0 && q.loop.Full() {
 			break
 		}
-		d.begin(d.next[n])
+		q.begin(q.next[n])
 	}
-	clear(d.next[:n]) // else their messages would stay in memory
-	d.next = d.next[n:]
-	return n == beginsAtOnce && len(d.next) > 0 // if the transaction is full, its end wakes the loop
+	clear(q.next[:n]) // else their messages would stay in memory
+	q.next = q.next[n:]
+	return n == beginsAtOnce && len(q.next) > 0 // if the transaction is full, its end wakes the loop
 }
 
-func (d *desk) begin(t *ticket) {
+func (q *admissionQueue) begin(t *ticket) {
 	if !t.settled.CompareAndSwap(false, true) {
 		return
 	}
-	if d.loop.Stopping() {
+	if q.loop.Stopping() {
 		t.end(outcome{err: errStopping})
 		return
 	}
-	of, err := d.loop.Task(t.partition)
+	of, err := q.loop.Task(t.partition)
 	if err != nil {
 		t.end(outcome{err: err})
 		return
 	}
-	if t.turn != d.turn.Load() {
+	if t.turn != q.turn.Load() {
 		t.stored = task.Stored{Read: t.fresh}
 	}
 	var before *task.WebRequest
-	full := t.message != nil && d.loop.IsFull(of, t.message.Target.Type) // a request that is there already needs no room
+	full := t.message != nil && q.loop.IsFull(of, t.message.Target.Type) // a request that is there already needs no room
 	if t.message != nil && !full {
-		before, err = of.BeginWeb(t.request, *t.message, t.stored, d.loop.Now())
+		before, err = of.BeginWeb(t.request, *t.message, t.stored, q.loop.Now())
 		// A delivery that had a wrong signature, or met a wrong secret, must not use up its key.
 		if before != nil && t.anonymous && deniesSender(before) && of.IsWebCommitted(t.request.Address) {
-			of.ReplaceWeb(t.request, *t.message, d.loop.Now())
+			of.ReplaceWeb(t.request, *t.message, q.loop.Now())
 			before = nil
 		}
 	} else {
-		before, err = of.Web(t.request.Address, t.stored, d.loop.Now())
+		before, err = of.Web(t.request.Address, t.stored, q.loop.Now())
 	}
 	switch {
 	case err != nil:
-		d.loop.Fail(err)
+		q.loop.Fail(err)
 		t.end(outcome{err: err})
 		return
 	case before == nil && full:
@@ -167,72 +167,72 @@ func (d *desk) begin(t *ticket) {
 		return
 	}
 	if before == nil {
-		d.loop.Sent(t.message.Target.Type)
+		q.loop.Sent(t.message.Target.Type)
 	}
 	if before != nil && of.IsWebCommitted(t.request.Address) && t.tell(before) {
 		return
 	}
 	t.task = of
-	d.waiting[t.request.Address] = append(d.waiting[t.request.Address], t)
+	q.waiting[t.request.Address] = append(q.waiting[t.request.Address], t)
 }
 
-// committed tells of requests that have changed in a transaction that is committed.
-func (d *desk) committed(changed []*task.WebRequest) {
+// committed informs the tickets of the requests that a committed transaction has changed.
+func (q *admissionQueue) committed(changed []*task.WebRequest) {
 	if len(changed) == 0 {
 		return
 	}
-	d.turn.Add(1)
+	q.turn.Add(1)
 	for _, r := range slices.Backward(changed) { // who gets the answer need not hear that the request was accepted
-		tickets := d.waiting[r.Address]
+		tickets := q.waiting[r.Address]
 		kept := tickets[:0]
 		for _, t := range tickets {
 			if !t.tell(r) {
 				kept = append(kept, t)
 			}
 		}
-		d.keep(r.Address, kept)
+		q.keep(r.Address, kept)
 	}
 }
 
 // awaited reports whether a client waits for a request long enough to hear of the next commit, which takes far less than a second.
-func (d *desk) awaited(request protocol.Address) bool {
-	soon := d.loop.Now().Add(time.Second)
-	return slices.ContainsFunc(d.waiting[request], func(t *ticket) bool { return t.leaves.After(soon) })
+func (q *admissionQueue) awaited(request protocol.Address) bool {
+	soon := q.loop.Now().Add(time.Second)
+	return slices.ContainsFunc(q.waiting[request], func(t *ticket) bool { return t.leaves.After(soon) })
 }
 
-func (d *desk) keep(a protocol.Address, tickets []*ticket) {
+func (q *admissionQueue) keep(a protocol.Address, tickets []*ticket) {
 	if len(tickets) == 0 {
-		delete(d.waiting, a)
+		delete(q.waiting, a)
 		return
 	}
-	d.waiting[a] = tickets
+	q.waiting[a] = tickets
 }
 
-func (d *desk) remove(t *ticket) {
-	tickets := d.waiting[t.request.Address]
+func (q *admissionQueue) remove(t *ticket) {
+	tickets := q.waiting[t.request.Address]
 	for i := range tickets {
 		if tickets[i] == t {
-			d.keep(t.request.Address, append(tickets[:i:i], tickets[i+1:]...))
+			q.keep(t.request.Address, append(tickets[:i:i], tickets[i+1:]...))
 			return
 		}
 	}
 }
 
 // moved ends the tickets of partitions that are not here any more, or were built anew after an abort: their requests have to be begun again.
-func (d *desk) moved() {
-	d.turn.Add(1)
-	for a, tickets := range d.waiting {
-		if d.loop.Has(tickets[0].task) {
+func (q *admissionQueue) moved() {
+	q.turn.Add(1)
+	for a, tickets := range q.waiting {
+		if q.loop.Has(tickets[0].task) {
 			continue
 		}
 		for _, t := range tickets {
 			t.end(outcome{err: errMoved})
 		}
-		delete(d.waiting, a)
+		delete(q.waiting, a)
 	}
 }
 
-// tell tells a ticket how its request is committed, and reports whether it waits for nothing more.
+// tell informs a ticket of the committed state of its request, and reports whether the ticket has ended.
 func (t *ticket) tell(r *task.WebRequest) (over bool) {
 	if r.Status != task.WebOpen || !t.sameAs(r) {
 		t.end(outcome{request: r})
@@ -246,7 +246,7 @@ func (t *ticket) tell(r *task.WebRequest) (over bool) {
 	return false
 }
 
-// sameAs reports whether a request that is there is the one that the client has sent again, or asks for.
+// sameAs reports whether a stored request is the request that the client has sent again, or asks for.
 func (t *ticket) sameAs(r *task.WebRequest) bool {
 	return r.Sender == t.request.Sender && (t.message == nil || r.Content == t.request.Content)
 }

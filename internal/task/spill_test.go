@@ -22,7 +22,7 @@ func TestAQueueIsCopiedInPortions(t *testing.T) {
 	for i := range messages {
 		w.task.Arrive(w.task.sources[0], int64(i), []protocol.Envelope{newMessage(address("f/a"), nil, fmt.Sprint("m", i))}, w.millis())
 	}
-	if found := w.task.Relieve(1, nil); found != w.held {
+	if found := w.task.SpillOldest(1, nil); found != w.held {
 		t.Errorf("%d bytes were found, %d are held", found, w.held)
 	}
 	for copied := 0; copied < messages; {
@@ -58,7 +58,7 @@ func TestCopiesAreSpreadOverTheCuts(t *testing.T) {
 	for i := range messages {
 		w.task.Arrive(w.task.sources[0], int64(i), []protocol.Envelope{newMessage(address("f/a"), nil, fmt.Sprint("m", i))}, w.millis())
 	}
-	w.task.Relieve(1, nil)
+	w.task.SpillOldest(1, nil)
 	w.task.LimitCopies(0, 0, within)
 	if err := w.commit(nil); err != nil { // from here on the time between cuts is known
 		t.Fatal(err)

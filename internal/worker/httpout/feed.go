@@ -1,0 +1,188 @@
+package httpout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
+)
+
+const (
+	// readRows is how many rows are read at once.
+	readRows = 1000
+	// settleRows and settleBytes bound what is given to the loop at once.
+	settleRows  = 1000
+	settleBytes = 1 << 20
+)
+
+// A partitionFeed reads the requests of one partition from the store for the Service, and gives their outcomes back to the loop.
+type partitionFeed struct {
+	outbox.Config
+	service *Service
+	opened  time.Time
+	woken   chan struct{} // there may be rows
+	ended   chan struct{} // there is something in done
+	oldest  atomic.Int64  // when the first row was put that waits, in milliseconds; 0: none waits
+
+	mu   sync.Mutex
+	done []*run
+
+	// Only the service's decide touches these.
+	addresses   map[sender]*address
+	first, last *request // in the order of their rows
+	leaving     bool     // no more attempts begin, see Drain
+}
+
+// Wake makes Run look for new rows.
+func (f *partitionFeed) Wake() { tell(f.woken) }
+
+func tell(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Oldest returns when the oldest waiting row was put, and false if no row waits.
+func (f *partitionFeed) Oldest() (time.Time, bool) {
+	ms := f.oldest.Load()
+	return time.UnixMilli(ms), ms != 0
+}
+
+// Run reads new rows and settles finished requests until ctx is done.
+func (f *partitionFeed) Run(ctx context.Context) {
+	s := f.service
+	s.post(func() { s.attach(f) })
+	defer s.post(func() { s.detach(f) })
+	next, err := f.read(0)
+	s.post(func() { s.forgetOthers(f) })
+	for err == nil {
+		select {
+		case <-f.woken:
+			next, err = f.read(next)
+		case <-f.ended:
+			err = f.settle(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+	if ctx.Err() == nil {
+		f.Failed(err)
+	}
+}
+
+// read gives the service the facts of all rows from a sequence number on, and returns the number that follows the last row.
+func (f *partitionFeed) read(from uint64) (next uint64, err error) {
+	_, to := state.PrefixRange(state.OutboxPrefix(f.Target))
+	for {
+		var all []facts
+		err := f.Store.Scan(state.OutboxKey(f.Target, from), to, readRows, func(key, value []byte) error {
+			row, err := factsOf(key, value)
+			all = append(all, row)
+			return err
+		})
+		if err != nil {
+			return from, fmt.Errorf("partition %d: read the requests to egress %s: %w", f.Partition, f.Target, err)
+		}
+		if len(all) > 0 {
+			from = all[len(all)-1].seq + 1
+			f.service.post(func() { f.service.add(f, all) })
+		}
+		if len(all) < readRows {
+			return from, nil
+		}
+	}
+}
+
+// item reads one row into memory that the caller owns. It returns false if the row is gone.
+func (f *partitionFeed) item(seq uint64) (item outbox.Item, there bool, err error) {
+	from := state.OutboxKey(f.Target, seq)
+	err = f.Store.Scan(from, append(from[:len(from):len(from)], 0), 1, func(key, value []byte) error {
+		there = true
+		item, err = itemOf(key, append([]byte(nil), value...))
+		return err
+	})
+	if err != nil {
+		err = fmt.Errorf("partition %d: read a request to egress %s: %w", f.Partition, f.Target, err)
+	}
+	return item, there, err
+}
+
+// finished takes a request whose row can go.
+func (f *partitionFeed) finished(r *run) {
+	f.mu.Lock()
+	f.done = append(f.done, r)
+	f.mu.Unlock()
+	tell(f.ended)
+}
+
+// settle gives the results of finished requests to the loop.
+func (f *partitionFeed) settle(ctx context.Context) error {
+	for ctx.Err() == nil {
+		runs := f.next()
+		if len(runs) == 0 {
+			return nil
+		}
+		var results []outbox.Result
+		for _, r := range runs {
+			result, there, err := f.result(r)
+			if err != nil {
+				return err
+			}
+			if there {
+				results = append(results, result)
+			}
+		}
+		if len(results) > 0 {
+			f.Settled(ctx, results)
+		}
+	}
+	return nil
+}
+
+// next takes as many finished requests as the loop gets at once.
+func (f *partitionFeed) next() []*run {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	n, bytes := 0, 0
+	for n < min(len(f.done), settleRows) && bytes < settleBytes {
+		bytes += len(f.done[n].outcome.body)
+		n++
+	}
+	runs := f.done[:n:n]
+	f.done = f.done[n:]
+	return runs
+}
+
+func (f *partitionFeed) result(r *run) (result outbox.Result, there bool, err error) {
+	s := f.service
+	item, there, err := f.item(r.seq)
+	if err != nil {
+		return result, false, err
+	}
+	if !there { // nobody but this package removes rows of the egress
+		f.Logger.Error("a request is gone before its answer was given back", "egress", f.Target, "partition", f.Partition, "row", r.seq)
+		s.post(func() { s.rowRemoved(r) })
+		return result, false, nil
+	}
+	if r.outcome.fault == faultUnread { // also if it can be read now: it was never made
+		return result, false, errors.New(r.outcome.why)
+	}
+	if result, err = resultOf(item, r.outcome, func(e *protocol.Envelope) bool { return s.Fits(s.ctx, e) == nil }); err != nil {
+		return result, false, err
+	}
+	result.Removing = r.removing
+	result.Removed = func() { s.post(func() { s.rowRemoved(r) }) }
+	if result.Refusal != nil {
+		f.Metrics.Refused(f.Target, result.Refusal.Reason)
+	} else {
+		f.Metrics.Delivered(f.Target)
+	}
+	return result, true, nil
+}
