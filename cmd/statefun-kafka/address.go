@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -27,7 +28,7 @@ type addressAnswer struct {
 }
 
 func newAddress(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "address NAMESPACE/NAME/ID",
@@ -42,11 +43,7 @@ percent-encoded, with the slashes before it as %2F: shop%2Fcart%2F%00ada. All co
 		ValidArgsFunction: admin.completeAddress(p),
 	}
 	cmd.Flags().IntVar(&limit, "limit", 10, "most messages, delayed messages and HTTP requests to show, up to 1000")
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, _ []string) error {
 		answer, err := s.describe(ctx, at, limit)
 		if err != nil {
 			return err
@@ -60,7 +57,7 @@ percent-encoded, with the slashes before it as %2F: shop%2Fcart%2F%00ada. All co
 func parseAddress(text string) (protocol.Address, error) {
 	parts := strings.SplitN(wording.ParseAddress(text), "/", 3)
 	if len(parts) < 3 || parts[1] == "" {
-		return protocol.Address{}, usagef("%s is no address: want NAMESPACE/NAME/ID, like shop/cart/ada", shellWord(text))
+		return protocol.Address{}, usagef("%s is no address: want NAMESPACE/NAME/ID, like shop/cart/ada", wording.ShellWord(text))
 	}
 	return protocol.Address{Type: protocol.TypeName{Namespace: parts[0], Name: parts[1]}, ID: parts[2]}, nil
 }
@@ -71,7 +68,7 @@ func parseAddresses(args []string) ([]protocol.Address, error) {
 	for _, arg := range args {
 		a, err := parseAddress(arg)
 		if err != nil && strings.Count(arg, "/") == 1 {
-			err = fmt.Errorf("%w; all of a function: --function %s", err, shellWord(arg))
+			err = fmt.Errorf("%w; all of a function: --function %s", err, wording.ShellWord(arg))
 		}
 		if err != nil {
 			return nil, err
@@ -136,7 +133,7 @@ func (s *session) requestsOf(ctx context.Context, at protocol.Address, limit int
 }
 
 func (s *session) printAddress(at protocol.Address, a *addressAnswer) error {
-	word := addressWord(at.String())
+	word := wording.AddressWord(at.String())
 	calling := a.CallBegan != nil && (a.NextTry == nil || a.NextTry.Before(time.Now())) // a call may wait for its next attempt
 	fmt.Fprintf(s.out, "%s: %s, partition %d\n", word, a.Status, a.Partition)
 	if f := a.Failure; f != nil {
@@ -175,12 +172,7 @@ func (s *session) printAddress(at protocol.Address, a *addressAnswer) error {
 	return nil
 }
 
-func orNone(n int) string {
-	if n == 0 {
-		return "none"
-	}
-	return strconv.Itoa(n)
-}
+func orNone(n int) string { return cmp.Or(number(n), "none") }
 
 // adviseAddress says how to go on with an address that does not work.
 func (s *session) adviseAddress(at protocol.Address, a *control.Address) {
@@ -201,7 +193,7 @@ func (s *session) printInputs(list []control.Input) error {
 	t := newTable("#", "ARRIVED", "FROM", "TYPE", "", "VALUE")
 	for i := range list {
 		m := &list[i]
-		from := addressWord(m.From)
+		from := wording.AddressWord(m.From)
 		switch {
 		case m.Origin != nil:
 			from = fmt.Sprintf("%s/%d@%d", m.Origin.Topic, m.Origin.Partition, m.Origin.Offset)
@@ -214,5 +206,5 @@ func (s *session) printInputs(list []control.Input) error {
 		}
 		t.add(strconv.Itoa(m.Sequence), since(&m.Arrived)+" ago", from, oneLine(m.Value.Type), call, valueText(&m.Value))
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }

@@ -12,10 +12,11 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newAddresses(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var filter filterFlags
 	var limit int
 	cmd := &cobra.Command{
@@ -41,10 +42,7 @@ An address is a function and an id: NAMESPACE/NAME/ID. You can copy it into the 
 				return cmp.Or(cmp.Compare(a.Function, b.Function), cmp.Compare(a.ID, b.ID))
 			})
 		}
-		if err := s.print(answer, func() error { return s.printAddresses(answer, filter.status) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printAddresses(answer, filter.status) })
 	})
 }
 
@@ -59,13 +57,13 @@ func (s *session) printAddresses(answer *client.Addresses, status string) error 
 	t := newTable("ADDRESS", "STATUS", "WAITING", "FAILS FOR", "ATTEMPTS", "NEXT TRY", "LAST FAILURE")
 	for i := range answer.Addresses {
 		a := &answer.Addresses[i]
-		row := []string{addressWord(a.Address().String()), string(a.Status), number(a.WaitingInputs), "", "", in(a.NextTry), ""}
+		row := []string{wording.AddressWord(a.Address().String()), string(a.Status), number(a.WaitingInputs), "", "", in(a.NextTry), ""}
 		if f := a.Failure; f != nil {
 			row[3], row[4], row[6] = age(time.Since(f.First)), strconv.Itoa(f.Attempts), cause(f.Error)
 		}
 		t.add(row...)
 	}
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	if answer.More {

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -32,7 +33,7 @@ func testEveryIDCanBeListedAndAskedFor(t *testing.T) {
 		if !slices.ContainsFunc(listed, func(a any) bool { return a.(map[string]any)["id"] == id }) {
 			t.Errorf("id %q is not in the list", id)
 		}
-		has(t, out, addressWord("shop/cart/"+id)+" ")
+		has(t, out, wording.AddressWord("shop/cart/"+id)+" ")
 		if got, _ := app.run(exitOK, "state", "get", "shop/cart/"+id, "name"); got != "I am "+id+"\n" {
 			t.Errorf("the state of %q is %q", id, got)
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 )
 
 // defaultAdmin is where run and dev serve the admin API unless they are told otherwise.
@@ -20,22 +22,32 @@ type adminFlags struct {
 	url              string
 	token, tokenFile string
 	certificates     certificateFlags
-	output           outputFlag
 	// noDev says that another "dev" must not answer in place of a worker that is gone.
 	noDev bool
 }
 
 func (f *adminFlags) add(flags *pflag.FlagSet) {
-	f.addWithoutOutput(flags)
-	f.output.add(flags)
-}
-
-// addWithoutOutput is for a command that has --output already.
-func (f *adminFlags) addWithoutOutput(flags *pflag.FlagSet) {
 	flags.StringVar(&f.url, "admin", "", "admin address of any worker of the application, like http://worker-0:9090; default: the worker on this machine")
 	flags.StringVar(&f.token, "token", "", "token for the admin API; prefer a file or STATEFUN_TOKEN, because other users of this machine can see flags")
 	flags.StringVar(&f.tokenFile, "token-file", "", "file with the token for the admin API")
 	f.certificates.add(flags, "", "worker")
+}
+
+// newClient returns a client of the admin API. Its errors are usage errors, because it only reads the flags and the files that they name.
+func (f *adminFlags) newClient(p *program) (*client.Client, error) {
+	base, err := f.base(p)
+	if err != nil {
+		return nil, asUsage(err)
+	}
+	token, err := f.readToken()
+	if err != nil {
+		return nil, asUsage(err)
+	}
+	encryption, err := f.certificates.tls()
+	if err != nil {
+		return nil, asUsage(err)
+	}
+	return client.New(client.Config{URL: base, Token: token, TLS: encryption, Dial: p.network.dial}), nil
 }
 
 // base is the URL that the API is at. Without --admin it is on this machine, where a worker with the same environment listens, or a "dev".

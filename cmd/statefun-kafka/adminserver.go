@@ -1,7 +1,6 @@
 package main
 
 import (
-	"runtime/debug"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,7 +21,7 @@ type adminServer struct {
 }
 
 func (a *adminServer) add(flags *pflag.FlagSet) {
-	addHostPort(flags, &a.addr, "admin-addr", "127.0.0.1:9090", "address for the console, health checks, readiness, metrics and the admin API; port 0 picks a free port")
+	addHostPort(flags, &a.addr, "admin-addr", defaultAdmin, "address for the console, health checks, readiness, metrics and the admin API; port 0 picks a free port")
 	addHostPort(flags, &a.advertise, "admin-advertise", "", "address by which other workers reach the admin address; default: as it is listened on")
 	flags.StringVar(&a.access.Tokens, "admin-tokens", "",
 		"file with the tokens for the admin API; without tokens or client certificates only programs on this machine may use it")
@@ -35,11 +34,10 @@ func (a *adminServer) add(flags *pflag.FlagSet) {
 
 // listen opens the admin address of a worker and tells the worker how others reach it.
 func (a *adminServer) listen(p *program, w *worker.Worker, metrics *prometheus.Registry) (*admin.Server, error) {
-	build, _ := debug.ReadBuildInfo()
 	server, err := admin.New(admin.Config{
 		Addr: a.addr, Gatherer: metrics, Registerer: metrics, Logger: p.log, Listen: p.network.listen, Dial: p.network.dial,
 		Checks: []admin.Check{{Name: "worker", Ready: w.Ready}},
-		Worker: w.Control(), Web: w.Web(), Version: versionText(version, build), Access: a.access, Masked: a.masked, Descriptors: a.descriptors, Advertise: a.advertise,
+		Worker: w.Control(), Web: w.Web(), Version: p.version, Access: a.access, Masked: a.masked, Descriptors: a.descriptors, Advertise: a.advertise,
 	})
 	if err != nil {
 		return nil, err

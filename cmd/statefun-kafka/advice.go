@@ -37,7 +37,7 @@ func (p *program) advice(text string) string {
 // chosen are the flags that choose the same application in another command.
 func (m *moduleFlags) chosen() string {
 	var list []string
-	add := func(flag, value string) { list = append(list, flag, shellWord(value)) }
+	add := func(flag, value string) { list = append(list, flag, wording.ShellWord(value)) }
 	for _, path := range m.paths {
 		add("--module", path)
 	}

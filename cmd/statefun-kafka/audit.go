@@ -4,14 +4,16 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newAudit(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var function, caller string
 	var from, to moment
 	var limit int
@@ -29,7 +31,7 @@ func newAudit(p *program) *cobra.Command {
 	flags.Var(&from, "from", "only changes since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
 	flags.Var(&to, "to", "only changes before then")
 	flags.IntVar(&limit, "limit", 100, "most changes to list; 0: all of them")
-	completeFlag(cmd, "function", func(string) []string { return admin.completeFunctions(cmd, p, "") })
+	completeFlag(cmd, "function", func() []string { return admin.completeFunctions(cmd, p, "") })
 	return admin.command(p, cmd, func(ctx context.Context, s *session, _ []string) error {
 		answer, err := s.api.Audit(ctx, client.AuditFilter{Function: function, Caller: caller, From: from.given(), To: to.given()}, limit)
 		if err != nil {
@@ -50,15 +52,15 @@ func (s *session) printChanges(answer *client.Audit) error {
 		var details []string
 		for _, d := range []struct{ name, value string }{{"state", e.State}, {"type", e.Type}, {"token", e.Token}, {"request", e.Request}} {
 			if d.value != "" {
-				details = append(details, d.name+" "+shellWord(d.value))
+				details = append(details, d.name+" "+wording.ShellWord(d.value))
 			}
 		}
 		if e.To != nil {
 			details = append(details, "to "+localTime(*e.To))
 		}
-		of := shellWord(e.Function)
+		of := wording.ShellWord(e.Function)
 		if e.Address != "" {
-			of = addressWord(e.Address)
+			of = wording.AddressWord(e.Address)
 		}
 		if e.Values > 0 { // of several functions
 			details = append(details, number(int64(e.Values))+" states")
@@ -66,11 +68,11 @@ func (s *session) printChanges(answer *client.Audit) error {
 			for _, f := range e.Functions {
 				names = append(names, f.Function)
 			}
-			of = shellWord(strings.Join(names, ","))
+			of = wording.ShellWord(strings.Join(names, ","))
 		}
-		t.add(e.Time.Local().Format(clockTime), oneLine(e.Caller), oneLine(e.Action), of, oneLine(e.From), strings.Join(details, ", "))
+		t.add(e.Time.Local().Format(time.DateTime), oneLine(e.Caller), oneLine(e.Action), of, oneLine(e.From), strings.Join(details, ", "))
 	}
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	if answer.More {

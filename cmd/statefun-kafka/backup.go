@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newBackup(p *program) *cobra.Command {
@@ -35,7 +36,7 @@ the file; if you share it with chmod, later backups keep its permissions. Do not
   statefun-kafka backup --application-id shop --brokers kafka:9092 shop.backup   # for a Go program`,
 		Args: func(cmd *cobra.Command, args []string) error { return exactly(cmd, args, "FILE") },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runBackup(cmd.Context(), p, flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
+			return runBackup(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
 				err = writeFile(p, args[0], func(to io.Writer) error {
 					report, err = rescale.Backup(ctx, c, to)
 					return err
@@ -78,7 +79,7 @@ The exit code is 1 if something prevents the restore.`,
 			if partitions < 0 {
 				return usagef("--partitions is %d, want 1 or more", partitions)
 			}
-			return runBackup(cmd.Context(), p, flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
+			return runBackup(cmd.Context(), p, &flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
 				from, err := openFile(p, args[0])
 				if err != nil {
 					return nil, err
@@ -97,45 +98,19 @@ The exit code is 1 if something prevents the restore.`,
 	return cmd
 }
 
-// runBackup finds the application and prints what came of the command; aside, because standard output has the backup.
-func runBackup(ctx context.Context, p *program, flags stateFileFlags, aside bool, do func(context.Context, rescale.Config) (*rescale.Report, error)) error {
-	asJSON, err := flags.output.json()
-	if err != nil {
-		return err
-	}
-	m, err := flags.module.application(p)
-	if err != nil {
-		return err
-	}
-	on, err := flags.module.cluster(m)
-	if err != nil {
-		return err
-	}
-	config := rescale.Config{WorkDir: flags.workDir, Logger: p.log, Progress: func(s offline.Progress) {
-		if s.Done > 0 || s.Took > time.Second { // a backup looks again and again whether there is more
+// runBackup runs backup or restore. The command fails if the report lists obstacles.
+func runBackup(ctx context.Context, p *program, flags *stateFileFlags, stdoutTaken bool, do func(context.Context, rescale.Config) (*rescale.Report, error)) error {
+	progress := func(s offline.Progress) {
+		if s.Done > 0 || s.Took > time.Second { // a backup polls for further rows, and most polls find none
 			fmt.Fprintln(p.err, progressLine(s))
 		}
-	}}
-	if config.Reading, config.Producing, err = on.settings(p); err != nil {
-		return err
 	}
-	if config.Module, err = findApplication(ctx, p, on, m); err != nil {
-		return err
-	}
-	config.ApplicationID = config.Module.Application.ID
-	report, err := do(ctx, config)
-	if err != nil {
-		return interrupted(ctx, err)
-	}
-	out := p.out
-	if aside {
-		out = p.err
-	}
-	if asJSON {
-		err = printDocument(out, report)
-	} else {
-		err = printBackup(p, out, report)
-	}
+	report, err := runOnApplication(ctx, p, flags, stdoutTaken, func(app *openedApplication) (*rescale.Report, error) {
+		return do(ctx, rescale.Config{
+			ApplicationID: app.module.Application.ID, Module: app.module, Reading: app.reading, Producing: app.producing,
+			WorkDir: flags.workDir, Logger: p.log, Progress: progress,
+		})
+	}, func(out io.Writer, r *rescale.Report) error { return printBackup(p, out, r) })
 	if err == nil && len(report.Obstacles) > 0 {
 		return errReported
 	}
@@ -157,7 +132,7 @@ func printBackup(p *program, out io.Writer, r *rescale.Report) error {
 			t.add(k.Kind, number(k.Rows), number(k.Bytes))
 		}
 	}
-	if err := t.print(out, terminalColumns(out)); err != nil {
+	if err := t.print(out); err != nil {
 		return err
 	}
 	if r.Unread > 0 {
@@ -165,20 +140,20 @@ func printBackup(p *program, out io.Writer, r *rescale.Report) error {
 	}
 	printRepaired(p, out, r)
 	for _, name := range r.Continued {
-		fmt.Fprintf(out, "\ntopic %s resumes at its offsets in the backup\n", shellWord(name))
+		fmt.Fprintf(out, "\ntopic %s resumes at its offsets in the backup\n", wording.ShellWord(name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Begun)) {
 		fmt.Fprintf(out, "\ntopic %s is not the topic of the backup, which was read up to offsets %s: it starts at the startupPosition of its ingress\n",
-			shellWord(name), strings.Trim(fmt.Sprint(r.Begun[name]), "[]"))
+			wording.ShellWord(name), strings.Trim(fmt.Sprint(r.Begun[name]), "[]"))
 	}
 	for _, q := range r.Requests {
 		if q.NotInModule {
 			fmt.Fprintf(out, "\nHTTP egress %s is in no module that this command was given: workers that have it will make the requests that wait in the backup (%s). "+
-				"For a copy, pause the egress before the first worker starts\n", shellWord(q.Egress), number(q.Waiting))
+				"For a copy, pause the egress before the first worker starts\n", wording.ShellWord(q.Egress), number(q.Waiting))
 			continue
 		}
 		fmt.Fprintf(out, "\nHTTP egress %s is not paused: workers will make the requests that wait in the backup (%s), and others for records that are processed "+
-			"again. For a copy, set paused: true in the egress before the first worker starts\n", shellWord(q.Egress), number(q.Waiting))
+			"again. For a copy, set paused: true in the egress before the first worker starts\n", wording.ShellWord(q.Egress), number(q.Waiting))
 	}
 	for _, o := range r.Obstacles {
 		fmt.Fprintf(out, "\nprevents the restore: %s\n", oneLine(o))

@@ -139,7 +139,7 @@ func runBench(ctx context.Context, p *program, flags benchFlags, args []string) 
 	if failed := printDocument(p.out, report); failed != nil || err == nil {
 		return errors.Join(failed, err)
 	}
-	return told{err}
+	return asPrinted(err)
 }
 
 // target is the ingress topic that is measured, with its schemas, which the caller closes.
@@ -279,7 +279,7 @@ func printReport(p *program, r *benchmark.Report) error {
 		table.add(f.Function, plot.Thousands(f.Inputs), fmt.Sprintf("%.1f", f.InputsPerCall), fmt.Sprintf("%.1f", f.CallsAtOnce),
 			milliseconds(f.CallMilliseconds), plot.Thousands(f.FailedAttempts))
 	}
-	if err := table.print(p.out, terminalColumns(p.out)); err != nil {
+	if err := table.print(p.out); err != nil {
 		return err
 	}
 	if r.Missing != "" {
@@ -295,7 +295,7 @@ func printReport(p *program, r *benchmark.Report) error {
 		table.add(f.Function, milliseconds(f.P50), milliseconds(f.P90), milliseconds(f.P99), milliseconds(f.Mean),
 			milliseconds(f.InFunction), milliseconds(f.InKafka), milliseconds(f.InRuntime), plot.Thousands(f.FailedAttempts))
 	}
-	if err := table.print(p.out, terminalColumns(p.out)); err != nil {
+	if err := table.print(p.out); err != nil {
 		return err
 	}
 	if r.Latency.Waiting > r.Latency.RecordsPerSecond {

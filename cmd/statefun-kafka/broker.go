@@ -22,7 +22,7 @@ type brokerFlags struct {
 func (b *brokerFlags) add(flags *pflag.FlagSet) {
 	addHostPort(flags, &b.advertise, "advertise", "", "address that clients connect to; default: the listening address")
 	flags.StringVar(&b.dataDir, "data-dir", "", "keep the records in this folder after a clean stop; NOT durable: a kill can damage the last transaction")
-	flags.Var(release{&b.kafkaVersion}, "kafka-version", "behave like this release of Kafka, for example 3.9")
+	flags.Var(checkedString{&b.kafkaVersion, "RELEASE", checkKafkaRelease}, "kafka-version", "behave like this release of Kafka, for example 3.9")
 	flags.Var(&b.topics, "topic", "topic to create at the start, like greetings:8; with 4 partitions if no number is given; can be repeated")
 }
 

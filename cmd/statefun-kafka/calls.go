@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 var outcomes = []string{recording.Answered.String(), recording.Failed.String(), recording.GivenUp.String(), recording.Changed.String()}
 
 func newCalls(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var filter client.CallFilter
 	var from, to moment
 	var limit int
@@ -61,8 +62,8 @@ The table has the newest call last, and cuts values. --output json has the newes
 	flags.StringVar(&filter.Key, "key", "", "with --wrote: only if the record has this key")
 	flags.IntVar(&limit, "limit", 100, "most calls to list; 0: all of them")
 	flags.StringVar(&file, "save", "", "write the calls to this file, one line of JSON for each, instead of listing them")
-	completeFlag(cmd, "function", func(string) []string { return admin.completeFunctions(cmd, p, "") })
-	completeFlag(cmd, "outcome", func(string) []string { return outcomes })
+	completeFlag(cmd, "function", func() []string { return admin.completeFunctions(cmd, p, "") })
+	completeFlag(cmd, "outcome", func() []string { return outcomes })
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		if from.inFuture() {
 			return usagef(fromInFuture, localTime(from.time))
@@ -133,7 +134,7 @@ func (s *session) saveCalls(ctx context.Context, f client.CallFilter, limit int,
 		})
 		if err == nil && saved.Calls == 0 {
 			printGaps(s.err, saved.Gaps)
-			err = &failure{Title: "No call", code: exitNotFound, Detail: "no recorded call was found, so " + shellWord(file) + " was not written"}
+			err = &failure{Title: "No call", ExitCode: exitNotFound, Detail: "no recorded call was found, so " + wording.ShellWord(file) + " was not written"}
 		}
 		return cmp.Or(tooOld(err), written, w.Flush())
 	})
@@ -141,7 +142,7 @@ func (s *session) saveCalls(ctx context.Context, f client.CallFilter, limit int,
 		return err
 	}
 	return s.print(saved, func() error {
-		fmt.Fprintf(s.out, "saved %s to %s\n", count(saved.Calls, "call"), shellWord(file))
+		fmt.Fprintf(s.out, "saved %s to %s\n", count(saved.Calls, "call"), wording.ShellWord(file))
 		if saved.Incomplete > 0 {
 			fmt.Fprintf(s.out, "Values are masked or missing in %d of them.\n", saved.Incomplete)
 		}
@@ -157,7 +158,7 @@ func (s *session) printCalls(answer *client.Calls, withAddress bool) error {
 		c := &answer.Calls[i]
 		address, outcome, note := "", "", cause(c.Note)
 		if withAddress {
-			address = addressWord(c.Function + "/" + c.ID)
+			address = wording.AddressWord(c.Function + "/" + c.ID)
 		}
 		if c.Outcome != recording.Answered.String() {
 			outcome = oneLine(c.Outcome)
@@ -170,7 +171,7 @@ func (s *session) printCalls(answer *client.Calls, withAddress bool) error {
 	}
 	if len(answer.Calls) == 0 {
 		fmt.Fprintln(s.out, "no call")
-	} else if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	} else if err := t.print(s.out); err != nil {
 		return err
 	}
 	printGaps(s.out, answer.Gaps)
@@ -213,13 +214,13 @@ func inputText(in *adminapi.CallInput) string {
 	case in.Origin != nil:
 		return fmt.Sprintf("%s/%d/%d %s", oneLine(in.Origin.Topic), in.Origin.Partition, in.Origin.Offset, briefValue(&in.Value))
 	case in.From != "":
-		return "from " + cut(addressWord(in.From), valueCells) + " " + briefValue(&in.Value)
+		return "from " + cut(wording.AddressWord(in.From), valueCells) + " " + briefValue(&in.Value)
 	}
 	return briefValue(&in.Value)
 }
 
 func writtenText(v *adminapi.CallState) string {
-	switch name := cut(shellWord(v.Name), valueCells); {
+	switch name := cut(wording.ShellWord(v.Name), valueCells); {
 	case v.After == nil:
 		return name + " deleted"
 	case v.Before == nil:
@@ -230,14 +231,14 @@ func writtenText(v *adminapi.CallState) string {
 }
 
 func sentText(m *adminapi.CallSent) string {
-	to := cut(addressWord(m.To), valueCells)
+	to := cut(wording.AddressWord(m.To), valueCells)
 	switch {
 	case m.Kind == "cancel":
-		return "cancelled " + cut(shellWord(m.Token), valueCells)
+		return "cancelled " + cut(wording.ShellWord(m.Token), valueCells)
 	case m.Kind == "delayed":
 		return fmt.Sprintf("%s in %s", to, time.Duration(m.DelaySeconds*float64(time.Second)))
 	case m.Key != "":
-		return fmt.Sprintf("%s: %s, key %s", to, oneLine(m.Topic), cut(shellWord(m.Key), valueCells))
+		return fmt.Sprintf("%s: %s, key %s", to, oneLine(m.Topic), cut(wording.ShellWord(m.Key), valueCells))
 	case m.Topic != "":
 		return to + ": " + oneLine(m.Topic)
 	}

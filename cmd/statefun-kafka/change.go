@@ -44,11 +44,7 @@ type changed struct {
 
 // changeOne makes a change of an address after its user has seen what it does and has agreed.
 func (s *session) changeOne(ctx context.Context, c *changeFlags, what string, change client.Change) error {
-	check := func() error {
-		_, err := s.api.Change(ctx, change, client.How{DryRun: true})
-		return err
-	}
-	if err := s.permit(ctx, c, what, check); err != nil {
+	if err := s.permit(ctx, c, what, s.dryRunOf(ctx, change)); err != nil {
 		return err
 	}
 	notice := time.AfterFunc(waitNotice, func() {
@@ -65,6 +61,14 @@ func (s *session) changeOne(ctx context.Context, c *changeFlags, what string, ch
 		fmt.Fprintln(s.out, c.sentence(done.Done))
 		return nil
 	})
+}
+
+// dryRunOf returns a check for confirm that tries a change without making it.
+func (s *session) dryRunOf(ctx context.Context, change client.Change) func() error {
+	return func() error {
+		_, err := s.api.Change(ctx, change, client.How{DryRun: true})
+		return err
+	}
 }
 
 // sentence tells what the API says that it has done.

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // addressChange is a command that does one thing to addresses.
@@ -46,8 +47,15 @@ With --function alone, the whole function is paused, also for new ids. With anot
 		long:  `Call paused addresses again. With --function alone, the function is resumed; addresses that were paused one by one stay paused.`},
 }
 
+func newRetrySkipPauseResume(p *program) (commands []*cobra.Command) {
+	for i := range addressChanges {
+		commands = append(commands, addressChanges[i].command(p))
+	}
+	return commands
+}
+
 func (a *addressChange) command(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var filter filterFlags
 	name := string(a.action)
@@ -95,7 +103,7 @@ The command shows the change and asks. If some of several addresses fail, it lis
 // changeFunction does it to all addresses of a function at once, in every worker.
 func (s *session) changeFunction(ctx context.Context, a *addressChange, c *changeFlags, name string) error {
 	if !strings.Contains(name, "/") {
-		return usagef("--function %s: want NAMESPACE/NAME", shellWord(name))
+		return usagef("--function %s: want NAMESPACE/NAME", wording.ShellWord(name))
 	}
 	if c.abandon {
 		return usagef("--abandon: a change of a whole function waits for no call; leave it out")
@@ -105,7 +113,7 @@ func (s *session) changeFunction(ctx context.Context, a *addressChange, c *chang
 		_, err := s.api.ChangeFunction(ctx, fn, action, true)
 		return err
 	}
-	if err := s.permit(ctx, c, fmt.Sprintf("%s all of %s", a.action, shellWord(name)), check); err != nil {
+	if err := s.permit(ctx, c, fmt.Sprintf("%s all of %s", a.action, wording.ShellWord(name)), check); err != nil {
 		return err
 	}
 	done, err := s.api.ChangeFunction(ctx, fn, action, c.dryRun)
@@ -114,7 +122,7 @@ func (s *session) changeFunction(ctx context.Context, a *addressChange, c *chang
 	}
 	return s.print(done, func() error {
 		for _, w := range done.Workers {
-			fmt.Fprintf(s.out, "worker %s: %s\n", shellWord(w.Worker), c.sentence(w.Done))
+			fmt.Fprintf(s.out, "worker %s: %s\n", wording.ShellWord(w.Worker), c.sentence(w.Done))
 		}
 		return nil
 	})
@@ -124,7 +132,7 @@ func (s *session) changeAddress(ctx context.Context, a *addressChange, c *change
 	if a.action == control.ActionSkip && !c.yes && !c.dryRun {
 		return s.skipShown(ctx, c, at)
 	}
-	return s.changeOne(ctx, c, string(a.action)+" "+addressWord(at.String()), client.ChangeAddress(at, a.action))
+	return s.changeOne(ctx, c, string(a.action)+" "+wording.AddressWord(at.String()), client.ChangeAddress(at, a.action))
 }
 
 // skipShown gives up the message that its user has seen, and no other one: the address may have gone on while he read.
@@ -136,13 +144,9 @@ func (s *session) skipShown(ctx context.Context, c *changeFlags, at protocol.Add
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("skip the first message of %s; it goes to the dead-letter topic\n  %s", addressWord(at.String()), typedText(&seen.Value))
+	what := fmt.Sprintf("skip the first message of %s; it goes to the dead-letter topic\n  %s", wording.AddressWord(at.String()), typedText(&seen.Value))
 	skip := client.ChangeAddress(at, control.ActionSkip)
-	check := func() error {
-		_, err := s.api.Change(ctx, skip, client.How{DryRun: true})
-		return err
-	}
-	if err := s.permit(ctx, c, what, check); err != nil {
+	if err := s.permit(ctx, c, what, s.dryRunOf(ctx, skip)); err != nil {
 		return err
 	}
 	agreed := *c

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // deadLetterChange is a command that decides what becomes of dead letters.
@@ -26,8 +27,15 @@ that wait for its address.`},
 		long:  `Mark dead letters as handled, so that they cannot be replayed. They stay in the topic until its retention ends.`},
 }
 
+func newReplayDrop(p *program) (commands []*cobra.Command) {
+	for i := range deadLetterChanges {
+		commands = append(commands, deadLetterChanges[i].command(p))
+	}
+	return commands
+}
+
 func (d *deadLetterChange) command(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var filter deadLetterFlags
 	cmd := &cobra.Command{
@@ -71,7 +79,7 @@ func parseDeadLetter(text string) (at control.LetterPosition, err error) {
 	p, errPartition := strconv.ParseUint(partition, 10, 31)
 	o, errOffset := strconv.ParseUint(offset, 10, 63)
 	if !found || errPartition != nil || errOffset != nil {
-		return at, usagef("%s is no dead letter: want PARTITION/OFFSET, like 3/1207", shellWord(text))
+		return at, usagef("%s is no dead letter: want PARTITION/OFFSET, like 3/1207", wording.ShellWord(text))
 	}
 	return control.LetterPosition{Partition: int32(p), Offset: int64(o)}, nil
 }

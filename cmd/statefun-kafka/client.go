@@ -9,21 +9,25 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// target is a cluster, and mostly a topic on it.
-type target struct {
+type kafkaCluster struct {
 	brokers    []string
-	module     *module.Module    // whose client settings are used
-	properties []module.Property // that are used where there is no module
-	topic      string
-	valueType  string
-	ingress    bool // the module reads the topic
-	format     module.Format
-	registry   string        // id of the one that the format uses
-	schemas    *schemaWriter // nil: records are written without
+	module     *module.Module    // gives the client settings; nil if the command has no module
+	properties []module.Property // the client settings of --command-config, used without a module
+}
+
+type target struct {
+	kafkaCluster
+	topic     string
+	valueType string
+	ingress   bool // the module reads the topic
+	format    module.Format
+	registry  string        // id of the one that the format uses
+	schemas   *schemaWriter // nil: records are written without
 }
 
 // readBy is the target with what an ingress says of its topic.
@@ -39,8 +43,8 @@ func (t target) readBy(it *module.IngressTopic) target {
 }
 
 // reader opens a client with the settings of the module's ingresses.
-func (t target) reader(p *program, opts ...kgo.Opt) (*kgo.Client, error) {
-	reads, _, err := t.settings(p)
+func (c kafkaCluster) reader(p *program, opts ...kgo.Opt) (*kgo.Client, error) {
+	reads, _, err := c.settings(p)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +52,8 @@ func (t target) reader(p *program, opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // writer opens a client with the settings of the module's egresses; how the cluster is connected to is the same in both.
-func (t target) writer(p *program, opts ...kgo.Opt) (*kgo.Client, error) {
-	_, writes, err := t.settings(p)
+func (c kafkaCluster) writer(p *program, opts ...kgo.Opt) (*kgo.Client, error) {
+	_, writes, err := c.settings(p)
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +67,8 @@ const (
 )
 
 // reach waits until a broker of the target answers, and not for long: who gave a wrong address wants to know.
-func (t target) reach(ctx context.Context, p *program, cl *kgo.Client) error {
-	brokers := strings.Join(t.brokers, ",")
+func (c kafkaCluster) reach(ctx context.Context, p *program, cl *kgo.Client) error {
+	brokers := strings.Join(c.brokers, ",")
 	bounded, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var last error
@@ -79,14 +83,12 @@ func (t target) reach(ctx context.Context, p *program, cl *kgo.Client) error {
 		if bounded.Err() == nil || last == nil { // what ends with the wait says less than what was before
 			last = err
 		}
-		select {
-		case <-time.After(reachPause):
-		case <-bounded.Done():
+		if !backoff.Sleep(bounded, reachPause) {
 			more := ""
 			if p.chosen != "" {
 				more = "; to find out more, run statefun-kafka doctor"
 			}
-			return fmt.Errorf("no broker answers at %s: %w: check --brokers, the network, and the security properties %s%s", brokers, last, t.propertiesPlace(), more)
+			return fmt.Errorf("no broker answers at %s: %w: check --brokers, the network, and the security properties %s%s", brokers, last, c.propertiesPlace(), more)
 		}
 	}
 }
@@ -106,20 +108,20 @@ func (t target) creation() string {
 }
 
 // propertiesPlace says where the user writes client settings.
-func (t target) propertiesPlace() string {
-	if t.module == nil {
+func (c kafkaCluster) propertiesPlace() string {
+	if c.module == nil {
 		return "in the file of --command-config"
 	}
 	return "of the module"
 }
 
-func (t target) settings(p *program) (reads, writes kafka.Settings, err error) {
-	if t.module == nil {
-		reads, err = kafka.NewSettings(t.brokers, t.properties)
+func (c kafkaCluster) settings(p *program) (reads, writes kafka.Settings, err error) {
+	if c.module == nil {
+		reads, err = kafka.NewSettings(c.brokers, c.properties)
 		reads = reads.With(p.network.clientOptions...)
 		return reads, reads, err
 	}
-	reads, writes, err = kafka.ForModule(t.module, t.brokers)
+	reads, writes, err = kafka.ForModule(c.module, c.brokers)
 	if err != nil {
 		return reads, writes, fmt.Errorf("the client properties of the module are not valid:\n%w", err)
 	}

@@ -72,18 +72,15 @@ func (o *output) String() string {
 // await waits for a match and returns its first group, or the match.
 func (o *output) await(t *testing.T, pattern string) string {
 	t.Helper()
-	limit := time.After(wait.Patience)
 	re := regexp.MustCompile(pattern)
-	for {
-		if m := re.FindStringSubmatch(o.String()); m != nil {
-			return m[len(m)-1]
-		}
-		select {
-		case <-o.written:
-		case <-limit:
-			t.Fatalf("%q did not appear in:\n%s", pattern, o.String())
-		}
+	var m []string
+	if !wait.OnChange(func() (bool, <-chan struct{}) {
+		m = re.FindStringSubmatch(o.String())
+		return m != nil, o.written
+	}) {
+		t.Fatalf("%q did not appear in:\n%s", pattern, o.String())
 	}
+	return m[len(m)-1]
 }
 
 // command is a command line under way in this process.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -23,26 +25,18 @@ type deadLetterFlags struct {
 	from, to                 moment
 }
 
-// deadLetterFilters are the names of the flags.
-var deadLetterFilters = []string{"function", "prefix", "reason", "from", "to"}
-
-func (f *deadLetterFlags) add(cmd *cobra.Command, p *program, admin *adminFlags) {
+func (f *deadLetterFlags) add(cmd *cobra.Command, p *program, admin *sessionFlags) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.function, "function", "", "only messages for this function, NAMESPACE/NAME")
 	flags.StringVar(&f.prefix, "prefix", "", "only those whose key, or id, begins with this")
 	flags.StringVar(&f.reason, "reason", "", "only those with this reason, as the list shows it")
 	flags.Var(&f.from, "from", "only those given up since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
 	flags.Var(&f.to, "to", "only those given up before then")
-	completeFlag(cmd, "function", func(string) []string { return admin.completeFunctions(cmd, p, "") })
+	completeFlag(cmd, "function", func() []string { return admin.completeFunctions(cmd, p, "") })
 }
 
 func (f *deadLetterFlags) given(flags *pflag.FlagSet) bool {
-	for _, name := range deadLetterFilters {
-		if flags.Changed(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{"function", "prefix", "reason", "from", "to"}, flags.Changed)
 }
 
 func (f *deadLetterFlags) filter() client.DeadLetterFilter {
@@ -100,7 +94,7 @@ func (m *moment) Set(text string) (err error) {
 }
 
 func newDeadLetters(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var filter deadLetterFlags
 	var oldest bool
 	var limit int
@@ -122,10 +116,7 @@ The newest of each partition come first.`,
 		if err != nil {
 			return err
 		}
-		if err := s.print(answer, func() error { return s.printDeadLetters(answer) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printDeadLetters(answer) })
 	})
 }
 
@@ -150,12 +141,12 @@ func (s *session) printDeadLetters(answer *client.DeadLetters) error {
 	t := newTable("LETTER", "GIVEN UP", "FOR", "REASON", "ATTEMPTS", "SINCE THEN", "MESSAGE", "WHY")
 	for i := range answer.DeadLetters {
 		l := &answer.DeadLetters[i]
-		to, attempts, since, why := shellWord(l.ShownKey()), "", "", cause(l.Detail)
+		to, attempts, since, why := wording.ShellWord(l.ShownKey()), "", "", cause(l.Detail)
 		switch {
 		case l.Function != "":
-			to = addressWord(l.Function + "/" + l.Key)
+			to = wording.AddressWord(l.Function + "/" + l.Key)
 		case l.Egress != "":
-			to = "egress " + shellWord(l.Egress)
+			to = "egress " + wording.ShellWord(l.Egress)
 		}
 		if l.Failures != nil {
 			attempts = strconv.Itoa(l.Failures.Attempts)
@@ -171,7 +162,7 @@ func (s *session) printDeadLetters(answer *client.DeadLetters) error {
 		}
 		t.add(l.String(), age(time.Since(l.Time))+" ago", to, oneLine(l.Reason), attempts, since, messageText(l), why)
 	}
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	for i := range answer.DeadLetters {

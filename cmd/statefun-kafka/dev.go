@@ -119,7 +119,7 @@ func runDev(ctx context.Context, p *program, flags devFlags) error {
 
 // createTopics makes the topics before the worker starts, so that other programs can produce as soon as the broker is there.
 func createTopics(ctx context.Context, p *program, m *module.Module, ingressPartitions int32) error {
-	cl, err := target{brokers: m.Brokers, module: m}.reader(p)
+	cl, err := kafkaCluster{brokers: m.Brokers, module: m}.reader(p)
 	if err != nil {
 		return err
 	}

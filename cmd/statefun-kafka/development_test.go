@@ -14,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -220,28 +221,27 @@ spec:
 kind: io.statefun.endpoints.v2/http
 spec: {functions: example/*, urlPathTemplate: "http://127.0.0.1:8000/"}
 `
-	one := developmentOf(t, control.Application{ID: "example", DevelopmentBroker: "one:1", Module: text})
-	p := newProgram(withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://")))
+	topics := []broker.Topic{{Name: "names", Partitions: 1}, {Name: "greetings", Partitions: 1}}
+	first, second := startBroker(t, topics...), startBroker(t, topics...)
+	one := developmentOf(t, control.Application{ID: "example", DevelopmentBroker: first, Module: text})
+	home := withEnv("XDG_CACHE_HOME", t.TempDir(), "STATEFUN_ADMIN_ADDR", strings.TrimPrefix(one.URL, "http://"))
 
-	to, err := (&sendFlags{}).target(t.Context(), p)
-	if err != nil || !slices.Equal(to.brokers, []string{"one:1"}) || to.topic != "names" || to.valueType != "io.statefun.types/long" {
-		t.Errorf("records go to %v, topic %s, as %s: %v", to.brokers, to.topic, to.valueType, err)
+	out, _ := run(t, exitOK, []string{"send", "ada=-7"}, home)
+	has(t, out, "sent 1 record to topic names at "+first)
+	out, _ = run(t, exitOK, []string{"tail", "--brokers", first, "--topic", "names", "--type", values.Long, "--from-start", "--max", "1"})
+	if out != "ada=-7\n" {
+		t.Errorf("read as a long, the record is %q", out)
 	}
-	from, err := (&tailFlags{topic: "greetings"}).source(t.Context(), p)
-	if err != nil || !slices.Equal(from.brokers, []string{"one:1"}) || from.topic != "greetings" {
-		t.Errorf("records come from %v, topic %s: %v", from.brokers, from.topic, err)
-	}
+	run(t, exitOK, []string{"send", "--brokers", first, "--topic", "greetings", "ada=hello"})
+	out, _ = run(t, exitOK, []string{"tail", "--topic", "greetings", "--from-start", "--max", "1"}, home)
+	has(t, out, "ada=hello\n")
 
-	two := developmentOf(t, control.Application{ID: "other", DevelopmentBroker: "two:1", Module: text})
-	defer noteDevelopment(p, "other", two.URL)()
-	if _, err := (&sendFlags{}).target(t.Context(), p); err == nil || !strings.Contains(err.Error(), "one:1 (example), two:1 (other)") {
-		t.Errorf("of two: %v", err)
-	}
-	to, err = (&sendFlags{module: moduleFlags{applicationID: "other"}}).target(t.Context(), p)
-	if err != nil || !slices.Equal(to.brokers, []string{"two:1"}) {
-		t.Errorf("records go to %v, and the id of the application names two:1: %v", to.brokers, err)
-	}
-	if _, err = (&sendFlags{module: moduleFlags{applicationID: "none"}}).target(t.Context(), p); err == nil || !strings.Contains(err.Error(), "give --module") {
-		t.Errorf("without a dev: %v", err)
-	}
+	two := developmentOf(t, control.Application{ID: "other", DevelopmentBroker: second, Module: text})
+	defer noteDevelopment(newProgram(home), "other", two.URL)()
+	_, said := run(t, exitUsage, []string{"send", "ada=7"}, home)
+	has(t, said, first+" (example), "+second+" (other)")
+	out, _ = run(t, exitOK, []string{"send", "--application-id", "other", "ada=7"}, home)
+	has(t, out, "sent 1 record to topic names at "+second)
+	_, said = run(t, exitUsage, []string{"send", "--application-id", "none", "ada=7"}, home)
+	has(t, said, "give --module")
 }

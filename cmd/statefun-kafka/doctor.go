@@ -12,8 +12,7 @@ import (
 )
 
 type doctorFlags struct {
-	module             moduleFlags
-	output             outputFlag
+	application        applicationFlags
 	egress             []string
 	partitions         int32
 	maxStop            time.Duration
@@ -47,8 +46,7 @@ checked.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), p, flags) },
 	}
-	flags.module.addForCluster(cmd.Flags())
-	flags.output.add(cmd.Flags())
+	flags.application.add(cmd.Flags())
 	cmd.Flags().StringSliceVarP(&flags.egress, "topic", "t", nil, "egress topic to check too; can be repeated")
 	cmd.Flags().Int32Var(&flags.partitions, "partitions", 0, "partitions of the application; default: from the module, else as many as its topics have")
 	cmd.Flags().DurationVar(&flags.maxStop, "max-stop", 72*time.Hour,
@@ -63,31 +61,17 @@ checked.`,
 }
 
 func runDoctor(ctx context.Context, p *program, flags doctorFlags) error {
-	asJSON, err := flags.output.json()
-	if err != nil {
-		return err
-	}
-	m, err := flags.module.application(p)
-	if err != nil {
-		return err
-	}
-	on, err := flags.module.cluster(m)
-	if err != nil {
-		return err
-	}
-	clients, _, err := on.settings(p)
+	app, err := flags.application.open(p)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, flags.timeout)
 	defer cancel()
-	if chosen, err := on.chooseOn(ctx, p, m); err == nil {
-		m = chosen
-	} else if !kafka.Unreachable(err) { // the report says that nobody answers
+	if err := app.chooseID(ctx); err != nil && !kafka.Unreachable(err) { // the report says that nobody answers
 		return err
 	}
-	facts, err := doctor.Gather(ctx, clients, doctor.Settings{
-		Module: m, Egress: flags.egress, Partitions: flags.partitions, MaxStop: flags.maxStop, Endpoints: flags.endpoints,
+	facts, err := doctor.Gather(ctx, app.reading, doctor.Settings{
+		Module: app.module, Egress: flags.egress, Partitions: flags.partitions, MaxStop: flags.maxStop, Endpoints: flags.endpoints,
 		SessionTimeout: flags.sessionTimeout, TransactionTimeout: flags.transactionTimeout, Dial: p.network.dial,
 	})
 	if err != nil {
@@ -99,7 +83,7 @@ func runDoctor(ctx context.Context, p *program, flags doctorFlags) error {
 		f.Found, f.Advice = p.advice(f.Found), p.advice(f.Advice)
 	}
 	print := report.Print
-	if asJSON {
+	if app.asJSON {
 		print = report.PrintJSON
 	}
 	if err := print(p.out); err != nil {

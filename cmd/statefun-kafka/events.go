@@ -13,11 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
-// clockTime is how lists of what has happened write a time.
-const clockTime = "2006-01-02 15:04:05"
-
 func newEvents(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var from moment
 	var follow bool
 	cmd := &cobra.Command{
@@ -58,8 +55,8 @@ func (w *eventPrinter) print(e *control.Event) error {
 		lines.SetEscapeHTML(false)
 		return lines.Encode(e)
 	}
-	worker := shellWord(e.Worker)
+	worker := wording.ShellWord(e.Worker)
 	w.name = max(w.name, cells(worker))
-	_, err := fmt.Fprintf(w.out, "%s  %s%*s  %s\n", e.Time.Local().Format(clockTime), worker, w.name-cells(worker), "", prose(e.Text))
+	_, err := fmt.Fprintf(w.out, "%s  %s%*s  %s\n", e.Time.Local().Format(time.DateTime), worker, w.name-cells(worker), "", prose(e.Text))
 	return err
 }

@@ -63,9 +63,7 @@ type failure struct {
 	Status   int    `json:"status,omitempty"`
 	Detail   string `json:"detail"`
 	ExitCode int    `json:"exitCode"`
-
-	code int
-	err  error
+	err      error  `json:"-"`
 }
 
 // Error is the part for people.
@@ -99,7 +97,7 @@ func exitCodeOf(err error) int {
 	var invalid module.Errors
 	switch {
 	case errors.As(err, &f):
-		return f.code
+		return f.ExitCode
 	case errors.As(err, &e):
 		return exitCodes[e.Kind]
 	case errors.As(err, &usage), errors.As(err, &invalid):
@@ -113,6 +111,8 @@ type told struct{ error }
 
 // Unwrap gives the error itself.
 func (t told) Unwrap() error { return t.error }
+
+func asPrinted(err error) error { return told{err} }
 
 // jsonFailures is the annotation of the commands that print a failure as a JSON document, if that is their output. Its value says
 // what asks for JSON.

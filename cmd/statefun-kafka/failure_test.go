@@ -17,12 +17,12 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -176,9 +176,9 @@ func TestCertificatesOfBothSidesAreChecked(t *testing.T) {
 }
 
 func testCertificatesOfBothSidesAreChecked(t *testing.T) {
-	authority := accesstest.New(t)
-	serves := authority.Issue(t, "worker-0", "")
-	serves.ClientCA = authority.File
+	authority := certs.NewAuthority(t)
+	pair := authority.Issue(t, certs.Request{Name: "worker-0"})
+	serves := access.Config{ClientCA: authority.File, TLSCert: pair.CertFile, TLSKey: pair.KeyFile}
 	server, err := admin.New(admin.Config{Addr: "127.0.0.1:0", Worker: controltest.New(1).Join("worker-0", 0), Access: serves, Listen: memnet.Listen})
 	if err != nil {
 		t.Fatal(err)
@@ -192,14 +192,14 @@ func testCertificatesOfBothSidesAreChecked(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	ann := authority.Issue(t, "ann", "view")
+	ann := authority.Issue(t, certs.Request{Name: "ann", Organization: "view"})
 	workers := []string{"workers", "--admin", "https://" + server.Addr()}
 	_, stderr := run(t, exitUnavailable, workers)
 	has(t, stderr, "certificate")
 	_, stderr = run(t, exitForbidden, append(workers, "--ca-cert", authority.File))
 	has(t, stderr, "give it with --client-cert")
-	run(t, exitOK, append(workers, "--ca-cert", authority.File, "--client-cert", ann.TLSCert, "--client-key", ann.TLSKey))
-	_, stderr = run(t, exitUsage, append(workers, "--client-cert", ann.TLSCert))
+	run(t, exitOK, append(workers, "--ca-cert", authority.File, "--client-cert", ann.CertFile, "--client-key", ann.KeyFile))
+	_, stderr = run(t, exitUsage, append(workers, "--client-cert", ann.CertFile))
 	has(t, stderr, "give both")
 }
 
@@ -215,7 +215,7 @@ func TestASilentAddressSaysWhatToCheck(t *testing.T) {
 func TestAPausedAddressShowsHowToResumeItsFunction(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	s := &session{program: &program{out: &out}, flags: &adminFlags{}}
+	s := &session{program: &program{out: &out}}
 	at := protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "cart"}, ID: "ada"}
 	s.adviseAddress(at, &control.Address{Function: "shop/cart", ID: "ada", Status: control.StatusPaused})
 	for _, want := range []string{"resume shop/cart/ada", "resume --function shop/cart"} {

@@ -13,13 +13,13 @@ import (
 // filterFlags select addresses.
 type filterFlags struct{ function, prefix, status string }
 
-func (f *filterFlags) add(cmd *cobra.Command, p *program, admin *adminFlags) {
+func (f *filterFlags) add(cmd *cobra.Command, p *program, admin *sessionFlags) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.function, "function", "", "only addresses of this function, NAMESPACE/NAME")
 	flags.StringVar(&f.prefix, "prefix", "", "only addresses whose id begins with this")
 	flags.StringVar(&f.status, "status", "", "only addresses that are "+strings.Join(statuses, ", ")+"; paused are those paused one by one, not with their function")
-	completeFlag(cmd, "function", func(string) []string { return admin.completeFunctions(cmd, p, "") })
-	completeFlag(cmd, "status", func(string) []string { return statuses })
+	completeFlag(cmd, "function", func() []string { return admin.completeFunctions(cmd, p, "") })
+	completeFlag(cmd, "status", func() []string { return statuses })
 }
 
 var statuses = []string{

@@ -71,15 +71,10 @@ func (l *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 	}
 	options := &slog.HandlerOptions{Level: level}
 	visible := wording.VisibleWriter(w)
-	switch l.format {
-	case "text":
+	switch {
+	case l.format == "text", l.format == "auto" && isTerminal(w):
 		return slog.New(slog.NewTextHandler(visible, options)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(visible, options)), nil
-	case "auto":
-		if isTerminal(w) {
-			return slog.New(slog.NewTextHandler(visible, options)), nil
-		}
+	case l.format == "json", l.format == "auto":
 		return slog.New(slog.NewJSONHandler(visible, options)), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: want text, json or auto", l.format)
@@ -134,12 +129,9 @@ func (m *moduleFlags) load(p *program) (*module.Module, error) {
 		return nil, usagef("no module: give --module FILE")
 	}
 	p.chosen = m.chosen()
-	mod, err := module.Load(m.paths, m.options(p))
+	mod, err := m.again(p)
 	if err != nil {
 		return nil, fmt.Errorf("the module is not valid:\n%w", err)
-	}
-	for _, w := range mod.Warnings {
-		p.log.Warn("warning about the module", "warning", p.advice(w.Error()))
 	}
 	return mod, nil
 }
@@ -156,8 +148,8 @@ func (m *moduleFlags) again(p *program) (*module.Module, error) {
 	return mod, nil
 }
 
-// application is the module, or without one what the id and the brokers stand for: an application whose cluster is asked.
-func (m *moduleFlags) application(p *program) (*module.Module, error) {
+// loadOrBare loads the module. Without --module it returns a bare module, which has only the application id and the brokers.
+func (m *moduleFlags) loadOrBare(p *program) (*module.Module, error) {
 	switch {
 	case len(m.paths) > 0:
 		return m.load(p)
@@ -169,28 +161,28 @@ func (m *moduleFlags) application(p *program) (*module.Module, error) {
 }
 
 // clusterAlone is a target on a cluster without a module.
-func (m *moduleFlags) clusterAlone() (t target, err error) {
+func (m *moduleFlags) clusterAlone() (c kafkaCluster, err error) {
 	if len(m.brokers) == 0 {
-		return t, usagef("no brokers: give --brokers or --module")
+		return c, usagef("no brokers: give --brokers or --module")
 	}
-	t.brokers = m.brokers
+	c.brokers = m.brokers
 	if m.commandConfig != "" {
-		if t.properties, err = module.ReadProperties(m.commandConfig); err != nil {
-			return t, usageError{err}
+		if c.properties, err = module.ReadProperties(m.commandConfig); err != nil {
+			return c, asUsage(err)
 		}
 	}
-	return t, nil
+	return c, nil
 }
 
-// cluster is the target of a module that load or application has given.
-func (m *moduleFlags) cluster(mod *module.Module) (target, error) {
+// cluster is the kafkaCluster of a module that load or application has given.
+func (m *moduleFlags) cluster(mod *module.Module) (kafkaCluster, error) {
 	switch {
 	case mod.Bare:
 		return m.clusterAlone()
 	case m.commandConfig != "":
-		return target{}, usagef("--command-config cannot be used with a module: write the client settings under properties in the module")
+		return kafkaCluster{}, usagef("--command-config cannot be used with a module: write the client settings under properties in the module")
 	}
-	return target{brokers: mod.Brokers, module: mod}, nil
+	return kafkaCluster{brokers: mod.Brokers, module: mod}, nil
 }
 
 func (m *moduleFlags) options(p *program) module.Options {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
@@ -405,8 +406,9 @@ func (f *flock) config(n int32) rescale.Config {
 		f.t.Fatal(err)
 	}
 	c := rescale.Config{ApplicationID: "app", Partitions: n, WorkDir: f.t.TempDir(), RowsAtOnce: 40}
-	if c.Reading, c.Producing, err = (target{brokers: m.Brokers, module: m}).settings(newProgram()); err != nil {
+	if c.Reading, c.Producing, err = kafka.ForModule(m, m.Brokers); err != nil {
 		f.t.Fatal(err)
 	}
+	c.Reading, c.Producing = c.Reading.With(inMemory.clientOptions...), c.Producing.With(inMemory.clientOptions...)
 	return c
 }

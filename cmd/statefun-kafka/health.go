@@ -28,7 +28,7 @@ not checked, because it names the worker and not this machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			base, err := admin.base(p)
 			if err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()

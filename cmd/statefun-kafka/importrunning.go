@@ -15,13 +15,13 @@ import (
 )
 
 // importFile imports a file into a stopped application, or through the workers of one that runs.
-func (f *adminFlags) importFile(ctx context.Context, p *program, c statefile.Config, name string, dryRun bool) (*statefile.Report, error) {
+func importFile(ctx context.Context, p *program, admin *adminFlags, c statefile.Config, name string, dryRun bool) (*statefile.Report, error) {
 	from, err := openCounted(ctx, p, name)
 	if err != nil {
 		return nil, err
 	}
 	defer from.Close()
-	workers, err := f.workersOf(ctx, p, c, dryRun)
+	workers, err := workersOf(ctx, p, admin, c, dryRun)
 	switch {
 	case err != nil:
 		return nil, err
@@ -32,13 +32,13 @@ func (f *adminFlags) importFile(ctx context.Context, p *program, c statefile.Con
 }
 
 // workersOf finds the workers that a file has to go through; nil: there are none, or a dry run can do without them.
-func (f *adminFlags) workersOf(ctx context.Context, p *program, c statefile.Config, dryRun bool) (statefile.Workers, error) {
+func workersOf(ctx context.Context, p *program, admin *adminFlags, c statefile.Config, dryRun bool) (statefile.Workers, error) {
 	id := c.Module.Application.ID
 	members, err := statefile.Members(ctx, c)
 	if err != nil || len(members) == 0 { // a new cluster does not know its groups at once: Import waits for that
-		return nil, f.checkStopped(ctx, p, id)
+		return nil, checkStopped(ctx, p, admin, id)
 	}
-	if listens, _ := p.lookupEnv(variable("admin-addr")); f.url == "" && listens == "" {
+	if listens, _ := p.lookupEnv(variable("admin-addr")); admin.url == "" && listens == "" {
 		if dryRun {
 			return nil, nil
 		}
@@ -46,42 +46,42 @@ func (f *adminFlags) workersOf(ctx context.Context, p *program, c statefile.Conf
 			"application %s runs: to import into it, give the admin address of one of its workers with --admin http://HOST:PORT; or stop its workers, which are %s",
 			id, strings.Join(members, ", "))
 	}
-	s, err := f.open(p)
+	api, err := admin.newClient(p)
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.api.Application(ctx)
+	found, err := api.Application(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if found.ID != id {
 		return nil, usagef("the worker at %s is of application %s, the states are for %s: give the admin address of one of its workers with --admin",
-			s.api.URL(), found.ID, id)
+			api.URL(), found.ID, id)
 	}
 	fmt.Fprintf(p.err, "application %s runs: its workers write the states\n", id)
-	return throughAPI{s}, nil
+	return throughAPI{api}, nil
 }
 
 // checkStopped refuses an admin address that is of another application than the one that does not run: one of the two is mistyped, and a
 // new application would get the states.
-func (f *adminFlags) checkStopped(ctx context.Context, p *program, id string) error {
-	if f.url == "" {
+func checkStopped(ctx context.Context, p *program, admin *adminFlags, id string) error {
+	if admin.url == "" {
 		return nil
 	}
-	s, err := f.open(p)
+	api, err := admin.newClient(p)
 	if err != nil {
 		return err
 	}
-	found, err := s.api.Application(ctx)
+	found, err := api.Application(ctx)
 	if err != nil || found.ID == id {
 		return nil //nolint:nilerr // that of workers that are stopped
 	}
 	return usagef("no worker of application %s runs on this cluster, and the one at %s is of application %s: check --application-id; to import into the "+
-		"stopped application, leave out --admin", id, s.api.URL(), found.ID)
+		"stopped application, leave out --admin", id, api.URL(), found.ID)
 }
 
 // throughAPI writes values through the admin API.
-type throughAPI struct{ *session }
+type throughAPI struct{ api *client.Client }
 
 // Write implements statefile.Workers.
 func (t throughAPI) Write(ctx context.Context, values []*statefile.Value, dryRun bool) (left []statefile.Unwritten, err error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -10,12 +11,11 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
-// lists are the commands that print one list of the API.
-
 func newFunctions(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	cmd := &cobra.Command{
 		Use:   "functions",
 		Short: "List the functions of a running application, with backlog and failures",
@@ -28,10 +28,7 @@ func newFunctions(p *program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := s.print(answer, func() error { return s.printFunctions(answer.Functions) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printFunctions(answer.Functions) })
 	})
 }
 
@@ -53,13 +50,13 @@ func (s *session) printFunctions(list []control.Function) error {
 		if f.LastFailure != nil {
 			failure = since(&f.LastFailure.Last) + " ago: " + cause(f.LastFailure.Error)
 		}
-		t.add(shellWord(f.Function), number(f.WaitingInputs), since(f.OldestInput), number(f.CallsInFlight), number(f.FailingAddresses), note, failure)
+		t.add(wording.ShellWord(f.Function), number(f.WaitingInputs), since(f.OldestInput), number(f.CallsInFlight), number(f.FailingAddresses), note, failure)
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }
 
 func newWorkers(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	cmd := &cobra.Command{
 		Use:     "workers",
 		Short:   "List the workers of a running application",
@@ -74,19 +71,16 @@ func newWorkers(p *program) *cobra.Command {
 		return s.print(answer, func() error {
 			t := newTable("WORKER", "PARTITIONS", "STANDBY FOR", "VERSION", "HOST", "ADMIN ADDRESS")
 			for _, m := range answer.Workers {
-				partitions := adminapi.Ranges(m.Partitions)
-				if partitions == "" {
-					partitions = "none"
-				}
-				t.add(shellWord(m.Name), partitions, adminapi.Ranges(m.Standby), oneLine(m.Version), oneLine(m.Host), oneLine(m.Admin))
+				partitions := cmp.Or(adminapi.Ranges(m.Partitions), "none")
+				t.add(wording.ShellWord(m.Name), partitions, adminapi.Ranges(m.Standby), oneLine(m.Version), oneLine(m.Host), oneLine(m.Admin))
 			}
-			return t.print(s.out, terminalColumns(s.out))
+			return t.print(s.out)
 		})
 	})
 }
 
 func newPartitions(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	cmd := &cobra.Command{
 		Use:     "partitions",
 		Short:   "List the partitions of a running application, with their worker and unread records",
@@ -98,10 +92,7 @@ func newPartitions(p *program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := s.print(answer, func() error { return s.printPartitions(answer.Partitions) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printPartitions(answer.Partitions) })
 	})
 }
 
@@ -115,14 +106,14 @@ func (s *session) printPartitions(list []control.Partition) error {
 			unread += source.Unread
 			sources = append(sources, fmt.Sprintf("%s/%d@%d", source.Topic, source.Partition, source.Position))
 		}
-		t.add(strconv.Itoa(int(p.Partition)), shellWord(p.Worker), p.Stage, number(p.WaitingInputs), number(p.FailingAddresses), number(unread),
+		t.add(strconv.Itoa(int(p.Partition)), wording.ShellWord(p.Worker), p.Stage, number(p.WaitingInputs), number(p.FailingAddresses), number(unread),
 			oneLine(strings.Join(sources, " ")))
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }
 
 func newBacklog(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	cmd := &cobra.Command{
 		Use:   "backlog",
 		Short: "Show the backlog of a running application, and its age",
@@ -138,10 +129,7 @@ sinks and other clusters, and web clients that wait for their answers.`,
 		if err != nil {
 			return err
 		}
-		if err := s.print(answer, func() error { return s.printBacklog(answer) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printBacklog(answer) })
 	})
 }
 
@@ -150,7 +138,7 @@ func (s *session) printBacklog(b *adminapi.Backlog) error {
 	t := newTable("FUNCTION", "WAITING", "OLDEST")
 	for _, f := range b.Functions {
 		if f.WaitingInputs > 0 {
-			t.add(shellWord(f.Function), number(f.WaitingInputs), since(f.OldestInput))
+			t.add(wording.ShellWord(f.Function), number(f.WaitingInputs), since(f.OldestInput))
 		}
 	}
 	egresses := newTable("EGRESS", "WAITING", "OLDEST", "")
@@ -159,14 +147,14 @@ func (s *session) printBacklog(b *adminapi.Backlog) error {
 		if e.Kind == control.EgressRemoved {
 			note = "not in the module"
 		}
-		egresses.add(shellWord(e.Egress), number(e.Waiting), since(e.Oldest), note)
+		egresses.add(wording.ShellWord(e.Egress), number(e.Waiting), since(e.Oldest), note)
 	}
 	for _, one := range []*table{t, egresses} {
 		if len(one.rows) == 0 {
 			continue
 		}
 		fmt.Fprintln(s.out)
-		if err := one.print(s.out, terminalColumns(s.out)); err != nil {
+		if err := one.print(s.out); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime/debug"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,7 +32,7 @@ const (
 
 func main() {
 	ctx, release := stopOnSignal(context.Background(), os.Exit)
-	code := execute(ctx, program{in: os.Stdin, out: os.Stdout, err: os.Stderr, lookupEnv: os.LookupEnv}, os.Args[1:])
+	code := execute(ctx, program{in: os.Stdin, out: os.Stdout, err: os.Stderr, lookupEnv: os.LookupEnv, version: version}, os.Args[1:])
 	release()
 	os.Exit(code)
 }
@@ -42,6 +42,7 @@ type program struct {
 	in        io.Reader
 	out, err  io.Writer
 	lookupEnv func(string) (string, bool)
+	version   string       // as the build has set it; Execute fills in an empty one
 	log       *slog.Logger // set before a command runs, from the flags
 	network   network
 	// chosen are the flags that chose the application, and bare is set when that was done without a module; see advice.
@@ -61,10 +62,14 @@ var errReported = errors.New("reported")
 
 // execute runs one command line and returns the exit code.
 func execute(ctx context.Context, p program, args []string) int {
-	running := false // the command line was understood
+	return p.execute(ctx, newRoot(&p), args)
+}
+
+func (p *program) execute(ctx context.Context, root *cobra.Command, args []string) int {
 	out := &checkedOutput{Writer: p.out}
-	p.out = out
-	root := newRoot(&p, &running)
+	p.out, p.version = out, versionText(p.version)
+	running := false // the command line was valid, so an error is the command's own
+	p.prepareRoot(root, &running)
 	root.SetArgs(args)
 	cmd, err := misread(root, args)
 	if err == nil {
@@ -93,8 +98,7 @@ func execute(ctx context.Context, p program, args []string) int {
 	return exitCodeOf(err)
 }
 
-func newRoot(p *program, running *bool) *cobra.Command {
-	var logs logFlags
+func newRoot(p *program) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "statefun-kafka",
 		Short: "Stateful functions on Kafka",
@@ -107,34 +111,53 @@ Flags override environment variables, and both override the module.`,
   statefun-kafka send --module module.yaml ada=hello              # write a record to the ingress topic
   statefun-kafka tail --module module.yaml --topic greetings      # read the output of the functions
   statefun-kafka run --module module.yaml --brokers kafka:9092    # a worker on a real Kafka`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := readEnvironment(cmd.Flags(), p.lookupEnv); err != nil {
-				return err
-			}
-			if err := checkFlags(cmd.Flags()); err != nil {
-				return err
-			}
-			log, err := logs.logger(p.err)
-			if err != nil {
-				return err
-			}
-			p.log = log
-			*running = true
-			return nil
-		},
 	}
+	root.SetHelpCommandGroupID("run")
+	root.SetCompletionCommandGroupID("run")
+	addGroup(root, "run", "Run an application, and set it up:",
+		newRun(p), newDev(p), newBroker(p),
+		newValidate(p), newTopics(p), newDoctor(p), newRehearse(p), newHealth(p),
+		newSend(p), newTail(p), newBench(p),
+		newRescale(p), newBackup(p), newRestore(p),
+		newVersion(p), newMan())
+	addGroup(root, "inspect", "Inspect a running application:",
+		newStatus(p), newFunctions(p), newAddresses(p), newAddress(p), newCalls(p), newDeadLetters(p),
+		newBacklog(p), newWorkers(p), newPartitions(p), newEvents(p), newAudit(p))
+	addGroup(root, "change", "Change a running application:", slices.Concat(newRetrySkipPauseResume(p), newReplayDrop(p), []*cobra.Command{
+		newState(p, newStateExport(p), newStateImport(p)), newTimers(p), newRequests(p), newOperations(p), newReload(p),
+	})...)
+	return root
+}
+
+// addGroup adds commands that the help lists under one title.
+func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: id, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = id
+		root.AddCommand(cmd)
+	}
+}
+
+// prepareRoot gives the root command what all commands share: the streams, the version, the log flags, and flags from the environment.
+// The root command sets running when it has found the flags valid.
+func (p *program) prepareRoot(root *cobra.Command, running *bool) {
+	var logs logFlags
+	logs.add(root.PersistentFlags())
 	root.SetIn(p.in)
 	root.SetOut(p.out)
 	root.SetErr(p.err)
-	build, _ := debug.ReadBuildInfo()
-	root.Version = versionText(version, build)
+	root.SilenceErrors, root.SilenceUsage, root.Version = true, true, p.version
 	root.SetVersionTemplate(versionLine(root.Version) + "\n")
 	root.SetFlagErrorFunc(flagFault)
-	logs.add(root.PersistentFlags())
-	root.AddCommand(newRun(p), newDev(p), newBroker(p), newValidate(p), newTopics(p), newRescale(p), newBackup(p), newRestore(p), newSend(p),
-		newTail(p), newDoctor(p), newBench(p), newRehearse(p), newHealth(p), newVersion(p), newMan(p))
-	addAdminCommands(root, p)
-	return root
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if err := readEnvironment(cmd.Flags(), p.lookupEnv); err != nil {
+			return err
+		}
+		if err := checkFlags(cmd.Flags()); err != nil {
+			return err
+		}
+		p.log, err = logs.logger(p.err)
+		*running = err == nil
+		return err
+	}
 }

@@ -14,7 +14,7 @@ import (
 
 // newMan writes the manual pages that packages have. They are made from the same texts as the help, which are plain text: what
 // reads them as Markdown, as cobra's own generator does, loses stars and underscores.
-func newMan(*program) *cobra.Command {
+func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man FOLDER",
 		Short:  "Write the manual pages, one for each command",

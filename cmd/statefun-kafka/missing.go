@@ -18,5 +18,5 @@ func complete(missing []adminapi.Missing) error {
 	for _, m := range missing {
 		texts = append(texts, m.String())
 	}
-	return told{&failure{Title: "Not complete", Detail: "this is not the whole application: " + strings.Join(texts, "; "), code: exitPartly}}
+	return asPrinted(&failure{Title: "Not complete", Detail: "this is not the whole application: " + strings.Join(texts, "; "), ExitCode: exitPartly})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/operations"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 const (
@@ -65,8 +66,8 @@ func (s *session) operate(ctx context.Context, c *changeFlags, in adminapi.NewOp
 		return err
 	}
 	if result.Failed > 0 || result.State != operations.Done {
-		return told{&failure{Title: "Not all done", code: exitPartly,
-			Detail: fmt.Sprintf("%s: %d done, %d failed, %d not tried%s", result.Action, result.Done, result.Failed, result.NotTried, because(result.Reason))}}
+		return asPrinted(&failure{Title: "Not all done", ExitCode: exitPartly,
+			Detail: fmt.Sprintf("%s: %d done, %d failed, %d not tried%s", result.Action, result.Done, result.Failed, result.NotTried, because(result.Reason))})
 	}
 	return complete(result.Missing)
 }
@@ -82,7 +83,7 @@ func (s *session) carryOut(ctx context.Context, in adminapi.NewOperation) (*oper
 	}
 	result, err := s.follow(ctx, op)
 	if err != nil && !in.DryRun {
-		return nil, &failure{Title: "Operation lost", code: exitUnknown, err: err, Detail: fmt.Sprintf(
+		return nil, &failure{Title: "Operation lost", ExitCode: exitUnknown, err: err, Detail: fmt.Sprintf(
 			"operation %s was begun, and how far it came is not known: %s; the same command finds what is left to do", op.ID, tell(err))}
 	}
 	return result, err
@@ -172,7 +173,7 @@ func (s *session) question(ctx context.Context, would *operated, named []adminap
 		return slices.ContainsFunc(would.Failures, func(f adminapi.OperationFailure) bool { return f.Address != nil && *f.Address == a })
 	})
 	for _, a := range named[:min(examples, len(named))] {
-		text.WriteString("\n  " + addressWord(a.Function+"/"+a.ID))
+		text.WriteString("\n  " + wording.AddressWord(a.Function+"/"+a.ID))
 	}
 	if len(named) > 0 && would.Done > examples {
 		text.WriteString("\n  …")
@@ -286,7 +287,7 @@ func (s *session) printOperated(op *operated) error {
 		t.add(failedName(&op.Failures[i]), prose(op.Failures[i].Reason))
 	}
 	fmt.Fprintln(s.out)
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	if more := op.Failed - shownFailures; more > 0 {
@@ -300,7 +301,7 @@ func failedName(f *adminapi.OperationFailure) string {
 	case f.Letter != nil:
 		return f.Letter.String()
 	case f.Address != nil:
-		return addressWord(f.Address.Function + "/" + f.Address.ID)
+		return wording.AddressWord(f.Address.Function + "/" + f.Address.ID)
 	}
 	return ""
 }

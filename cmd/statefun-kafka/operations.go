@@ -10,10 +10,11 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/operations"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newOperations(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var cancel bool
 	cmd := &cobra.Command{
 		Use:   "operations [OPERATION]",
@@ -25,21 +26,17 @@ the rest.`,
 		Example: `  statefun-kafka operations
   statefun-kafka operations worker-0-5f3a1c07 --cancel`,
 		Args: cobra.MaximumNArgs(1),
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			admin.ask(cmd, p, func(ctx context.Context, api *client.Client) error {
-				answer, err := api.Operations(ctx)
-				if err != nil {
-					return err
+			return admin.ask(cmd, p, func(ctx context.Context, api *client.Client, propose func(string)) {
+				if answer, err := api.Operations(ctx); err == nil {
+					for i := range answer.Operations {
+						propose(answer.Operations[i].ID)
+					}
 				}
-				for i := range answer.Operations {
-					list = propose(list, answer.Operations[i].ID)
-				}
-				return nil
-			})
-			return list, cobra.ShellCompDirectiveNoFileComp
+			}), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "make no further changes")
@@ -54,10 +51,7 @@ the rest.`,
 		if err != nil {
 			return err
 		}
-		if err := s.print(answer, func() error { return s.printOperations(answer.Operations) }); err != nil {
-			return err
-		}
-		return complete(answer.Missing)
+		return s.printPartial(answer, answer.Missing, func() error { return s.printOperations(answer.Operations) })
 	})
 }
 
@@ -69,9 +63,9 @@ func (s *session) printOperations(list []adminapi.Operation) error {
 	t := newTable("OPERATION", "WHAT", "BY", "BEGAN", "STATE", "PROGRESS")
 	for i := range list {
 		op := &list[i]
-		t.add(shellWord(op.ID), what(op), oneLine(op.By), age(time.Since(op.Began))+" ago", string(op.State), progressText(op))
+		t.add(wording.ShellWord(op.ID), what(op), oneLine(op.By), age(time.Since(op.Began))+" ago", string(op.State), progressText(op))
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }
 
 // what says what an operation does, and to what.
@@ -107,7 +101,7 @@ func (s *session) showOperation(ctx context.Context, id string, cancel bool) err
 		return err
 	}
 	return s.print(found, func() error {
-		fmt.Fprintf(s.out, "%s: %s, by %s, began %s ago on worker %s\n", shellWord(op.ID), what(op), oneLine(op.By), age(time.Since(op.Began)), shellWord(op.Worker))
+		fmt.Fprintf(s.out, "%s: %s, by %s, began %s ago on worker %s\n", wording.ShellWord(op.ID), what(op), oneLine(op.By), age(time.Since(op.Began)), wording.ShellWord(op.Worker))
 		for i := range op.Missing {
 			fmt.Fprintf(s.out, "it could not look everywhere: %s\n", op.Missing[i].String())
 		}

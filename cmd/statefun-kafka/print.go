@@ -11,10 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // A shownRecord has the key and the value that people read.

@@ -36,6 +36,7 @@ const mostConcurrency = 256
 
 type rehearseFlags struct {
 	admin          adminFlags
+	output         outputFlag
 	certificates   certificateFlags // for the functions
 	options        rehearsal.Options
 	file           string
@@ -74,6 +75,7 @@ func newRehearse(p *program) *cobra.Command {
 	flags.DurationVar(&f.options.Pause, "pause", 2*time.Second, "least time between the two runs of a call, so that times in its answer differ")
 	f.certificates.add(flags, "function-", "function")
 	f.admin.add(flags)
+	f.output.add(flags)
 	printsJSON(cmd, byFlagOrVariable)
 	return cmd
 }
@@ -122,7 +124,7 @@ type rehearsedSample struct {
 }
 
 func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) error {
-	asJSON, err := f.admin.output.json()
+	asJSON, err := f.output.json()
 	if err == nil {
 		err = f.check(args)
 	}
@@ -130,13 +132,13 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 		return err
 	}
 	if f.options.TLS, err = f.certificates.tls(); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	progress := &rehearseProgress{to: p.err, told: time.Now()}
 	f.options.Progress, f.options.Dial = progress.runs, p.network.dial
 	r, err := rehearsal.New(f.options)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	out := &rehearsed{Gaps: []control.Gap{}}
 	if f.file != "" {
@@ -146,7 +148,7 @@ func (f *rehearseFlags) run(ctx context.Context, p *program, args []string) erro
 	}
 	switch {
 	case errors.Is(err, rehearsal.ErrUnreachable):
-		return &failure{Title: "Function not reached", Detail: err.Error() + ": " + f.unreachedAdvice(err), code: exitUnavailable, err: err}
+		return &failure{Title: "Function not reached", Detail: err.Error() + ": " + f.unreachedAdvice(err), ExitCode: exitUnavailable, err: err}
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: it is not known whether the calls are equal")
 	case err != nil:
@@ -186,7 +188,7 @@ func (f *rehearseFlags) unreachedAdvice(err error) string {
 func (r *rehearsed) verdict() error {
 	switch {
 	case r.Calls == r.FailAsBefore: // a version that fails every call would pass
-		return told{&failure{Detail: "no answer was compared", code: exitNotFound}}
+		return asPrinted(&failure{Detail: "no answer was compared", ExitCode: exitNotFound})
 	case r.Different > r.Accepted:
 		return errReported
 	}
@@ -199,7 +201,7 @@ func (f *rehearseFlags) selects(c *recording.Call) bool {
 }
 
 func (f *rehearseFlags) ofApplication(ctx context.Context, p *program, r *rehearsal.Rehearsal, out *rehearsed, progress *rehearseProgress) error {
-	s, err := f.admin.open(p)
+	api, err := f.admin.newClient(p)
 	if err != nil {
 		return err
 	}
@@ -210,7 +212,7 @@ func (f *rehearseFlags) ofApplication(ctx context.Context, p *program, r *rehear
 	sample, read := rehearsal.NewSample(f.perKind), 0
 	var oldest time.Time // set if older calls are not read
 	var unread error
-	gaps, err := s.api.RecordedCalls(ctx, filter, func(c *recording.Call) bool {
+	gaps, err := api.RecordedCalls(ctx, filter, func(c *recording.Call) bool {
 		progress.tell("%s read", count(read, "recorded call"))
 		if !f.functions.Matches(c.Target.Type) || c.Outcome == recording.Changed {
 			return true
@@ -279,7 +281,7 @@ func (f *rehearseFlags) source(from io.Reader) rehearsal.Source {
 		for {
 			c, err := lines.Next()
 			if err != nil && !errors.Is(err, io.EOF) { // not exitFailure, which says that calls differ
-				return nil, 0, &failure{Title: "Invalid file", Detail: f.file + ": " + err.Error(), code: exitUsage}
+				return nil, 0, &failure{Title: "Invalid file", Detail: f.file + ": " + err.Error(), ExitCode: exitUsage}
 			}
 			if err != nil || f.selects(c) {
 				return c, lines.Line(), err

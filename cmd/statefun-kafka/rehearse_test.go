@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/access/accesstest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -183,15 +183,11 @@ func TestRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 }
 
 func testRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
-	authority := accesstest.New(t)
-	serves, shows := authority.Issue(t, "cart", ""), authority.Issue(t, "pipeline", "")
-	stranger := accesstest.New(t).Issue(t, "stranger", "")
-	files, err := (&certificateFlags{caCert: authority.File, clientCert: serves.TLSCert, clientKey: serves.TLSKey}).tls()
-	if err != nil {
-		t.Fatal(err)
-	}
+	authority := certs.NewAuthority(t)
+	serves, shows := authority.Issue(t, certs.Request{Name: "cart"}), authority.Issue(t, certs.Request{Name: "pipeline"})
+	stranger := certs.NewAuthority(t).Issue(t, certs.Request{Name: "stranger"})
 	server := echoServer(t)
-	server.TLS = &tls.Config{Certificates: files.Certificates, ClientCAs: files.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert}
+	server.TLS = &tls.Config{Certificates: serves.TLS(), ClientCAs: authority.Pool(), ClientAuth: tls.RequireAndVerifyClientCert}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	trust := " --function-ca-cert " + authority.File
@@ -199,13 +195,13 @@ func testRehearseReachesAFunctionBehindMutualTLS(t *testing.T) {
 		code       int
 		args, want string
 	}{
-		{exitOK, trust + " --function-client-cert " + shows.TLSCert + " --function-client-key " + shows.TLSKey, `"equal": 1`},
+		{exitOK, trust + " --function-client-cert " + shows.CertFile + " --function-client-key " + shows.KeyFile, `"equal": 1`},
 		{exitUnavailable, "", "--function-ca-cert"},
-		{exitUnavailable, " --function-ca-cert " + accesstest.New(t).File, "has signed its certificate"},
+		{exitUnavailable, " --function-ca-cert " + certs.NewAuthority(t).File, "has signed its certificate"},
 		{exitUnavailable, trust, "give --function-client-cert"},
-		{exitUnavailable, trust + " --function-client-cert " + stranger.TLSCert + " --function-client-key " + stranger.TLSKey, "may have refused the certificate"},
-		{exitUsage, " --function-ca-cert " + shows.TLSKey, "--function-ca-cert: "},
-		{exitUsage, " --function-client-cert " + shows.TLSCert, "--function-client-key belong together"},
+		{exitUnavailable, trust + " --function-client-cert " + stranger.CertFile + " --function-client-key " + stranger.KeyFile, "may have refused the certificate"},
+		{exitUsage, " --function-ca-cert " + shows.KeyFile, "--function-ca-cert: "},
+		{exitUsage, " --function-client-cert " + shows.CertFile, "--function-client-key belong together"},
 	} {
 		args := strings.Fields("rehearse --calls - --pause 0s -o json --url " + server.URL + c.args)
 		out, _ := run(t, c.code, args, withInput(savedCalls(t, echoCall("ada", "a", "a", 0))))

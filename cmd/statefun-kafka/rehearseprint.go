@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // rehearseProgress tells of long work, in lines that suit the log of a pipeline.
@@ -54,7 +55,7 @@ func (r *rehearsed) print(to io.Writer, f *rehearseFlags) error {
 	fmt.Fprintln(w, r.summary())
 	if t := r.table(f.functions != nil && !f.functions.Whole()); len(t.rows) > 0 {
 		fmt.Fprintln(w)
-		if err := t.print(w, terminalColumns(to)); err != nil {
+		if err := t.printWidth(w, terminalColumns(to)); err != nil {
 			return err
 		}
 	}
@@ -96,7 +97,7 @@ func (r *rehearsed) table(oneFunction bool) *table {
 // exampleText says which call it is, and what is different.
 func exampleText(d *rehearsal.Difference) string {
 	e := &d.Example
-	call := shellWord(cut(e.ID, alignedCells))
+	call := wording.ShellWord(cut(e.ID, alignedCells))
 	if e.Line > 0 {
 		call += fmt.Sprintf(", line %d", e.Line)
 	} else if !e.Time.IsZero() {
@@ -126,7 +127,7 @@ func (r *rehearsed) notes(file string) (notes []string) {
 		notes = append(notes, "the calls are large, so there are fewer of each kind than --per-kind says")
 	}
 	for i := range r.Gaps {
-		when := r.Gaps[i].Sentence(func(t time.Time) string { return t.Local().Format(clockTime) })
+		when := r.Gaps[i].Sentence(func(t time.Time) string { return t.Local().Format(time.DateTime) })
 		notes = append(notes, fmt.Sprintf("gap in %s: %s", count(len(r.Gaps[i].Partitions), "partition"), prose(when)))
 	}
 	if r.Accepted > 0 {

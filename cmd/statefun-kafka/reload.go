@@ -9,10 +9,11 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newReload(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "reload",
@@ -50,7 +51,7 @@ func (s *session) printReload(workers []control.Reloaded) error {
 		case len(w.Changes) == 0:
 			result = "no differences"
 		}
-		fmt.Fprintf(s.out, "%s: %s\n", shellWord(w.Worker), result)
+		fmt.Fprintf(s.out, "%s: %s\n", wording.ShellWord(w.Worker), result)
 		for _, c := range w.Changes {
 			fmt.Fprintf(s.out, "  %s\n", oneLine(c.String()))
 		}
@@ -75,5 +76,5 @@ func reloadFailure(answer *adminapi.ReloadList) error {
 	for _, m := range answer.Missing {
 		problems = append(problems, m.String())
 	}
-	return &failure{Title: "Module not changed", Detail: strings.Join(problems, "\n"), code: exitPartly}
+	return &failure{Title: "Module not changed", Detail: strings.Join(problems, "\n"), ExitCode: exitPartly}
 }

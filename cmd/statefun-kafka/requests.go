@@ -10,10 +10,11 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newRequests(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var filter client.RequestFilter
 	var retry, end bool
@@ -30,11 +31,11 @@ have carried it out all the same, if there was an attempt. The command shows the
   statefun-kafka requests --egress shop/bank --address shop/account/ada
   statefun-kafka requests 0b9c2f6e-4f0a-8d51-9a3e-5b7c1d2e3f40 --retry`,
 		Args: cobra.MaximumNArgs(1),
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
-			if len(args) == 0 {
-				list = admin.completeRequests(cmd, p)
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return list, cobra.ShellCompDirectiveNoFileComp
+			return admin.completeRequests(cmd, p), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 	change.addWithoutAbandon(cmd.Flags())
@@ -45,7 +46,7 @@ have carried it out all the same, if there was an attempt. The command shows the
 	flags.StringVar(&filter.Address, "address", "", "only requests of this address, NAMESPACE/NAME/ID")
 	flags.StringVar(&filter.ID, "key", "", "only requests with this Idempotency-Key")
 	flags.IntVar(&limit, "limit", 100, "most requests to list; 0: all of them")
-	completeFlag(cmd, "egress", func(string) []string { return admin.completeHTTPEgresses(cmd, p) })
+	completeFlag(cmd, "egress", func() []string { return slices.Compact(admin.completeHTTPEgresses(cmd, p)) })
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		switch filtered := filter != (client.RequestFilter{}); {
 		case retry && end:
@@ -66,9 +67,9 @@ have carried it out all the same, if there was an attempt. The command shows the
 }
 
 func (s *session) changeRequest(ctx context.Context, c *changeFlags, id, action string) error {
-	what := fmt.Sprintf("%s request %s", action, shellWord(id))
+	what := fmt.Sprintf("%s request %s", action, wording.ShellWord(id))
 	if r, err := s.api.Request(ctx, id); err == nil { // else the change finds out what is wrong
-		what += fmt.Sprintf(" of %s to %s, which had %s", addressWord(r.Address), shellWord(r.Egress), count(r.Attempts, "attempt"))
+		what += fmt.Sprintf(" of %s to %s, which had %s", wording.AddressWord(r.Address), wording.ShellWord(r.Egress), count(r.Attempts, "attempt"))
 		if action == "end" && r.Attempts > 0 {
 			what += "; the service may have carried it out"
 		}
@@ -118,12 +119,12 @@ func (s *session) printRequests(answer *client.Requests) error {
 		r := &answer.Requests[i]
 		key := ""
 		if r.Key != r.ID {
-			key = shellWord(r.Key)
+			key = wording.ShellWord(r.Key)
 		}
-		t.add(r.ID, shellWord(r.Egress), addressWord(r.Address), age(time.Since(r.Since))+" ago", number(r.Bytes), string(r.Status), number(r.Attempts),
+		t.add(r.ID, wording.ShellWord(r.Egress), wording.AddressWord(r.Address), age(time.Since(r.Since))+" ago", number(r.Bytes), string(r.Status), number(r.Attempts),
 			in(r.NextTry), key, prose(r.LastError))
 	}
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	if answer.More {
@@ -138,7 +139,7 @@ func (s *session) showRequest(ctx context.Context, id string) error {
 		return err
 	}
 	return s.print(r, func() error {
-		fmt.Fprintf(s.out, "%s: %s, to %s, of %s, sent %s ago\n", r.ID, r.Status, shellWord(r.Egress), addressWord(r.Address), age(time.Since(r.Since)))
+		fmt.Fprintf(s.out, "%s: %s, to %s, of %s, sent %s ago\n", r.ID, r.Status, wording.ShellWord(r.Egress), wording.AddressWord(r.Address), age(time.Since(r.Since)))
 		if r.Key != r.ID {
 			fmt.Fprintf(s.out, "Idempotency-Key: %s\n", oneLine(r.Key))
 		}
@@ -158,31 +159,23 @@ func (s *session) showRequest(ctx context.Context, id string) error {
 }
 
 // completeRequests proposes the ids of open requests.
-func (f *adminFlags) completeRequests(cmd *cobra.Command, p *program) (list []string) {
-	f.ask(cmd, p, func(ctx context.Context, api *client.Client) error {
-		answer, err := api.Requests(ctx, client.RequestFilter{}, mostProposals)
-		if err != nil {
-			return err
+func (f *sessionFlags) completeRequests(cmd *cobra.Command, p *program) []string {
+	return f.ask(cmd, p, func(ctx context.Context, api *client.Client, propose func(string)) {
+		if answer, err := api.Requests(ctx, client.RequestFilter{}, mostProposals); err == nil {
+			for i := range answer.Requests {
+				propose(answer.Requests[i].ID)
+			}
 		}
-		for i := range answer.Requests {
-			list = propose(list, answer.Requests[i].ID)
-		}
-		return nil
 	})
-	return list
 }
 
 // completeHTTPEgresses proposes the HTTP egresses of the module, which each worker tells of.
-func (f *adminFlags) completeHTTPEgresses(cmd *cobra.Command, p *program) (list []string) {
-	f.ask(cmd, p, func(ctx context.Context, api *client.Client) error {
-		answer, err := api.HTTPEgresses(ctx)
-		if err != nil {
-			return err
+func (f *sessionFlags) completeHTTPEgresses(cmd *cobra.Command, p *program) []string {
+	return f.ask(cmd, p, func(ctx context.Context, api *client.Client, propose func(string)) {
+		if answer, err := api.HTTPEgresses(ctx); err == nil {
+			for i := range answer.HTTPEgresses {
+				propose(answer.HTTPEgresses[i].Egress)
+			}
 		}
-		for i := range answer.HTTPEgresses {
-			list = propose(list, answer.HTTPEgresses[i].Egress)
-		}
-		return nil
 	})
-	return slices.Compact(list)
 }

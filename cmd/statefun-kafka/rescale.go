@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,14 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 )
 
 type rescaleFlags struct {
-	module                                moduleFlags
-	output                                outputFlag
+	application                           applicationFlags
 	partitions                            int32
 	workDir                               string
 	fence                                 bool
@@ -57,8 +56,7 @@ The exit code is 1 if a run is refused or fails, or if --verify-only finds a dif
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runRescale(cmd.Context(), p, flags) },
 	}
-	flags.module.addForCluster(cmd.Flags())
-	flags.output.add(cmd.Flags())
+	flags.application.add(cmd.Flags())
 	cmd.Flags().Int32Var(&flags.partitions, "partitions", 0, "the new number of partitions")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "write nothing: show the rows of each partition, and what prevents the rescale")
 	cmd.Flags().BoolVar(&flags.verifyOnly, "verify-only", false, "compare the topics of the last rescale with the old ones")
@@ -70,49 +68,37 @@ The exit code is 1 if a run is refused or fails, or if --verify-only finds a dif
 }
 
 func runRescale(ctx context.Context, p *program, flags rescaleFlags) error {
-	asJSON, err := flags.output.json()
-	if err != nil {
-		return err
-	}
+	_, outputErr := flags.application.output.json()
 	command, err := flags.command()
+	if err := cmp.Or(outputErr, err); err != nil {
+		return err
+	}
+	app, err := flags.application.open(p)
 	if err != nil {
 		return err
 	}
-	m, err := flags.module.application(p)
+	cl, err := app.connect(ctx)
 	if err != nil {
 		return err
 	}
-	on, err := flags.module.cluster(m)
-	if err != nil {
-		return err
-	}
-	config := rescale.Config{
-		ApplicationID: m.Application.ID, Partitions: flags.partitions, WorkDir: flags.workDir, Fence: flags.fence,
+	cl.Close() // a rescale opens its own clients, which would wait long for brokers that are down
+	id := app.module.Application.ID
+	report, err := command(ctx, rescale.Config{
+		ApplicationID: id, Partitions: flags.partitions, WorkDir: flags.workDir, Fence: flags.fence, Reading: app.reading, Producing: app.producing,
 		Logger: p.log, Progress: func(s offline.Progress) { fmt.Fprintln(p.err, progressLine(s)) },
-	}
-	config.OpenSecond = func() (io.WriteCloser, string, error) { return openSecond(m.Application.ID) }
-	if config.Reading, config.Producing, err = on.settings(p); err != nil {
-		return err
-	}
-	if err := reachBefore(ctx, p, on, config.Reading); err != nil {
-		return err
-	}
-	if m, err = on.chooseOn(ctx, p, m); err != nil {
-		return err
-	}
-	config.ApplicationID = m.Application.ID
-	report, err := command(ctx, config)
+		OpenSecond: func() (io.WriteCloser, string, error) { return openSecond(id) },
+	})
 	if err != nil {
 		return err
 	}
 	show := printRescale
-	if asJSON {
+	if app.asJSON {
 		show = printRescaleJSON
 	}
 	if err := show(p, report); err != nil {
 		return err
 	}
-	if m.Bare && report.State == rescale.StateComplete {
+	if app.module.Bare && report.State == rescale.StateComplete {
 		p.log.Info("if the program sets Options.Partitions, change it to the new number", "partitions", flags.partitions)
 	}
 	if len(report.Obstacles) > 0 || len(report.Differences) > 0 {
@@ -136,16 +122,6 @@ type syncedFile struct{ *os.File }
 
 // Close is io.Closer's.
 func (f syncedFile) Close() error { return errors.Join(f.Sync(), f.File.Close()) }
-
-// reachBefore spares a rescale the wait for brokers that are not there.
-func reachBefore(ctx context.Context, p *program, on target, settings kafka.Settings) error {
-	cl, err := settings.Open()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	return on.reach(ctx, p, cl)
-}
 
 // command is the one that the flags ask for.
 func (f *rescaleFlags) command() (func(context.Context, rescale.Config) (*rescale.Report, error), error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -122,10 +125,17 @@ func (v ruled) inProgram(text string) error {
 }
 
 func (v ruled) byFlag(text string) error {
-	running := false
-	cmd, _, err := newRoot(&program{}, &running).Find([]string{v.command})
+	var said strings.Builder
+	p := newProgram()
+	p.err = &said
+	root := newRoot(p)
+	cmd, _, err := root.Find([]string{v.command})
 	if err != nil {
 		return err
 	}
-	return errors.Join(cmd.ParseFlags([]string{"--" + v.flag, text}), checkFlags(cmd.Flags()))
+	cmd.RunE = func(*cobra.Command, []string) error { return nil } // only the flags are checked
+	if p.execute(context.Background(), root, []string{v.command, "--" + v.flag, text}) != exitOK {
+		return errors.New(said.String())
+	}
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,12 +29,12 @@ type workerFlags struct {
 	watch             bool
 }
 
-func (w *workerFlags) add(flags *pflag.FlagSet, stateDir, stateDirUsage string, watch bool) {
-	flags.StringVar(&w.stateDir, "state-dir", stateDir, stateDirUsage)
-	w.admin.add(flags)
-	flags.BoolVar(&w.watch, "watch", watch, "read the module again when its files have changed, and apply the changes without a restart")
-	flags.StringVar(&w.workerID, "worker-id", "", "unique name of this worker, which it keeps after a restart; default: a name stored in the state folder")
-	flags.BoolVar(&w.acceptOffsetReset, "accept-offset-reset", false,
+func (f *workerFlags) add(flags *pflag.FlagSet, stateDir, stateDirUsage string, watch bool) {
+	flags.StringVar(&f.stateDir, "state-dir", stateDir, stateDirUsage)
+	f.admin.add(flags)
+	flags.BoolVar(&f.watch, "watch", watch, "read the module again when its files have changed, and apply the changes without a restart")
+	flags.StringVar(&f.workerID, "worker-id", "", "unique name of this worker, which it keeps after a restart; default: a name stored in the state folder")
+	flags.BoolVar(&f.acceptOffsetReset, "accept-offset-reset", false,
 		"start even if the group's offsets were changed, unread records were deleted, or the changelog lost state")
 }
 
@@ -71,31 +70,23 @@ With --watch, the worker applies changes of its module files. Otherwise use stat
 	return cmd
 }
 
-func (w *workerFlags) config(c worker.Config) worker.Config {
-	c.StateDir, c.WorkerID, c.AcceptOffsetReset = w.stateDir, w.workerID, w.acceptOffsetReset
-	return c
-}
-
 // run runs a worker with its admin server, which answers until the worker has ended.
-func (w *workerFlags) run(ctx context.Context, p *program, mod *moduleFlags, c worker.Config) error {
-	return runWorker(ctx, p, &w.admin, w.config(c), watchModule(mod.paths, w.watch, watchEvery, p.log))
-}
-
-func runWorker(ctx context.Context, p *program, a *adminServer, c worker.Config, watch *moduleWatch) error {
+func (f *workerFlags) run(ctx context.Context, p *program, mod *moduleFlags, c worker.Config) error {
+	watch := watchModule(mod.paths, f.watch, watchEvery, p.log)
+	c.StateDir, c.WorkerID, c.AcceptOffsetReset = f.stateDir, f.workerID, f.acceptOffsetReset
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	c.Logger, c.Registerer = p.log, registry
 	c.Dial, c.Listen, c.ClientOptions = p.network.dial, p.network.listen, p.network.clientOptions
-	build, _ := debug.ReadBuildInfo()
 	c.Tracer = traces.FromEnvironment(traces.Config{
-		Application: c.Module.Application.ID, Version: versionText(version, build), LookupEnv: p.lookupEnv, Logger: p.log, Registerer: registry,
+		Application: c.Module.Application.ID, Version: p.version, LookupEnv: p.lookupEnv, Logger: p.log, Registerer: registry,
 	})
 	defer c.Tracer.Close(traces.ClosePatience)
 	w, err := worker.New(c)
 	if err != nil {
-		return usageError{err} // nothing is opened yet: it is what the flags and the module say
+		return asUsage(err) // nothing is opened yet: it is what the flags and the module say
 	}
-	server, err := a.listen(p, w, registry)
+	server, err := f.admin.listen(p, w, registry)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func runSend(ctx context.Context, p *program, flags sendFlags, args []string) er
 		return err
 	}
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	cl, err := to.writer(p, kgo.RecordDeliveryTimeout(flags.timeout), kgo.ProducerLinger(0))
 	if err != nil {
@@ -133,28 +134,26 @@ func (f *sendFlags) target(ctx context.Context, p *program) (target, error) {
 	case f.topic == "":
 		return target{}, usagef("no topic: give --module, or --brokers and --topic%s", orDevelopment)
 	default:
-		t, err := f.module.clusterAlone()
-		t.topic, t.valueType = f.topic, f.valueType
-		return t, err
+		on, err := f.module.clusterAlone()
+		return target{kafkaCluster: on, topic: f.topic, valueType: f.valueType}, err
 	}
-	if _, err := f.module.cluster(m); err != nil {
-		return target{}, err
-	}
-	t, err := chooseTopic(m, f.ingress, f.topic)
+	on, err := f.module.cluster(m)
 	if err != nil {
 		return target{}, err
 	}
-	if f.valueType != "" {
-		t.valueType = f.valueType
+	t, err := chooseTopic(on, f.ingress, f.topic)
+	if err != nil {
+		return target{}, err
 	}
+	t.valueType = cmp.Or(f.valueType, t.valueType)
 	return t, nil
 }
 
 // chooseTopic is the one topic that the names leave; a topic that the module does not have is taken as it is.
-func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
+func chooseTopic(on kafkaCluster, ingress, topic string) (target, error) {
 	var matches []target
 	var known, ids []string
-	for _, in := range m.Ingresses {
+	for _, in := range on.module.Ingresses {
 		ids = append(ids, in.ID.String())
 		if ingress != "" && in.ID.String() != ingress {
 			continue
@@ -165,7 +164,7 @@ func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
 			}
 			known = append(known, t.Topic)
 			if topic == "" || topic == t.Topic {
-				matches = append(matches, target{brokers: m.Brokers, module: m}.readBy(&t))
+				matches = append(matches, target{kafkaCluster: on}.readBy(&t))
 			}
 		}
 	}
@@ -177,7 +176,7 @@ func chooseTopic(m *module.Module, ingress, topic string) (target, error) {
 	case len(matches) > 0 && (topic != "" || len(matches) == 1):
 		return matches[0], nil
 	case topic != "":
-		return target{brokers: m.Brokers, module: m, topic: topic}, nil
+		return target{kafkaCluster: on, topic: topic}, nil
 	}
 	if len(known) == 0 {
 		return target{}, usagef("the module has no ingress topic: its functions get messages by HTTP")
@@ -230,7 +229,7 @@ func checkPairs(args []string) error {
 		case err != nil && isModule(arg):
 			return usagef("%w; a module is given with --module %s", err, arg)
 		case err != nil:
-			return usageError{err}
+			return asUsage(err)
 		}
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -173,10 +172,8 @@ func TestTailOfATopicThatNobodyCreatesFails(t *testing.T) {
 
 func testTailOfATopicThatNobodyCreatesFails(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
-	err := runTail(t.Context(), newProgram(), tailFlags{module: moduleFlags{brokers: []string{addr}}, output: outputFlag{"text"}, topic: "nmaes", wait: time.Millisecond})
-	if err == nil || !strings.Contains(err.Error(), "topic nmaes does not exist") {
-		t.Errorf("it ends with %v", err)
-	}
+	_, said := run(t, exitFailure, []string{"tail", "--brokers", addr, "--topic", "nmaes"})
+	has(t, said, "topic nmaes does not exist, and was not created within 1m0s")
 }
 
 func TestTailThatMissesRecordsAtItsTimeOutFails(t *testing.T) {

@@ -16,9 +16,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
-func newState(p *program) *cobra.Command {
+func newState(p *program, exportStates, importStates *cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state",
 		Short: "Read and change the state of an address, export and import all states",
@@ -43,12 +44,12 @@ has changed after it was shown.`,
 	}
 	printsJSON(cmd, byFlagOrVariable)
 	cmd.InitDefaultHelpFlag()
-	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateRevert(p), newStateExport(p), newStateImport(p))
+	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateRevert(p), exportStates, importStates)
 	return cmd
 }
 
 func newStateGet(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var past moment
 	cmd := &cobra.Command{
 		Use:   "get NAMESPACE/NAME/ID [STATE]",
@@ -68,11 +69,7 @@ The official simple types are printed as text, and so is every other value that 
 		ValidArgsFunction: admin.completeState(p),
 	}
 	cmd.Flags().Var(&past, "at", "the state at this time, from the recorded calls: 2h ago is 2h, or a time like 10:01 or 2026-01-31T12:00:00Z")
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
 		if cmd.Flags().Changed("at") {
 			return s.printStateAt(ctx, at, past.time, args[1:])
 		}
@@ -99,7 +96,7 @@ The official simple types are printed as text, and so is every other value that 
 // printValue prints the value of one state alone, or the document that has it.
 func (s *session) printValue(document any, name string, v *control.Value) error {
 	if v.Bytes == nil && v.Size > 0 {
-		return &failure{Title: "Not shown", code: exitForbidden, Detail: fmt.Sprintf("the %d bytes of %s are not shown: %s", v.Size, shellWord(name), notShown)}
+		return &failure{Title: "Not shown", ExitCode: exitForbidden, Detail: fmt.Sprintf("the %d bytes of %s are not shown: %s", v.Size, wording.ShellWord(name), notShown)}
 	}
 	return s.print(document, func() error {
 		fmt.Fprintln(s.out, s.plainValue(v))
@@ -113,14 +110,14 @@ func (s *session) plainValue(v *control.Value) string {
 	if err != nil {
 		return "base64:" + base64.StdEncoding.EncodeToString(v.Bytes)
 	}
-	if terminalColumns(s.out) > 0 && !printable(strings.NewReplacer("\n", "", "\t", "").Replace(text)) {
+	if terminalColumns(s.out) > 0 && !wording.Printable(strings.NewReplacer("\n", "", "\t", "").Replace(text)) {
 		return oneLine(text)
 	}
 	return text
 }
 
 func newStateSet(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var typename, file string
 	cmd := &cobra.Command{
@@ -147,11 +144,7 @@ For all other types, the text is the value's bytes; write other bytes as base64:
 	change.add(cmd.Flags())
 	cmd.Flags().StringVar(&typename, "type", "", "type of the value, like io.statefun.types/int; default: the one it has")
 	cmd.Flags().StringVar(&file, "file", "", "read the value's bytes from this file; - is standard input")
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
 		old, err := s.currentState(ctx, at, args[1])
 		if err != nil {
 			return err
@@ -164,7 +157,7 @@ For all other types, the text is the value's bytes; write other bytes as base64:
 			value.Type = old.Value.Type
 		}
 		if value.Type == "" {
-			return usagef("%s has no state %s yet: give its type with --type, like io.statefun.types/string", addressWord(at.String()), shellWord(args[1]))
+			return usagef("%s has no state %s yet: give its type with --type, like io.statefun.types/string", wording.AddressWord(at.String()), wording.ShellWord(args[1]))
 		}
 		if file != "" {
 			value.Bytes, err = s.readFile(file)
@@ -174,13 +167,13 @@ For all other types, the text is the value's bytes; write other bytes as base64:
 		if err != nil {
 			return err
 		}
-		what := fmt.Sprintf("set state %s of %s\n  now: %s\n  new: %s", shellWord(args[1]), addressWord(at.String()), stateText(old), typedText(&value))
+		what := fmt.Sprintf("set state %s of %s\n  now: %s\n  new: %s", wording.ShellWord(args[1]), wording.AddressWord(at.String()), stateText(old), typedText(&value))
 		return s.changeState(ctx, &change, what, client.SetState(at, args[1], newValue(&value)), old)
 	})
 }
 
 func newStateDelete(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	cmd := &cobra.Command{
 		Use:               "delete NAMESPACE/NAME/ID STATE",
@@ -190,16 +183,12 @@ func newStateDelete(p *program) *cobra.Command {
 		ValidArgsFunction: admin.completeState(p),
 	}
 	change.add(cmd.Flags())
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
 		old, err := s.currentState(ctx, at, args[1])
 		if err != nil {
 			return err
 		}
-		what := fmt.Sprintf("delete state %s of %s\n  now: %s", shellWord(args[1]), addressWord(at.String()), stateText(old))
+		what := fmt.Sprintf("delete state %s of %s\n  now: %s", wording.ShellWord(args[1]), wording.AddressWord(at.String()), stateText(old))
 		return s.changeState(ctx, &change, what, client.DeleteState(at, args[1]), old)
 	})
 }
@@ -242,7 +231,7 @@ func (s *session) readFile(name string) ([]byte, error) {
 func setText(v *control.Value, text string) (err error) {
 	if values.IsWrapped(v.Type) {
 		if v.Bytes, err = values.Encode(v.Type, text); err != nil {
-			return usageError{err}
+			return asUsage(err)
 		}
 		return nil
 	}
@@ -309,7 +298,7 @@ func (s *session) printState(list []control.StateValue) error {
 	}
 	t := newTable("STATE", "TYPE", "EXPIRES", "VALUE")
 	for i := range list {
-		t.add(shellWord(list[i].Name), oneLine(list[i].Value.Type), in(list[i].Expires), valueText(&list[i].Value))
+		t.add(wording.ShellWord(list[i].Name), oneLine(list[i].Value.Type), in(list[i].Expires), valueText(&list[i].Value))
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }

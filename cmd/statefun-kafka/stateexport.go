@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newStateExport(p *program) *cobra.Command {
@@ -47,7 +48,7 @@ backup keeps them. The file gets its name when it is complete.`,
 				}
 				selection.Functions = append(selection.Functions, fn)
 			}
-			return flags.run(cmd.Context(), p, args[0] == "-", func(ctx context.Context, c statefile.Config) (report *statefile.Report, err error) {
+			return runStates(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c statefile.Config) (report *statefile.Report, err error) {
 				err = writeFile(p, args[0], func(to io.Writer) error {
 					report, err = statefile.Export(ctx, c, selection, format, to)
 					return err
@@ -74,7 +75,7 @@ func writeFile(p *program, name string, write func(io.Writer) error) error {
 	}
 	f, err := createFile(name, privateFile)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	defer f.discard()
 	if strings.HasSuffix(name, compressedEnding) {
@@ -90,7 +91,7 @@ func writeFile(p *program, name string, write func(io.Writer) error) error {
 		return err
 	}
 	if f.earlier != nil && f.earlier.Mode()&othersRead != 0 && runtime.GOOS != "windows" {
-		fmt.Fprintf(p.err, "warning: every user of this machine can read %s, as the file that it replaces: run chmod o= %s\n", name, shellWord(name))
+		fmt.Fprintf(p.err, "warning: every user of this machine can read %s, as the file that it replaces: run chmod o= %s\n", name, wording.ShellWord(name))
 	}
 	return f.complete()
 }

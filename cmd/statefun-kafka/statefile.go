@@ -11,88 +11,69 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
-	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // stateFileFlags are those of state export and state import.
 type stateFileFlags struct {
-	module  moduleFlags
-	output  outputFlag
-	workDir string
+	application applicationFlags
+	workDir     string
 }
 
 func (f *stateFileFlags) add(cmd *cobra.Command) {
-	f.module.addForCluster(cmd.Flags())
-	f.output.add(cmd.Flags())
+	f.application.add(cmd.Flags())
 	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "folder for temporary files, which need the size of the state; default: the system's")
 }
 
-// run finds the application and prints what came of the command; aside, because standard output has the states.
-func (f *stateFileFlags) run(ctx context.Context, p *program, aside bool, do func(context.Context, statefile.Config) (*statefile.Report, error)) error {
-	asJSON, err := f.output.json()
+// runOnApplication finds the application on its cluster, runs do, and prints the report of do as JSON or with printText. The report goes to
+// standard error if stdoutTaken says that the command writes its file to standard output.
+func runOnApplication[R any](
+	ctx context.Context, p *program, flags *stateFileFlags, stdoutTaken bool, do func(*openedApplication) (*R, error), printText func(io.Writer, *R) error,
+) (*R, error) {
+	app, err := flags.application.open(p)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	m, err := f.module.application(p)
+	cl, err := app.connect(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	on, err := f.module.cluster(m)
+	err = app.discoverTopics(ctx, cl)
+	cl.Close()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	config := statefile.Config{WorkDir: f.workDir, DialRegistry: p.network.dial, Progress: func(s offline.Progress) { fmt.Fprintln(p.err, progressLine(s)) }}
-	if config.Reading, config.Producing, err = on.settings(p); err != nil {
-		return err
+	report, err := do(app)
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // which request Ctrl-C has cancelled is of no use to the user
+		return nil, errors.New("interrupted: to resume, run the same command again")
 	}
-	if config.Module, err = findApplication(ctx, p, on, m); err != nil {
-		return err
-	}
-	report, err := do(ctx, config)
 	if err != nil {
-		return interrupted(ctx, err)
+		return nil, err
 	}
 	out := p.out
-	if aside {
+	if stdoutTaken {
 		out = p.err
 	}
-	if asJSON {
-		err = printDocument(out, report)
-	} else {
-		err = printStateFile(out, report)
+	if app.asJSON {
+		return report, printDocument(out, report)
 	}
+	return report, printText(out, report)
+}
+
+// runStates runs state export or state import. The command fails if values were refused.
+func runStates(ctx context.Context, p *program, flags *stateFileFlags, stdoutTaken bool, do func(context.Context, statefile.Config) (*statefile.Report, error)) error {
+	report, err := runOnApplication(ctx, p, flags, stdoutTaken, func(app *openedApplication) (*statefile.Report, error) {
+		return do(ctx, statefile.Config{
+			Module: app.module, Reading: app.reading, Producing: app.producing, WorkDir: flags.workDir, DialRegistry: p.network.dial,
+			Progress: func(s offline.Progress) { fmt.Fprintln(p.err, progressLine(s)) },
+		})
+	}, printStateFile)
 	if err == nil && report.Refused > 0 {
 		return errReported
 	}
 	return err
-}
-
-// interrupted says what to do after Ctrl-C, in place of which request it has met.
-func interrupted(ctx context.Context, err error) error {
-	if ctx.Err() == nil || !errors.Is(err, context.Canceled) {
-		return err
-	}
-	return errors.New("interrupted: to resume, run the same command again")
-}
-
-// findApplication gives the module the id and, if it is bare, the topics that its application has on the cluster.
-func findApplication(ctx context.Context, p *program, on target, m *module.Module) (*module.Module, error) {
-	cl, err := on.reader(p)
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	if err := on.reach(ctx, p, cl); err != nil {
-		return nil, err
-	}
-	m, err = chooseApplication(ctx, p, cl, m)
-	if err != nil || !m.Bare {
-		return m, err
-	}
-	return topics.Discover(ctx, cl, m)
 }
 
 func printCount(out io.Writer, count int64, text string) {
@@ -121,9 +102,9 @@ func printStateFile(out io.Writer, r *statefile.Report) error {
 		fmt.Fprintln(out)
 		t := newTable("FUNCTION", "STATE", "TYPE", "VALUES", "BYTES")
 		for _, s := range r.States {
-			t.add(shellWord(s.Function), shellWord(s.State), oneLine(s.Type), number(s.Values), number(s.Bytes))
+			t.add(wording.ShellWord(s.Function), wording.ShellWord(s.State), oneLine(s.Type), number(s.Values), number(s.Bytes))
 		}
-		if err := t.print(out, terminalColumns(out)); err != nil {
+		if err := t.print(out); err != nil {
 			return err
 		}
 	}
@@ -150,13 +131,13 @@ func printStateFile(out io.Writer, r *statefile.Report) error {
 		fmt.Fprintf(out, "  %s\n", oneLine(problem))
 	}
 	for _, topic := range slices.Sorted(maps.Keys(r.Positions)) {
-		fmt.Fprintf(out, "\ntopic %s resumes at offsets %s\n", shellWord(topic), strings.Trim(fmt.Sprint(r.Positions[topic]), "[]"))
+		fmt.Fprintf(out, "\ntopic %s resumes at offsets %s\n", wording.ShellWord(topic), strings.Trim(fmt.Sprint(r.Positions[topic]), "[]"))
 	}
 	for _, fn := range r.Unserved {
-		fmt.Fprintf(out, "\nwarning: no endpoint of the module serves function %s\n", shellWord(fn))
+		fmt.Fprintf(out, "\nwarning: no endpoint of the module serves function %s\n", wording.ShellWord(fn))
 	}
 	for _, fn := range r.Stateless {
-		fmt.Fprintf(out, "\nwarning: function %s has no such states\n", shellWord(fn))
+		fmt.Fprintf(out, "\nwarning: function %s has no such states\n", wording.ShellWord(fn))
 	}
 	return nil
 }

@@ -60,24 +60,21 @@ The exit code is 1 if values were rejected.`,
 				if err != nil {
 					return err
 				}
-				return flags.run(cmd.Context(), p, false, func(ctx context.Context, c statefile.Config) (*statefile.Report, error) {
+				return runStates(cmd.Context(), p, &flags, false, func(ctx context.Context, c statefile.Config) (*statefile.Report, error) {
 					return statefile.ImportTopic(ctx, c, from, dryRun)
 				})
 			}
-			if folder != "" {
-				return flags.run(cmd.Context(), p, false, func(ctx context.Context, c statefile.Config) (*statefile.Report, error) {
+			return runStates(cmd.Context(), p, &flags, false, func(ctx context.Context, c statefile.Config) (*statefile.Report, error) {
+				if folder != "" {
 					return statefile.ImportSavepoint(ctx, c, folder, dryRun, oldPositions)
-				})
-			}
-			return flags.run(cmd.Context(), p, false, func(ctx context.Context, c statefile.Config) (*statefile.Report, error) {
-				admin.output = flags.output
-				return admin.importFile(ctx, p, c, args[0], dryRun)
+				}
+				return importFile(ctx, p, &admin, c, args[0], dryRun)
 			})
 		},
 	}
 	flags.add(cmd)
 	topic.add(cmd.Flags())
-	admin.addWithoutOutput(cmd.Flags())
+	admin.add(cmd.Flags())
 	cmd.Flags().Lookup("admin").Usage = "admin address of any worker of the application, like http://worker-0:9090, if the application runs"
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "write nothing: check the file, and show its content")
 	cmd.Flags().StringVar(&folder, "savepoint", "", "folder of a savepoint of Apache Flink StateFun 2.2 or 3.x in canonical format")
@@ -140,7 +137,7 @@ func openFile(p *program, name string) (io.ReadCloser, error) {
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, asUsage(err)
 	}
 	about, err := f.Stat()
 	if err == nil && about.IsDir() {

@@ -16,10 +16,11 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newStateRevert(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var to moment
 	cmd := &cobra.Command{
@@ -36,18 +37,15 @@ time that undoes it.`,
 	}
 	change.add(cmd.Flags())
 	cmd.Flags().Var(&to, "to", "the time whose state to bring back: 2h ago is 2h, or a time like 10:01 or 2026-01-31T12:00:00Z")
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
 		if to.given() == nil {
 			return usagef("--to is missing: give the time whose state to bring back; %s lists the calls", s.next("calls", args[0]))
 		}
 		if err := s.allowed(&change); err != nil {
 			return err
 		}
-		what := ""
+		var what string
+		var err error
 		if change.dryRun && !s.asJSON || !change.dryRun && !change.yes {
 			if what, err = s.describeRevert(ctx, at, to.time); err != nil {
 				return tooOld(err)
@@ -77,13 +75,13 @@ func (s *session) describeRevert(ctx context.Context, at protocol.Address, to ti
 	for _, v := range then.Past {
 		past[v.Name] = v
 	}
-	what := fmt.Sprintf("revert the state of %s to %s", addressWord(at.String()), localTime(to))
+	what := fmt.Sprintf("revert the state of %s to %s", wording.AddressWord(at.String()), localTime(to))
 	for _, name := range slices.Sorted(maps.Keys(past)) {
 		was, is := past[name], today[name]
 		if was.Doubt == "" && was.Value != nil && is != nil && is.ETag != "" && seenEqual(was.Value, &is.Value) {
 			continue
 		}
-		what += fmt.Sprintf("\n%s\n  now: %s\n  new: %s", shellWord(name), stateText(is), pastText(&was, typedText))
+		what += fmt.Sprintf("\n%s\n  now: %s\n  new: %s", wording.ShellWord(name), stateText(is), pastText(&was, typedText))
 		if was.Doubt != "" {
 			what += "\n  but: " + prose(was.Doubt)
 		}
@@ -116,12 +114,12 @@ func (s *session) printStateAt(ctx context.Context, a protocol.Address, at time.
 		return s.print(answer, func() error { return s.printPast(answer) })
 	}
 	i := slices.IndexFunc(answer.Past, func(v control.PastState) bool { return v.Name == names[0] })
-	what := fmt.Sprintf("state %s of %s at %s", shellWord(names[0]), addressWord(a.String()), localTime(at))
+	what := fmt.Sprintf("state %s of %s at %s", wording.ShellWord(names[0]), wording.AddressWord(a.String()), localTime(at))
 	switch {
 	case i < 0:
-		return &failure{Title: "Not Found", code: exitNotFound, Detail: "there was no " + what}
+		return &failure{Title: "Not Found", ExitCode: exitNotFound, Detail: "there was no " + what}
 	case answer.Past[i].Doubt != "": // a script would take the value for a fact
-		return &failure{Title: "Not known", code: exitConflict, Detail: what + " is not certain: " + prose(answer.Past[i].Doubt)}
+		return &failure{Title: "Not known", ExitCode: exitConflict, Detail: what + " is not certain: " + prose(answer.Past[i].Doubt)}
 	}
 	return s.printValue(answer.Past[i], names[0], answer.Past[i].Value)
 }
@@ -145,12 +143,12 @@ func (s *session) printPast(answer *adminapi.StateList) error {
 		case v.Seen != nil:
 			seen = "before " + localTime(*v.Seen)
 		}
-		t.add(shellWord(v.Name), typename, seen, pastText(&v, valueText))
+		t.add(wording.ShellWord(v.Name), typename, seen, pastText(&v, valueText))
 		if v.Doubt != "" {
-			doubts += fmt.Sprintf("%s is not certain: %s\n", shellWord(v.Name), prose(v.Doubt))
+			doubts += fmt.Sprintf("%s is not certain: %s\n", wording.ShellWord(v.Name), prose(v.Doubt))
 		}
 	}
-	if err := t.print(s.out, terminalColumns(s.out)); err != nil {
+	if err := t.print(s.out); err != nil {
 		return err
 	}
 	fmt.Fprint(s.out, doubts)
@@ -161,7 +159,7 @@ func (s *session) printPast(answer *adminapi.StateList) error {
 func tooOld(err error) error {
 	var e *client.Error
 	if errors.As(err, &e) && (e.IsNoPath() && strings.Contains(e.Detail, "openapi.json lists all paths") || strings.HasPrefix(e.Detail, "query.at: unknown")) {
-		return &failure{Title: "Older version", code: exitNotFound,
+		return &failure{Title: "Older version", ExitCode: exitNotFound,
 			Detail: "a worker runs an older version, which has no recorded calls; nothing was changed: upgrade all workers"}
 	}
 	return err

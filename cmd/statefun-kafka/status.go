@@ -9,10 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newStatus(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -58,12 +59,12 @@ func (s *session) printStatus(o *adminapi.Status) error {
 	}
 	var names, unasked []string
 	for _, m := range o.Workers {
-		names = append(names, shellWord(m.Name))
+		names = append(names, wording.ShellWord(m.Name))
 		if o.Healthy && !m.Self && m.Admin == "" { // only a worker of an older version calls that healthy
-			unasked = append(unasked, shellWord(m.Name))
+			unasked = append(unasked, wording.ShellWord(m.Name))
 		}
 	}
-	fmt.Fprintf(s.out, "application %s, %s on %s: %s\n", shellWord(o.Application), count(int(o.Partitions), "partition"), count(len(names), "worker"),
+	fmt.Fprintf(s.out, "application %s, %s on %s: %s\n", wording.ShellWord(o.Application), count(int(o.Partitions), "partition"), count(len(names), "worker"),
 		strings.Join(names, " "))
 	if len(unasked) > 0 {
 		fmt.Fprintf(s.out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))

@@ -42,9 +42,11 @@ func (t *table) add(row ...string) {
 	t.rows = append(t.rows, row)
 }
 
-// print writes the table for a terminal of so many columns; 0 is no terminal, where nothing is cut. A column that has no text
+func (t *table) print(to io.Writer) error { return t.printWidth(to, terminalColumns(to)) }
+
+// printWidth writes the table for a terminal of so many columns; 0 is no terminal, where nothing is cut. A column that has no text
 // in any row is left out.
-func (t *table) print(to io.Writer, columns int) error {
+func (t *table) printWidth(to io.Writer, columns int) error {
 	w := bufio.NewWriter(to)
 	widths := t.widths(columns)
 	for _, row := range append([][]string{t.titles}, t.rows...) {

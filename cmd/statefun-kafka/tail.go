@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -33,11 +35,10 @@ type tailFlags struct {
 	fromStart bool
 	max       int
 	timeout   time.Duration
-	wait      time.Duration // for a topic that does not exist
 }
 
 func newTail(p *program) *cobra.Command {
-	flags := tailFlags{wait: topicWait}
+	var flags tailFlags
 	cmd := &cobra.Command{
 		Use:   "tail",
 		Short: "Print the committed records of a topic as they arrive",
@@ -98,10 +99,7 @@ func runTail(ctx context.Context, p *program, flags tailFlags) error {
 		bounded, cancel = context.WithTimeout(ctx, flags.timeout)
 		defer cancel()
 	}
-	wait := flags.wait
-	if flags.timeout > 0 {
-		wait = flags.timeout
-	}
+	wait := cmp.Or(flags.timeout, topicWait)
 	print := printText(p.out, from.valueType)
 	if asJSON {
 		print = printJSON(p.out, from.valueType)
@@ -136,17 +134,16 @@ func (f *tailFlags) source(ctx context.Context, p *program) (target, error) {
 	case m == nil && f.topic == "":
 		return target{}, usagef("no topic: give --topic, and --module or --brokers%s", orDevelopment)
 	case m == nil:
-		t, err := f.module.clusterAlone()
-		t.topic, t.valueType = f.topic, f.valueType
-		return t, err
+		on, err := f.module.clusterAlone()
+		return target{kafkaCluster: on, topic: f.topic, valueType: f.valueType}, err
 	case f.topic == "":
 		return target{}, usagef("no topic: give --topic. The module has %s; egress topics are named by the functions", strings.Join(namedTopics(m), ", "))
 	}
-	t, err := f.module.cluster(m)
+	on, err := f.module.cluster(m)
 	if err != nil {
 		return target{}, err
 	}
-	t.topic = f.topic
+	t := target{kafkaCluster: on, topic: f.topic}
 	for _, in := range m.Ingresses {
 		for _, it := range in.Topics {
 			if it.Topic == f.topic {
@@ -154,9 +151,7 @@ func (f *tailFlags) source(ctx context.Context, p *program) (target, error) {
 			}
 		}
 	}
-	if f.valueType != "" {
-		t.valueType = f.valueType
-	}
+	t.valueType = cmp.Or(f.valueType, t.valueType)
 	return t, nil
 }
 
@@ -246,9 +241,7 @@ func (t *tailer) offsets(ctx context.Context, p *program, fromStart bool) (map[i
 		if time.Since(began) > t.wait {
 			return nil, errNoTopic
 		}
-		select {
-		case <-time.After(topicPoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, topicPoll) {
 			return nil, ctx.Err()
 		}
 	}

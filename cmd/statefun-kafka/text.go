@@ -16,17 +16,9 @@ import (
 // Ids and values are written by users and by other systems. Nothing of them may break a line of the output, move the cursor of
 // a terminal or turn the direction of its text.
 
-var (
-	// shellWord writes a text so that it can be copied from the output into the next command.
-	shellWord = wording.ShellWord
-	// addressWord does the same with an address.
-	addressWord = wording.AddressWord
-	printable   = wording.Printable
-)
-
 // oneLine writes a value; one that holds more than printable characters is shown in quotes.
 func oneLine(text string) string {
-	if printable(text) {
+	if wording.Printable(text) {
 		return text
 	}
 	return strconv.Quote(text)
@@ -35,7 +27,7 @@ func oneLine(text string) string {
 // prose writes a message of somebody else, such as an error, on one line.
 func prose(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
-	if printable(text) {
+	if wording.Printable(text) {
 		return text
 	}
 	quoted := strconv.Quote(text)

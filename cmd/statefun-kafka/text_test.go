@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // strange are ids that users have, or that somebody sends to make trouble.
@@ -16,8 +18,8 @@ var strange = []string{
 func TestAShellReadsWhatWasPrinted(t *testing.T) {
 	t.Parallel()
 	for _, text := range strange {
-		word := shellWord(text)
-		if !printable(word) {
+		word := wording.ShellWord(text)
+		if !wording.Printable(word) {
 			t.Errorf("%q is printed as %q", text, word)
 		}
 		out, err := exec.Command("bash", "-c", "LC_ALL=C.UTF-8; printf %s "+word).Output()
@@ -59,7 +61,7 @@ func TestTableFitsTheTerminal(t *testing.T) {
 	table.add("日本語", "", "1", strings.Repeat("because ", 20))
 	table.add("ada", "", "20", "so")
 	var out bytes.Buffer
-	if err := table.print(&out, 40); err != nil {
+	if err := table.printWidth(&out, 40); err != nil {
 		t.Fatal(err)
 	}
 	want := "ID      N   WHY\n" +
@@ -74,7 +76,7 @@ func TestTableFitsTheTerminal(t *testing.T) {
 		}
 	}
 	out.Reset()
-	if err := table.print(&out, 0); err != nil {
+	if err := table.printWidth(&out, 0); err != nil {
 		t.Fatal(err)
 	}
 	has(t, out.String(), strings.TrimSpace(strings.Repeat("because ", 20))+"\n")
@@ -87,7 +89,7 @@ func TestALongIDIsCompleteAndMovesOnlyItsOwnRow(t *testing.T) {
 	table.add(id, "1")
 	table.add("ada", "2")
 	var out bytes.Buffer
-	if err := table.print(&out, 80); err != nil {
+	if err := table.printWidth(&out, 80); err != nil {
 		t.Fatal(err)
 	}
 	has(t, out.String(), id+"  1\n", "ada"+strings.Repeat(" ", alignedCells-1)+"2\n")

@@ -9,10 +9,12 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 func newTimers(p *program) *cobra.Command {
-	var admin adminFlags
+	var admin sessionFlags
 	var change changeFlags
 	var token string
 	var limit int
@@ -27,13 +29,9 @@ func newTimers(p *program) *cobra.Command {
 	change.add(cmd.Flags())
 	cmd.Flags().StringVar(&token, "cancel", "", "delete the delayed message with this cancellation token")
 	cmd.Flags().IntVar(&limit, "limit", 100, "most delayed messages to list, up to 1000")
-	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
-		at, err := parseAddress(args[0])
-		if err != nil {
-			return err
-		}
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, _ []string) error {
 		if token != "" {
-			what := fmt.Sprintf("delete the delayed message %s of %s", shellWord(token), addressWord(at.String()))
+			what := fmt.Sprintf("delete the delayed message %s of %s", wording.ShellWord(token), wording.AddressWord(at.String()))
 			return s.changeOne(ctx, &change, what, client.CancelDelayedMessage(at, token))
 		}
 		answer, err := s.api.DelayedMessages(ctx, at, limit)
@@ -64,9 +62,9 @@ func (s *session) printTimers(list []control.Timer) error {
 		m := &list[i]
 		token := ""
 		if m.Token != "" {
-			token = shellWord(m.Token)
+			token = wording.ShellWord(m.Token)
 		}
-		t.add(m.Due.Local().Format(time.DateTime), in(&m.Due), addressWord(m.Target), token, oneLine(m.Value.Type), valueText(&m.Value))
+		t.add(m.Due.Local().Format(time.DateTime), in(&m.Due), wording.AddressWord(m.Target), token, oneLine(m.Value.Type), valueText(&m.Value))
 	}
-	return t.print(s.out, terminalColumns(s.out))
+	return t.print(s.out)
 }

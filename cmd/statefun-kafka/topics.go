@@ -16,8 +16,7 @@ import (
 )
 
 type topicsFlags struct {
-	module            moduleFlags
-	output            outputFlag
+	application       applicationFlags
 	create            bool
 	createIngress     bool
 	partitions        int32
@@ -47,8 +46,7 @@ application has run there. The last line says what was not checked.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runTopics(cmd.Context(), p, flags) },
 	}
-	flags.module.addForCluster(cmd.Flags())
-	flags.output.add(cmd.Flags())
+	flags.application.add(cmd.Flags())
 	cmd.Flags().BoolVar(&flags.create, "create", false, "create missing topics")
 	cmd.Flags().BoolVar(&flags.createIngress, "create-ingress", false, "with --create, create missing ingress topics too")
 	cmd.Flags().Int32Var(&flags.partitions, "partitions", 0, "partitions of the application; default: from the module, else as many as its largest ingress topic has")
@@ -61,37 +59,21 @@ application has run there. The last line says what was not checked.`,
 }
 
 func runTopics(ctx context.Context, p *program, flags topicsFlags) error {
-	asJSON, err := flags.output.json()
-	if err != nil {
-		return err
-	}
-	m, err := flags.module.application(p)
-	if err != nil {
-		return err
-	}
-	on, err := flags.module.cluster(m)
+	app, err := flags.application.open(p)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, flags.timeout)
 	defer cancel()
-	cl, err := on.reader(p)
+	cl, err := app.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	if err := on.reach(ctx, p, cl); err != nil {
+	if err := app.discoverTopics(ctx, cl); err != nil {
 		return err
 	}
-	if m, err = chooseApplication(ctx, p, cl, m); err != nil {
-		return err
-	}
-	if m.Bare {
-		if m, err = topics.Discover(ctx, cl, m); err != nil {
-			return err
-		}
-	}
-	plan, err := topics.New(ctx, cl, m, flags.options())
+	plan, err := topics.New(ctx, cl, app.module, flags.options())
 	if plan == nil {
 		return err
 	}
@@ -108,14 +90,14 @@ func runTopics(ctx context.Context, p *program, flags topicsFlags) error {
 	if err == nil {
 		err = doctor.CheckLayout(ctx, cl, plan)
 	}
-	if m.Bare && len(plan.Topics) == 0 { // there is nothing to show of an application that is not there
+	if app.module.Bare && len(plan.Topics) == 0 { // there is nothing to show of an application that is not there
 		return err
 	}
 	for i, warning := range plan.Warnings {
 		plan.Warnings[i] = p.advice(warning)
 	}
 	var printErr error
-	if asJSON {
+	if app.asJSON {
 		printErr = printPlanJSON(p, plan, missing, err)
 	} else {
 		printErr = printPlanText(p, plan, missing)
@@ -124,7 +106,7 @@ func runTopics(ctx context.Context, p *program, flags topicsFlags) error {
 	case printErr != nil:
 		return printErr
 	case err != nil:
-		return told{err}
+		return asPrinted(err)
 	}
 	return nil
 }

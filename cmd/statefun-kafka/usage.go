@@ -23,6 +23,8 @@ type usageError struct{ error }
 // Unwrap gives the reason.
 func (e usageError) Unwrap() error { return e.error }
 
+func asUsage(err error) error { return usageError{err} }
+
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // misread finds what the parser of the command line would take for something else, or tell in a way that helps nobody.
@@ -186,64 +188,46 @@ func checkBrokers(list []string) error {
 	return nil
 }
 
-func checkHostPort(s string) error {
-	host, port, err := net.SplitHostPort(s)
-	if err == nil && strings.ContainsAny(host, "/ ") {
-		err = errors.New("no host")
-	}
-	if err == nil {
-		_, err = strconv.ParseUint(port, 10, 16)
-	}
-	return err
+// checkedString is the value of a flag whose text has to pass a check.
+type checkedString struct {
+	text     *string
+	typeName string // shown in the help
+	check    func(string) error
 }
-
-// release is a flag that names a release of Kafka.
-type release struct{ text *string }
 
 // String implements pflag.Value.
-func (r release) String() string {
-	if r.text == nil {
-		return ""
-	}
-	return *r.text
-}
+func (c checkedString) String() string { return *c.text }
 
 // Type implements pflag.Value.
-func (r release) Type() string { return "RELEASE" }
+func (c checkedString) Type() string { return c.typeName }
 
 // Set implements pflag.Value.
-func (r release) Set(s string) error {
-	if kversion.FromString(s) == nil {
-		return errors.New("want a release of Kafka, like 3.9 or 4.1")
+func (c checkedString) Set(s string) error {
+	if err := c.check(s); err != nil {
+		return err
 	}
-	*r.text = s
+	*c.text = s
 	return nil
 }
 
-// hostPort is a flag HOST:PORT.
-type hostPort struct{ text *string }
-
-func addHostPort(flags *pflag.FlagSet, text *string, name, otherwise, usage string) {
-	*text = otherwise
-	flags.Var(hostPort{text}, name, usage)
+// addHostPort defines a flag of the type HOST:PORT, as flags.StringVar defines a string.
+func addHostPort(flags *pflag.FlagSet, text *string, name, defaultValue, usage string) {
+	*text = defaultValue
+	flags.Var(checkedString{text, "HOST:PORT", checkHostPort}, name, usage)
 }
 
-// String implements pflag.Value.
-func (h hostPort) String() string {
-	if h.text == nil {
-		return ""
-	}
-	return *h.text
-}
-
-// Type implements pflag.Value.
-func (h hostPort) Type() string { return "HOST:PORT" }
-
-// Set implements pflag.Value.
-func (h hostPort) Set(s string) error {
-	if err := checkHostPort(s); err != nil {
+func checkHostPort(s string) error {
+	host, port, err := net.SplitHostPort(s)
+	_, portErr := strconv.ParseUint(port, 10, 16)
+	if err != nil || portErr != nil || strings.ContainsAny(host, "/ ") {
 		return errors.New("want HOST:PORT, like 127.0.0.1:9090; port 0 picks a free port")
 	}
-	*h.text = s
+	return nil
+}
+
+func checkKafkaRelease(s string) error {
+	if kversion.FromString(s) == nil {
+		return errors.New("want a release of Kafka, like 3.9 or 4.1")
+	}
 	return nil
 }

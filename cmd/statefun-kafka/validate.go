@@ -227,12 +227,7 @@ func sentence(p module.Problem) string {
 }
 
 func summary(m *module.Module, warnings int) string {
-	var list []string
-	for _, in := range m.Ingresses {
-		for _, t := range in.Topics {
-			list = append(list, t.Topic)
-		}
-	}
+	list := ingressTopics(m)
 	slices.Sort(list)
 	parts := []string{fmt.Sprintf("valid: application %s on %s", m.Application.ID, strings.Join(m.Brokers, ",")), count(len(m.Endpoints), "endpoint")}
 	for i := range m.Endpoints {

@@ -24,17 +24,15 @@ func newVersion(p *program) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			build, _ := debug.ReadBuildInfo()
-			text := versionText(version, build)
 			if asJSON {
 				return printDocument(p.out, struct {
 					Version string `json:"version"`
 					Go      string `json:"go"`
 					OS      string `json:"os"`
 					Arch    string `json:"arch"`
-				}{text, runtime.Version(), runtime.GOOS, runtime.GOARCH})
+				}{p.version, runtime.Version(), runtime.GOOS, runtime.GOARCH})
 			}
-			_, err = fmt.Fprintln(p.out, versionLine(text))
+			_, err = fmt.Fprintln(p.out, versionLine(p.version))
 			return err
 		},
 	}
@@ -50,11 +48,12 @@ func versionLine(version string) string {
 
 // versionText is the version that the build was given; else what the Go tool noted of the source, which is a module version
 // for go install and a commit for a build in a work tree.
-func versionText(given string, build *debug.BuildInfo) string {
+func versionText(given string) string {
 	if given != "" {
 		return given
 	}
-	if build == nil {
+	build, ok := debug.ReadBuildInfo()
+	if !ok {
 		return "unknown"
 	}
 	if v := build.Main.Version; v != "" && v != "(devel)" {
