@@ -15,6 +15,27 @@ import (
 // pageRows is how many rows a page of a list has.
 const pageRows = "50"
 
+// pageQuery returns the query that asks the admin API for one page of a list, with the cursor and the named filters of the request.
+func (r *request) pageQuery(filters ...string) url.Values {
+	query := url.Values{"limit": {pageRows}}
+	for _, name := range append(filters, "cursor") {
+		if value := r.query(name); value != "" {
+			query.Set(name, value)
+		}
+	}
+	return query
+}
+
+// nextPage returns the link to the page that begins at a cursor, or "" if there is no cursor. It changes query.
+func nextPage(path string, query url.Values, cursor string) string {
+	if cursor == "" {
+		return ""
+	}
+	query.Set("cursor", cursor)
+	query.Del("limit")
+	return path + "?" + query.Encode()
+}
+
 type addressesPage struct {
 	adminapi.AddressList
 	Function, Prefix, Status string
@@ -27,12 +48,7 @@ type addressesPage struct {
 func addresses(r *request) error {
 	page := addressesPage{Function: r.query("function"), Prefix: r.query("prefix"), Status: r.query("status"), First: r.query("cursor") == "",
 		Statuses: []control.Status{control.StatusFailing, control.StatusWaiting, control.StatusCalling, control.StatusPaused, control.StatusIdle}}
-	query := url.Values{"limit": {pageRows}}
-	for _, name := range []string{"function", "prefix", "status", "cursor"} {
-		if value := r.query(name); value != "" {
-			query.Set(name, value)
-		}
-	}
+	query := r.pageQuery("function", "prefix", "status")
 	if page.Function != "" {
 		if err := checkFunction(page.Function); err != nil {
 			return err
@@ -51,11 +67,7 @@ func addresses(r *request) error {
 		return err
 	}
 	page.Functions = functions.Functions
-	if page.Cursor != "" {
-		query.Set("cursor", page.Cursor)
-		query.Del("limit")
-		page.Next = "/addresses?" + query.Encode()
-	}
+	page.Next = nextPage("/addresses", query, page.Cursor)
 	return r.show("addresses", "Addresses", &page)
 }
 

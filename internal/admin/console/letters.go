@@ -1,8 +1,6 @@
 package console
 
 import (
-	"net/url"
-
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
@@ -17,12 +15,7 @@ type lettersPage struct {
 
 func letters(r *request) error {
 	page := lettersPage{Function: r.query("function"), Prefix: r.query("prefix"), Reason: r.query("reason"), First: r.query("cursor") == ""}
-	query := url.Values{"limit": {pageRows}}
-	for _, name := range []string{"function", "prefix", "reason", "cursor"} {
-		if value := r.query(name); value != "" {
-			query.Set(name, value)
-		}
-	}
+	query := r.pageQuery("function", "prefix", "reason")
 	if err := r.get("/dead-letters", query, &page.LetterList); err != nil {
 		return err
 	}
@@ -31,10 +24,6 @@ func letters(r *request) error {
 		return err
 	}
 	page.Functions = functions.Functions
-	if page.Cursor != "" {
-		query.Set("cursor", page.Cursor)
-		query.Del("limit")
-		page.Next = "/dead-letters?" + query.Encode()
-	}
+	page.Next = nextPage("/dead-letters", query, page.Cursor)
 	return r.show("letters", "Dead letters", &page)
 }

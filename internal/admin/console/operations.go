@@ -22,18 +22,12 @@ func changes(r *request) error {
 	if err := r.get("/operations", nil, &page.Operations); err != nil {
 		return err
 	}
-	query := url.Values{"limit": {pageRows}}
-	if cursor := r.query("cursor"); cursor != "" {
-		query.Set("cursor", cursor)
-	}
+	query := r.pageQuery()
 	var audit adminapi.AuditList
 	if err := r.get("/audit", query, &audit); err != nil {
 		return err
 	}
-	page.Changes = audit.Changes
-	if audit.Cursor != "" {
-		page.Next = "/changes?" + url.Values{"cursor": {audit.Cursor}}.Encode()
-	}
+	page.Changes, page.Next = audit.Changes, nextPage("/changes", query, audit.Cursor)
 	return r.show("changes", "Changes", &page)
 }
 

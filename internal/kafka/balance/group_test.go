@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -69,17 +70,17 @@ func TestMetadataIsKafkasOwnWithOurDataInIt(t *testing.T) {
 		meta.OwnedPartitions[0].Topic != mailbox || !slices.Equal(meta.OwnedPartitions[0].Partitions, []int32{1, 3}) {
 		t.Errorf("got %+v", meta)
 	}
-	if back, err := MemberLocal(b); err != nil || !reflect.DeepEqual(back, l) {
+	if back, err := memberLocal(b); err != nil || !reflect.DeepEqual(back, l) {
 		t.Errorf("got %+v, %v", back, err)
 	}
 }
 
 func TestMemberLocalSaysThatAMemberHasNone(t *testing.T) {
 	b := kgo.CooperativeStickyBalancer().JoinGroupMetadata([]string{mailbox}, nil, 1)
-	if _, err := MemberLocal(b); err == nil {
+	if _, err := memberLocal(b); err == nil {
 		t.Error("a member with the data of another balancer should have no Local")
 	}
-	if _, err := MemberLocal([]byte{0}); err == nil || !strings.Contains(err.Error(), "read a member's metadata") {
+	if _, err := memberLocal([]byte{0}); err == nil || !strings.Contains(err.Error(), "read a member's metadata") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -153,4 +154,13 @@ func TestWhatCannotBeBalancedIsAnError(t *testing.T) {
 	if _, err := b.(kgo.GroupMemberBalancerOrError).BalanceOrError(map[string]int32{}); err == nil || !strings.Contains(err.Error(), mailbox) {
 		t.Errorf("a topic without partitions would take all from everybody: got %v", err)
 	}
+}
+
+// memberLocal reads the Local of a group member from its protocol metadata, as DescribeGroups gives it.
+func memberLocal(protocolMetadata []byte) (Local, error) {
+	meta := kmsg.NewConsumerMemberMetadata()
+	if err := meta.ReadFrom(protocolMetadata); err != nil {
+		return Local{}, fmt.Errorf("read a member's metadata: %w", err)
+	}
+	return ParseLocal(meta.UserData)
 }

@@ -190,7 +190,7 @@ func (r *room) said(members int) {
 		if !ok {
 			r.t.Fatalf("member %s has no metadata of Kafka's own kind", m.MemberID)
 		}
-		l, err := MemberLocal(meta.AppendTo(nil))
+		l, err := memberLocal(meta.AppendTo(nil))
 		if err != nil {
 			r.t.Fatal(err)
 		}

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Local is what a worker says of itself when it joins.
@@ -67,15 +65,6 @@ func ParseLocal(b []byte) (Local, error) {
 		return Local{}, fmt.Errorf("parse member data: %w", err)
 	}
 	return l, nil
-}
-
-// MemberLocal reads the Local of a group member from its protocol metadata, as DescribeGroups gives it.
-func MemberLocal(protocolMetadata []byte) (Local, error) {
-	meta := kmsg.NewConsumerMemberMetadata()
-	if err := meta.ReadFrom(protocolMetadata); err != nil {
-		return Local{}, fmt.Errorf("read a member's metadata: %w", err)
-	}
-	return ParseLocal(meta.UserData)
 }
 
 var errShort = errors.New("it ends too early")

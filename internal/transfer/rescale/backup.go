@@ -10,12 +10,7 @@ import (
 // Backup writes everything that an application has to a file, as it was at one moment: the rows of the changelog, and the unread
 // messages of the mailbox. The application may run: its workers notice nothing.
 func Backup(ctx context.Context, c Config, to io.Writer) (*Report, error) {
-	j, err := c.open("backup")
-	if err != nil {
-		return nil, err
-	}
-	defer j.Close()
-	return j.report.ended(j.backup(ctx, to))
+	return c.unlocked("backup", func(j *job) error { return j.backup(ctx, to) })
 }
 
 func (j *job) backup(ctx context.Context, to io.Writer) error {

@@ -11,12 +11,7 @@ func DryRun(ctx context.Context, c Config) (*Report, error) {
 	if err := c.checkPartitions(); err != nil {
 		return nil, err
 	}
-	j, err := c.open("dry-run")
-	if err != nil {
-		return nil, err
-	}
-	defer j.Close()
-	return j.report.ended(j.dryRun(ctx))
+	return c.unlocked("dry-run", func(j *job) error { return j.dryRun(ctx) })
 }
 
 func (j *job) dryRun(ctx context.Context) error {

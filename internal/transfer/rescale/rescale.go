@@ -142,6 +142,16 @@ func Abort(ctx context.Context, c Config) (*Report, error) {
 	return c.locked(ctx, "abort", (*job).abort)
 }
 
+// unlocked runs a command that only reads, and so needs no lock on the application.
+func (c Config) unlocked(what string, do func(*job) error) (*Report, error) {
+	j, err := c.open(what)
+	if err != nil {
+		return nil, err
+	}
+	defer j.Close()
+	return j.report.ended(do(j))
+}
+
 // locked does something to the application while no worker can start and nobody else can rescale it.
 func (c Config) locked(ctx context.Context, what string, do func(*job, context.Context) error) (*Report, error) {
 	j, err := c.open(what)

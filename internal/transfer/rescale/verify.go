@@ -102,12 +102,7 @@ func (j *job) checkMailbox(store rowStore, p int32) error {
 
 // Verify compares the topics that count with those of the generation before, as long as the application has not run on them.
 func Verify(ctx context.Context, c Config) (*Report, error) {
-	j, err := c.open("verify-only")
-	if err != nil {
-		return nil, err
-	}
-	defer j.Close()
-	return j.report.ended(j.verify(ctx))
+	return c.unlocked("verify-only", func(j *job) error { return j.verify(ctx) })
 }
 
 func (j *job) verify(ctx context.Context) error {

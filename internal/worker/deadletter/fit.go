@@ -13,18 +13,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 )
 
-// FitAll fits the dead-letter records among those of a transaction. Refused by their topic, one would abort one transaction
-// after the other.
-func (t *Topic) FitAll(records []*kgo.Record) {
-	for _, r := range records {
-		if r.Topic == t.Name {
-			t.Fit(r)
-		}
-	}
-}
-
 // Fit changes a dead-letter record that its topic does not take, until it does: it is compressed, then it loses the headers
-// that are not the worker's, then its value. Whatever a message is, its end has a record.
+// that are not the worker's, then its value. Whatever a message is, its end has a record. A record that the topic refused would abort
+// one transaction after the other.
 func (t *Topic) Fit(r *kgo.Record) {
 	most := t.Limits.DeadLetterBytes()
 	if _, fits := r.Context.(*egress.Terms); fits || recordsize.Size(r) <= most || t.compress(r, most) {
