@@ -1,5 +1,5 @@
-# A short list: what finds faults, nothing that argues about taste. Sizes, import arrows, documentation and wrapped
-# errors are checked by internal/lint, which runs with the tests.
+# What finds faults, and the project's limits; nothing that argues about taste. The rules that no linter here checks as strictly, such as
+# which package may import which, are in internal/lint, which runs with the tests.
 version: "2"
 linters:
   default: none
@@ -8,11 +8,16 @@ linters:
     - durationcheck
     - errcheck
     - errorlint
+    - forbidigo
+    - funlen
+    - godoclint
     - govet
     - ineffassign
+    - lll
     - misspell
     - nilerr
     - nolintlint
+    - revive
     - staticcheck
     - unconvert
     - unparam
@@ -29,9 +34,33 @@ linters:
         - (io.Closer).Close
         - (net.Conn).Close
         - (net.Listener).Close
+    forbidigo:
+      analyze-types: true # an alias does not hide a package, and a variable named log is not package log
+      forbid:
+        - {pkg: ^log$, pattern: ^log\.\w+$, msg: the logger is passed in}
+        - {pkg: ^log/slog$, pattern: ^slog\.(Default|Debug|Info|Warn|Error|Log|With)$, msg: the logger is passed in}
+        - {pkg: ^fmt$, pattern: ^fmt\.Print, msg: the writer is passed in}
+        - {pkg: /prometheus$, pattern: ^prometheus\.Default, msg: the registerer is passed in}
+        - {pkg: /promauto$, pattern: ^promauto\., msg: the registerer is passed in}
+    funlen:
+      lines: 68 # 70 with the first line and the last
+      statements: -1
+      ignore-comments: false
+    godoclint: # exported names have a comment that begins with the name
+      default: none
+      enable: [require-doc, start-with-name]
+    lll:
+      line-length: 170
+      tab-width: 4
     misspell:
       ignore-rules:
         - adress # a test misspells it on purpose
+    revive:
+      rules:
+        - name: exported # for the types in a group and the deprecated names, which godoclint skips
+          arguments: [disable-stuttering-check, disable-checks-on-constants, disable-checks-on-variables]
+        - name: file-length-limit
+          arguments: [{max: 500}]
     staticcheck:
       checks: ["all", "-QF*", "-ST1*"] # quick fixes and naming are a matter of taste
     nolintlint:
@@ -41,7 +70,16 @@ linters:
     rules:
       # A test fails by what it checks; its own plumbing may be short.
       - path: _test\.go
-        linters: [bodyclose, errcheck, errorlint, unparam]
+        linters: [bodyclose, errcheck, errorlint, forbidigo, godoclint, lll, unparam]
+      # The limit of a line and the ban on globals are for the engine.
+      - path: ^(test|examples|release)/
+        linters: [forbidigo, lll]
+      # The steps of TestRelease share one release, which is slow to build.
+      - path: ^release/release_test\.go
+        linters: [funlen]
+      # The tag of a struct's field cannot be broken.
+      - source: '`\w+:".*"`( +//.*)?$'
+        linters: [lll]
 formatters:
   enable:
     - gofmt

@@ -15,7 +15,8 @@ import (
 )
 
 // wrappedErrors wants %w for every error that goes into another error: a cause that is printed with %v or by its
-// Error method is lost to errors.Is.
+// Error method is lost to errors.Is. The linter errorlint misses the Error method, a format that is
+// joined from several strings, and an error behind a width of *.
 func wrappedErrors(t *tree) []Problem {
 	exports, err := exportData(t)
 	if err != nil {

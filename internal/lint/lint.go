@@ -1,7 +1,7 @@
 // Package lint holds the project's rules about its own code and checks them, so that a breach fails the tests.
 //
 // The rules are docs/architecture.md in a form that a machine reads: which package may import which, who opens
-// clients, starts goroutines or reads the clock, how long a file and a function may be, what must be documented.
+// clients, starts goroutines or reads the clock. Rules that golangci-lint checks as strictly are in .golangci.yml.
 // A rule that no longer fits is changed here, in the same commit as the code that needs it.
 package lint
 
@@ -43,14 +43,11 @@ var rules = []rule{
 	{"clients", clients},
 	{"pure-task", pureTask},
 	{"goroutines", goroutines},
-	{"sizes", sizes},
-	{"long-lines", longLines},
+	{"nesting", nesting},
 	{"if-headers", ifHeaders},
 	{"package-names", packageNames},
 	{"package-docs", packageDocs},
-	{"exported-docs", exportedDocs},
 	{"wrapped-errors", wrappedErrors},
-	{"logging", logging},
 	{"leftovers", leftovers},
 	{"real-time", realTime},
 }

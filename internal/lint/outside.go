@@ -158,28 +158,3 @@ func startsGoroutine(f *file, n ast.Node) bool {
 	}
 	return false
 }
-
-// logging keeps the logger an argument, and metrics in the registerer that was given.
-func logging(t *tree) []Problem {
-	var problems []Problem
-	keep := func(p *pkg, f *file) bool { return isEngine(p, f) && !within(p.dir, "cmd") }
-	t.each(keep, func(_ *pkg, f *file, n ast.Node) {
-		path, name := f.selected(n)
-		bad := ""
-		switch {
-		case path == "log":
-			bad = "log." + name
-		case path == "log/slog" && slices.Contains([]string{"Default", "Debug", "Info", "Warn", "Error", "Log", "With"}, name):
-			bad = "slog." + name
-		case path == "fmt" && slices.Contains([]string{"Print", "Printf", "Println"}, name):
-			bad = "fmt." + name
-		case strings.HasSuffix(path, "/prometheus") && strings.HasPrefix(name, "Default"), strings.HasSuffix(path, "/promauto"):
-			bad = name
-		}
-		if bad != "" {
-			problems = append(problems, Problem{File: f.name, Line: t.line(n.Pos()),
-				Text: "global " + bad + ": the logger, the registerer and the writer are passed in"})
-		}
-	})
-	return problems
-}

@@ -38,7 +38,6 @@ type file struct {
 	name    string // relative to the root, slashes
 	test    bool
 	syntax  *ast.File
-	lines   int
 	imports map[string]string // the name used in this file → import path
 }
 
@@ -129,7 +128,6 @@ func parse(sources map[string][]byte) (*tree, error) {
 			name:    name,
 			test:    strings.HasSuffix(name, "_test.go"),
 			syntax:  syntax,
-			lines:   bytes.Count(sources[name], []byte("\n")),
 			imports: imports(syntax),
 		})
 	}
