@@ -63,9 +63,9 @@
 //	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, package commit,
 //	                              abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
 //	                              package transaction writes one to Kafka
-//	ownership                     member.go (this worker in the group), ownership.go (what the group has given to it), revoke.go
-//	                              (what goes to others), partition.go, spare.go (a worker without any), heartbeats.go (outages under the consumer
-//	                              protocol), peers.go (which others live); package membership (names, and what dead workers leave)
+//	ownership                     ownership.go (what the group has given to it), revoke.go
+//	                              (what goes to others), partition.go, spare.go (a worker without any),
+//	                              peers.go (which others live); package membership (this worker in the group, names, and what dead workers leave)
 //	take-over                     loop_takeover.go (package takeover), growth.go (sources of running partitions), standby.go, writers.go
 //	                              (who writes to a partition of the store)
 //	other clusters and sinks      separate.go (ingresses), loop_outbox.go, package outbox

@@ -7,14 +7,62 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 )
+
+// join makes this worker a member of the consumer group.
+func (w *runningWorker) join() (*membership.Member, error) {
+	return membership.Join(w.clients.ctx, membership.MemberConfig{
+		Worker: w.self, Listener: groupListener{w}, Watch: w.watch, Settings: w.clients.settings, Admin: w.admin,
+		Rack: rackOf(w.self.Name, w.control.Admin(), w.topics.ChangelogID()), Partitions: w.plan.Partitions, Store: w.store,
+		ChangelogID: w.topics.ChangelogID, Standbys: func() int { return w.module.get().Application.StandbyReplicas },
+	})
+}
+
+// groupListener implements membership.Listener: it posts each event of the group to the loop.
+type groupListener struct{ w *runningWorker }
+
+// Assigned lets the loop take the partitions over.
+func (l groupListener) Assigned(token string, ids []int32) {
+	l.w.background.post(func() { l.w.owned.assign(token, ids) })
+}
+
+// Revoked waits until the loop has committed what the partitions did, or has ended.
+func (l groupListener) Revoked(token string, ids []int32) {
+	r := &revocation{partitions: ids, handed: make(chan struct{})}
+	l.w.background.post(func() { l.w.owned.revoke(token, r) })
+	l.w.background.await([]chan struct{}{r.handed})
+}
+
+// Lost lets the loop give all partitions up.
+func (l groupListener) Lost(ids []int32) { l.w.background.post(func() { l.w.owned.lost(ids) }) }
+
+// Follow lets the loop replace its standby.
+func (l groupListener) Follow(list []balance.Follow) {
+	l.w.background.post(func() { l.w.standbys.want(list) })
+}
+
+// Unreachable makes the worker unready.
+func (l groupListener) Unreachable(err error) {
+	l.w.background.post(func() { l.w.owned.unreachable(err) })
+}
+
+// Silent makes the worker unready, or ready again.
+func (l groupListener) Silent(now func() error) {
+	l.w.background.post(func() { l.w.owned.heartbeatsChanged(now()) })
+}
+
+// Fail ends the loop.
+func (l groupListener) Fail(err error) { l.w.background.post(func() { l.w.end.fail(err) }) }
 
 // ownership is what the group has given to this worker. It says when partitions are taken over, and when all are given up.
 // Only the loop touches it, but for the member.
 type ownership struct {
 	log      *slog.Logger
 	brokers  []string            // for the log: an error such as EOF does not name them
-	member   *member             // this worker in the group
+	member   *membership.Member  // this worker in the group
 	takeOver func(ids []int32)   // begins to take over those that are not taken over yet
 	lose     func(why string)    // gives up every partition
 	release  func(r *revocation) // hands partitions over after a last commit
@@ -26,7 +74,7 @@ type ownership struct {
 	retakeAt time.Time     // when to look whether lost partitions are this worker's still; zero: not
 	refusals int           // of its offsets by the group, in a row
 	revokes  []*revocation // that wait for a last commit
-	silent   bool          // heartbeats are not answered, whatever else the client says: see heartbeats
+	silent   bool          // heartbeats are not answered, whatever else the client says
 	away     error         // why the group cannot be reached, nil: it can
 }
 
@@ -114,7 +162,7 @@ func (o *ownership) retake(now time.Time) (again time.Time) {
 		return o.retakeAt
 	}
 	o.retakeAt = time.Time{}
-	if o.captured != "" && o.member.token(o.member.client) == o.captured {
+	if o.captured != "" && o.member.Token() == o.captured {
 		o.takeOverAll()
 	}
 	return again
@@ -127,6 +175,16 @@ func (o *ownership) unreachable(err error) {
 	}
 	o.away = err
 	o.report()
+}
+
+// heartbeatsChanged takes in why the brokers answer no heartbeats, or nil if they answer again.
+func (o *ownership) heartbeatsChanged(err error) {
+	o.silent = err != nil
+	if o.silent {
+		o.unreachable(err)
+	} else {
+		o.reached()
+	}
 }
 
 // awayText says what an error means that keeps the worker from its group: the brokers answer that they refuse it, or something else.

@@ -43,7 +43,7 @@ func (o peerWatcher) Left(_ string, ended time.Time, removed bool) {
 	if removed {
 		o.w.metrics.removed.Inc()
 	}
-	o.w.owned.member.rejoin(ended)
+	o.w.owned.member.Rejoin(ended)
 }
 
 // members are the workers of the application, as the group has told of them a moment ago. Whoever holds the lock may use them: unlike a

@@ -177,7 +177,7 @@ func (v *version) Apply() {
 	v.applyIngresses()
 	v.applyRecording()
 	if v.before.Application.StandbyReplicas != v.after.Application.StandbyReplicas {
-		w.owned.member.redistribute()
+		w.owned.member.Redistribute()
 	}
 	for _, c := range v.changes {
 		w.log.Info("the module has changed", "change", c.String())

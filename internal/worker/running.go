@@ -99,7 +99,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.committer = commit.New(w.senders, commit.Config{
 		Store: w.store, StateDir: w.StateDir, Group: w.peers, HeldBack: w.held, Timeout: w.TransactionTimeout, Log: w.log,
 		Phases: w.metrics.phases, UnknownOutcomes: w.metrics.unknown, Fit: w.deadLetters.Fit,
-		Member: func(token string) (transaction.Member, error) { return w.owned.member.holding(token) },
+		Member: func(token string) (transaction.Member, error) { return w.owned.member.Holding(token) },
 	})
 	var err error
 	if w.services, err = w.newServices(); err != nil {
@@ -127,7 +127,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, end: &w.end, restored: w.runRestored}
 	w.standbys = standbys{
 		env: env, background: w.background, writers: &w.writers, end: &w.end, metrics: w.metrics, partitions: w.partitions,
-		redistribute: func() { w.owned.member.redistribute() },
+		redistribute: func() { w.owned.member.Redistribute() },
 	}
 	w.growths = growths{
 		env: env, background: w.background, end: &w.end, epoch: &w.epoch, partitions: w.partitions, separates: &w.separates,
@@ -169,8 +169,8 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.web.End()
 	cancel()
 	w.epoch.cancel()
-	defer time.AfterFunc(time.Until(w.end.began().Add(lastCommitTimeout+leaveTimeout)), w.clients.hangUp).Stop()
-	w.owned.member.leave(err == nil)
+	defer time.AfterFunc(time.Until(w.end.began().Add(lastCommitTimeout+membership.LeaveTimeout)), w.clients.hangUp).Stop()
+	w.owned.member.Leave(err == nil)
 	if err == nil {
 		w.control.Leave()
 	}

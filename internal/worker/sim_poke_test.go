@@ -60,6 +60,6 @@ func (p *process) isMember(id string) bool {
 	if running == nil {
 		return false
 	}
-	own, _ := running.owned.member.identity()
+	own, _ := running.owned.member.Identity()
 	return own == id
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
@@ -89,7 +90,7 @@ func (s *standby) covers(wanted map[int32]bool) bool {
 func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) {
 	return func(partition int32, rows int64) {
 		s.metrics.standbyLag.WithLabelValues(strconv.Itoa(int(partition))).Set(float64(rows))
-		if wanted[partition] && rows <= acceptableLag {
+		if wanted[partition] && rows <= membership.AcceptableLag {
 			s.background.post(s.wishForMore)
 		}
 	}

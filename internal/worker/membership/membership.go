@@ -1,5 +1,5 @@
-// Package membership tells the live workers of an application from dead ones: it refuses a second process under the name of a
-// live worker, removes dead workers from the group, and aborts the transactions that they have left open.
+// Package membership keeps this worker in the consumer group (Member), and tells live workers from dead ones. It refuses a second process under
+// the name of a live worker, removes dead workers from the group (Watch), and aborts the transactions that they have left open.
 package membership
 
 import (
