@@ -20,7 +20,7 @@ import (
 // notCommitted goes on after a transaction that was not committed.
 func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.committing = nil
-	w.standstill.failed(&tx.Transaction, err)
+	w.stall.Failed(&tx.Transaction, err)
 	close(tx.ended)
 	operate.EndAll(tx.requests, tx.ID, tx.CutAt, whatOfRequests(err))
 	if errors.Is(err, commit.ErrRecording) {
@@ -46,8 +46,8 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 		w.owned.takeOverAll()
 	default:
 		said := []any{"transaction", tx.ID, "error", err}
-		if w.standstill.why != "" {
-			said = append(said, "why", w.standstill.why)
+		if why, _ := w.stall.Why(); why != "" {
+			said = append(said, "why", why)
 		}
 		w.log.Warn("transaction aborted, its inputs are read again", said...)
 		w.abort()

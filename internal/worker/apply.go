@@ -96,7 +96,7 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	}
 	w.traceApplied(a)
 	w.failingEnded(control.EventRecovered, w.book.Ended(a.Target))
-	w.failures.progress.answered(a.Target.Type, w.now.Sub(c.Started), w.now)
+	w.failures.progress.Answered(a.Target.Type, w.now.Sub(c.Started), w.now)
 	w.metrics.flows.answered(a)
 	sender := w.metrics.function(a.Target.Type)
 	w.effects.latencies = append(w.effects.latencies, latency{sender.latency, since})

@@ -57,11 +57,11 @@
 //	calling functions             loop_dispatch.go: package dispatch decides who is called, package calls makes the call;
 //	                              apply.go (what an answer does), failedcall.go (what a failed call does), failurelog.go, invalidmessage.go,
 //	                              trace.go, loop_canary.go (answers of a new version, which package canary judges)
-//	waiting                       waits.go: what a call or a topic waits for, in metrics and in the log
+//	waiting                       package health: what a call or a topic waits for, in metrics and in the log
 //	messages                      packages router (from one partition to another) and recordsize (what fits a record);
 //	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; package heldback (what their topics refuse)
 //	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, package commit,
-//	                              abort.go, standstill.go, diagnose.go, hidden.go (why nothing goes on);
+//	                              abort.go, diagnose.go and package health (why nothing goes on);
 //	                              package transaction writes one to Kafka
 //	ownership                     ownership.go (what the group has given to it), revoke.go
 //	                              (what goes to others), partition.go, spare.go (a worker without any),
@@ -76,6 +76,6 @@
 //	asking the cluster            package cluster
 //	reading state from outside    loop_view.go, package view
 //	operators                     package operate answers them; loop_operate.go (what it is given of the loop),
-//	                              events.go (what they watch), hindrances.go, progress.go, retries.go (the problems that a worker
+//	                              events.go (what they watch), hindrances.go (the problems that a worker
 //	                              finds), metrics_failing.go; packages control, events, failures
 package worker

@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -43,7 +44,7 @@ type callFailures struct {
 	recorder    *recorder.Recorder
 	lines       failureLog
 	book        *failures.Book // for operators
-	progress    progress
+	progress    health.Progress
 	ended       func(how control.EventType, was failures.Address)
 }
 
@@ -255,7 +256,7 @@ func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Ti
 func (f *callFailures) giveUp(a *calls.Answer, policy string, err error, now time.Time) {
 	f.log.Error("call failed for good", "address", a.Target.String(), "inputs", a.Messages(), "policy", policy, "error", err)
 	if policy == module.FailureSkip {
-		f.progress.skipped(a.Target.Type, a.Messages(), now)
+		f.progress.Skipped(a.Target.Type, a.Messages(), now)
 	}
 	f.drop(a, policy != module.FailureSkip, err, now)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -112,7 +113,7 @@ func (w *runningWorker) accepted(c *task.Call) {
 // may have a value in it. The failing addresses have the errors.
 func (w *runningWorker) mostlyInvalid() (list []control.Hindrance) {
 	for _, held := range w.book.Held() {
-		h := control.Hindrance{Kind: control.HindranceMostlyInvalid, Since: timeOrNil(held.Since)}
+		h := control.Hindrance{Kind: control.HindranceMostlyInvalid, Since: health.TimeOrNil(held.Since)}
 		h.What, h.Advice = whyHeld(held.Stream)
 		list = append(list, h)
 	}

@@ -26,7 +26,6 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 	stop := ctx.Done()
 	var deadline <-chan time.Time
 	in := calls.Inbox{Full: w.effects.full, FullForDue: w.effects.fullForDue, FullOfBulk: w.effects.bulk.full, FullOfChains: w.effects.fullOfChains}
-	waiting := w.newWaitBook()
 	for w.end.failure == nil {
 		batches := w.readers.Batches()
 		if w.effects.full() { // what is collected fills a transaction; records that cross wait until it is cut
@@ -55,7 +54,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 			w.log.Warn("the last commit takes too long and is left to the next start")
 			return nil
 		}
-		waiting.look(w.now)
+		w.waits.Look(w.now)
 		in.Gather(w.calls.Answers())
 		w.applyAnswers(&in)
 		again := w.step()
@@ -188,8 +187,9 @@ func (w *runningWorker) report() {
 	w.metrics.partitions.WithLabelValues("running").Set(float64(len(w.partitions) - waiting))
 	w.metrics.partitions.WithLabelValues("restoring").Set(float64(waiting))
 	hindrance, _ := w.hindered()
+	stalled, _ := w.stall.Why()
 	switch {
-	case w.standstill.why != "", w.owned.away != nil:
+	case stalled != "", w.owned.away != nil:
 		w.unready(hindrance)
 	case w.owned.captured == "":
 		w.unready("not a member of the group yet")

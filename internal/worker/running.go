@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
@@ -51,22 +52,23 @@ type loop struct {
 	standbys  standbys
 	growths   growths // of what running partitions read
 	separates separates
-	hidden    hidden
 	services  *services
 	outbox    *outbox.Partitions
 	messages  *router.Sender // between partitions
 	epoch     epoch
 
-	effects       nextTransaction // of the next transaction
-	committing    *cutTransaction // the transaction that is on its way, nil: none
-	standstill    standstill
-	spare         spareInquiry
-	schemaTrouble string     // see awaitedSchema
-	canaryLines   failureLog // of calls that failed at a canary
-	now           time.Time
-	housekeeping  housekeeping
-	unblocked     time.Time // when messages of sources that leave were sent to disk last
-	end           ending
+	effects          nextTransaction // of the next transaction
+	committing       *cutTransaction // the transaction that is on its way, nil: none
+	stall            health.Stall
+	openTransactions *health.OpenTransactions
+	waits            *health.Waits
+	spare            spareInquiry
+	schemaTrouble    string     // see awaitedSchema
+	canaryLines      failureLog // of calls that failed at a canary
+	now              time.Time
+	housekeeping     housekeeping
+	unblocked        time.Time // when messages of sources that leave were sent to disk last
+	end              ending
 }
 
 // epoch bounds the calls that rest on one state of the tasks: an abort ends it.
@@ -114,7 +116,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.canaryLines = failureLog{}
 	w.failures = callFailures{
 		log: w.log, dispatcher: w.dispatcher, deadLetters: &w.deadLetters, recorder: w.recorder, lines: failureLog{}, book: w.book, ended: w.failingEnded,
-		progress: progress{},
+		progress: health.Progress{},
 	}
 
 	w.sources = sources.New(sources.Config{Module: w.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
@@ -137,8 +139,8 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.growths.looked.Store(w.sources)
 	w.readers = w.newReaders()
 	w.housekeeping = w.newHousekeeping()
-	w.standstill = standstill{log: w.log, uncommitted: w.metrics.uncommitted, changed: w.report}
-	w.hidden = hidden{log: w.log, after: w.LookEvery, said: map[string]time.Time{}}
+	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.report}
+	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.LookEvery), w.newWaits()
 	w.owned = ownership{
 		log: w.log, brokers: w.Brokers, takeOver: w.takeOver, lose: w.lose, release: w.drainAndRelease, report: w.report, assigned: map[int32]bool{},
 	}
@@ -154,7 +156,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.events.Add(control.Event{Type: control.EventJoined})
 	w.background.run(func() { w.growths.watch(running, w.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })
-	w.background.run(func() { w.hidden.watch(running, w) })
+	w.background.run(func() { w.watchOpenTransactions(running) })
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}

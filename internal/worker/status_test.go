@@ -21,6 +21,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
@@ -210,7 +211,7 @@ var holds = map[string]hold{
 			}
 			return errStatus(http.StatusInternalServerError)
 		})
-		r.shown().putMany("in", 0, skipsInARow, numbered(1))
+		r.shown().putMany("in", 0, health.SkipsInARow, numbered(1))
 		return r.lab
 	}},
 	"a paused egress":    {adminapi.TroubleServicePaused, "test/bank", askingOf(http.StatusCreated, func(e *module.HTTPEgress) { e.Paused = true })},
@@ -349,7 +350,7 @@ func TestSkippedRecordsAreNoProblemBesideValidOnes(t *testing.T) {
 func TestSkippedMessagesAreNoProblemAfterASuccessOrAMinute(t *testing.T) {
 	for name, end := range map[string]func(*lab){
 		"a success": func(l *lab) { l.put("in", 0, "good", "x") },
-		"a minute":  func(*lab) { time.Sleep(skipsToldFor) },
+		"a minute":  func(*lab) { time.Sleep(health.ReportSkipsFor) },
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
 			l := holds["all messages are skipped"].cause(t)

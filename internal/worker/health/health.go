@@ -1,0 +1,16 @@
+// Package health says why the work of a worker does not go on, and changes nothing.
+//
+// It starts no goroutine and asks no broker. The worker does the asking in its health.go, and passes the results in. The findings become log
+// lines, metrics, the reason of readiness, and the hindrances that operators see. Only the worker's loop may use a type of this package,
+// except for Retries.
+package health
+
+import "time"
+
+// TimeOrNil returns nil for the zero time, which a control.Hindrance then leaves out.
+func TimeOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}
