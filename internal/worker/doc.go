@@ -48,34 +48,12 @@
 //
 // # Where to look
 //
-//	the worker and its loop       worker.go (what needs no cluster), prepare.go (what is found there), running.go (all parts of a worker that
-//	                              runs), config.go, clients.go, loop.go (the loop), background.go (what runs around it),
-//	                              ending.go, housekeeping.go, chore.go and brief.go (shorten its log), metrics.go, metrics_lag.go, metrics_latency.go,
-//	                              flows.go (who sends to whom, in metrics)
-//	reading                       package reading (polls, decodes, decides which topics wait and who uses the memory);
-//	                              loop_reading.go (what they are given), arrive.go (records enter a task), trim.go (what is done is deleted)
-//	calling functions             loop_dispatch.go: package dispatch decides who is called, package calls makes the call;
-//	                              apply.go (what an answer does), failedcall.go (what a failed call does), failurelog.go, invalidmessage.go,
-//	                              trace.go, loop_canary.go (answers of a new version, which package canary judges)
-//	waiting                       package health: what a call or a topic waits for, in metrics and in the log
-//	messages                      packages router (from one partition to another) and recordsize (what fits a record);
-//	                              mail.go (the mailbox topic), loop_deadletter.go, package deadletter; package heldback (what their topics refuse)
-//	transactions                  nexttransaction.go (what the next one commits), bulk.go and chains.go (who may fill it), cut.go, package commit,
-//	                              abort.go, diagnose.go and package health (why nothing goes on);
-//	                              package transaction writes one to Kafka
-//	ownership                     ownership.go (what the group has given to it), revoke.go
-//	                              (what goes to others), partition.go, spare.go (a worker without any),
-//	                              peers.go (which others live); package membership (this worker in the group, names, and what dead workers leave)
-//	take-over                     loop_takeover.go (package takeover), growth.go (sources of running partitions), standby.go, writers.go
-//	                              (who writes to a partition of the store)
-//	other clusters and sinks      separate.go (ingresses), loop_outbox.go, package outbox
-//	HTTP services                 loop_httpout.go, package httpout
-//	web clients                   loop_httpin.go, package httpin; the requests are kept by package task (web.go)
-//	recorded calls                loop_recorder.go, package recorder
-//	the module changes            revise.go, package revision
-//	asking the cluster            package cluster
-//	reading state from outside    loop_view.go, package view
-//	operators                     package operate answers them; loop_operate.go (what it is given of the loop),
-//	                              events.go (what they watch), hindrances.go (the problems that a worker
-//	                              finds), metrics_failing.go; packages control, events, failures
+//	worker, config, start, wiring       what needs no cluster, what is opened there (also passwords), and how the parts are put together
+//	loop, housekeeping, reload          the loop's steps, what only time changes, and a new version of the module
+//	reading, sources                    records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
+//	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary
+//	txn_*                               the next transaction, its records for own topics, its cut, and both of its ends
+//	partition*                          a partition starts and is lost; the group gives and takes partitions; take-overs and standbys
+//	health, metrics*, log               why the worker is not ready, and what it measures and logs
+//	outbox, httpin, recorder, operate   the loop's side of the package with that name; outbox also of httpout, operate also of view
 package worker

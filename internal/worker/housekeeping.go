@@ -2,8 +2,12 @@ package worker
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
@@ -151,31 +155,75 @@ func (w *runningWorker) patience(topic string) time.Duration {
 	return longestWait
 }
 
-// measure sets the gauges that would cost too much to keep level with every step.
-func (w *runningWorker) measure() {
-	m := w.metrics
-	m.held.Set(float64(w.readers.Budget.Used()))
-	m.heldLimit.Set(float64(w.readers.Budget.Limit()))
-	m.pendingLimit.Set(float64(w.module.get().Application.Limits.PendingBytes))
-	m.applicationPartitions.Set(float64(w.plan.Partitions))
-	m.inFlight.Set(float64(w.dispatcher.Flight()))
-	effects, bytes := w.effects.size()
-	m.collected.Set(float64(effects))
-	m.collectedBytes.Set(float64(bytes))
-	m.answerBytes.Set(float64(w.dispatcher.Answers.Held()))
-	m.pausedSources.Set(float64(w.readers.Waiting()))
-	w.outbox.Measure(w.now)
-	m.backlogs(w.partitions, w.dispatcher, w.now)
-	m.windows(w.partitions)
-	w.lags.measure(w.partitions)
-	w.measureCanaries()
-	ready, limits := map[string]int{}, map[string]int{} // of all functions of an endpoint
-	for _, e := range w.dispatcher.Endpoints() {
-		ready[e.Name()] += e.Ready() + e.Postponed()
-		limits[e.Name()] = min(limits[e.Name()]+e.Limit(), w.module.get().Application.Limits.InFlight)
+// trimEvery is how often topics that keep everything are relieved of what is done.
+const trimEvery = time.Minute
+
+// trimming deletes what is done from the topics that keep everything else for ever: the mailbox, and what the program fills.
+// Only the loop touches it.
+type trimming struct {
+	cluster    *cluster.Client
+	background *background
+	epoch      *epoch
+	partitions partitions
+	sources    *sources.Sources
+	deleting   chore
+
+	last time.Time
+}
+
+func (t *trimming) due(now time.Time) bool { return now.Sub(t.last) >= trimEvery }
+
+// trim deletes what can be deleted now. While a transaction runs it stays due: under load there is only a moment now and then.
+func (t *trimming) trim(now time.Time, transaction *cutTransaction) {
+	if transaction != nil {
+		return
 	}
-	for name, n := range ready {
-		m.endpointReady.WithLabelValues(name).Set(float64(n))
-		m.endpointLimit.WithLabelValues(name).Set(float64(limits[name]))
+	t.last = now
+	below := t.deletable(transaction)
+	if len(below) == 0 {
+		return
+	}
+	ctx := t.epoch.ctx
+	t.background.run(func() {
+		if err := t.cluster.Trim(ctx, below); ctx.Err() == nil {
+			t.background.post(func() { t.deleting.ended(err) })
+		}
+	})
+}
+
+// deletable are the positions below which nothing is read again, for those topics. While a transaction runs there are
+// none: it takes positions along that are not committed, and after an abort or a crash the records below them are needed.
+func (t *trimming) deletable(transaction *cutTransaction) kadm.Offsets {
+	below := kadm.Offsets{}
+	if transaction != nil {
+		return below
+	}
+	for p := range t.partitions.running() {
+		for _, s := range p.task.Sources() {
+			if (s == p.mailbox || t.sources.FilledByProgram(s.Topic)) && s.Written() > 0 {
+				below.Add(kadm.Offset{Topic: s.Topic, Partition: s.Partition, At: s.Written()})
+			}
+		}
+	}
+	return below
+}
+
+// chore is work that a worker repeats by itself now and then. It logs failures, but leaves an outage of the brokers to the one
+// line of ownership, and to readiness. Only the loop touches it.
+type chore struct {
+	log     *slog.Logger
+	warning string
+	owned   *ownership
+
+	failed bool // the last time, while the group could be reached
+}
+
+// ended takes in how the work went. One failure is not logged: it may be the first sign of an outage, of which the group's
+// client learns some seconds later.
+func (c *chore) ended(err error) {
+	again := c.failed
+	c.failed = err != nil && c.owned.away == nil
+	if again && c.failed {
+		c.log.Warn(c.warning, "error", err)
 	}
 }

@@ -2,12 +2,15 @@ package worker
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
 // stage is where an owned partition stands: restoring → running → revoking. From each of them it can be lost.
@@ -87,4 +90,99 @@ func (p *partition) forgetSource(s *task.Source) {
 // reads reports whether a source is the mailbox, or has a progress row: then it may be read.
 func (p *partition) reads(s *task.Source) bool {
 	return s == p.mailbox || slices.Contains(p.sources, sources.Source{Topic: s.Topic, Partition: s.Partition, Owner: p.id})
+}
+
+// start gives a partition a task made of what the store has.
+func (w *runningWorker) start(p *partition) error {
+	position, _, err := w.store.Position(p.id)
+	if err != nil {
+		return err
+	}
+	view := w.store.Partition(p.id)
+	t := task.New(task.Config{
+		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
+		MessagesInMemory: w.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
+	})
+	w.effects.replaceTask(p.task, t)
+	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now
+	if err := t.Restore(position.Offset); err != nil {
+		return err
+	}
+	for _, s := range p.sources {
+		progress, known, err := task.Progress(view, s.Topic, s.Partition)
+		if err != nil {
+			return err
+		}
+		if !known {
+			return takeover.ErrNoProgress(s)
+		}
+		source := task.NewSource(s.Topic, s.Partition, w.sources.TopicID(s.Topic), progress)
+		source.Ingress = s.Topic != w.topics.Mailbox
+		t.AddSource(source)
+		if s.Topic == w.topics.Mailbox {
+			p.mailbox = source
+		}
+	}
+	w.messages.Open(p.id, t, p.mailbox)
+	p.outbox, err = w.outbox.Open(w.background.ctx, p.id, outbox.Source{Store: view, Rows: t, Running: func() bool { return p.stage == running }})
+	return err
+}
+
+// lose gives up every partition, whatever the client says; what the group assigns is taken over again.
+func (w *runningWorker) lose(why string) {
+	if len(w.partitions) > 0 {
+		w.log.Warn("all partitions are lost", "why", why)
+		w.events.Add(control.Event{Type: control.EventLost, Partitions: slices.Sorted(maps.Keys(w.partitions)), Error: why})
+	}
+	w.metrics.losses.Inc()
+	w.drop()
+	if w.committing != nil {
+		w.committing.orphan = true // it still has the producer; a late apply to the store is a prefix of the changelog
+	}
+	for _, p := range w.partitions {
+		w.forget(p)
+	}
+	w.owned.handOver() // nothing is left to commit for them
+	w.refetch()
+	w.standbys.follow()
+	w.report()
+}
+
+func (w *runningWorker) forget(p *partition) {
+	if p.task != nil {
+		p.task.Release()
+	}
+	p.outbox.Close()
+	w.messages.Drop(p.id)
+	w.remove(p)
+}
+
+// remove takes a partition from the worker's, with whatever its task has collected.
+func (w *runningWorker) remove(p *partition) {
+	w.effects.replaceTask(p.task, nil)
+	delete(w.partitions, p.id)
+}
+
+// writers keeps apart who writes to the store beside each other: a partition of it has one writer at a time, which is a
+// take-over, a standby, or the commit. Only the loop touches it.
+type writers struct {
+	last   map[int32]chan struct{} // closed when the last take-over or standby of a partition has ended
+	commit chan struct{}           // closed when the loop has the last transaction back; nil: there was none
+}
+
+// next gives partitions to another writer, which closes ended when it is through. First must end those that it replaces:
+// each may have a fetch in hand that it still puts there. And the running transaction: one whose partitions were lost may
+// still commit, after offsets would have been fetched. The new writer waits for them even when it is cancelled, because
+// who comes next waits for this one alone.
+func (w *writers) next(partitions []int32, ended chan struct{}) (before []chan struct{}) {
+	for _, id := range partitions {
+		if last := w.last[id]; last != nil {
+			before = append(before, last)
+		}
+		w.last[id] = ended
+	}
+	if w.commit != nil {
+		before = append(before, w.commit)
+	}
+	return before
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
@@ -14,8 +15,46 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
+
+// report says what readiness waits for.
+func (w *runningWorker) report() {
+	w.web.Moved() // if partitions came or went
+	w.services.has(len(w.partitions), w.plan.Partitions)
+	if w.end.stopping() {
+		return
+	}
+	waiting := 0
+	for _, p := range w.partitions {
+		if p.stage != running {
+			waiting++
+		}
+	}
+	w.metrics.partitions.WithLabelValues("running").Set(float64(len(w.partitions) - waiting))
+	w.metrics.partitions.WithLabelValues("restoring").Set(float64(waiting))
+	hindrance, _ := w.hindered()
+	stalled, _ := w.stall.Why()
+	switch {
+	case stalled != "", w.owned.away != nil:
+		w.unready(hindrance)
+	case w.owned.captured == "":
+		w.unready("not a member of the group yet")
+	case !w.owned.placed && w.standbys.warming():
+		w.unready("it copies the state of its first partitions")
+	case !w.owned.placed:
+		w.unready("the group has not given it partitions yet")
+	case waiting > 0:
+		w.unready(fmt.Sprintf("%d of %d partitions are being restored", waiting, len(w.partitions)))
+	case len(w.partitions) < len(w.owned.assigned):
+		w.unready("partitions are assigned and not taken over yet")
+	case hindrance != "":
+		w.unready(hindrance)
+	default:
+		w.notReady.Store(nil)
+	}
+}
 
 // hindrances are what keeps the worker from its work, for operators.
 func (w *runningWorker) hindrances() (list []control.Hindrance) {
@@ -136,4 +175,61 @@ func (w *runningWorker) newWaits() *health.Waits {
 		Dispatcher: w.dispatcher, Readers: w.readers, Full: w.effects.full, FullOfBulk: w.effects.bulk.full, FullOfChains: w.effects.fullOfChains,
 		FullestOutbox: w.outbox.Fullest, LoopSeconds: w.metrics.loopWaits, EndpointSeconds: w.metrics.endpointWaits, TopicSeconds: w.metrics.topicWaits, Log: w.log,
 	})
+}
+
+// hindrance finds out what keeps the worker from its group or from committing and is no fault of a topic; empty: nothing of the kind.
+// The client's errors do not tell: it tries again until the time is over. Waits says that the worker waits for the group or its partitions.
+func (w *runningWorker) hindrance(ctx context.Context, waits bool) string {
+	if what, advice := w.clients.settings.Refusal(w.clients.login(ctx)); what != "" {
+		return what + ": " + advice
+	}
+	if !waits {
+		return ""
+	}
+	strangers, command := w.peers.Strangers(ctx)
+	switch {
+	case command:
+		return "a command works on the application in place of its workers, such as state import or rescale: this worker runs when that has ended"
+	case len(strangers) > 0:
+		return fmt.Sprintf("another consumer is in the group %s: client %s: stop it, or give it another group id", w.peers.Name, strings.Join(strangers, ", client "))
+	}
+	return ""
+}
+
+// watchRegistries lets readiness say when something waits for a registry that is down, and when that is over.
+func (w *runningWorker) watchRegistries() {
+	if len(w.registries) == 0 {
+		return
+	}
+	if why := w.awaitedSchema(); why != w.schemaTrouble {
+		w.schemaTrouble = why
+		w.report()
+	}
+}
+
+// awaitedSchema says what waits for a registry that is down. A schema that a working registry does not have is no such case, or one
+// record with a wrong id would make the worker unready.
+func (w *runningWorker) awaitedSchema() string {
+	var waiting []*reading.Feed
+	for f := range w.readers.Feeds() {
+		if p := f.Schema(); p != nil && p.Failure != nil {
+			waiting = append(waiting, f)
+		}
+	}
+	if len(waiting) > 0 {
+		first := slices.MinFunc(waiting, func(a, b *reading.Feed) int {
+			return cmp.Or(strings.Compare(a.Source.Topic, b.Source.Topic), cmp.Compare(a.Source.Partition, b.Source.Partition))
+		})
+		who := fmt.Sprintf("topic %s partition %d waits", first.Source.Topic, first.Source.Partition)
+		if len(waiting) > 1 {
+			who = fmt.Sprintf("topic %s partition %d and %d more wait", first.Source.Topic, first.Source.Partition, len(waiting)-1)
+		}
+		return who + ": " + first.Schema().Error()
+	}
+	for _, id := range slices.Sorted(maps.Keys(w.registries)) {
+		if p := w.registries[id].Awaited(); p != nil {
+			return "output of functions waits: " + p.Error()
+		}
+	}
+	return ""
 }

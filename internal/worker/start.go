@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -245,4 +247,79 @@ func (c *Config) storeOptions(clusterID string) state.Options {
 		o.OtherCluster = state.WipeOtherCluster
 	}
 	return o
+}
+
+// clients says how the worker's clients are opened, and ends whatever they are doing.
+type clients struct {
+	settings  kafka.Settings // for the application's cluster, of everything but the producer
+	producing kafka.Settings
+	password  *kafka.Login // for the application's cluster; nil: there is none
+	options   []kgo.Opt    // of clients for any cluster
+
+	// hangUp ends whatever any client of the worker is doing. The context of a request does not do: it is not looked at
+	// while its connection is being made, which takes ten seconds with a broker that answers nothing.
+	hangUp context.CancelFunc
+	ctx    context.Context // done then
+}
+
+func newClients(c *Config) (k clients, err error) {
+	k.ctx, k.hangUp = context.WithCancel(context.Background())
+	k.options = append(slices.Clone(c.ClientOptions), kgo.WithContext(k.ctx))
+	reading, producing, err := kafka.ForModule(c.Module, c.Brokers)
+	if err != nil {
+		return k, err
+	}
+	k.password = c.renews(kafka.LoginOf(c.Module), "application")
+	k.settings, k.producing = reading.LogIn(k.password).With(k.options...), producing.LogIn(k.password).With(k.options...)
+	return k, nil
+}
+
+// loginTimeout bounds the login that finds out whether the brokers take the worker's password.
+const loginTimeout = 2 * time.Second
+
+// login logs in on a new connection: those that are open go on after the password was changed.
+func (k *clients) login(ctx context.Context) error {
+	if k.password == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	client, err := k.settings.Open()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return client.Ping(ctx)
+}
+
+// renews lets a login, which may be nil, take over another password from the module once it is refused. Nothing else of the module is
+// taken over. Whose says which cluster it is for.
+func (c *Config) renews(l *kafka.Login, whose string) *kafka.Login {
+	if l == nil || c.Reload == nil {
+		return l
+	}
+	said := ""
+	l.Refused = func() {
+		m, err := c.Reload()
+		switch {
+		case err != nil && err.Error() != said:
+			said = err.Error()
+			c.Logger.Warn("authentication failed, and the module cannot be read for a new password", "cluster", whose, "error", err)
+		case err == nil && l.Renew(m):
+			said = ""
+			c.Logger.Info("authentication failed: using the module's new password from now on", "cluster", whose)
+		}
+	}
+	return l
+}
+
+// openRegistries makes the clients of the module's schema registries. It sends no request: a worker starts without them.
+func (w *Worker) openRegistries() (registry.Clients, error) {
+	c := &w.given
+	if len(c.Module.Registries) == 0 {
+		return nil, nil
+	}
+	return registry.OpenAll(c.Module, registry.Options{
+		Log: w.log, Metrics: registry.NewMetrics(c.Registerer), Reread: c.Reload, ReplicaLag: c.ReplicaLag, Dial: c.Dial,
+	})
 }

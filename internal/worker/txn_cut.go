@@ -1,14 +1,12 @@
 package worker
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -136,49 +134,4 @@ func (tx *cutTransaction) addPartition(p *partition) {
 	}
 	tx.Parts, tx.tasks = append(tx.Parts, part), append(tx.tasks, p.task)
 	tx.effectCount += len(part.Rows)
-}
-
-// transactionEnded takes in the outcome of commit.Committer.Commit.
-func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration, aborted, err error) {
-	w.traceCommit(tx, errors.Join(aborted, err))
-	switch {
-	case err != nil:
-		w.end.fail(err)
-	case aborted != nil:
-		w.notCommitted(tx, aborted)
-	default:
-		w.committed(tx, took)
-	}
-}
-
-// committed goes on after a transaction whose rows are in the store.
-func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
-	w.committing = nil
-	close(tx.ended)
-	operate.EndAll(tx.requests, tx.ID, tx.CutAt, nil)
-	w.web.Committed(tx.web)
-	w.committedEvents(tx)
-	w.held.Committed(tx.Records, tx.Letters)
-	w.effects.committed(tx, took, w.TransactionTimeout)
-	w.owned.reached()
-	if tx.orphan {
-		w.finishRevokes()
-		return
-	}
-	w.metrics.commits.Observe(took.Seconds())
-	w.recorder.Committed(tx.Recorded)
-	for _, t := range tx.tasks {
-		if p := w.partitions[t.Partition]; p != nil && p.task == t {
-			t.Committed()
-			p.outbox.Committed()
-		}
-	}
-	for _, b := range tx.Barriers {
-		b.Committed()
-	}
-	for _, g := range tx.growths {
-		w.growths.committed(g)
-	}
-	w.messages.LearnEnds(w.epoch.ctx, tx.switches)
-	w.finishRevokes()
 }

@@ -8,16 +8,22 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -232,4 +238,132 @@ func (w *runningWorker) heedPauses() {
 	for fn := range w.services.holds { // which may have another endpoint by now
 		w.dispatcher.Hold(fn, true)
 	}
+}
+
+// View reads the state of an address as it was last committed: nothing of a transaction that may still be aborted is in it,
+// and all of it is of one moment. It follows a commit at once, but not in the same instant: who reads an egress topic may
+// know of a commit first. A sink does not: what it gets was in the store before.
+//
+// It answers for the partitions that this worker runs. For another the error is a *view.NotOwned, for one that is being restored it
+// wraps view.ErrRestoring. A worker that the group has dropped without its knowledge, such as one that was stopped for longer than
+// the session, answers with what it had until it learns of that. View may be called from any goroutine.
+func (w *Worker) View(ctx context.Context, a protocol.Address) (view.State, error) {
+	r := w.running.Load()
+	if r == nil {
+		return view.State{}, view.Error(a, view.ErrNotRunning)
+	}
+	return r.view(ctx, a)
+}
+
+// view is View once the worker runs.
+func (w *runningWorker) view(ctx context.Context, a protocol.Address) (view.State, error) {
+	r := view.Reader{Worker: w.self.Name, Partitions: w.plan.Partitions, Store: w.store, Inspect: w.inspect, Owner: w.ownerOf}
+	return r.Read(ctx, a)
+}
+
+// ownerOf asks the group whose a partition is.
+func (w *runningWorker) ownerOf(ctx context.Context, partition int32) (worker, host string, err error) {
+	owner, err := w.peers.Owner(ctx, partition)
+	return owner.Name, owner.Host, err
+}
+
+// inspect asks the loop how a partition stands.
+func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeName) (s view.Standing, err error) {
+	err = w.background.ask(ctx, func() {
+		p := w.partitions[id]
+		if p == nil || p.stage == restoring {
+			s = view.Standing{Restoring: p != nil || w.owned.assigned[id]}
+			return
+		}
+		s = view.Standing{Ownership: p, States: w.states.States(fn)} // a revoked partition is ours until its last commit
+	})
+	if errors.Is(err, errNoLoop) {
+		err = view.ErrNotRunning
+	}
+	return s, err
+}
+
+// newEvents returns the log of what operators can watch. What happens to addresses comes from the goroutines that make calls.
+func newEvents(book *failures.Book, r prometheus.Registerer) *events.Log {
+	log := events.New()
+	book.Began = func(t failures.Address) {
+		log.AddSome(events.Alike{Type: control.EventFailing, Function: t.Address.Type, Kind: t.Last.Kind}, func() control.Event { return aboutFailing(&t) })
+	}
+	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "statefun_worker_events_left_out_total",
+		Help: "Events that were combined because many were alike, or that a slow reader missed.",
+	}, func() float64 { return float64(log.LeftOut()) }))
+	return log
+}
+
+func aboutFailing(t *failures.Address) control.Event {
+	return control.Event{
+		Function: t.Address.Type.String(), Address: t.Address.String(), Status: t.Last.Status, Error: t.Last.Error,
+		Attempts: t.Attempts, Seconds: time.Since(t.First).Seconds(),
+	}
+}
+
+// failingEnded notes that an address has recovered, or that its messages were given up. Of one that did not fail it notes nothing.
+func (w *runningWorker) failingEnded(how control.EventType, was failures.Address) {
+	if was.Attempts > 0 {
+		w.events.AddSome(events.Alike{Type: how, Function: was.Address.Type, Kind: was.Last.Kind}, func() control.Event { return aboutFailing(&was) })
+	}
+}
+
+// circuitChanged notes what became of an endpoint.
+func (w *Worker) circuitChanged(endpoint module.Pattern, to invoker.CircuitState, cause *invoker.Error, down time.Duration) {
+	what := map[invoker.CircuitState]control.EventType{
+		invoker.CircuitOpen: control.EventDown, invoker.CircuitRamping: control.EventReturning, invoker.CircuitClosed: control.EventUp,
+	}[to]
+	e := control.Event{Endpoint: endpoint.String(), Seconds: down.Seconds()}
+	a := events.Alike{Type: what, Function: protocol.TypeName(endpoint)}
+	if cause != nil {
+		a.Kind, e.Status, e.Error = cause.Kind, cause.Status, cause.Error()
+	}
+	w.events.AddSome(a, func() control.Event { return e })
+}
+
+// committedEvents notes what a transaction has done that operators watch for. Dead letters know where their records lie by now.
+func (w *runningWorker) committedEvents(tx *cutTransaction) {
+	if len(tx.requests)+len(tx.Letters) == 0 {
+		return
+	}
+	w.background.run(func() { // beside the loop: there may be very many letters
+		for _, r := range tx.requests {
+			e := control.Event{Type: control.EventChanged, Change: r.Entry}
+			if r.Entry.Action == control.ActionImport { // a file has thousands of them
+				w.events.AddSome(events.Alike{Type: e.Type, Kind: r.Entry.Action}, func() control.Event { return e })
+				continue
+			}
+			w.events.Add(e)
+		}
+		for _, r := range tx.Letters {
+			w.wroteLetter(r)
+		}
+	})
+}
+
+func (w *runningWorker) wroteLetter(r *kgo.Record) {
+	l := deadletter.Parse(r)
+	a := events.Alike{Type: control.EventDeadLetter, Kind: l.Reason}
+	if l.Target != nil {
+		a.Function = l.Target.Type
+	}
+	w.events.AddSome(a, func() control.Event {
+		e := control.Event{DeadLetter: control.LetterPosition{Partition: r.Partition, Offset: r.Offset}.String(), Error: l.Detail}
+		if l.Target != nil {
+			e.Function, e.Address = l.Target.Type.String(), l.Target.String()
+		}
+		return e
+	})
+}
+
+// endEvents notes why the worker ends, and ends all who watch its events.
+func (w *runningWorker) endEvents(err error) {
+	e := control.Event{Type: control.EventLeft}
+	if err != nil {
+		e.Error = err.Error()
+	}
+	w.events.Add(e)
+	w.events.End()
 }

@@ -24,7 +24,7 @@ type nextTransaction struct {
 	records  []*kgo.Record // for mailbox, egresses and dead letters
 	bytes    int           // of records
 	bulk     bulk
-	begun    int           // chains, see chains.go
+	begun    int           // chains, see chainShare
 	done     int           // of their messages, when the cut last looked
 	doneAt   time.Time     // when that had grown
 	letters  []*kgo.Record // those of the records that are dead letters
@@ -39,7 +39,7 @@ type nextTransaction struct {
 }
 
 // waiters are all who wait for the outcome of a transaction. A cut moves them from the next transaction with one assignment. A new feature that
-// waits for a commit adds a field here, and handles both outcomes: see committed and notCommitted.
+// waits for a commit adds a field here, and handles both outcomes in txn_end.go.
 type waiters struct {
 	requests  []*operate.Request // of operators, who are answered after either outcome
 	web       []*task.WebRequest // of web clients, who are answered only after a commit
@@ -141,3 +141,76 @@ func (e *nextTransaction) committed(tx *cutTransaction, took, timeout time.Durat
 
 // timedOut halves the limits, else the same transaction would come again.
 func (e *nextTransaction) timedOut() { e.halvings = min(e.halvings+1, mostHalvings) }
+
+// bulk is the part of a transaction that functions get which write much while others write little. A transaction that was
+// full of their answers would take ten times as long as usual, and the others would wait for it.
+//
+// Their part takes about as long as an ordinary commit. So they lose at most half of what Kafka could take.
+type bulk struct {
+	bytes int           // of their answers, in the next transaction
+	usual time.Duration // what a small commit takes
+}
+
+const (
+	leastBulk = 512 << 10
+	// bulkPerMilli is how many bytes Kafka takes in a millisecond: some 100 MB a second.
+	bulkPerMilli = 100 << 10
+	// usualOf is how many commits the usual time is a mean of, about.
+	usualOf = 16
+)
+
+// full reports whether these functions have their part.
+func (b *bulk) full() bool {
+	return b.bytes >= max(leastBulk, int(b.usual.Milliseconds())*bulkPerMilli)
+}
+
+// committed learns from a commit of so many bytes, whoever wrote them: what it would have taken without.
+func (b *bulk) committed(bytes int, took time.Duration) {
+	small := max(took-time.Duration(bytes/bulkPerMilli)*time.Millisecond, 0)
+	b.usual += (small - b.usual) / usualOf
+}
+
+// A message between two functions of a worker that is not done at a cut costs two rows, one to keep it and one to delete it: more than its call
+// does. Under a backlog the first function of a chain would fill each transaction with such messages, and none would be done in time. So only
+// so many chains are under way, and a cut waits while they get done.
+const (
+	// chainShare is the part of a transaction's effects that may be under way before further chains wait.
+	chainShare = 8
+	// sparedRows is for how long each message that is done without rows lets the cut wait: about twice what they cost on a slow core. A function
+	// that is slow, or has little to do, earns nobody a wait.
+	sparedRows = 25 * time.Microsecond
+	// longestChainWait bounds the wait, and chainsStand ends it when no message has been done for so long.
+	longestChainWait = 250 * time.Millisecond
+	chainsStand      = 20 * time.Millisecond
+)
+
+// chains counts the messages that were born inside since the last cut.
+type chains struct{ waiting, done int }
+
+func (e *nextTransaction) chains() (c chains) {
+	for _, t := range e.tasks {
+		waiting, done := t.Fresh()
+		c.waiting, c.done = c.waiting+waiting, c.done+done
+	}
+	return c
+}
+
+// fullOfChains reports whether answers that begin chains must wait, until others are done or the cut has made rows of them. Each transaction
+// takes its share of them in any case, or a fan-out or a flood of delayed messages would keep them all waiting.
+func (e *nextTransaction) fullOfChains() bool {
+	most, _ := e.most()
+	return e.begun > most/chainShare && e.chains().waiting > most/chainShare
+}
+
+// chainsMove is until when the cut waits for chains. It does so only under a backlog: at a steady load few are under way, and latency counts.
+func (e *nextTransaction) chainsMove(now time.Time) time.Time {
+	most, _ := e.most()
+	c := e.chains()
+	if e.begun <= most/chainShare || c.waiting <= most/chainShare/2 {
+		return e.since
+	}
+	if c.done != e.done {
+		e.done, e.doneAt = c.done, now
+	}
+	return earlier(e.since.Add(min(time.Duration(c.done)*sparedRows, longestChainWait)), e.doneAt.Add(chainsStand))
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 )
 
 const (
@@ -157,5 +158,87 @@ func (e topicEnds) add(answer *kmsg.ListOffsetsResponse) {
 				e[topic.Topic][one.Partition] = one.Offset
 			}
 		}
+	}
+}
+
+// failureGauges measures the addresses that fail, of each function, when somebody asks. To keep gauges level would cost the loop more.
+type failureGauges struct {
+	book              *failures.Book
+	addresses, oldest *prometheus.Desc
+	unlisted          *prometheus.Desc
+}
+
+func newFailureGauges(book *failures.Book) *failureGauges {
+	return &failureGauges{
+		book: book,
+		addresses: prometheus.NewDesc("statefun_function_failing_addresses",
+			"Addresses whose last attempt failed, from the first failure on.", []string{"function"}, nil),
+		oldest: prometheus.NewDesc("statefun_function_failing_seconds",
+			"How long the longest-failing address has been failing; 0 if none fails.", []string{"function"}, nil),
+		unlisted: prometheus.NewDesc("statefun_worker_unlisted_failures_total",
+			"Failed attempts of addresses that are not listed as failing, because 100,000 others are.", nil, nil),
+	}
+}
+
+// Describe is prometheus.Collector's.
+func (f *failureGauges) Describe(out chan<- *prometheus.Desc) {
+	out <- f.addresses
+	out <- f.oldest
+	out <- f.unlisted
+}
+
+// Collect is prometheus.Collector's.
+func (f *failureGauges) Collect(out chan<- prometheus.Metric) {
+	out <- prometheus.MustNewConstMetric(f.unlisted, prometheus.CounterValue, float64(f.book.Hidden()))
+	addresses, seconds := 0, 0.0 // of functions with long names, which messages may make up
+	for fn, t := range f.book.Functions() {
+		since := 0.0
+		if !t.Oldest.IsZero() {
+			since = time.Since(t.Oldest).Seconds()
+		}
+		if len(fn.String()) > longestFunction {
+			addresses, seconds = addresses+t.Addresses, max(seconds, since)
+			continue
+		}
+		f.measure(out, fn.String(), t.Addresses, since)
+	}
+	if addresses > 0 {
+		f.measure(out, "other", addresses, seconds)
+	}
+}
+
+func (f *failureGauges) measure(out chan<- prometheus.Metric, function string, addresses int, seconds float64) {
+	out <- prometheus.MustNewConstMetric(f.addresses, prometheus.GaugeValue, float64(addresses), function)
+	out <- prometheus.MustNewConstMetric(f.oldest, prometheus.GaugeValue, seconds, function)
+}
+
+// latency is the way of one call's first message through the worker, which ends with the commit of the call's effects. The loop
+// collects them for the next transaction, and who commits that observes them: the loop does not wait for the histograms.
+//
+// It begins with the record's timestamp, not with the moment when the worker read the record: an overloaded worker reads late, and its
+// latency would look good.
+type latency struct {
+	function prometheus.Observer
+	since    int64 // milliseconds
+}
+
+// latencyBuckets reach from one commit to the backlog of a night.
+var latencyBuckets = []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600, 14400, 43200}
+
+// newLatencies makes the histogram. It has native buckets too, for those who want exact quantiles.
+func newLatencies(r prometheus.Registerer) *prometheus.HistogramVec {
+	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name:    "statefun_function_latency_seconds",
+		Help:    "Time from the Kafka timestamp of the first message of a call, or when it was sent, to the commit of its effects.",
+		Buckets: latencyBuckets, NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 160,
+	}, []string{"function"})
+	r.MustRegister(h)
+	return h
+}
+
+func observeLatencies(all []latency, committed time.Time) {
+	now := committed.UnixMilli()
+	for _, l := range all {
+		l.function.Observe(float64(max(now-l.since, 0)) / 1000)
 	}
 }

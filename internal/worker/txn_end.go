@@ -3,19 +3,60 @@ package worker
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
+
+// transactionEnded takes in the outcome of commit.Committer.Commit.
+func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration, aborted, err error) {
+	w.traceCommit(tx, errors.Join(aborted, err))
+	switch {
+	case err != nil:
+		w.end.fail(err)
+	case aborted != nil:
+		w.notCommitted(tx, aborted)
+	default:
+		w.committed(tx, took)
+	}
+}
+
+// committed goes on after a transaction whose rows are in the store.
+func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
+	w.committing = nil
+	close(tx.ended)
+	operate.EndAll(tx.requests, tx.ID, tx.CutAt, nil)
+	w.web.Committed(tx.web)
+	w.committedEvents(tx)
+	w.held.Committed(tx.Records, tx.Letters)
+	w.effects.committed(tx, took, w.TransactionTimeout)
+	w.owned.reached()
+	if tx.orphan {
+		w.finishRevokes()
+		return
+	}
+	w.metrics.commits.Observe(took.Seconds())
+	w.recorder.Committed(tx.Recorded)
+	for _, t := range tx.tasks {
+		if p := w.partitions[t.Partition]; p != nil && p.task == t {
+			t.Committed()
+			p.outbox.Committed()
+		}
+	}
+	for _, b := range tx.Barriers {
+		b.Committed()
+	}
+	for _, g := range tx.growths {
+		w.growths.committed(g)
+	}
+	w.messages.LearnEnds(w.epoch.ctx, tx.switches)
+	w.finishRevokes()
+}
 
 // notCommitted goes on after a transaction that was not committed.
 func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
@@ -113,75 +154,4 @@ func (w *runningWorker) abort() {
 	w.refetch()
 	w.takeOver(again)
 	w.report()
-}
-
-// lose gives up every partition, whatever the client says; what the group assigns is taken over again.
-func (w *runningWorker) lose(why string) {
-	if len(w.partitions) > 0 {
-		w.log.Warn("all partitions are lost", "why", why)
-		w.events.Add(control.Event{Type: control.EventLost, Partitions: slices.Sorted(maps.Keys(w.partitions)), Error: why})
-	}
-	w.metrics.losses.Inc()
-	w.drop()
-	if w.committing != nil {
-		w.committing.orphan = true // it still has the producer; a late apply to the store is a prefix of the changelog
-	}
-	for _, p := range w.partitions {
-		w.forget(p)
-	}
-	w.owned.handOver() // nothing is left to commit for them
-	w.refetch()
-	w.standbys.follow()
-	w.report()
-}
-
-func (w *runningWorker) forget(p *partition) {
-	if p.task != nil {
-		p.task.Release()
-	}
-	p.outbox.Close()
-	w.messages.Drop(p.id)
-	w.remove(p)
-}
-
-// remove takes a partition from the worker's, with whatever its task has collected.
-func (w *runningWorker) remove(p *partition) {
-	w.effects.replaceTask(p.task, nil)
-	delete(w.partitions, p.id)
-}
-
-// start gives a partition a task made of what the store has.
-func (w *runningWorker) start(p *partition) error {
-	position, _, err := w.store.Position(p.id)
-	if err != nil {
-		return err
-	}
-	view := w.store.Partition(p.id)
-	t := task.New(task.Config{
-		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
-		MessagesInMemory: w.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
-	})
-	w.effects.replaceTask(p.task, t)
-	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now
-	if err := t.Restore(position.Offset); err != nil {
-		return err
-	}
-	for _, s := range p.sources {
-		progress, known, err := task.Progress(view, s.Topic, s.Partition)
-		if err != nil {
-			return err
-		}
-		if !known {
-			return takeover.ErrNoProgress(s)
-		}
-		source := task.NewSource(s.Topic, s.Partition, w.sources.TopicID(s.Topic), progress)
-		source.Ingress = s.Topic != w.topics.Mailbox
-		t.AddSource(source)
-		if s.Topic == w.topics.Mailbox {
-			p.mailbox = source
-		}
-	}
-	w.messages.Open(p.id, t, p.mailbox)
-	p.outbox, err = w.outbox.Open(w.background.ctx, p.id, outbox.Source{Store: view, Rows: t, Running: func() bool { return p.stage == running }})
-	return err
 }
