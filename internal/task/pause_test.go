@@ -52,7 +52,7 @@ func TestAnAddressOfAnyFunctionCanBePaused(t *testing.T) {
 		if err := w.start(); err != nil {
 			t.Fatal(err)
 		}
-		if s := w.task.Standing(a); !s.Paused || !s.Held {
+		if s := w.task.Status(a); !s.Paused || !s.Held {
 			t.Errorf("%q: %+v", fn, s)
 		}
 	}

@@ -86,14 +86,14 @@ func (w *web) is(name string, status WebStatus, value string) {
 	case r.Sender != [16]byte{1} || r.Content != [32]byte{2} || r.Address != request(name):
 		w.t.Errorf("request %s has changed: %+v", name, r)
 	}
-	if w.task.Standing(request(name)).Messages > 0 {
+	if w.task.Status(request(name)).Messages > 0 {
 		w.t.Errorf("an answer to %s waits in a queue", name)
 	}
 }
 
 func TestTheFirstAnswerOfAWebRequestCounts(t *testing.T) {
 	w := newWeb(t)
-	if w.begin("r") != nil || w.task.Standing(account).Messages != 1 {
+	if w.begin("r") != nil || w.task.Status(account).Messages != 1 {
 		t.Fatal("the message of a new request did not arrive")
 	}
 	w.is("r", WebOpen, "")
@@ -104,7 +104,7 @@ func TestTheFirstAnswerOfAWebRequestCounts(t *testing.T) {
 	if !w.task.IsWebCommitted(request("r")) {
 		t.Error("it does not count as committed after the commit")
 	}
-	if before := w.begin("r"); before == nil || before.Status != WebOpen || w.task.Standing(account).Messages != 1 {
+	if before := w.begin("r"); before == nil || before.Status != WebOpen || w.task.Status(account).Messages != 1 {
 		t.Errorf("the same request again: %+v", before)
 	}
 	w.restart() // what is open has to be known then too

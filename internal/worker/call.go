@@ -224,12 +224,12 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 			sender.sentLocal.Inc()
 		}
 	}
-	sender.egress.Add(float64(len(a.Records) + len(a.Parcels)))
+	sender.egress.Add(float64(len(a.Records) + len(a.Outbox)))
 	for _, r := range a.Records {
 		w.effects.addRecord(r)
 	}
-	for _, parcel := range a.Parcels {
-		p.outbox.Put(w.now, a.Target.ID, parcel.Target, parcel.Payload)
+	for _, entry := range a.Outbox {
+		p.outbox.Put(w.now, a.Target.ID, entry.Target, entry.Payload)
 	}
 	for _, m := range a.Mismatches {
 		w.failures.mismatched(a, m, w.now)

@@ -125,7 +125,7 @@ func (w *runningWorker) forgetLateFailure(c *dispatch.Call) {
 	if _, failing := w.book.Of(c.Target); !failing {
 		return
 	}
-	if p := w.partitions[c.Task.Partition]; p == nil || p.task == nil || p.task.Standing(c.Target).Messages == 0 {
+	if p := w.partitions[c.Task.Partition]; p == nil || p.task == nil || p.task.Status(c.Target).Messages == 0 {
 		w.book.Ended(c.Target)
 	}
 }

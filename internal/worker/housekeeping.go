@@ -83,7 +83,7 @@ func (h *housekeeping) keep(now time.Time, transaction *cutTransaction) error {
 		h.swept = now
 	}
 	count, bytes := h.effects.most()
-	h.readers.Relieve(reading.Relief{Now: now, Every: housekeepEvery, Aged: slow, Effects: count, Bytes: bytes})
+	h.readers.Spill(reading.SpillOptions{Now: now, Every: housekeepEvery, Aged: slow, Effects: count, Bytes: bytes})
 	h.lookForOldest()
 	for p := range h.partitions.running() {
 		if now.Sub(p.cutAt) > h.level {

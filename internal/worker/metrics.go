@@ -411,8 +411,8 @@ func (f *flows) answered(a *calls.Answer) {
 	for _, r := range a.Records {
 		f.add(from, topic(r.Topic), 1)
 	}
-	for i := range a.Parcels {
-		f.add(from, topic(a.Parcels[i].Target), 1)
+	for i := range a.Outbox {
+		f.add(from, topic(a.Outbox[i].Target), 1)
 	}
 }
 

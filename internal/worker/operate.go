@@ -268,14 +268,14 @@ func (w *runningWorker) ownerOf(ctx context.Context, partition int32) (worker, h
 }
 
 // inspect asks the loop how a partition stands.
-func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeName) (s view.Standing, err error) {
+func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeName) (s view.PartitionStatus, err error) {
 	err = w.background.ask(ctx, func() {
 		p := w.partitions[id]
 		if p == nil || p.stage == restoring {
-			s = view.Standing{Restoring: p != nil || w.owned.assigned[id]}
+			s = view.PartitionStatus{Restoring: p != nil || w.owned.assigned[id]}
 			return
 		}
-		s = view.Standing{Ownership: p, States: w.states.States(fn)} // a revoked partition is ours until its last commit
+		s = view.PartitionStatus{Ownership: p, States: w.states.States(fn)} // a revoked partition is ours until its last commit
 	})
 	if errors.Is(err, errNoLoop) {
 		err = view.ErrNotRunning

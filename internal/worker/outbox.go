@@ -81,7 +81,7 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 		}
 	}
 	for name, service := range w.services.all {
-		destinations[name] = outbox.Destination{Carry: service.Carry, Shown: true}
+		destinations[name] = outbox.Destination{NewDeliverer: service.NewDeliverer, Shown: true}
 	}
 	keep := func(queue *heldback.Queue, release func(outbox.Result)) {
 		destinations[queue.Name] = outbox.Destination{

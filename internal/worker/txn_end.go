@@ -99,7 +99,7 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 // whatOfRequests is what operators are told of their changes in such a transaction. One that may have been committed must not be called
 // unwritten: a message would be sent twice.
 func whatOfRequests(err error) error {
-	if errors.Is(err, transaction.ErrUntold) {
+	if errors.Is(err, transaction.ErrOutcomeUnknown) {
 		return control.ErrUnknown
 	}
 	return control.ErrNotWritten

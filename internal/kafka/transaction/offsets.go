@@ -32,8 +32,8 @@ type Member struct {
 // ErrOwnership says that the group no longer takes this member's offsets: it has lost every partition.
 var ErrOwnership = errors.New("ownership was lost")
 
-// ErrUntold says that it cannot be found out in time whether a transaction was committed. It comes with ErrOwnership.
-var ErrUntold = errors.New("the outcome of the transaction is not known")
+// ErrOutcomeUnknown says that it cannot be found out in time whether a transaction was committed. It comes with ErrOwnership.
+var ErrOutcomeUnknown = errors.New("the outcome of the transaction is not known")
 
 // offsetsRetry is the pause before offsets are sent again to a group that is busy with a rebalance.
 const offsetsRetry = 5 * time.Millisecond

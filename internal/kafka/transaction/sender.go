@@ -232,7 +232,7 @@ const (
 // Outcome finds out whether a transaction was committed whose end was not acknowledged. A new producer id first: after it a
 // late request can change nothing. Then one of the partitions whose offsets it has committed proves that.
 //
-// A group that was never told the end, as after a broker was killed, tells nothing either. That is ErrUntold and ErrOwnership: the caller
+// A group that was never told the end, as after a broker was killed, tells nothing either. That is ErrOutcomeUnknown and ErrOwnership: the caller
 // takes its partitions over again, and finds in their changelog what was committed.
 func (s *Sender) Outcome(ctx context.Context, group *cluster.Group, transaction string, partitions []module.TopicPartition) (committed bool, err error) {
 	if err := s.Reopen(ctx); err != nil {
@@ -244,7 +244,7 @@ func (s *Sender) Outcome(ctx context.Context, group *cluster.Group, transaction 
 			return committed, nil
 		}
 		if errors.Is(err, kerr.UnstableOffsetCommit) && time.Since(began) > outcomeHeld {
-			return false, fmt.Errorf("%w: %w: group %s still waits for the end of transaction %s: %w", ErrOwnership, ErrUntold, group.Name, transaction, err)
+			return false, fmt.Errorf("%w: %w: group %s still waits for the end of transaction %s: %w", ErrOwnership, ErrOutcomeUnknown, group.Name, transaction, err)
 		}
 		if !backoff.Sleep(ctx, outcomeRetry) {
 			return false, fmt.Errorf("look for the outcome of transaction %s: %w", transaction, err)

@@ -188,7 +188,8 @@ func testAnOutcomeThatTheGroupNeverTells(t *testing.T) {
 	}
 	s := openSender(t, settings)
 	group := &cluster.Group{Cluster: cluster.New(holder.client), Name: "app", TopicIDs: cluster.NewTopicIDs(ids)}
-	if committed, err := s.Outcome(t.Context(), group, "w/n/1", []module.TopicPartition{{Topic: "in"}}); committed || !errors.Is(err, ErrOwnership) || !errors.Is(err, ErrUntold) {
+	if committed, err := s.Outcome(t.Context(), group, "w/n/1", []module.TopicPartition{{Topic: "in"}}); committed ||
+		!errors.Is(err, ErrOwnership) || !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("committed: %v, error %v", committed, err)
 	}
 }

@@ -20,7 +20,7 @@ type Answer struct {
 	*dispatch.Call
 	Effects task.Effects
 	Records []*kgo.Record // for egresses, in the transaction
-	Parcels []Parcel      // for sinks and egresses on other clusters, after it
+	Outbox  []OutboxEntry // for sinks and egresses on other clusters; delivered after the commit
 	Asks    bool          // the function asks for states that it was not sent
 	Missing []protocol.StateSpec
 	Renews  bool // Missing is what the function declares now, in place of all that was known

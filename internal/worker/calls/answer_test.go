@@ -120,7 +120,7 @@ func TestAnAnswerIsRefusedForWhatCannotBeWritten(t *testing.T) {
 func TestAnAnswerBringsItsEffects(t *testing.T) {
 	effects := func(body []byte) string {
 		a := answered(t, body)
-		text := fmt.Sprintf("%d states, %d messages, %d records, %d parcels", len(a.Effects.Mutations), len(a.Effects.Messages), len(a.Records), len(a.Parcels))
+		text := fmt.Sprintf("%d states, %d messages, %d records, %d outbox entries", len(a.Effects.Mutations), len(a.Effects.Messages), len(a.Records), len(a.Outbox))
 		if a.Asks {
 			text = "asks for " + a.Missing[0].Name
 		}
@@ -130,10 +130,10 @@ func TestAnAnswerBringsItsEffects(t *testing.T) {
 		return text
 	}
 	for want, body := range map[string][]byte{
-		"1 states, 0 messages, 0 records, 0 parcels": mutation("count", []byte("1")),
-		"0 states, 1 messages, 0 records, 0 parcels": messageTo(functionAt("grace")),
-		"0 states, 0 messages, 1 records, 0 parcels": output("out", recordType, record("out")),
-		"0 states, 0 messages, 0 records, 1 parcels": output("sink", "test/v", []byte("v")),
+		"1 states, 0 messages, 0 records, 0 outbox entries": mutation("count", []byte("1")),
+		"0 states, 1 messages, 0 records, 0 outbox entries": messageTo(functionAt("grace")),
+		"0 states, 0 messages, 1 records, 0 outbox entries": output("out", recordType, record("out")),
+		"0 states, 0 messages, 0 records, 1 outbox entries": output("sink", "test/v", []byte("v")),
 		"asks for count": field(nil, 101, field(nil, 1, field(nil, 1, []byte("count")))),
 	} {
 		if got := effects(body); got != want {

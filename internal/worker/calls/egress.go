@@ -66,17 +66,19 @@ func (c *Calls) targetNames() string {
 	return strings.Join(names, ", ")
 }
 
-// A Parcel is what an answer sends to where no transaction reaches: a sink, an HTTP service, or an egress on another cluster.
-type Parcel struct {
+// An OutboxEntry is output for a target that no transaction reaches: a sink, an HTTP service, or an egress on another cluster.
+type OutboxEntry struct {
 	Target  string
 	Payload []byte
 }
 
-// parcelBytes is more than a row, and then a dead-letter record, add to a payload.
-const parcelBytes = 4096
+// outboxOverhead bounds the bytes that a row, and then a dead-letter record, add to a payload.
+const outboxOverhead = 4096
 
-// parcelSize bounds what a parcel takes in a record.
-func (a *Answer) parcelSize(p Parcel) int { return len(p.Payload) + 2*len(a.Target.ID) + parcelBytes }
+// outboxEntrySize bounds the size of the record that holds an entry.
+func (a *Answer) outboxEntrySize(p OutboxEntry) int {
+	return len(p.Payload) + 2*len(a.Target.ID) + outboxOverhead
+}
 
 func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error {
 	if len(messages) == 0 {
@@ -126,7 +128,7 @@ func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage, r *
 	return c.pack(a, to, r)
 }
 
-// pack puts an egress record into an answer: for the transaction, or as a parcel when its egress is on another cluster.
+// pack puts an egress record into an answer: for the transaction, or as an outbox entry when its egress is on another cluster.
 func (c *Calls) pack(a *Answer, to *target, r *kgo.Record) error {
 	r.Context = to.terms
 	given := r.Headers
@@ -146,26 +148,26 @@ func (c *Calls) pack(a *Answer, to *target, r *kgo.Record) error {
 	if why := egress.CheckRequest(r); why != nil {
 		return why
 	}
-	p := Parcel{to.name, outbox.AppendRecord(nil, r)}
-	if traced && a.parcelSize(p) > c.Sizes.RecordBytes()/2 { // it might fit no row with it
+	p := OutboxEntry{to.name, outbox.AppendRecord(nil, r)}
+	if traced && a.outboxEntrySize(p) > c.Sizes.RecordBytes()/2 { // it might fit no row with it
 		r.Headers = given
 		p.Payload = outbox.AppendRecord(nil, r)
 	}
-	return c.addParcel(a, p, "egress "+to.name+": a record for topic "+r.Topic)
+	return c.addToOutbox(a, p, "egress "+to.name+": a record for topic "+r.Topic)
 }
 
-// addParcel gives an answer a parcel. It goes through the changelog, so it must fit there; what names it if it does not.
-func (c *Calls) addParcel(a *Answer, p Parcel, what string) error {
-	size, largest := a.parcelSize(p), c.Sizes.Largest()
+// addToOutbox adds an entry to an answer. The entry goes through the changelog, so it must fit a record there; what names the entry in the error.
+func (c *Calls) addToOutbox(a *Answer, p OutboxEntry, what string) error {
+	size, largest := a.outboxEntrySize(p), c.Sizes.Largest()
 	if size > largest {
 		return fmt.Errorf("%s has %d bytes on its way through topic %s, which takes %d: raise its max.message.bytes and restart, or send less",
 			what, size, c.Changelog, largest)
 	}
-	a.Parcels = append(a.Parcels, p)
+	a.Outbox = append(a.Outbox, p)
 	return nil
 }
 
-// packSink makes a message to a sink a parcel: a record without a topic, whose key is the type of the value.
+// packSink turns a message to a sink into an outbox entry: a record without a topic, whose key is the type of the value.
 func (c *Calls) packSink(a *Answer, to *target, m *protocol.EgressMessage) error {
 	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
 	if err != nil {
@@ -179,7 +181,7 @@ func (c *Calls) packSink(a *Answer, to *target, m *protocol.EgressMessage) error
 	for _, h := range metadata {
 		r.Headers = append(r.Headers, kgo.RecordHeader(h))
 	}
-	return c.addParcel(a, Parcel{to.name, outbox.AppendRecord(nil, r)}, "sink "+to.name+": a value of type "+typename)
+	return c.addToOutbox(a, OutboxEntry{to.name, outbox.AppendRecord(nil, r)}, "sink "+to.name+": a value of type "+typename)
 }
 
 // learnAgain is the pause between two attempts to look up a topic while brokers are away.

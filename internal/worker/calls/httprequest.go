@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 )
 
-// packRequest makes a request to a service a parcel. It is checked here: a function learns only from a refused answer what is wrong with it.
+// packRequest turns a request to a service into an outbox entry. It is checked here: a function learns only from a refused answer what is wrong with it.
 func (c *Calls) packRequest(a *Answer, to *target, m *protocol.EgressMessage) error {
 	value, err := requestIn(m.Argument)
 	if err == nil {
@@ -27,7 +27,7 @@ func (c *Calls) packRequest(a *Answer, to *target, m *protocol.EgressMessage) er
 	if a.Trace != nil {
 		a.traceRecord(r)
 	}
-	return c.addParcel(a, Parcel{to.name, outbox.AppendRecord(nil, r)}, "egress "+to.name+": a request")
+	return c.addToOutbox(a, OutboxEntry{to.name, outbox.AppendRecord(nil, r)}, "egress "+to.name+": a request")
 }
 
 // requestIn finds the JSON of a request. The official Go SDK can only send Kafka records, whose value it is then; their topic means nothing.

@@ -30,8 +30,8 @@ func (a *Answer) payloads(visit func(payload) error) (err error) {
 		d := &a.Effects.Delayed[i]
 		err = visit(payload{"delayed message", d.Token, d.Envelope, 2*len(d.Token) + caller})
 	}
-	for i := 0; i < len(a.Parcels) && err == nil; i++ {
-		err = visit(payload{"record for", a.Parcels[i].Target, a.Parcels[i].Payload, 2*len(a.Target.ID) + parcelBytes})
+	for i := 0; i < len(a.Outbox) && err == nil; i++ {
+		err = visit(payload{"record for", a.Outbox[i].Target, a.Outbox[i].Payload, 2*len(a.Target.ID) + outboxOverhead})
 	}
 	return err
 }
@@ -56,7 +56,7 @@ func (c *Calls) CheckLarge(a *Answer) (later bool) {
 // isLarge tells an answer with an effect that fits mailbox and changelog only compressed, or not at all.
 func (c *Calls) isLarge(a *Answer) bool {
 	most := c.Sizes.RecordBytes()
-	if 2*(a.Size+3*len(a.Target.ID)+parcelBytes) <= most { // nothing in it comes near
+	if 2*(a.Size+3*len(a.Target.ID)+outboxOverhead) <= most { // nothing in it comes near
 		return false
 	}
 	return a.payloads(func(p payload) error {

@@ -63,7 +63,7 @@ func New(s *Senders, c Config) *Committer { return &Committer{Config: c, Senders
 // Commit writes tx to Kafka and then to the store. It has three outcomes:
 //
 //   - Both results are nil: tx is committed, and its rows are in the store.
-//   - Only aborted is set: tx is not committed, or its outcome cannot be known (transaction.ErrUntold). The next transaction may begin.
+//   - Only aborted is set: tx is not committed, or its outcome cannot be known (transaction.ErrOutcomeUnknown). The next transaction may begin.
 //   - Err is set: the worker cannot go on.
 //
 // The order of the phases matters. Offsets BEFORE the records are flushed would commit a position without its effects. The store BEFORE EndTxn

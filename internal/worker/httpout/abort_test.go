@@ -108,7 +108,7 @@ func TestARequestThatCouldNotBeReadHasNoAnswer(t *testing.T) {
 	inTime(t, usual, nil, func(w http.ResponseWriter, r *http.Request, _ int) {}, func(b *server, l *loop) {
 		l.close(0)
 		failed := make(chan error, 1)
-		c := l.service.Carry(outbox.Config{
+		c := l.service.NewDeliverer(outbox.Config{
 			Partition: 0, Target: "shop/bank", Store: &failsOnce{store: store{l, 0}}, Metrics: outbox.NewMetrics(prometheus.NewRegistry()), Logger: l.service.Logger,
 			Failed: func(err error) { failed <- err },
 			Settled: func(_ context.Context, results []outbox.Result) {

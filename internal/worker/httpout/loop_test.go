@@ -40,7 +40,7 @@ type loop struct {
 	keys      map[int32][]string // of each partition, in their order, also those of removed rows
 	numbers   uint64
 	inherited map[int32]uint64
-	carriers  map[int32]*carried
+	feeds     map[int32]*runningFeed
 	answers   []Answer // as they were committed
 	who       []string // the address that got each of them
 	refused   []string // reasons of dead letters
@@ -50,8 +50,8 @@ type loop struct {
 	stalled   []func()
 }
 
-type carried struct {
-	outbox.Carrier
+type runningFeed struct {
+	outbox.Deliverer
 	end  func()
 	over chan struct{}
 }
@@ -75,7 +75,7 @@ func start(t testing.TB, e module.HTTPEgress) *loop {
 // prepare returns a loop that has no partition yet.
 func prepare(t testing.TB, e module.HTTPEgress) *loop {
 	t.Helper()
-	l := &loop{t: t, log: &bytes.Buffer{}, rows: map[string][]byte{}, keys: map[int32][]string{}, carriers: map[int32]*carried{}}
+	l := &loop{t: t, log: &bytes.Buffer{}, rows: map[string][]byte{}, keys: map[int32][]string{}, feeds: map[int32]*runningFeed{}}
 	l.inherited = map[int32]uint64{}
 	l.workers.Store(1)
 	s, err := New(Config{
@@ -87,7 +87,7 @@ func prepare(t testing.TB, e module.HTTPEgress) *loop {
 	}
 	l.service = s
 	t.Cleanup(func() {
-		for p := range l.carriers {
+		for p := range l.feeds {
 			l.close(p)
 		}
 		s.Close()
@@ -144,21 +144,21 @@ func (l listener) Addr() net.Addr { return &net.TCPAddr{} }
 // open carries the rows of a partition. It is also what follows an abort.
 func (l *loop) open(partition int32) {
 	l.mu.Lock()
-	if l.carriers[partition] == nil {
+	if l.feeds[partition] == nil {
 		l.inherited[partition] = l.numbers + 1
 	}
 	l.mu.Unlock()
 	l.close(partition)
 	ctx, end := context.WithCancel(context.Background())
-	var c *carried
-	c = &carried{end: end, over: make(chan struct{}), Carrier: l.service.Carry(outbox.Config{
+	var c *runningFeed
+	c = &runningFeed{end: end, over: make(chan struct{}), Deliverer: l.service.NewDeliverer(outbox.Config{
 		Partition: partition, Target: "shop/bank", Store: store{l, partition}, Inherited: l.inherited[partition],
 		Metrics: outbox.NewMetrics(prometheus.NewRegistry()), Logger: l.service.Logger,
 		Failed:  func(err error) { l.t.Error(err) },
 		Settled: func(ctx context.Context, results []outbox.Result) { l.settled(ctx, c, partition, results) },
 	})}
 	l.mu.Lock()
-	l.carriers[partition] = c
+	l.feeds[partition] = c
 	l.mu.Unlock()
 	go func() { c.Run(ctx); close(c.over) }()
 }
@@ -166,8 +166,8 @@ func (l *loop) open(partition int32) {
 // close gives a partition away.
 func (l *loop) close(partition int32) {
 	l.mu.Lock()
-	c := l.carriers[partition]
-	delete(l.carriers, partition)
+	c := l.feeds[partition]
+	delete(l.feeds, partition)
 	l.mu.Unlock()
 	if c != nil {
 		c.end()
@@ -176,11 +176,11 @@ func (l *loop) close(partition int32) {
 }
 
 // settled commits results at once, or when the loop is no longer stuck.
-func (l *loop) settled(ctx context.Context, c *carried, partition int32, results []outbox.Result) {
+func (l *loop) settled(ctx context.Context, c *runningFeed, partition int32, results []outbox.Result) {
 	taken := make(chan struct{})
 	commit := func() {
 		defer close(taken)
-		if l.carriers[partition] != c {
+		if l.feeds[partition] != c {
 			return
 		}
 		for _, r := range results {
@@ -255,7 +255,7 @@ func (l *loop) sendAt(at time.Time, partition int32, id string, requests ...stri
 		key := rowKey(partition, state.OutboxKey("shop/bank", l.numbers))
 		l.rows[key], l.keys[partition] = state.AppendOutbox(nil, row), append(l.keys[partition], key)
 	}
-	c := l.carriers[partition]
+	c := l.feeds[partition]
 	l.mu.Unlock()
 	if c != nil {
 		c.Wake()

@@ -185,7 +185,7 @@ func (c *Control) isFailing(a protocol.Address) bool {
 // retry calls an address at once that has failed. While a call goes on the address waits for its next attempt, which may take
 // minutes as well: then it gets a call of its own.
 func (c *Control) retry(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
-	s := t.Standing(a)
+	s := t.Status(a)
 	_, failing := c.book.Of(a)
 	between := failing && !s.CallBegan.IsZero()
 	switch {
@@ -207,7 +207,7 @@ func (c *Control) retry(t *task.Task, a protocol.Address, o *control.Change) (do
 }
 
 func pause(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
-	s, wanted := t.Standing(a), o.Action == control.ActionPause
+	s, wanted := t.Status(a), o.Action == control.ActionPause
 	switch {
 	case s.Paused && wanted:
 		return "", fmt.Errorf("%w: %s is paused already", control.ErrConflict, a)

@@ -31,7 +31,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 }
 
-// Delivered counts a row that a Carrier has brought to its target.
+// Delivered counts a row that a Deliverer has brought to its target.
 func (m *Metrics) Delivered(target string) { m.delivered.WithLabelValues(target).Inc() }
 
 // Failed counts a delivery that is tried again.

@@ -33,8 +33,8 @@ type Needs struct {
 type Destination struct {
 	// Open returns its target. It is called once, when there is the first row.
 	Open func() (Target, error)
-	// Carry makes what delivers the rows of a partition, in place of Open and a Lane. Such a target has a limit of its own.
-	Carry func(Config) Carrier
+	// NewDeliverer returns the Deliverer for the rows of a partition, in place of Open and a Lane. Such a target has a limit of its own.
+	NewDeliverer func(Config) Deliverer
 	// Cluster is the address of an egress' cluster; empty: it is a sink.
 	Cluster string
 	// Shown is set when its metrics show that nothing waits, also before there is a row.
@@ -104,7 +104,7 @@ func (h *waiting) add(rows int, bytes int64) { h.rows, h.bytes = h.rows+rows, h.
 // box is what one partition has for one target.
 type box struct {
 	waiting
-	lane      Carrier   // nil while there is nothing to deliver
+	lane      Deliverer // nil while there is nothing to deliver
 	inherited uint64    // see Config
 	stranded  time.Time // when the first row was put, if the module lacks the target
 	newest
@@ -262,15 +262,15 @@ func (p *Partition) deliver() error {
 func (p *Partition) openLane(name string, b *box) error {
 	all, ctx := p.all, p.ctx
 	var target Target
-	carry := all.Destinations[name].Carry
-	if carry == nil {
+	newDeliverer := all.Destinations[name].NewDeliverer
+	if newDeliverer == nil {
 		open, err := all.target(name)
 		if open == nil {
 			return err
 		}
-		target, carry = open, func(c Config) Carrier { return NewLane(c) }
+		target, newDeliverer = open, func(c Config) Deliverer { return NewLane(c) }
 	}
-	b.lane = carry(Config{
+	b.lane = newDeliverer(Config{
 		Partition: p.id, Target: name, Store: p.source.Store, Deliver: target, Inherited: b.inherited, Metrics: all.Metrics, Logger: all.Log,
 		Settled: func(ctx context.Context, results []Result) {
 			s := &settled{p, name, results, make(chan struct{})}

@@ -10,7 +10,7 @@ import (
 // target that carries its rows itself has a limit of its own.
 func (o *Partitions) counts(target string) bool {
 	to, known := o.Destinations[target]
-	return known && to.Taken == nil && to.Carry == nil
+	return known && to.Taken == nil && to.NewDeliverer == nil
 }
 
 // target opens a target when it is first needed; nil: the module does not have it.
@@ -105,7 +105,7 @@ func (o *Partitions) Backlog() (list []control.EgressBacklog) {
 			continue
 		case !known:
 			one.Kind = control.EgressRemoved
-		case to.Carry != nil:
+		case to.NewDeliverer != nil:
 			one.Kind = control.EgressHTTP
 		}
 		if since, known := oldest[name]; known {

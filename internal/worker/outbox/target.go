@@ -58,8 +58,8 @@ type Result struct {
 	Removed func()
 }
 
-// Carrier takes the rows of one partition to one target. Lane is the usual one, which keeps all of them in order.
-type Carrier interface {
+// A Deliverer takes the rows of one partition to one target. The usual Deliverer is Lane, which keeps all rows in order.
+type Deliverer interface {
 	// Run delivers until ctx is done.
 	Run(ctx context.Context)
 	// Wake says that there may be new rows. Any goroutine may call it.

@@ -93,7 +93,7 @@ func (rs *Readers) stillWaits(f *Feed, now time.Time) Reason {
 	return why
 }
 
-// Busy reports whether sources wait, or messages are to be copied: then Relieve and Release are to be called soon.
+// Busy reports whether sources wait, or messages are to be copied: then Spill and Release are to be called soon.
 func (rs *Readers) Busy() bool { return rs.busy }
 
 // Waiting counts the sources that are not fetched because something is full, or a schema is missing.

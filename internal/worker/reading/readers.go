@@ -7,7 +7,7 @@
 // A slow function should delay its own topics and not those of others. So Budget counts the memory of each function's messages, and a
 // topic waits when all functions that it feeds have used their share (hold.go). More rules follow from that aim:
 //
-//	a slow function beside a healthy one   their topic is read on, and the messages of the slow one are copied to disk (relief.go). This stops
+//	a slow function beside a healthy one   their topic is read on, and the messages of the slow one are copied to disk (spill.go). This stops
 //	                                       when it brings no new address that can be called
 //	a function that is down                gets a quarter of the budget on disk. After that its topics wait, unless an address may work
 //	a function that refuses every call     the same, but its topics are still read a little: it may refuse only some addresses

@@ -211,7 +211,7 @@ func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address) 
 		for _, a := range addresses {
 			p := router.Partition(a.ID, l.Count)
 			if of := t.Task(p); of != nil {
-				list, known = append(list, describe(a, p, of.Standing(a))), append(known, a)
+				list, known = append(list, describe(a, p, of.Status(a))), append(known, a)
 			}
 		}
 	}); err != nil {
@@ -225,7 +225,7 @@ func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address) 
 	return list, nil
 }
 
-func describe(a protocol.Address, partition int32, s task.Standing) control.Address {
+func describe(a protocol.Address, partition int32, s task.AddressStatus) control.Address {
 	d := control.Address{Function: a.Type.String(), ID: a.ID, Partition: partition, WaitingInputs: s.Messages, CallBegan: known(s.CallBegan), NextTry: known(s.RetryAt)}
 	switch {
 	case s.Paused, s.Held:

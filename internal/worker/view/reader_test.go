@@ -13,12 +13,12 @@ import (
 func TestWhoDoesNotOwnAPartitionSaysWhoDoes(t *testing.T) {
 	away := errors.New("the brokers are away")
 	for name, test := range map[string]struct {
-		here        Standing
+		here        PartitionStatus
 		owner, host string
 		err         error
 		want        error
 	}{
-		"it restores the partition":     {here: Standing{Restoring: true}, want: ErrRestoring},
+		"it restores the partition":     {here: PartitionStatus{Restoring: true}, want: ErrRestoring},
 		"the group has just given it":   {owner: "w1", want: ErrRestoring},
 		"another has it":                {owner: "w2", host: "/10.0.0.2", want: &NotOwned{Owner: "w2", Host: "10.0.0.2"}},
 		"nobody has it":                 {want: &NotOwned{}},
@@ -26,7 +26,7 @@ func TestWhoDoesNotOwnAPartitionSaysWhoDoes(t *testing.T) {
 	} {
 		r := Reader{
 			Worker: "w1", Partitions: 1,
-			Inspect: func(context.Context, int32, protocol.TypeName) (Standing, error) { return test.here, nil },
+			Inspect: func(context.Context, int32, protocol.TypeName) (PartitionStatus, error) { return test.here, nil },
 			Owner:   func(context.Context, int32) (string, string, error) { return test.owner, test.host, test.err },
 		}
 		_, err := r.Read(t.Context(), functionAt("ada"))
@@ -53,14 +53,14 @@ func TestWhatWasReadBesideAnotherOwnerDoesNotCount(t *testing.T) {
 	}
 	put("old")
 	ownership := 0
-	r := Reader{Partitions: 1, Store: store, Inspect: func(context.Context, int32, protocol.TypeName) (Standing, error) {
+	r := Reader{Partitions: 1, Store: store, Inspect: func(context.Context, int32, protocol.TypeName) (PartitionStatus, error) {
 		if ownership < 2 {
 			ownership++
 		}
 		if ownership == 2 {
 			put("new")
 		}
-		return Standing{Ownership: ownership}, nil
+		return PartitionStatus{Ownership: ownership}, nil
 	}}
 	if v, err := r.Read(t.Context(), a); err != nil || string(v.Values["count"].Bytes) != "new" {
 		t.Errorf("it has %q, %v", v.Values["count"].Bytes, err)
@@ -78,8 +78,8 @@ func TestAnExpiredValueIsNotThere(t *testing.T) {
 	if err := store.Apply([]state.Change{{Rows: rows, Position: state.Position{Offset: 1, TopicID: [16]byte{1}}}}); err != nil {
 		t.Fatal(err)
 	}
-	r := Reader{Partitions: 1, Store: store, Inspect: func(context.Context, int32, protocol.TypeName) (Standing, error) {
-		return Standing{Ownership: 1}, nil
+	r := Reader{Partitions: 1, Store: store, Inspect: func(context.Context, int32, protocol.TypeName) (PartitionStatus, error) {
+		return PartitionStatus{Ownership: 1}, nil
 	}}
 	v, err := r.Read(t.Context(), a)
 	if err != nil || !v.Found || len(v.Values) != 1 || string(v.Values["lasts"].Bytes) != "1" || v.Expires["lasts"].IsZero() {

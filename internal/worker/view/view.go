@@ -66,17 +66,17 @@ type Reader struct {
 	Partitions int32  // of the application
 	Store      *state.Store
 	// Inspect asks how a partition stands with the worker, and what it knows of the states of a function.
-	Inspect func(ctx context.Context, partition int32, fn protocol.TypeName) (Standing, error)
+	Inspect func(ctx context.Context, partition int32, fn protocol.TypeName) (PartitionStatus, error)
 	// Owner asks the group whose a partition is: the id of the worker and its host, both empty when nobody has it.
 	Owner func(ctx context.Context, partition int32) (worker, host string, err error)
 }
 
-// Standing is how a partition stands with a worker.
-type Standing struct {
+// PartitionStatus says whether a worker owns a partition, or is restoring it.
+type PartitionStatus struct {
 	// Ownership is the same value for as long as the worker has the partition; nil: it does not, or not yet.
 	Ownership any
 	Restoring bool
-	States    []protocol.StateSpec // that are known of the function
+	States    []protocol.StateSpec // the states that the function is known to have
 }
 
 // Read reads the state of an address as it was last committed; Worker.View says what can be relied on.

@@ -10,48 +10,47 @@ import (
 )
 
 const (
-	// copyShare is the part of a transaction that may be copies of messages, each time that the worker keeps house. With more of
-	// them everybody would wait for the commit.
+	// copyShare is the part of a transaction that may be copies of messages, at each call of Spill. More copies would make all calls wait for the commit.
 	copyShare = 4
 
-	// unhurriedShare is the part of those bytes that is copied while nobody waits for it: when only functions that are down use memory.
+	// unhurriedShare is the part of those bytes that is copied while nothing waits for the copies, as when only functions that are down use memory.
 	unhurriedShare = 4
 
-	// reliefShare is the part of the read budget that is sent to disk at once, to read on.
-	reliefShare = 4
+	// spillShare is the part of the read budget that is spilled at once, so that reading can go on.
+	spillShare = 4
 
-	// nearlyFull is the part of the budget from which on anybody's messages may be in the way of anybody.
+	// nearlyFull is the used part of the read budget from which the messages of any function may be in the way of any other function.
 	nearlyFull = 0.875
 
 	// unblockedAtOnce is how many records at the head of a full window are copied, in portions of a quarter of a transaction.
 	unblockedAtOnce = 4096
 )
 
-// Relief says when it is asked for, and what is possible now.
-type Relief struct {
+// SpillOptions give Spill the time, and the limits of the next transactions.
+type SpillOptions struct {
 	Now time.Time
-	// Every is how often Relieve is called while there is something to copy.
+	// Every is how often Spill is called while there are messages to copy.
 	Every time.Duration
 	Aged  bool // look for messages that have waited for long, too
-	// Effects and Bytes are what one transaction may have.
+	// Effects and Bytes are the limits of one transaction.
 	Effects int
 	Bytes   int64
 }
 
-// Relieve sends messages to disk that are in the way of others: because they use up the read budget, hold up the position of their
-// source, or have waited for too long.
-func (rs *Readers) Relieve(r Relief) {
-	rs.count(r.Now)
+// Spill moves messages to disk that are in the way of others, because they use up the read budget, hold up the position of their source, or have waited
+// for too long.
+func (rs *Readers) Spill(o SpillOptions) {
+	rs.count(o.Now)
 	if over := rs.Budget.Used() - rs.Budget.Limit()/4*5; over > 0 {
 		// Local messages never wait, so what is beyond the budget goes to the disk, needed soon or not.
 		rs.toDisk(over, nil)
 	} else if rs.Budget.UsedTo(Pressing) {
 		if way := rs.inTheWay(); len(way) > 0 {
-			rs.toDisk(rs.Budget.Limit()/reliefShare, func(fn protocol.TypeName) bool { return way[fn] })
+			rs.toDisk(rs.Budget.Limit()/spillShare, func(fn protocol.TypeName) bool { return way[fn] })
 		}
 	}
-	rs.limitCopies(r)
-	rs.unblock(r)
+	rs.limitCopies(o)
+	rs.unblock(o)
 }
 
 // count looks at what waits for each function.
@@ -77,7 +76,7 @@ func (rs *Readers) fed(yield func(protocol.TypeName) bool) {
 	}
 }
 
-// running are the tasks of running partitions, in the order of these.
+// running returns the tasks of the running partitions, ordered by partition.
 func (rs *Readers) running() (tasks []*task.Task) {
 	for t := range rs.Tasks() {
 		if rs.Runs(t) {
@@ -88,7 +87,8 @@ func (rs *Readers) running() (tasks []*task.Task) {
 	return tasks
 }
 
-// toDisk finds bytes that can go to disk, each time in the same partitions first: what is on its way there counts.
+// toDisk spills so many bytes of the functions that of selects. It always begins with the same partitions, so that messages that are already on their
+// way to disk count.
 func (rs *Readers) toDisk(bytes int64, of func(fn protocol.TypeName) bool) {
 	for _, t := range rs.running() {
 		if bytes > 0 {
@@ -98,14 +98,14 @@ func (rs *Readers) toDisk(bytes int64, of func(fn protocol.TypeName) bool) {
 }
 
 // limitCopies lets the next transactions copy a portion of the messages that are to go to disk.
-func (rs *Readers) limitCopies(r Relief) {
+func (rs *Readers) limitCopies(o SpillOptions) {
 	share := copyShare * max(rs.copying(), 1)
 	if !rs.hurried() {
-		r.Bytes /= unhurriedShare
+		o.Bytes /= unhurriedShare
 	}
 	for t := range rs.Tasks() {
 		if rs.Runs(t) {
-			t.LimitCopies(max(r.Effects/share, 1), max(r.Bytes/int64(share), 1), r.Every)
+			t.LimitCopies(max(o.Effects/share, 1), max(o.Bytes/int64(share), 1), o.Every)
 		}
 	}
 }
@@ -144,8 +144,8 @@ func (rs *Readers) copying() (n int) {
 	return n
 }
 
-// inTheWay are the functions that take more than their share of memory, while one that is fed by the same topics lacks messages:
-// what it lacks may lie behind theirs.
+// inTheWay returns the functions that take more than their share of memory while another function of the same topics lacks messages. The lacking
+// messages may lie behind theirs.
 func (rs *Readers) inTheWay() map[protocol.TypeName]bool {
 	way, looked := map[protocol.TypeName]bool{}, map[string]bool{}
 	nearly := rs.Budget.UsedTo(nearlyFull)
@@ -182,7 +182,7 @@ func (rs *Readers) lacksMessages(f *Feed) bool {
 }
 
 // unblock copies the messages that hold up sources: by a full window, and by their age.
-func (rs *Readers) unblock(r Relief) {
+func (rs *Readers) unblock(o SpillOptions) {
 	limits, tasks := rs.Module.Application.Limits, 0
 	for range rs.Tasks() {
 		tasks++
@@ -193,8 +193,8 @@ func (rs *Readers) unblock(r Relief) {
 		switch {
 		case rs.nearlyWaits(s) && (s.Open() <= s.Window()/4 || rs.lacksMessages(f)): // a few hold up many that are done, or calls lack messages
 			t.Unblock(s, unblockedAtOnce, portion, 0)
-		case r.Aged && s.Window() > 0:
-			t.Unblock(s, 0, portion, r.Now.Add(-rs.Patience(s.Topic)).UnixMilli())
+		case o.Aged && s.Window() > 0:
+			t.Unblock(s, 0, portion, o.Now.Add(-rs.Patience(s.Topic)).UnixMilli())
 		}
 	}
 }

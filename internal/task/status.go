@@ -8,25 +8,25 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
-// Standing is what a task knows of an address at one moment.
-type Standing struct {
-	Messages  int       // that are not done, those in the call included
-	InCall    int       // of them
+// AddressStatus is what a task knows of an address at one moment.
+type AddressStatus struct {
+	Messages  int       // the messages that are not done, including those in the call
+	InCall    int       // the messages in the call
 	CallBegan time.Time // zero: no call is in flight
 	Attempts  int       // calls in a row that failed
 	RetryAt   time.Time // zero: the address does not wait to be retried
-	Paused    bool      // the address itself
-	Held      bool      // its function is paused
+	Paused    bool      // the address itself is paused
+	Held      bool      // the address's function is paused
 	Unserved  bool      // no endpoint of the worker's module serves the function
 }
 
-// Standing returns how an address stands.
-func (t *Task) Standing(a protocol.Address) (s Standing) {
+// Status returns the status of an address, also of one that has no messages.
+func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 	q := t.find(a)
 	if q == nil {
-		return Standing{Held: t.isFunctionPaused(a.Type)}
+		return AddressStatus{Held: t.isFunctionPaused(a.Type)}
 	}
-	s = Standing{
+	s = AddressStatus{
 		Messages: q.memory() + int(q.stored), InCall: q.taken(), Attempts: q.Attempts(),
 		Paused: q.paused, Held: t.isFunctionPaused(a.Type), Unserved: q.retryAt == never,
 	}
