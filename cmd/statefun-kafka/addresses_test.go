@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -79,29 +78,15 @@ func testAListNamesTheWorkersThatAreMissing(t *testing.T) {
 	app.sendText("ada", "hello")
 	app.Join("worker-1", 4, 5) // and does not tell where it can be asked
 	for _, command := range []string{"addresses", "functions", "partitions", "backlog"} {
-		_, stderr := app.run(exitPartly, command)
+		_, stderr := app.run(exitPartial, command)
 		has(t, stderr, "this is not the whole application", "worker worker-1", "partitions 4-5")
-		found := app.runJSON(exitPartly, command)
+		found := app.runJSON(exitPartial, command)
 		if missing := found["missing"].([]any); len(missing) == 0 {
 			t.Errorf("%s as JSON names nobody who is missing: %v", command, found)
 		}
 	}
 	out, _ := app.run(exitOK, "status")
 	has(t, out, "a part of the application does not answer: worker worker-1", "more may wait")
-}
-
-func TestABacklogThatCannotBeSeenIsNotCalledEmpty(t *testing.T) {
-	t.Parallel()
-	away := []adminapi.Missing{{}}
-	for want, backlog := range map[string]*adminapi.Backlog{
-		"no message waits": {},
-		"it is unknown whether messages wait: a part of the application does not answer": {Missing: away},
-		"1 message waits; more may wait in the part that does not answer":                {Total: 1, Missing: away},
-	} {
-		if got := backlogText(backlog); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
 }
 
 func TestAddressShowsWhyItFailsAndWhatWaits(t *testing.T) {

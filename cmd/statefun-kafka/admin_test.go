@@ -51,7 +51,7 @@ func serveWorker(t *testing.T, w control.Worker, a access.Config) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serve(t, api).URL
+	return serveHTTP(t, api).URL
 }
 
 // describedTypes is a descriptor set with the message google.protobuf.SourceContext.

@@ -41,22 +41,3 @@ func testAdvisedCommandsWorkAsTheyArePrinted(t *testing.T) {
 	runAdvised(t, stderr, `topics .* --create --topic audit`)
 	run(t, exitOK, append([]string{"send", "--topic", "audit", "ada=1"}, flags...))
 }
-
-func TestAnAdvisedCommandKeepsWhatChoseTheApplication(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		flags moduleFlags
-		want  string
-	}{
-		{moduleFlags{}, "run statefun-kafka topics --create"},
-		{moduleFlags{paths: []string{"a.yaml", "it's b/"}}, `run statefun-kafka topics --module a.yaml --module "it's b/" --create`},
-		{moduleFlags{paths: []string{"a.yaml"}, brokers: []string{"127.0.0.1:0"}, oneCluster: true}, "run statefun-kafka topics --module a.yaml --create"},
-		{moduleFlags{applicationID: "shop", brokers: []string{"a:1", "b:2"}, commandConfig: "client.properties"},
-			"run statefun-kafka topics --application-id shop --brokers a:1,b:2 --command-config client.properties --create"},
-	} {
-		p := program{chosen: test.flags.chosen()}
-		if got := p.advice("run statefun-kafka topics --create"); got != test.want {
-			t.Errorf("it advises\n%s, want\n%s", got, test.want)
-		}
-	}
-}

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,7 +63,7 @@ func (f *flock) restoreThroughCrashes(path string, n int) *rescale.Report {
 			at = name
 			return crash
 		}
-		file, err := openFile(&program{}, path)
+		file, err := openBackup(path)
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -266,7 +269,7 @@ func testAnotherBackupDoesNotCompleteARestore(t *testing.T) {
 		}
 		return nil
 	}
-	file, err := openFile(&program{}, first)
+	file, err := openBackup(first)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -302,7 +305,7 @@ func testAnInterruptedRestoreIsUndone(t *testing.T) {
 			}
 			return nil
 		}
-		file, err := openFile(&program{}, path)
+		file, err := openBackup(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -364,4 +367,13 @@ func testPausedFunctionsStayPaused(t *testing.T) {
 	if heard := f.heard(); len(heard) > 0 {
 		t.Errorf("a paused function was called: %v", heard)
 	}
+}
+
+// openBackup opens a file that backup has written.
+func openBackup(path string) (io.ReadCloser, error) {
+	data, err := os.ReadFile(path)
+	if strings.HasSuffix(path, ".gz") && err == nil {
+		return gzip.NewReader(bytes.NewReader(data))
+	}
+	return io.NopCloser(bytes.NewReader(data)), err
 }

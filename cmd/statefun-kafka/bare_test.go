@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -146,6 +147,6 @@ func TestTLSWithoutAModuleIsAskedForInAFile(t *testing.T) {
 	defer plain.Close()
 	file := writeText(t, "client.properties", "security.protocol=SSL\n")
 	_, stderr := run(t, exitFailure, []string{"send", "-b", plain.Addr(), "--topic", "names", "--command-config", file, "a=1", "--timeout", "1s"},
-		func(p *program) { p.network = network{} })
+		func(p *cli.Program) { p.Network = cli.Network{} })
 	has(t, stderr, "no broker answers")
 }

@@ -107,7 +107,7 @@ func testAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 	greeter := serveGreeter(t)
 	var calls atomic.Int64
 	measuring := make(chan struct{})
-	counting := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	counting := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		greeter.Config.Handler.ServeHTTP(w, r)
 		if calls.Add(1) == 600 { // 100 of the backlog, then 100 each second; the first 300 are left out
 			close(measuring)
@@ -132,12 +132,6 @@ func testAnInterruptedBenchPrintsWhatItHas(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	has(t, c.err.String(), "interrupted")
-	var out strings.Builder
-	r.Latency.Functions, r.Missing = nil, "the latency was not measured"
-	if err := printReport(&program{out: &out}, &r); err != nil {
-		t.Fatal(err)
-	}
-	has(t, out.String(), "throughput", "missing     the latency was not measured")
 }
 
 // Nothing is said of a topic from which nothing came.

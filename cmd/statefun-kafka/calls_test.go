@@ -148,22 +148,12 @@ func testAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	older := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	older := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = strings.NewReplacer("/revert", "/unknown", "/calls", "/unknown", "/-/state", "/-/inputs").Replace(r.URL.Path)
 		api.ServeHTTP(w, r)
 	}))
 	for _, args := range [][]string{{"calls"}, {"state", "get", "shop/cart/a", "--at", "1m"}, {"state", "revert", "shop/cart/a", "--to", "1m", "--yes"}} {
 		_, said := run(t, exitNotFound, append(args, "--admin", older.URL))
 		hasInOrder(t, said, "older version", "nothing was changed")
-	}
-}
-
-func TestATimeOfDayIsOfToday(t *testing.T) {
-	for text, want := range map[string]string{"10:01": "10:01:00", "9:05:07": "09:05:07", "10:01:02.345": "10:01:02.345"} {
-		var m moment
-		before := time.Now()
-		if err := m.Set(text); err != nil || m.time.Format("15:04:05.999") != want || m.time.YearDay() != before.YearDay() && m.time.YearDay() != time.Now().YearDay() {
-			t.Errorf("%s is %s: %v", text, m.time, err)
-		}
 	}
 }

@@ -112,10 +112,10 @@ func testManyAddressesAreChangedAndFailuresNamed(t *testing.T) {
 		app.SetState(cart(id), "total", values.Int, nil)
 	}
 	args := []string{"skip", "--prefix", "empty-", "--status", "idle", "--yes"}
-	out, stderr := app.run(exitPartly, args...)
+	out, stderr := app.run(exitPartial, args...)
 	has(t, out, "skipped a message of 0 addresses, 2 failed", "shop/cart/empty-1", "nothing waits")
 	has(t, stderr, "0 done, 2 failed")
-	found := app.runJSON(exitPartly, args...)
+	found := app.runJSON(exitPartial, args...)
 	first := found["failures"].([]any)[0].(map[string]any)
 	if at := first["address"].(map[string]any); at["function"] != "shop/cart" || first["status"] != 404. || found["failed"] != 2. || found["notTried"] != 0. {
 		t.Errorf("failures as JSON: %v", found)

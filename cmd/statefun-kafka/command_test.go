@@ -13,11 +13,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+)
+
+// The exit codes, as the help of the commands promises them to scripts.
+const (
+	exitOK          = 0
+	exitFailure     = 1
+	exitUsage       = 2
+	exitUnavailable = 3
+	exitForbidden   = 4
+	exitNotFound    = 5
+	exitConflict    = 6
+	exitPartial     = 7
+	exitUnknown     = 8
 )
 
 // greeter is a module with an ingress of wrapped strings; BROKER stands for its address.
@@ -90,13 +104,13 @@ type command struct {
 	code     chan int
 }
 
-type setting func(*program)
+type setting func(*cli.Program)
 
-func withInput(s string) setting { return func(p *program) { p.in = strings.NewReader(s) } }
+func withInput(s string) setting { return func(p *cli.Program) { p.In = strings.NewReader(s) } }
 
 func withEnv(pairs ...string) setting {
-	return func(p *program) {
-		p.lookupEnv = func(name string) (string, bool) {
+	return func(p *cli.Program) {
+		p.LookupEnv = func(name string) (string, bool) {
 			for i := 0; i < len(pairs); i += 2 {
 				if pairs[i] == name {
 					return pairs[i+1], true
@@ -108,8 +122,8 @@ func withEnv(pairs ...string) setting {
 }
 
 // newProgram is the outside world of a command: no input, no environment, no output, and the network in memory.
-func newProgram(settings ...setting) *program {
-	p := &program{in: strings.NewReader(""), out: io.Discard, err: io.Discard, log: slog.New(slog.DiscardHandler), network: inMemory}
+func newProgram(settings ...setting) *cli.Program {
+	p := &cli.Program{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Log: slog.New(slog.DiscardHandler), Network: inMemory}
 	withEnv()(p)
 	for _, s := range settings {
 		s(p)
@@ -122,11 +136,11 @@ func start(t *testing.T, args []string, settings ...setting) *command {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &command{out: newOutput(), err: newOutput(), stop: cancel, code: make(chan int, 1)}
 	p := newProgram(settings...)
-	p.out, p.err = c.out, c.err
+	p.Out, p.Err = c.out, c.err
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		c.code <- execute(ctx, *p, args)
+		c.code <- p.Execute(ctx, newRoot(p), args)
 	}()
 	t.Cleanup(func() {
 		cancel()

@@ -48,7 +48,7 @@ func testDeadLettersAreListedAndReplayedOnce(t *testing.T) {
 	has(t, stderr, "replay dead letter 1/0")
 	out, _ = app.run(exitOK, "dead-letters")
 	has(t, out, "replayed by local")
-	out, _ = app.run(exitPartly, "drop", "1/0", "1/1", "--yes")
+	out, _ = app.run(exitPartial, "drop", "1/0", "1/1", "--yes")
 	has(t, out, "dropped 1 dead letter, 1 failed", "1/0  ")
 	out, _ = app.run(exitOK, "replay", "--function", "shop/cart", "--dry-run")
 	has(t, out, "nothing was changed; it would replay 1 dead letter")

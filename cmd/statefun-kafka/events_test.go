@@ -28,7 +28,7 @@ func testEventsArePrintedAsTheyHappen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := serve(t, api)
+	server := serveHTTP(t, api)
 	down := func(id string) {
 		worker.Log.Add(control.Event{Type: control.EventFailing, Address: "shop/cart/" + id, Error: "the price list\nis missing"})
 	}

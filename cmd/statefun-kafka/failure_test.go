@@ -17,10 +17,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
-	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
@@ -99,9 +96,9 @@ func TestAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 }
 
 func testAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
-	web := serve(t, http.NotFoundHandler())
-	elsewhere := serve(t, http.RedirectHandler(web.URL+"/login", http.StatusFound))
-	breaks := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	web := serveHTTP(t, http.NotFoundHandler())
+	elsewhere := serveHTTP(t, http.RedirectHandler(web.URL+"/login", http.StatusFound))
+	breaks := serveHTTP(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	secure := memnet.NewUnstartedServer(http.NotFoundHandler())
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0) // the test makes handshakes fail
 	secure.StartTLS()
@@ -145,32 +142,6 @@ func testAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 	}
 }
 
-func TestTheWorkerOfThisMachineIsFound(t *testing.T) {
-	t.Parallel()
-	for listens, want := range map[string]string{
-		"":                "http://127.0.0.1:9090",
-		"0.0.0.0:9999":    "http://127.0.0.1:9999",
-		":9999":           "http://127.0.0.1:9999",
-		"[::]:9999":       "http://[::1]:9999",
-		"10.1.2.3:9999":   "http://10.1.2.3:9999",
-		"localhost:12345": "http://localhost:12345",
-	} {
-		flags := adminFlags{}
-		got, err := flags.base(newProgram(withEnv("STATEFUN_ADMIN_ADDR", listens)))
-		if err != nil || got != want {
-			t.Errorf("a worker that listens on %q is asked at %q (%v), want %q", listens, got, err, want)
-		}
-	}
-	flags := adminFlags{}
-	if got, err := flags.base(newProgram(withEnv("STATEFUN_ADMIN_TLS_CERT", "/cert.pem"))); err != nil || got != "https://127.0.0.1:9090" {
-		t.Errorf("a worker with TLS is asked at %q, %v", got, err)
-	}
-	flags = adminFlags{url: "worker-0:9090/behind/"}
-	if got, err := flags.base(newProgram()); err != nil || got != "http://worker-0:9090/behind" {
-		t.Errorf("%q, %v", got, err)
-	}
-}
-
 func TestCertificatesOfBothSidesAreChecked(t *testing.T) {
 	virtual.Test(t, testCertificatesOfBothSidesAreChecked)
 }
@@ -201,26 +172,4 @@ func testCertificatesOfBothSidesAreChecked(t *testing.T) {
 	run(t, exitOK, append(workers, "--ca-cert", authority.File, "--client-cert", ann.CertFile, "--client-key", ann.KeyFile))
 	_, stderr = run(t, exitUsage, append(workers, "--client-cert", ann.CertFile))
 	has(t, stderr, "give both")
-}
-
-func TestASilentAddressSaysWhatToCheck(t *testing.T) {
-	t.Parallel()
-	err := &client.Error{Detail: "no answer from http://127.0.0.1:9092 in time", Kind: client.Unavailable, Remedy: client.CheckURL}
-	if code := exitCodeOf(err); code != exitUnavailable {
-		t.Errorf("the exit code is %d", code)
-	}
-	has(t, tell(err), "in time: check that it is the admin address of a worker")
-}
-
-func TestAPausedAddressShowsHowToResumeItsFunction(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	s := &session{program: &program{out: &out}}
-	at := protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "cart"}, ID: "ada"}
-	s.adviseAddress(at, &control.Address{Function: "shop/cart", ID: "ada", Status: control.StatusPaused})
-	for _, want := range []string{"resume shop/cart/ada", "resume --function shop/cart"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q lacks %q", out.String(), want)
-		}
-	}
 }

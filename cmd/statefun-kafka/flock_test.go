@@ -409,6 +409,6 @@ func (f *flock) config(n int32) rescale.Config {
 	if c.Reading, c.Producing, err = kafka.ForModule(m, m.Brokers); err != nil {
 		f.t.Fatal(err)
 	}
-	c.Reading, c.Producing = c.Reading.With(inMemory.clientOptions...), c.Producing.With(inMemory.clientOptions...)
+	c.Reading, c.Producing = c.Reading.With(inMemory.ClientOptions...), c.Producing.With(inMemory.ClientOptions...)
 	return c
 }

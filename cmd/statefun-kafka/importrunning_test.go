@@ -78,7 +78,7 @@ func testWorkersThatCannotImportAreNamed(t *testing.T) {
 	f := newFlock(t)
 	defer f.start(4)()
 	id := "app"
-	old := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	old := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/application") {
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprintf(w, `{"id": %q}`, id)

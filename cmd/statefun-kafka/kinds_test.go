@@ -121,8 +121,8 @@ func newStocked(t *testing.T) *stocked {
 			t.Fatal(err)
 		}
 	}
-	s.functions = serve(t, builder.AsHandler()).URL
-	s.bank = serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.bankCalls.Add(1) })).URL
+	s.functions = serveHTTP(t, builder.AsHandler()).URL
+	s.bank = serveHTTP(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.bankCalls.Add(1) })).URL
 	free, err := memnet.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

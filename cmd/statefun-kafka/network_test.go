@@ -14,23 +14,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // inMemory is the network of commands in tests.
-var inMemory = network{dial: dialInMemory, listen: memnet.Listen, clientOptions: virtual.ClientOptions()}
+var inMemory = cli.Network{Dial: dialInMemory, Listen: memnet.Listen, ClientOptions: virtual.ClientOptions()}
 
 // dialInMemory refuses the address at which commands look for a worker. What listens there belongs to another test.
 func dialInMemory(ctx context.Context, network, address string) (net.Conn, error) {
-	if address == defaultAdmin {
+	if address == cli.DefaultAdminAddr {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
 	return memnet.Dial(ctx, network, address)
 }
 
 // serve answers HTTP requests in memory until the test ends.
-func serve(t *testing.T, h http.Handler) *httptest.Server {
+func serveHTTP(t *testing.T, h http.Handler) *httptest.Server {
 	server := memnet.NewServer(h)
 	t.Cleanup(server.Close)
 	return server
@@ -38,8 +39,8 @@ func serve(t *testing.T, h http.Handler) *httptest.Server {
 
 // fetchesTake gives a command a network on which each fetch from a broker takes so long.
 func fetchesTake(d time.Duration) setting {
-	return func(p *program) {
-		p.network.clientOptions = virtual.ClientOptions(kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(p *cli.Program) {
+		p.Network.ClientOptions = virtual.ClientOptions(kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := memnet.Dial(ctx, network, address)
 			if err != nil {
 				return nil, err

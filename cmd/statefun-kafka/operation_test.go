@@ -47,7 +47,7 @@ func testCtrlCCancelsAnOperation(t *testing.T) {
 	c.stop()
 	c.err.await(t, "cancelled; what is being changed is still waited for")
 	close(worker.next)
-	if code := c.wait(t); code != exitPartly {
+	if code := c.wait(t); code != exitPartial {
 		t.Errorf("it ended with %d", code)
 	}
 	has(t, c.out.String(), "paused 8 addresses, 0 failed", "cancelled before the end: 92 addresses found and not tried")
@@ -75,7 +75,7 @@ func testOperationsAreListedShownAndCancelled(t *testing.T) {
 	out, _ = app.run(exitOK, "operations", id, "--cancel")
 	has(t, out, "cancelled: it begins no other change")
 	close(worker.next)
-	if code := c.wait(t); code != exitPartly {
+	if code := c.wait(t); code != exitPartial {
 		t.Errorf("the command that began it ended with %d", code)
 	}
 	if found := app.runJSON(exitOK, "operations", id); found["state"] != "cancelled" || found["done"] != 8. || found["notTried"] != 12. {
@@ -93,7 +93,7 @@ func TestAnOperationThatIsLostIsSaid(t *testing.T) {
 }
 
 func testAnOperationThatIsLostIsSaid(t *testing.T) {
-	server := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // a worker that restarts meanwhile
+	server := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // a worker that restarts meanwhile
 		if r.Method == http.MethodPost {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusAccepted)
@@ -198,7 +198,7 @@ func testAFunctionIsRetriedWithoutAWorkerThatIsDown(t *testing.T) {
 			failing++
 		}
 	}
-	out, said := app.run(exitPartly, "retry", "--function", "shop/cart", "--yes")
+	out, said := app.run(exitPartial, "retry", "--function", "shop/cart", "--yes")
 	has(t, out, fmt.Sprintf("retried %d addresses, 0 failed", failing))
 	has(t, said, "worker-1")
 }

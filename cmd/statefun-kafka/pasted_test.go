@@ -1,13 +1,13 @@
 package main
 
 import (
-	"bytes"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -62,19 +62,22 @@ func testATableCutsAnEndlessID(t *testing.T) {
 	}
 }
 
-// A log is read on terminals too.
-func TestTheLogHasNoControlCharactersOfUsers(t *testing.T) {
+// strange are ids that users have, or that somebody sends to make trouble.
+var strange = []string{
+	"ada", "Ada Lovelace", "user/7/cart", "100%", "50%25", "ä ö ü", "日本語", "a\nb", "a\tb", "it's", `back\slash`, "$HOME `id` $(id)", "~", "#1", "",
+	".", "..", "\x1b[2J", "\u202egnp.exe", "🛒", "?x=1&y=2", "a=b", "-y", "*", "!!",
+}
+
+func TestAShellReadsWhatWasPrinted(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"json", "text"} {
-		var out bytes.Buffer
-		log, err := (&logFlags{level: "info", format: format}).logger(&out)
-		if err != nil {
-			t.Fatal(err)
+	for _, text := range strange {
+		word := wording.ShellWord(text)
+		if !wording.Printable(word) {
+			t.Errorf("%q is printed as %q", text, word)
 		}
-		log.Info("a function fails", "address", "shop/cart/\u202egnp.exe\u009b2J")
-		has(t, out.String(), `\u202e`, `\u009b`)
-		if strings.ContainsAny(out.String(), "\u202e\u009b") {
-			t.Errorf("%s: %q", format, out.String())
+		out, err := exec.Command("bash", "-c", "LC_ALL=C.UTF-8; printf %s "+word).Output()
+		if err != nil || string(out) != text {
+			t.Errorf("%q is printed as %s, which a shell reads as %q (%v)", text, word, out, err)
 		}
 	}
 }

@@ -127,14 +127,14 @@ func (v ruled) inProgram(text string) error {
 func (v ruled) byFlag(text string) error {
 	var said strings.Builder
 	p := newProgram()
-	p.err = &said
+	p.Err = &said
 	root := newRoot(p)
 	cmd, _, err := root.Find([]string{v.command})
 	if err != nil {
 		return err
 	}
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // only the flags are checked
-	if p.execute(context.Background(), root, []string{v.command, "--" + v.flag, text}) != exitOK {
+	if p.Execute(context.Background(), root, []string{v.command, "--" + v.flag, text}) != exitOK {
 		return errors.New(said.String())
 	}
 	return nil

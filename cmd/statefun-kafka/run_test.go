@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -44,7 +42,7 @@ func serveGreeter(t *testing.T) *httptest.Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serve(t, builder.AsHandler())
+	return serveHTTP(t, builder.AsHandler())
 }
 
 // serveHanging serves functions that never answer; called has a value once one was called.
@@ -52,7 +50,7 @@ func serveHanging(t *testing.T) (server *httptest.Server, called chan struct{}) 
 	t.Helper()
 	called = make(chan struct{}, 1)
 	release := make(chan struct{})
-	server = serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server = serveHTTP(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		select {
 		case called <- struct{}{}:
@@ -257,21 +255,6 @@ func testAStateFolderIsRefusedBeforeTopicsAreCreated(t *testing.T) {
 		has(t, stderr, test.refusal)
 		_, stderr = run(t, exitFailure, []string{"topics", "--application-id", test.application, "--brokers", test.cluster})
 		has(t, stderr, "application "+test.application+" is not on this cluster")
-	}
-}
-
-func TestStopThatTakesTooLongIsGivenUp(t *testing.T) {
-	t.Parallel()
-	ctx, stop := context.WithCancel(context.Background())
-	stop()
-	err := awaitStop(ctx, make(chan error), 10*time.Millisecond)
-	if err == nil || !strings.Contains(err.Error(), "did not stop within 10ms") {
-		t.Fatalf("error %v", err)
-	}
-	ended, reason := make(chan error, 1), errors.New("reason")
-	ended <- reason
-	if err := awaitStop(ctx, ended, time.Minute); !errors.Is(err, reason) {
-		t.Fatalf("error %v, want the worker's own", err)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func TestTailShowsRecordsAndDeadLettersInTheContextOfTheirTopic(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		addr := startBroker(t, broker.Topic{Name: "orders", Partitions: 1}, broker.Topic{Name: "letters", Partitions: 1})
-		url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		url := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			schema := orderSchema
 			if r.FormValue("subject") != "orders-value" {
 				schema = idSchema

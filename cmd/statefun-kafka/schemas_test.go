@@ -46,7 +46,7 @@ func startRegistry(t *testing.T, pairs ...string) string {
 
 // serveRefusal gives the URL of a registry that accepts no password.
 func serveRefusal(t *testing.T) string {
-	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })).URL
+	return serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })).URL
 }
 
 func writeText(t *testing.T, name, text string) string {

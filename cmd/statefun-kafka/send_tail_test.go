@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -252,7 +253,7 @@ func TestStandardInputThatFailsIsAnError(t *testing.T) {
 
 func testStandardInputThatFailsIsAnError(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
-	broken := func(p *program) { p.in = io.MultiReader(strings.NewReader("a=1\n"), brokenReader{}) }
+	broken := func(p *cli.Program) { p.In = io.MultiReader(strings.NewReader("a=1\n"), brokenReader{}) }
 	out, stderr := run(t, exitFailure, []string{"send", "-b", addr, "-t", "names"}, broken)
 	has(t, out, "sent 1 record")
 	has(t, stderr, "read the records")
@@ -266,7 +267,7 @@ func testSendFromAnOpenPipeEndsCleanlyWhenStopped(t *testing.T) {
 	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 1})
 	r, w := io.Pipe()
 	defer w.Close()
-	c := start(t, []string{"send", "-b", addr, "-t", "names"}, func(p *program) { p.in = r })
+	c := start(t, []string{"send", "-b", addr, "-t", "names"}, func(p *cli.Program) { p.In = r })
 	tail := start(t, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "1"})
 	if _, err := io.WriteString(w, "a=1\n"); err != nil {
 		t.Fatal(err)

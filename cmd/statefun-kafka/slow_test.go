@@ -178,7 +178,7 @@ func testAKilledRestoreIsCompletedOverASlowNetwork(t *testing.T) {
 // killRestore restores a backup up to a point.
 func (f *flock) killRestore(path, at string) {
 	f.t.Helper()
-	file, err := openFile(&program{}, path)
+	file, err := openBackup(path)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func testStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
 	spare := app.Join("spare")
 	out, _ := app.run(exitFailure, "status", "--check")
 	has(t, out, "worker spare has no partitions, and cannot be checked or reloaded from here", "SIGHUP")
-	app.run(exitPartly, "reload")
+	app.run(exitPartial, "reload")
 	app.run(exitOK, "backlog")
 	spare.Advertise(serveWorker(t, spare, access.Config{}))
 	app.run(exitOK, "status", "--check")
@@ -84,8 +84,8 @@ func TestACommandFailsIfItsOutputCannotBeWritten(t *testing.T) {
 		for _, args := range lines {
 			var said strings.Builder
 			p := newProgram()
-			p.out, p.err = fullDisk{}, &said
-			if code := execute(t.Context(), *p, args); code != exitFailure || !strings.Contains(said.String(), syscall.ENOSPC.Error()) {
+			p.Out, p.Err = fullDisk{}, &said
+			if code := p.Execute(t.Context(), newRoot(p), args); code != exitFailure || !strings.Contains(said.String(), syscall.ENOSPC.Error()) {
 				t.Errorf("%v exits with %d, and says %q", args, code, said.String())
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -44,7 +45,7 @@ func openTerminal(t *testing.T) (person, program *os.File) {
 func answerQuestion(t *testing.T, args []string, question string, meanwhile func(), answer string) (stderr string, code int) {
 	t.Helper()
 	person, terminal := openTerminal(t)
-	c := start(t, args, func(p *program) { p.in = terminal })
+	c := start(t, args, func(p *cli.Program) { p.In = terminal })
 	c.err.await(t, question+`\nDo it\? \[y/N\] `)
 	meanwhile()
 	if _, err := io.WriteString(person, answer); err != nil {
@@ -109,7 +110,7 @@ func TestATerminalGetsTablesOfItsWidth(t *testing.T) {
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: 66, Row: 20}); err != nil {
 		t.Fatal(err)
 	}
-	if got := terminalColumns(terminal); got != 66 {
+	if got := cli.TerminalColumns(terminal); got != 66 {
 		t.Errorf("the terminal has %d columns, not 66", got)
 	}
 	null, err := os.Open(os.DevNull)
@@ -117,7 +118,7 @@ func TestATerminalGetsTablesOfItsWidth(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer null.Close()
-	if got := terminalColumns(null); got != 0 {
+	if got := cli.TerminalColumns(null); got != 0 {
 		t.Errorf("%s is a terminal of %d columns", os.DevNull, got)
 	}
 }

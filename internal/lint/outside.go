@@ -26,7 +26,7 @@ var openers = []opener{
 			"client to adminapi, registry to a schema registry, and traces to a collector"},
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
 		[]string{
-			"invoker", "internal/kafka", "internal/admin", "internal/admin/adminapi", "internal/admin/client", "cmd/statefun-kafka", "internal/doctor",
+			"invoker", "internal/kafka", "internal/admin", "internal/admin/adminapi", "internal/admin/client", "internal/cli", "internal/doctor",
 			"internal/worker/httpout",
 		},
 		"connections are opened by invoker, httpout, kafka, admin, adminapi and its client; doctor and the command line only look whether they could be"},
@@ -122,8 +122,11 @@ var starts = map[string]int{
 	"internal/benchmark": 1,
 	// The timer that takes a silent stream of events for broken.
 	"internal/admin/client": 1,
-	// The signal, the worker and the servers beside each other, the reads of standard input, and what is said while a change waits.
-	"cmd/statefun-kafka": 7,
+
+	"internal/cli":         1, // waits for signals until the command ends
+	"internal/cli/serve":   3, // the worker and its admin server, which the command waits for; the module watcher, which ends with their context
+	"internal/cli/records": 1, // reads standard input, and ends with the process
+	"internal/cli/admin":   2, // the timer of the notice that a change waits; reads the user's answer, and ends with the process
 }
 
 // goroutines counts the places that start goroutines: go statements, the Go methods of groups, time.AfterFunc.

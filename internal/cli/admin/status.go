@@ -1,0 +1,97 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+// NewStatus returns the command status.
+func NewStatus(p *cli.Program) *cobra.Command {
+	var admin sessionFlags
+	var check bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health of a running application: problems with their next step, workers and backlog",
+		Long: `Show the health of a running application: first its problems, each with the next step, then its workers and backlog.
+
+The exit code is 0 if the application answers. With --check it is 1 if there is a problem.`,
+		Example: `  statefun-kafka status
+  statefun-kafka status --admin http://worker-0:9090 --token-file token
+  statefun-kafka status --check --output json`,
+		Args: cli.NoArgs,
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if there is a problem")
+	return admin.command(p, cmd, func(ctx context.Context, s *session, _ []string) error {
+		found, err := s.api.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if err := s.print(found, func() error { return s.printStatus(found) }); err != nil {
+			return err
+		}
+		if check && !found.Healthy {
+			return cli.ErrReported
+		}
+		return nil
+	})
+}
+
+func (s *session) printStatus(o *adminapi.Status) error {
+	for i := range o.Troubles {
+		t := &o.Troubles[i]
+		text := cli.Flatten(t.What)
+		if t.Since != nil {
+			text += ", since " + cli.Age(time.Since(*t.Since))
+		}
+		if t.Why != "" {
+			text += ": " + cli.Flatten(t.Why)
+		}
+		fmt.Fprintf(s.Out, "%s\n  next: %s\n\n", text, s.nextStep(t))
+	}
+	if o.Healthy {
+		fmt.Fprintln(s.Out, "all is well")
+	}
+	var names, unasked []string
+	for _, m := range o.Workers {
+		names = append(names, wording.ShellWord(m.Name))
+		if o.Healthy && !m.Self && m.Admin == "" { // only a worker of an older version reports this as healthy
+			unasked = append(unasked, wording.ShellWord(m.Name))
+		}
+	}
+	fmt.Fprintf(s.Out, "application %s, %s on %s: %s\n", wording.ShellWord(o.Application), cli.Count(int(o.Partitions), "partition"), cli.Count(len(names), "worker"),
+		strings.Join(names, " "))
+	if len(unasked) > 0 {
+		fmt.Fprintf(s.Out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))
+	}
+	fmt.Fprintln(s.Out, backlogText(&o.Backlog))
+	return nil
+}
+
+// nextStep returns the command that helps with a problem, or else the API's advice.
+func (s *session) nextStep(t *adminapi.Trouble) string {
+	switch t.Kind {
+	case adminapi.TroubleFailing:
+		return s.nextCommand("addresses", "--function", t.Function, "--status", "failing")
+	case adminapi.TroubleServiceDown, adminapi.TroubleServicePaused, adminapi.TroubleRequestsWait:
+		return t.Advice + ". To list the requests: " + s.nextCommand("requests", "--egress", t.Egress)
+	case adminapi.TroubleFunctionPaused:
+		return s.nextCommand("resume", "--function", t.Function)
+	case adminapi.TroubleAddressPaused:
+		return s.nextCommand("addresses", "--status", "paused")
+	case adminapi.TroubleGivenUp:
+		return s.nextCommand("dead-letters", "--from", "1h")
+	case adminapi.TroubleModulesDiffer:
+		return "give all workers the same module files, then " + s.nextCommand("reload")
+	case adminapi.TroubleModuleRefused:
+		return "correct the module files, then " + s.nextCommand("reload")
+	}
+	return t.Advice
+}

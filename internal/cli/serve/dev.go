@@ -1,0 +1,134 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+type devFlags struct {
+	module            cli.ModuleFlags
+	worker            workerFlags
+	broker            brokerFlags
+	registry          devRegistryFlags
+	addr              string
+	ingressPartitions int32
+}
+
+// NewDev returns the command dev.
+func NewDev(p *cli.Program) *cobra.Command {
+	var flags devFlags
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a worker and a development broker in one process",
+		Long: `Run a worker and an embedded Kafka broker in one process, to try out functions.
+
+The broker replaces every Kafka address in the module. It creates the ingress topics of the module, and an egress topic
+when a function first writes to it. Other programs can use it too: the log shows its address as broker=HOST:PORT.
+
+If the module has schema registries, an embedded one replaces them. It has the schemas of --schema, and those that other programs
+register at the printed address.
+
+HTTP requests of functions are made as by "run", so they reach the services that the module names. Web clients can send requests
+to the addresses of its HTTP ingresses.
+
+Open the printed address in a browser for a console with live traffic, failures and state.
+
+The broker keeps its records in memory. They are lost when it stops, and the next start empties the state folder as well.
+Changes of the module files are applied while it runs. If functions do not answer, run statefun-kafka doctor: under "endpoints" it says whether they can be reached.`,
+		Example: `  statefun-kafka dev --module module.yaml
+  statefun-kafka dev --module module.yaml --topic greetings:4
+  statefun-kafka dev --module module.yaml --schema orders-value=order.avsc
+  statefun-kafka dev --module module.yaml --broker-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0   # free ports, the log shows them`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			flags.registry.addrGiven = cmd.Flags().Changed(registryAddrFlag)
+			return runDev(cmd.Context(), p, flags)
+		},
+	}
+	flags.module.AddWithoutBrokers(cmd.Flags())
+	flags.module.AddStrict(cmd.Flags())
+	flags.worker.add(cmd.Flags(), "", "folder of the worker's state; default: ./statefun-data-dev/APPLICATION", true)
+	flags.broker.add(cmd.Flags())
+	flags.registry.add(cmd.Flags())
+	cli.AddHostPort(cmd.Flags(), &flags.addr, "broker-addr", "127.0.0.1:9092", "address of the broker; port 0 picks a free port")
+	cmd.Flags().Int32Var(&flags.ingressPartitions, "ingress-partitions", 0,
+		"partitions of the ingress topics; default: as many as the module gives the application, else 4")
+	return cmd
+}
+
+func runDev(ctx context.Context, p *cli.Program, flags devFlags) error {
+	flags.module.Brokers, flags.module.OneCluster = []string{flags.addr}, true // atBroker sets the real port
+	m, err := flags.module.Load(p)
+	if err != nil {
+		return err
+	}
+	files, err := flags.registry.read()
+	if err != nil {
+		return err
+	}
+	c := flags.broker.config(p, flags.addr)
+	c.AutoCreate = true
+	b, err := broker.Start(c)
+	if err != nil {
+		return suggestAddrFlag(err, "broker-addr")
+	}
+	defer b.Close()
+	registry, stopRegistry, err := flags.registry.start(p, m, files, c.DataDir) // after the broker, which locks the data folder
+	if err != nil {
+		return err
+	}
+	defer stopRegistry()
+	atBroker := func(m *module.Module) *module.Module {
+		m = kafka.WithoutSecurity(m) // the embedded broker has neither TLS nor SASL
+		m.Brokers = []string{b.Addr()}
+		return cli.WithRegistry(m, registry)
+	}
+	m = atBroker(m)
+	if flags.worker.stateDir == "" {
+		// dev wipes its folder. The default folder of run may hold the state of a worker on a real Kafka.
+		flags.worker.stateDir = filepath.Join("statefun-data-dev", m.Application.ID)
+	}
+	if err := createTopics(ctx, p, m, flags.ingressPartitions); err != nil {
+		return err
+	}
+	removeNote := func() {}
+	defer func() { removeNote() }()
+	flags.worker.admin.onListen = func(console string) {
+		removeNote = cli.WriteDevNote(p, m.Application.ID, console)
+		fmt.Fprintf(p.Out, "See what happens in a browser: %s\n", console)
+	}
+	return flags.worker.run(ctx, p, &flags.module, worker.Config{
+		Module: m, Brokers: m.Brokers, CreateTopics: true, WipeOtherCluster: true,
+		Reload: func() (*module.Module, error) {
+			m, err := flags.module.Read(p)
+			if err != nil {
+				return nil, err
+			}
+			return atBroker(m), nil
+		},
+	})
+}
+
+// createTopics creates the topics before the worker starts, so that other programs can produce as soon as the broker is up.
+func createTopics(ctx context.Context, p *cli.Program, m *module.Module, ingressPartitions int32) error {
+	cl, err := cli.Cluster{Brokers: m.Brokers, Module: m}.OpenReader(p)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	plan, err := topics.New(ctx, cl, m, topics.Options{CreateIngress: true, IngressPartitions: ingressPartitions})
+	if err != nil {
+		return err
+	}
+	return plan.Create(ctx, cl)
+}

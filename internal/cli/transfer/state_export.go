@@ -1,0 +1,142 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
+	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+// NewStateExport returns the command state export.
+func NewStateExport(p *cli.Program) *cobra.Command {
+	var flags fileFlags
+	var functions []string
+	var prefix string
+	cmd := &cobra.Command{
+		Use:   "export FILE",
+		Short: "Write the states of an application to a file",
+		Long: `Write the states of an application to a file with one line of JSON for each value. If its name ends in .parquet, the file is one of
+Apache Parquet, with one row for each value. - is standard output, and lines in a file whose name ends in .gz are compressed.
+
+The states are read from the changelog topic, so the application may run, and is not slowed down. The file has only states: no
+waiting messages, open HTTP requests, pauses, or Idempotency-Keys of web clients. The command says how many of each there are; statefun-kafka
+backup keeps them. The file gets its name when it is complete.`,
+		Example: `  statefun-kafka state export --module module.yaml states.jsonl
+  statefun-kafka state export --module module.yaml states.parquet
+  statefun-kafka state export --module module.yaml --function shop/cart --prefix customer- carts.jsonl.gz
+  statefun-kafka state export --application-id shop --brokers kafka:9092 states.jsonl   # for a Go program`,
+		Args: func(cmd *cobra.Command, args []string) error { return cli.ExactArgs(cmd, args, "FILE") },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			selection, format := statefile.Selection{Prefix: prefix}, statefile.Lines
+			if name := strings.TrimSuffix(args[0], cli.GzipSuffix); strings.HasSuffix(name, parquetSuffix) {
+				if name != args[0] {
+					return cli.Usagef("a Parquet file is compressed inside: give the name %s", name)
+				}
+				format = statefile.Parquet
+			}
+			for _, name := range functions {
+				fn, err := protocol.ParseTypeName(name)
+				if err != nil {
+					return cli.Usagef("--function: %w", err)
+				}
+				selection.Functions = append(selection.Functions, fn)
+			}
+			return runStates(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c statefile.Config) (report *statefile.Report, err error) {
+				err = cli.WriteDataFile(p, args[0], func(to io.Writer) error {
+					report, err = statefile.Export(ctx, c, selection, format, to)
+					return err
+				})
+				return report, err
+			})
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().StringSliceVar(&functions, "function", nil, "only the states of this function, like shop/cart; can be repeated")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only the states of ids that begin with this")
+	return cmd
+}
+
+const parquetSuffix = ".parquet"
+
+// runStates runs state export or state import. The command fails if values were refused.
+func runStates(ctx context.Context, p *cli.Program, flags *fileFlags, stdoutTaken bool, do func(context.Context, statefile.Config) (*statefile.Report, error)) error {
+	report, err := runOnApplication(ctx, p, flags, stdoutTaken, func(app *cli.Application) (*statefile.Report, error) {
+		return do(ctx, statefile.Config{
+			Module: app.Module, Reading: app.Reading, Producing: app.Producing, WorkDir: flags.workDir, DialRegistry: p.Network.Dial,
+			Progress: func(s offline.Progress) { fmt.Fprintln(p.Err, progressLine(s)) },
+		})
+	}, printStateReport)
+	if err == nil && report.Refused > 0 {
+		return cli.ErrReported
+	}
+	return err
+}
+
+func printCount(out io.Writer, count int64, text string) {
+	if count > 0 {
+		fmt.Fprintf(out, "\n%s %s\n", cli.BlankIfZero(count), text)
+	}
+}
+
+// printLeftOut lists the data of an application that an export does not have.
+func printLeftOut(out io.Writer, r *statefile.Report) {
+	if len(r.LeftOut) > 0 {
+		fmt.Fprintln(out, "\nThe file has only states; statefun-kafka backup keeps these too. In another application that imports the file:")
+	}
+	for _, l := range r.LeftOut {
+		fmt.Fprintf(out, "  %s %s are missing: %s\n", cli.BlankIfZero(l.Count), l.What, l.Loss)
+	}
+	if r.Uncounted != "" {
+		fmt.Fprintf(out, "\nwarning: it is unknown how many messages wait in the mailbox, and the file does not have them: %s\n", cli.QuoteUnprintable(r.Uncounted))
+	}
+}
+
+func printStateReport(out io.Writer, r *statefile.Report) error {
+	what := map[bool]string{true: "checked", false: r.Command + "ed"}[r.DryRun]
+	fmt.Fprintf(out, "application %s: %d states %s, %d bytes, %.1f s\n", r.Application, r.Values, what, r.Bytes, float64(r.TookMs)/1000)
+	if len(r.States) > 0 {
+		fmt.Fprintln(out)
+		t := cli.NewTable("FUNCTION", "STATE", "TYPE", "VALUES", "BYTES")
+		for _, s := range r.States {
+			t.Add(wording.ShellWord(s.Function), wording.ShellWord(s.State), cli.QuoteUnprintable(s.Type), cli.BlankIfZero(s.Values), cli.BlankIfZero(s.Bytes))
+		}
+		if err := t.Print(out); err != nil {
+			return err
+		}
+	}
+	if r.Command == "export" {
+		printLeftOut(out, r)
+	} else {
+		printCount(out, r.Inputs, "waiting messages come with them")
+		printCount(out, r.Delayed, "delayed messages come with them")
+	}
+	printCount(out, r.Deleted, "keys have no value any more: their states are deleted")
+	printCount(out, r.Hidden, "records at the end of the topic are not read, because a transaction is open before them: import it again when that has ended")
+	printCount(out, r.Expired, "of them have an expiry time that is over: they are gone if their functions still declare it")
+	printCount(out, r.Expiring, "states expire some time after their last use, which only the functions know: it counts from when they write them next")
+	printCount(out, r.WebRequests, "kept answers and Idempotency-Keys of web clients are not imported: a request that is repeated takes effect again")
+	printCount(out, r.Refused, "states were refused:")
+	for _, problem := range r.Problems {
+		fmt.Fprintf(out, "  %s\n", cli.QuoteUnprintable(problem))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(r.Positions)) {
+		fmt.Fprintf(out, "\ntopic %s resumes at offsets %s\n", wording.ShellWord(topic), strings.Trim(fmt.Sprint(r.Positions[topic]), "[]"))
+	}
+	for _, fn := range r.Unserved {
+		fmt.Fprintf(out, "\nwarning: no endpoint of the module serves function %s\n", wording.ShellWord(fn))
+	}
+	for _, fn := range r.Stateless {
+		fmt.Fprintf(out, "\nwarning: function %s has no such states\n", wording.ShellWord(fn))
+	}
+	return nil
+}
