@@ -91,7 +91,7 @@ func TestAnApplicationWhosePartitionsWereAddedByHandIsRepaired(t *testing.T) {
 				report, err = rescale.Run(t.Context(), f.config(c.to))
 				return err == nil || !strings.Contains(err.Error(), "its group has the members")
 			})
-			if err != nil || report.State != rescale.StateComplete || report.Misplaced == 0 || report.Second != nil {
+			if err != nil || report.State != rescale.StateComplete || report.Misplaced == 0 || report.Duplicates != nil {
 				t.Fatalf("%+v, %v", report, err)
 			}
 			f.blocked.Store(false)
@@ -208,9 +208,9 @@ func testStatesThatBeganAgainAreKeptInAFile(t *testing.T) {
 		t.Fatalf("without a file: %v", err)
 	}
 	file := &kept{}
-	config.OpenSecond = func() (io.WriteCloser, string, error) { return file, "second", nil }
+	config.OpenDuplicates = func() (io.WriteCloser, string, error) { return file, "second", nil }
 	report, err := rescale.Run(t.Context(), config)
-	if err != nil || report.Second == nil || *report.Second != (rescale.Second{Addresses: 1, States: 1, File: "second"}) {
+	if err != nil || report.Duplicates == nil || *report.Duplicates != (rescale.Duplicates{Addresses: 1, States: 1, File: "second"}) {
 		t.Fatalf("%+v, %v", report, err)
 	}
 	if marks, want := f.marks(letters), map[string]byte{"7": 2, "8": 4, "9": 4}; !maps.Equal(marks, want) {

@@ -88,7 +88,7 @@ func runRescale(ctx context.Context, p *cli.Program, flags rescaleFlags) error {
 	report, err := command(ctx, rescale.Config{
 		ApplicationID: id, Partitions: flags.partitions, WorkDir: flags.workDir, Fence: flags.fence, Reading: app.Reading, Producing: app.Producing,
 		Logger: p.Log, Progress: func(s offline.Progress) { fmt.Fprintln(p.Err, progressLine(s)) },
-		OpenSecond: func() (io.WriteCloser, string, error) { return createDuplicatesFile(id) },
+		OpenDuplicates: func() (io.WriteCloser, string, error) { return createDuplicatesFile(id) },
 	})
 	if err != nil {
 		return err
@@ -195,11 +195,11 @@ func printRepaired(p *cli.Program, out io.Writer, r *rescale.Report) {
 		fmt.Fprintf(out, "\n%d rows lay where an earlier number of partitions had put them, because somebody has added partitions by hand; now they are "+
 			"where they belong\n", r.Misplaced)
 	}
-	if s := r.Second; s != nil {
+	if s := r.Duplicates; s != nil {
 		fmt.Fprintf(out, "\n%d addresses have states twice, because their functions began again after partitions were added. Kept is what each had before, "+
 			"which has its whole history until then\n", s.Addresses)
 	}
-	if s := r.Second; s != nil && s.File != "" {
+	if s := r.Duplicates; s != nil && s.File != "" {
 		fmt.Fprintf(out, "the %d states that began again are in %s; to have those instead: %s\n",
 			s.States, s.File, p.CompleteCommands("statefun-kafka state import "+s.File))
 	}

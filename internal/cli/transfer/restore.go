@@ -48,7 +48,7 @@ The exit code is 1 if something prevents the restore.`,
 				}
 				defer from.Close()
 				c.Partitions = partitions
-				c.OpenSecond = func() (io.WriteCloser, string, error) { return createDuplicatesFile(c.ApplicationID) }
+				c.OpenDuplicates = func() (io.WriteCloser, string, error) { return createDuplicatesFile(c.ApplicationID) }
 				return rescale.Restore(ctx, c, from, dryRun)
 			})
 		},

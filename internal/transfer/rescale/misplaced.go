@@ -40,8 +40,8 @@ func (e *misplacedError) Error() string {
 	return fmt.Sprintf("a row of kind %q lies in partition %d and belongs to %d: the topic's partitions were changed by hand", e.kind, e.lies, e.owner)
 }
 
-// Second tells of states that addresses had twice.
-type Second struct {
+// Duplicates counts the states that addresses had in two partitions.
+type Duplicates struct {
 	// Addresses have the states that they had before the partitions were added.
 	Addresses int64 `json:"addresses"`
 	// States are those that are not kept. They are in File, which state import reads, and in the old topics.
@@ -69,7 +69,7 @@ func (j *job) repairMisplaced(ctx context.Context, s *source) error {
 	s.store = store
 	j.report.Misplaced = r.misplaced
 	if r.duplicates.States > 0 {
-		j.report.Second = &r.duplicates
+		j.report.Duplicates = &r.duplicates
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ type repair struct {
 	rows  map[int32][]state.Row // to be put into the store
 	bytes int
 
-	duplicates Second
+	duplicates Duplicates
 	file       io.WriteCloser
 }
 
@@ -273,10 +273,10 @@ func (r *repair) write(states []duplicateState) (err error) {
 		return nil
 	}
 	if r.file == nil {
-		if r.OpenSecond == nil {
+		if r.OpenDuplicates == nil {
 			return refuse("function %s has states of id %q in two partitions, and there is no file for the later ones", states[0].Function, states[0].ID)
 		}
-		if r.file, r.duplicates.File, err = r.OpenSecond(); err != nil {
+		if r.file, r.duplicates.File, err = r.OpenDuplicates(); err != nil {
 			return fmt.Errorf("open a file for states that addresses have twice: %w", err)
 		}
 	}

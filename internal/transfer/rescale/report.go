@@ -39,8 +39,8 @@ type Report struct {
 	Differences []string `json:"differences,omitempty"`
 	// Misplaced are rows that lay where an earlier number of partitions put them, because somebody has added partitions by hand.
 	Misplaced int64 `json:"misplaced,omitempty"`
-	// Second are states that addresses had twice after that.
-	Second *Second `json:"second,omitempty"`
+	// Duplicates counts the states that addresses had in two partitions for that reason.
+	Duplicates *Duplicates `json:"second,omitempty"`
 	// Backup is when the backup was taken that was written or restored.
 	Backup *time.Time `json:"backup,omitempty"`
 	// Continued are the ingress topics that are read on after a restore. Begun are those that are read by the startupPosition of their

@@ -52,8 +52,8 @@ type Config struct {
 	Progress func(offline.Progress)
 	Logger   *slog.Logger
 
-	// OpenSecond opens a file for states that addresses have twice, see misplaced.go; nil: to rescale such an application is refused.
-	OpenSecond func() (file io.WriteCloser, name string, err error)
+	// OpenDuplicates opens a file for states that addresses have twice, see misplaced.go; nil: to rescale such an application is refused.
+	OpenDuplicates func() (file io.WriteCloser, name string, err error)
 
 	// At is called at each point where a test may cut a run short; nil: not.
 	At func(point string) error

@@ -34,7 +34,7 @@ const groupPatience = 15 * time.Second
 // ids.
 func Restore(ctx context.Context, c Config, from io.Reader, dryRun bool) (*Report, error) {
 	if dryRun {
-		c.OpenSecond = func() (io.WriteCloser, string, error) { return noFile{io.Discard}, "", nil }
+		c.OpenDuplicates = func() (io.WriteCloser, string, error) { return noFile{io.Discard}, "", nil }
 	}
 	j, err := c.open(whatRestore)
 	if err != nil {
