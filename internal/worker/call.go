@@ -88,10 +88,10 @@ func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 
 // newCalls returns what makes the calls.
 func (w *runningWorker) newCalls() *calls.Calls {
-	topics := calls.NewTopics(w.peers.Cluster, w.senders.Catalog, w.CreateTopics)
+	topics := calls.NewTopics(w.peers.Cluster, w.senders.Catalog, w.config.CreateTopics)
 	return calls.New(calls.Config{
-		State: w.store.Get, Serves: w.router.Endpoint, Module: w.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog, Catalog: w.senders.Catalog,
-		Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.Tracer, Bodies: w.callers.Bodies,
+		State: w.store.Get, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog, Catalog: w.senders.Catalog,
+		Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
 	}, w.background.done)
 }
 
@@ -172,7 +172,7 @@ func (w *runningWorker) answered(a *calls.Answer) {
 	case invalid != nil && a.Context.Err() == nil:
 		w.invalidMessage(a, invalid)
 	case errors.Is(a.Err, calls.ErrState): // this machine's fault, not the function's: its policy must not drop the message
-		w.end.fail(fmt.Errorf("state folder %s: %w", w.StateDir, a.Err))
+		w.end.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, a.Err))
 	case a.Err != nil:
 		w.failures.failed(a, a.Err, w.now)
 	case a.Asks:
@@ -286,12 +286,12 @@ func (w *runningWorker) traceApplied(a *calls.Answer) {
 
 // traceCommit records a transaction that has ended, if it has effects of recorded calls.
 func (w *runningWorker) traceCommit(tx *cutTransaction, err error) {
-	if w.Tracer == nil {
+	if w.config.Tracer == nil {
 		return
 	}
 	c := traces.Commit{Calls: tx.traced, ID: tx.ID, Effects: tx.effectCount, Began: tx.CutAt, Ended: w.now}
 	if err != nil {
 		c.Failure = &traces.Failure{Kind: "aborted", Cause: err}
 	}
-	w.Tracer.Commit(c)
+	w.config.Tracer.Commit(c)
 }

@@ -52,7 +52,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 			w.now = time.Now()
 			w.beginStop()
 		case <-w.store.Failed():
-			return fmt.Errorf("%w %s: %w", commit.ErrStore, w.StateDir, w.store.Err())
+			return fmt.Errorf("%w %s: %w", commit.ErrStore, w.config.StateDir, w.store.Err())
 		case <-deadline:
 			w.log.Warn("the last commit takes too long and is left to the next start")
 			return nil

@@ -93,9 +93,9 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	for _, queue := range []*heldback.Queue{w.held.Keyed, w.held.Keyless} {
 		keep(queue, func(r outbox.Result) { w.deadLetters.release(queue, r) })
 	}
-	limits := w.Module.Application.Limits
+	limits := w.config.Module.Application.Limits
 	return outbox.New(outbox.Needs{
-		Application: w.ApplicationID, Destinations: destinations, MostRows: limits.OutboxRows, MostBytes: limits.OutboxBytes,
+		Application: w.config.ApplicationID, Destinations: destinations, MostRows: limits.OutboxRows, MostBytes: limits.OutboxBytes,
 		Post: w.background.post, Spawn: w.background.run, Refused: w.refusedForGood, Reply: w.reply, Failed: w.end.fail, Metrics: w.metrics.outbox,
 		Log: w.log,
 	})
@@ -144,16 +144,16 @@ type services struct {
 // newServices makes the services of the module. Nothing is connected yet.
 func (w *runningWorker) newServices() (*services, error) {
 	s := &services{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}}
-	if len(w.Module.HTTPEgresses) == 0 {
+	if len(w.config.Module.HTTPEgresses) == 0 {
 		return s, nil
 	}
-	metrics := httpout.NewMetrics(w.Registerer)
+	metrics := httpout.NewMetrics(w.config.Registerer)
 	share := func() float64 { return math.Float64frombits(s.share.Load()) }
 	fits := func(ctx context.Context, e *protocol.Envelope) error {
 		return w.recordSize.Anew(ctx, func() error { return w.recordSize.CheckEnvelopes([]protocol.Envelope{*e}) })
 	}
-	for _, e := range w.Module.HTTPEgresses {
-		one, err := httpout.New(httpout.Config{Egress: e, Share: share, Fits: fits, Reload: w.Reload, Metrics: metrics, Logger: w.log, Dial: w.Dial})
+	for _, e := range w.config.Module.HTTPEgresses {
+		one, err := httpout.New(httpout.Config{Egress: e, Share: share, Fits: fits, Reload: w.config.Reload, Metrics: metrics, Logger: w.log, Dial: w.config.Dial})
 		if err != nil {
 			s.close()
 			return s, err

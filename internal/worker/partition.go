@@ -101,7 +101,7 @@ func (w *runningWorker) start(p *partition) error {
 	view := w.store.Partition(p.id)
 	t := task.New(task.Config{
 		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
-		MessagesInMemory: w.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
+		MessagesInMemory: w.config.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
 	})
 	w.effects.replaceTask(p.task, t)
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now

@@ -17,9 +17,9 @@ import (
 // newTakeoverEnv returns what take-overs, standbys and the search for new sources share.
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
-		Log: w.log, Module: w.Module, Plan: w.plan, Store: w.store, Sources: w.sources,
+		Log: w.log, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources,
 		Cluster: w.peers.Cluster, Group: w.peers, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
-		StateFolder: w.StateDir, AcceptOffsetReset: w.AcceptOffsetReset, TransactionTimeout: w.TransactionTimeout,
+		StateFolder: w.config.StateDir, AcceptOffsetReset: w.config.AcceptOffsetReset, TransactionTimeout: w.config.TransactionTimeout,
 		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished,
 		Commit:   func(b *takeover.Barrier) { w.background.post(func() { w.effects.addBarrier(b) }) },
 		Spawn:    w.background.run,

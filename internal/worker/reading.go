@@ -27,8 +27,8 @@ func (w *runningWorker) newReaders() *reading.Readers {
 		seen.separate[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf, Recreated: s.Recreated}
 	}
 	return reading.New(w.background.ctx, reading.Config{
-		Module: w.Module, Routes: w.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
-		Registries: w.registries, Log: w.log, Invalid: w.metrics.invalid, Traces: w.Tracer.Propagates(), Loop: seen,
+		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
+		Registries: w.registries, Log: w.log, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
 	})
 }
 

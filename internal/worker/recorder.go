@@ -20,12 +20,12 @@ const recordedTopicWait = 5 * time.Second
 // newRecorder returns a recorder that records the first call already, if the module asks for it and the topic is there in time.
 func (w *runningWorker) newRecorder(ctx context.Context) *recorder.Recorder {
 	r := recorder.New(recorder.Config{
-		Topic: w.topics.Recorded, Process: w.store.Identity().Nonce, FirstPause: w.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
+		Topic: w.topics.Recorded, Process: w.store.Identity().Nonce, FirstPause: w.config.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
 	})
-	r.Set(w.Module.Application.Recording)
+	r.Set(w.config.Module.Application.Recording)
 	if setting, due := r.Look(time.Now()); due {
 		batchBytes, err := w.prepareRecordedTopic(ctx, setting)
-		r.Looked(batchBytes, err, time.Now(), time.Now().Add(w.LookEvery))
+		r.Looked(batchBytes, err, time.Now(), time.Now().Add(w.config.LookEvery))
 	}
 	r.Settle(time.Now())
 	return r
@@ -49,7 +49,7 @@ func (w *runningWorker) lookAfterRecording() {
 	}
 	w.background.run(func() {
 		batchBytes, err := w.prepareRecordedTopic(w.background.ctx, setting)
-		w.background.post(func() { w.recorder.Looked(batchBytes, err, w.now, w.now.Add(w.LookEvery)) })
+		w.background.post(func() { w.recorder.Looked(batchBytes, err, w.now, w.now.Add(w.config.LookEvery)) })
 	})
 }
 
@@ -132,7 +132,7 @@ func (v *version) applyRecording() {
 	w := v.w
 	w.recorder.Set(v.after.Application.Recording)
 	if v.recordedBytes > 0 || v.unrecorded != nil {
-		w.recorder.Looked(v.recordedBytes, v.unrecorded, w.now, w.now.Add(w.LookEvery))
+		w.recorder.Looked(v.recordedBytes, v.unrecorded, w.now, w.now.Add(w.config.LookEvery))
 	}
 	if !w.effects.any() {
 		w.recorder.Settle(w.now)

@@ -115,11 +115,11 @@ func (v *version) findTopics(ctx context.Context) (err error) {
 		return nil
 	}
 	w, m := v.w, *v.after
-	m.Application.ID = w.ApplicationID
-	if v.plan, err = topics.New(ctx, w.admin, &m, topics.Options{CreateIngress: w.CreateTopics}); err != nil {
+	m.Application.ID = w.config.ApplicationID
+	if v.plan, err = topics.New(ctx, w.admin, &m, topics.Options{CreateIngress: w.config.CreateTopics}); err != nil {
 		return err
 	}
-	if missing := v.plan.Missing(); w.CreateTopics && len(missing) > 0 {
+	if missing := v.plan.Missing(); w.config.CreateTopics && len(missing) > 0 {
 		if err := v.plan.Create(ctx, w.admin); err != nil {
 			return err
 		}

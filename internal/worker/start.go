@@ -35,7 +35,9 @@ const slowOpen = time.Second
 
 // found is what Run finds and opens on the cluster and on the disk before a worker can be made.
 type found struct {
-	Config // with the id that the application has there
+	// config is Worker.given with the id that the application has on the cluster. Its Module is the module of the start; the module that runs
+	// is runningWorker.module.
+	config Config
 
 	admin      *kgo.Client // asks the application's cluster
 	plan       *topics.Plan
@@ -54,10 +56,10 @@ func (f *found) open(ctx context.Context, w *Worker) (err error) {
 	if f.admin, err = w.clients.settings.Open(); err != nil {
 		return err
 	}
-	for _, warning := range kafka.Warnings(f.Module) {
+	for _, warning := range kafka.Warnings(f.config.Module) {
 		w.log.Warn(warning.Error())
 	}
-	a := application{Config: &f.Config, log: w.log, admin: f.admin, unready: w.unready}
+	a := application{Config: &f.config, log: w.log, admin: f.admin, unready: w.unready}
 	plan, clusterID, err := a.plan(ctx)
 	if err != nil {
 		return err
@@ -66,22 +68,22 @@ func (f *found) open(ctx context.Context, w *Worker) (err error) {
 	for _, c := range plan.Concessions {
 		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 	}
-	if f.store, err = f.openStore(clusterID, w.log); err != nil {
+	if f.store, err = f.config.openStore(clusterID, w.log); err != nil {
 		return err
 	}
 	f.topics = commit.TopicsOf(plan)
 	name := f.store.Identity().WorkerID
-	w.log.Info("worker starts", "worker", name, "application", f.ApplicationID, "partitions", plan.Partitions,
-		"transaction_version", plan.TransactionVersion, "state", f.StateDir)
+	w.log.Info("worker starts", "worker", name, "application", f.config.ApplicationID, "partitions", plan.Partitions,
+		"transaction_version", plan.TransactionVersion, "state", f.config.StateDir)
 	f.peers = &cluster.Group{
-		Cluster: cluster.New(f.admin), Name: f.ApplicationID, Consumer: f.Module.Application.GroupProtocol == module.GroupConsumer,
+		Cluster: cluster.New(f.admin), Name: f.config.ApplicationID, Consumer: f.config.Module.Application.GroupProtocol == module.GroupConsumer,
 		Topic: f.topics.Mailbox, TopicIDs: f.topics.IDs,
 	}
 	f.self = &membership.Worker{
-		Name: name, Group: f.peers, TransactionTimeout: f.TransactionTimeout, SessionTimeout: f.SessionTimeout, Log: w.log,
+		Name: name, Group: f.peers, TransactionTimeout: f.config.TransactionTimeout, SessionTimeout: f.config.SessionTimeout, Log: w.log,
 		Slots: transaction.Slots,
 	}
-	if err := f.self.CheckName(ctx, f.store.Identity(), f.StateDir); err != nil { // before the producers: opening them fences whoever has the name
+	if err := f.self.CheckName(ctx, f.store.Identity(), f.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
 		return err
 	}
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
@@ -92,7 +94,7 @@ func (f *found) open(ctx context.Context, w *Worker) (err error) {
 	f.recordSize.Learn(ctx)
 	f.senders = commit.NewSenders(clusterID, f.topics, f.recordSize, reserved(plan))
 	return f.senders.Open(ctx, f.self.TransactionalID, w.log, transaction.Config{
-		Group: f.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: f.TransactionTimeout, Kafka: w.clients.producing,
+		Group: f.config.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: f.config.TransactionTimeout, Kafka: w.clients.producing,
 	})
 }
 
@@ -107,7 +109,7 @@ func (f *found) close(log *slog.Logger) {
 		return
 	}
 	if err := f.store.Close(); err != nil {
-		log.Error("close the state folder", "folder", f.StateDir, "error", err)
+		log.Error("close the state folder", "folder", f.config.StateDir, "error", err)
 	}
 }
 

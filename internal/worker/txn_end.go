@@ -34,7 +34,7 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.web.Committed(tx.web)
 	w.committedEvents(tx)
 	w.held.Committed(tx.Records, tx.Letters)
-	w.effects.committed(tx, took, w.TransactionTimeout)
+	w.effects.committed(tx, took, w.config.TransactionTimeout)
 	w.owned.reached()
 	if tx.orphan {
 		w.finishRevokes()

@@ -90,7 +90,7 @@ func (w *runningWorker) newDeadLetters() deadLetters {
 	t, _ := w.plan.Topic(topics.RoleDeadLetter)
 	d := deadLetters{
 		effects: &w.effects, partitions: w.partitions, written: w.metrics.deadLetters, metrics: w.metrics, log: w.log, held: w.held,
-		Topic: &deadletter.Topic{Name: t.Name, Application: w.ApplicationID, Limits: w.recordSize, Log: w.log},
+		Topic: &deadletter.Topic{Name: t.Name, Application: w.config.ApplicationID, Limits: w.recordSize, Log: w.log},
 	}
 	d.Partitions.Store(t.Partitions)
 	return d

@@ -27,7 +27,7 @@ type runningWorker struct {
 	*found
 
 	background  *background
-	module      currentModule
+	module      currentModule     // the module that runs
 	members     members           // that operators have asked for
 	watch       *membership.Watch // over the other workers
 	mail        mail
@@ -89,17 +89,17 @@ func (e *epoch) renew(ctx context.Context) {
 // that it gets are called once the loop has begun. The context is that of everything that the loop starts.
 func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningWorker, error) {
 	w := &runningWorker{Worker: checked, found: f, background: newBackground(ctx, checked.posts), members: members{lock: make(chan struct{}, 1)}}
-	w.module.set(w.Module)
+	w.module.set(w.config.Module)
 	w.watch = membership.NewWatch(w.self, w.watcher(w))
 	w.epoch.renew(ctx)
 	w.recorder = w.newRecorder(ctx)
-	w.effects.limits, w.effects.recorder = w.Module.Application.Limits, w.recorder
+	w.effects.limits, w.effects.recorder = w.config.Module.Application.Limits, w.recorder
 
-	w.held = heldback.New(w.ApplicationID, w.plan, w.admin, w.peers.Cluster, w.log)
+	w.held = heldback.New(w.config.ApplicationID, w.plan, w.admin, w.peers.Cluster, w.log)
 	w.mail = mail{effects: &w.effects, partitions: w.partitions, count: w.plan.Partitions, held: w.held.Mail, log: w.log}
 	w.deadLetters = w.newDeadLetters()
 	w.committer = commit.New(w.senders, commit.Config{
-		Store: w.store, StateDir: w.StateDir, Group: w.peers, HeldBack: w.held, Timeout: w.TransactionTimeout, Log: w.log,
+		Store: w.store, StateDir: w.config.StateDir, Group: w.peers, HeldBack: w.held, Timeout: w.config.TransactionTimeout, Log: w.log,
 		Phases: w.metrics.phases, UnknownOutcomes: w.metrics.unknown, Fit: w.deadLetters.Fit,
 		Member: func(token string) (transaction.Member, error) { return w.owned.member.Holding(token) },
 	})
@@ -119,7 +119,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 		progress: health.Progress{},
 	}
 
-	w.sources = sources.New(sources.Config{Module: w.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
+	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
 	w.separates = separates{
 		all: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
 		report: w.report, extend: w.growths.extend,
@@ -140,9 +140,9 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	w.readers = w.newReaders()
 	w.housekeeping = w.newHousekeeping()
 	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.report}
-	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.LookEvery), w.newWaits()
+	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.config.LookEvery), w.newWaits()
 	w.owned = ownership{
-		log: w.log, brokers: w.Brokers, takeOver: w.takeOver, lose: w.lose, release: w.drainAndRelease, report: w.report, assigned: map[int32]bool{},
+		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.lose, release: w.drainAndRelease, report: w.report, assigned: map[int32]bool{},
 	}
 	if w.owned.member, err = w.join(); err != nil {
 		w.services.close()
@@ -154,14 +154,14 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) error {
 	running := w.background.ctx
 	w.events.Add(control.Event{Type: control.EventJoined})
-	w.background.run(func() { w.growths.watch(running, w.LookEvery) })
+	w.background.run(func() { w.growths.watch(running, w.config.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}
 	for _, s := range w.separates.all {
-		w.background.run(func() { w.separates.watch(running, s, w.LookEvery) })
+		w.background.run(func() { w.separates.watch(running, s, w.config.LookEvery) })
 	}
 	err := w.runLoop(ctx)
 	for t := range w.partitions.tasks() {
@@ -185,12 +185,12 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 // application is what operators' requests need of what was found.
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
-		ID: w.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.Routes,
+		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
 		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
 		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
 	}
-	if w.WipeOtherCluster && len(w.Brokers) > 0 {
-		a.DevelopmentBroker = w.Brokers[0]
+	if w.config.WipeOtherCluster && len(w.config.Brokers) > 0 {
+		a.DevelopmentBroker = w.config.Brokers[0]
 	}
 	return a
 }
