@@ -88,7 +88,7 @@ func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 
 // newCalls returns what makes the calls.
 func (w *runningWorker) newCalls() *calls.Calls {
-	topics := calls.NewTopics(w.peers.Cluster, w.senders.Catalog, w.config.CreateTopics)
+	topics := calls.NewTopics(w.group.Cluster, w.senders.Catalog, w.config.CreateTopics)
 	return calls.New(calls.Config{
 		State: w.store.Get, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog, Catalog: w.senders.Catalog,
 		Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
@@ -98,13 +98,13 @@ func (w *runningWorker) newCalls() *calls.Calls {
 // awaitCalls waits until all calls have ended, whose contexts are done, but for functions in process only until the time for a
 // clean stop is over. One that takes no notice is left to itself: its answer would be dropped in any case.
 func (w *runningWorker) awaitCalls() {
-	if !w.calls.Wait(w.end.began().Add(stopTimeout)) {
+	if !w.calls.Wait(w.shutdown.began().Add(stopTimeout)) {
 		w.log.Error("functions in process ignore the end of their context: the worker does not wait for them, and drops their answers", "after", stopTimeout.String())
 	}
 }
 
-// ready takes an address that a task has made ready.
-func (w *runningWorker) ready(m *task.Queue) {
+// addressReady takes an address that a task has made ready.
+func (w *runningWorker) addressReady(m *task.Queue) {
 	if w.dispatcher.Ready(m) {
 		w.log.Warn("no endpoint of this worker's module serves a function: its inputs are kept until the partition is with a worker whose module does",
 			"function", m.Target.Type.String(), "first_address", m.Target.String(), "metric", "statefun_worker_unserved_addresses")
@@ -113,11 +113,11 @@ func (w *runningWorker) ready(m *task.Queue) {
 
 // dispatch makes calls for as long as there are ready addresses and nothing stands in their way.
 func (w *runningWorker) dispatch() {
-	if w.end.stopping() {
+	if w.shutdown.stopping() {
 		return
 	}
 	if err := w.dispatcher.NextCalls(w.epoch.ctx, w.now, w.makeCall); err != nil {
-		w.end.fail(err)
+		w.shutdown.fail(err)
 	}
 }
 
@@ -159,7 +159,7 @@ func (w *runningWorker) answered(a *calls.Answer) {
 	w.dispatcher.End(c, w.now)
 	w.dispatcher.Answers.Applied(a.Size)
 	w.metrics.answered(a)
-	if !w.partitions.runs(c.Task) || !c.Task.Current(c.Call) || w.end.stopping() {
+	if !w.partitions.runs(c.Task) || !c.Task.Current(c.Call) || w.shutdown.stopping() {
 		w.dispatcher.Idle(c.Endpoint(), c.Queue)
 		w.forgetLateFailure(c)
 		traceFailed(a, errDropped, w.now)
@@ -172,7 +172,7 @@ func (w *runningWorker) answered(a *calls.Answer) {
 	case invalid != nil && a.Context.Err() == nil:
 		w.invalidMessage(a, invalid)
 	case errors.Is(a.Err, calls.ErrState): // this machine's fault, not the function's: its policy must not drop the message
-		w.end.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, a.Err))
+		w.shutdown.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, a.Err))
 	case a.Err != nil:
 		w.failures.failed(a, a.Err, w.now)
 	case a.Asks:
@@ -196,10 +196,10 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 		return
 	}
 	if a.Bulky {
-		w.effects.bulk.bytes += a.Size
+		w.next.bulk.bytes += a.Size
 	}
 	if a.BeginsChains {
-		w.effects.begun += len(a.Effects.Messages)
+		w.next.begun += len(a.Effects.Messages)
 	}
 	if w.recorder.Wants(c.Target, recording.Answered) {
 		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: a.Ended.Sub(c.Started)}
@@ -208,7 +208,7 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	since := c.Since()
 	w.accepted(c.Call)
 	if err := c.Task.Apply(c.Call, &a.Effects, w.now); err != nil {
-		w.end.fail(err)
+		w.shutdown.fail(err)
 		return
 	}
 	w.traceApplied(a)
@@ -216,7 +216,7 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	w.failures.progress.Answered(a.Target.Type, w.now.Sub(c.Started), w.now)
 	w.metrics.flows.answered(a)
 	sender := w.metrics.function(a.Target.Type)
-	w.effects.latencies = append(w.effects.latencies, latency{sender.latency, since})
+	w.next.latencies = append(w.next.latencies, latency{sender.latency, since})
 	for _, e := range a.Effects.Messages {
 		if w.messages.Send(p.id, e, w.now) {
 			sender.sentThroughMailbox.Inc()
@@ -226,7 +226,7 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	}
 	sender.egress.Add(float64(len(a.Records) + len(a.Outbox)))
 	for _, r := range a.Records {
-		w.effects.addRecord(r)
+		w.next.addRecord(r)
 	}
 	for _, entry := range a.Outbox {
 		p.outbox.Put(w.now, a.Target.ID, entry.Target, entry.Payload)
@@ -279,7 +279,7 @@ func traceFailed(a *calls.Answer, err error, now time.Time) {
 // traceApplied ends the part of a trace that an applied call has, and lets the transaction link it.
 func (w *runningWorker) traceApplied(a *calls.Answer) {
 	if a.Trace != nil {
-		w.effects.traced.Add(a.Trace.Recorded())
+		w.next.traced.Add(a.Trace.Recorded())
 		a.Trace.End(w.now, nil)
 	}
 }

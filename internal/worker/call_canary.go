@@ -208,9 +208,9 @@ func (w *runningWorker) canaryFailed(a *calls.Answer, trial *canary.Trial, err e
 	}
 	fn := a.Target.Type
 	w.metrics.canaries.failures.WithLabelValues(a.Endpoint().Name(), reason(err)).Inc()
-	if level, hidden := w.canaryLines.level(fn, err, w.now); w.log.Enabled(a.Context, level) {
+	if level, suppressed := w.canaryLines.level(fn, err, w.now); w.log.Enabled(a.Context, level) {
 		w.log.Log(a.Context, level, "call failed at the canary, its inputs go to the old version", "address", a.Target.String(), "inputs", a.Messages(),
-			"error", err, "hidden_before", hidden)
+			"error", err, "hidden_before", suppressed)
 	}
 	if old := w.dispatcher.Endpoint(fn); old != nil && old.Circuit() != invoker.CircuitOpen && !errors.Is(err, invoker.ErrNoRoom) {
 		trial.Failed(fn, errors.New(reason(err)), w.now) // only the kind: the text may quote a value, and the status is shown to every role

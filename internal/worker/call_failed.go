@@ -23,15 +23,15 @@ import (
 )
 
 const (
-	// firstPause and longestPause bound how long a parked address waits before it is tried again.
-	firstPause   = 200 * time.Millisecond
-	longestPause = time.Minute
+	// firstBackoff and maxBackoff bound how long a parked address waits before it is tried again.
+	firstBackoff = 200 * time.Millisecond
+	maxBackoff   = time.Minute
 
-	// fixablePause is how long an address waits at most whose answer was refused by the topic of an egress record: the topic
+	// fixableBackoff is how long an address waits at most whose answer was refused by the topic of an egress record: the topic
 	// may be fixed at any time, and nobody else's failure tells when. fixableShare keeps many of them from calling all the
 	// time: a partition makes no more such calls than one in that time.
-	fixablePause = 5 * time.Second
-	fixableShare = 10 * time.Millisecond
+	fixableBackoff = 5 * time.Second
+	fixableShare   = 10 * time.Millisecond
 
 	// retryShare does the same for all failures: a partition calls failing addresses no more than once in that time. Thousands of
 	// them would else keep all others from being called and read, until their pauses have grown.
@@ -91,7 +91,7 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 	c := a.Call
 	attempts := c.Queue.Attempts() + 1
-	wait := parkedFor(attempts, c.Task.FailingAddresses(), err)
+	wait := backoffFor(attempts, c.Task.FailingAddresses(), err)
 	wait += time.Duration(rand.Int64N(int64(wait) / 4))
 	var call *invoker.Error
 	if errors.As(err, &call) { // its attempts are in the book already
@@ -99,10 +99,10 @@ func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 	} else {
 		f.book.Failed(c.Target, c.Task.Partition, attempt(err, now, now.Add(wait)))
 	}
-	level, hidden := f.lines.level(c.Target.Type, err, now)
+	level, suppressed := f.lines.level(c.Target.Type, err, now)
 	if f.log.Enabled(c.Context, level) {
 		f.log.Log(c.Context, level, "call failed, address is parked", "address", c.Target.String(), "inputs", c.Messages(), "attempts", attempts,
-			"retry_in", wait.Round(time.Millisecond).String(), "error", err, "hidden_before", hidden)
+			"retry_in", wait.Round(time.Millisecond).String(), "error", err, "hidden_before", suppressed)
 	}
 	if attempts > 1 && mayTakeFewer(err) { // the first time it may be chance
 		c.Narrow() // a batch that no call gets through as a whole must not keep its address for ever
@@ -192,13 +192,13 @@ func isDown(err error) bool {
 // isTooLarge tells a function's refusal of a body for its size.
 func isTooLarge(err error) bool { return errors.Is(err, invoker.ErrTooLarge) }
 
-// parkedFor is how long an address waits after so many failures, beside others that are parked.
-func parkedFor(attempts, parked int, err error) time.Duration {
-	wait := min(firstPause<<min(attempts-1, 20), longestPause)
+// backoffFor is how long an address waits after so many failures, beside others that are parked.
+func backoffFor(attempts, parked int, err error) time.Duration {
+	wait := min(firstBackoff<<min(attempts-1, 20), maxBackoff)
 	if isFixable(err) {
-		wait = min(wait, max(fixablePause, fixableShare*time.Duration(parked)))
+		wait = min(wait, max(fixableBackoff, fixableShare*time.Duration(parked)))
 	}
-	return max(wait, min(retryShare*time.Duration(parked), longestPause))
+	return max(wait, min(retryShare*time.Duration(parked), maxBackoff))
 }
 
 // isFixable tells an answer that may be taken when it comes again.
@@ -247,9 +247,9 @@ func mayTakeFewer(err error) bool {
 
 // mismatched makes a dead letter of an egress record that does not fit its schema, in the transaction of the rest of its answer.
 func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Time) {
-	if level, hidden := f.lines.level(a.Target.Type, m.Why, now); f.log.Enabled(a.Context, level) {
+	if level, suppressed := f.lines.level(a.Target.Type, m.Why, now); f.log.Enabled(a.Context, level) {
 		f.log.Log(a.Context, level, "output record does not fit its schema and is dead-lettered", "address", a.Target.String(), "egress", m.Egress,
-			"error", m.Why, "hidden_before", hidden)
+			"error", m.Why, "hidden_before", suppressed)
 	}
 	f.deadLetters.addMessage(a.Task.Partition, a.Target.Type, f.deadLetters.OfMismatch(a.Target, m.Egress, m.Record, m.Why))
 }
@@ -341,7 +341,7 @@ func (w *runningWorker) invalidRecord(a *calls.Answer, origin task.Origin, err *
 		return
 	}
 	a.Task.Return(a.Call.Call)
-	w.end.fail(fmt.Errorf("record %s partition %d offset %d is invalid for function %s: %s: "+
+	w.shutdown.fail(fmt.Errorf("record %s partition %d offset %d is invalid for function %s: %s: "+
 		"fix the producer or the function, or set invalidRecordHandling to skip or dead-letter",
 		origin.Topic, origin.Partition, origin.Offset, a.Target.Type, err.Reason))
 }
@@ -410,16 +410,16 @@ type failureKind struct {
 }
 
 type failureLine struct {
-	logged time.Time
-	hidden int // failures since then
+	logged     time.Time
+	suppressed int // failures since then
 }
 
-// level is that of the line about a failure, with the number of those that were hidden before it.
-func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level slog.Level, hidden int) {
+// level is that of the line about a failure, with the number of those that were suppressed before it.
+func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level slog.Level, suppressed int) {
 	kind := reasonOf(fn, err)
 	line := l[kind]
 	if line != nil && now.Sub(line.logged) < failureLogged {
-		line.hidden++
+		line.suppressed++
 		return slog.LevelDebug, 0
 	}
 	if line == nil {
@@ -429,9 +429,9 @@ func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level
 		line = &failureLine{}
 		l[kind] = line
 	}
-	hidden = line.hidden
-	line.logged, line.hidden = now, 0
-	return slog.LevelWarn, hidden
+	suppressed = line.suppressed
+	line.logged, line.suppressed = now, 0
+	return slog.LevelWarn, suppressed
 }
 
 func reasonOf(fn protocol.TypeName, err error) failureKind {

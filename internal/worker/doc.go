@@ -7,10 +7,10 @@
 // run around the loop and hand their results to it (type background):
 //
 //	reader     polls a client, decodes records, gives batches to the loop: one for the ingresses of each cluster, one for the mailbox
-//	carrier    completes, sends and checks one call at a time, gives the answer to the loop; as many as calls are in flight
+//	call       completes, sends and checks one call at a time, gives the answer to the loop; as many as calls are in flight
 //	commit     brings one transaction from its cut into Kafka and the store; at most one runs
 //	takeover   fences, fetches offsets, waits for barriers and replays the partitions of one assignment
-//	growth     finds where new partitions of an ingress topic begin
+//	discovery  finds where new partitions of an ingress topic begin
 //	standby    follows the changelog of partitions that other workers own, into the store
 //	lane       delivers rows of the outbox to another cluster or a sink, one for each partition and target
 //	decide     chooses the next request to an HTTP service, one goroutine for each service; attempts have goroutines of their own
@@ -19,7 +19,7 @@
 //
 // A record goes round like this:
 //
-//	reader → loop: task.Arrive → dispatch: task.Take → carrier: task.Complete, invoker, protocol.ParseAnswer
+//	reader → loop: task.Arrive → dispatch: task.Take → call: task.Complete, invoker, protocol.ParseAnswer
 //	→ loop: task.Check, task.Apply, messages sent, records collected → cut: rows, positions
 //	→ commit: produce, flush, TxnOffsetCommit, EndTxn, store.Apply → loop: task.Committed
 //

@@ -19,11 +19,11 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// report says what readiness waits for.
-func (w *runningWorker) report() {
+// updateReadiness sets whether the worker is ready, and why not.
+func (w *runningWorker) updateReadiness() {
 	w.web.Moved() // if partitions came or went
-	w.services.has(len(w.partitions), w.plan.Partitions)
-	if w.end.stopping() {
+	w.httpEgresses.setShare(len(w.partitions), w.plan.Partitions)
+	if w.shutdown.stopping() {
 		return
 	}
 	waiting := 0
@@ -34,23 +34,23 @@ func (w *runningWorker) report() {
 	}
 	w.metrics.partitions.WithLabelValues("running").Set(float64(len(w.partitions) - waiting))
 	w.metrics.partitions.WithLabelValues("restoring").Set(float64(waiting))
-	hindrance, _ := w.hindered()
+	reason, _ := w.notReadyReason()
 	stalled, _ := w.stall.Why()
 	switch {
-	case stalled != "", w.owned.away != nil:
-		w.unready(hindrance)
-	case w.owned.captured == "":
+	case stalled != "", w.owned.groupErr != nil:
+		w.unready(reason)
+	case w.owned.memberToken == "":
 		w.unready("not a member of the group yet")
-	case !w.owned.placed && w.standbys.warming():
+	case !w.owned.assignmentKnown && w.standbys.warming():
 		w.unready("it copies the state of its first partitions")
-	case !w.owned.placed:
+	case !w.owned.assignmentKnown:
 		w.unready("the group has not given it partitions yet")
 	case waiting > 0:
 		w.unready(fmt.Sprintf("%d of %d partitions are being restored", waiting, len(w.partitions)))
 	case len(w.partitions) < len(w.owned.assigned):
 		w.unready("partitions are assigned and not taken over yet")
-	case hindrance != "":
-		w.unready(hindrance)
+	case reason != "":
+		w.unready(reason)
 	default:
 		w.notReady.Store(nil)
 	}
@@ -58,7 +58,7 @@ func (w *runningWorker) report() {
 
 // hindrances are what keeps the worker from its work, for operators.
 func (w *runningWorker) hindrances() (list []control.Hindrance) {
-	if why, since := w.hindered(); why != "" && !w.end.stopping() {
+	if why, since := w.notReadyReason(); why != "" && !w.shutdown.stopping() {
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceNotReady, What: "worker " + w.self.Name + " is not ready", Why: why, Since: health.TimeOrNil(since),
 			Advice: "Remove the cause; the worker continues by itself",
@@ -112,15 +112,15 @@ func (w *runningWorker) slowCalls() (list []control.Hindrance) {
 	return list
 }
 
-// hindered is what keeps the worker from its work and does not end by itself, in the words of readiness. Empty: nothing does.
-func (w *runningWorker) hindered() (why string, since time.Time) {
+// notReadyReason returns the fault that keeps the worker from its work and does not end by itself, in the words of readiness. It is empty if there is none.
+func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 	if why, since := w.stall.Why(); why != "" {
 		return why, since
 	}
-	if w.owned.away != nil {
-		return awayText(w.owned.away, "the brokers cannot be reached") + ": " + w.owned.away.Error(), since
+	if w.owned.groupErr != nil {
+		return groupErrText(w.owned.groupErr, "the brokers cannot be reached") + ": " + w.owned.groupErr.Error(), since
 	}
-	return cmp.Or(w.separates.away(), w.schemaTrouble), since
+	return cmp.Or(w.dedicated.away(), w.schemaWaitReason), since
 }
 
 // inquiryTimeout bounds one inquiry into the reason of a stall.
@@ -133,7 +133,7 @@ func (w *runningWorker) watchCommits() {
 		running = &w.committing.Transaction
 	}
 	w.stall.Look(w.now, running, len(w.partitions) > 0)
-	waits := !w.end.stopping() && (w.owned.away != nil || len(w.takeovers.now) > 0)
+	waits := !w.shutdown.stopping() && (w.owned.groupErr != nil || len(w.takeovers.now) > 0)
 	tx, due := w.stall.Inquire(w.now, waits)
 	if !due {
 		return
@@ -142,12 +142,12 @@ func (w *runningWorker) watchCommits() {
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)
 		defer cancel()
-		diagnosis := w.hindrance(ctx, waits)
+		diagnosis := w.diagnose(ctx, waits)
 		reasons, err := topics.Unwritable(ctx, w.admin, written...)
 		if diagnosis != "" {
 			reasons = append([]string{diagnosis}, reasons...)
 		}
-		w.background.post(func() { w.stall.Found(reasons, err, w.committing == nil && !w.effects.any()) })
+		w.background.post(func() { w.stall.Found(reasons, err, w.committing == nil && !w.next.any()) })
 	})
 }
 
@@ -160,7 +160,7 @@ func (w *runningWorker) watchOpenTransactions(ctx context.Context) {
 			return
 		}
 		for source, partitions := range stalled {
-			at, name := w.growths.looked.Load().ClusterOf(source)
+			at, name := w.discoveries.current.Load().ClusterOf(source)
 			blocking, err := at.Blocking(ctx, name, partitions)
 			if err != nil {
 				continue // the next round asks again, and the reader of a cluster that is away reports that itself
@@ -172,26 +172,26 @@ func (w *runningWorker) watchOpenTransactions(ctx context.Context) {
 
 func (w *runningWorker) newWaits() *health.Waits {
 	return health.NewWaits(health.WaitsConfig{
-		Dispatcher: w.dispatcher, Readers: w.readers, Full: w.effects.full, FullOfBulk: w.effects.bulk.full, FullOfChains: w.effects.fullOfChains,
+		Dispatcher: w.dispatcher, Readers: w.readers, Full: w.next.full, FullOfBulk: w.next.bulk.full, FullOfChains: w.next.fullOfChains,
 		FullestOutbox: w.outbox.Fullest, LoopSeconds: w.metrics.loopWaits, EndpointSeconds: w.metrics.endpointWaits, TopicSeconds: w.metrics.topicWaits, Log: w.log,
 	})
 }
 
-// hindrance finds out what keeps the worker from its group or from committing and is no fault of a topic; empty: nothing of the kind.
-// The client's errors do not tell: it tries again until the time is over. Waits says that the worker waits for the group or its partitions.
-func (w *runningWorker) hindrance(ctx context.Context, waits bool) string {
+// diagnose looks for a reason outside the topics that keeps the worker from its group or from committing, and returns an empty text if it finds none. The
+// client's errors do not tell, because the client tries again until the time is over. Waits says that the worker waits for the group or for its partitions.
+func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	if what, advice := w.clients.settings.Refusal(w.clients.login(ctx)); what != "" {
 		return what + ": " + advice
 	}
 	if !waits {
 		return ""
 	}
-	strangers, command := w.peers.Strangers(ctx)
+	strangers, command := w.group.Strangers(ctx)
 	switch {
 	case command:
 		return "a command works on the application in place of its workers, such as state import or rescale: this worker runs when that has ended"
 	case len(strangers) > 0:
-		return fmt.Sprintf("another consumer is in the group %s: client %s: stop it, or give it another group id", w.peers.Name, strings.Join(strangers, ", client "))
+		return fmt.Sprintf("another consumer is in the group %s: client %s: stop it, or give it another group id", w.group.Name, strings.Join(strangers, ", client "))
 	}
 	return ""
 }
@@ -201,9 +201,9 @@ func (w *runningWorker) watchRegistries() {
 	if len(w.registries) == 0 {
 		return
 	}
-	if why := w.awaitedSchema(); why != w.schemaTrouble {
-		w.schemaTrouble = why
-		w.report()
+	if why := w.awaitedSchema(); why != w.schemaWaitReason {
+		w.schemaWaitReason = why
+		w.updateReadiness()
 	}
 }
 

@@ -28,9 +28,9 @@ const (
 	longestWait = time.Minute
 	// forgetLettersEvery is how often marks of dead letters are looked for that retention has deleted.
 	forgetLettersEvery = 10 * time.Minute
-	// levelShare: a quiet partition is committed once in this part of the time that tombstones are kept, so that its
+	// touchShare: a quiet partition is committed once in this part of the time that tombstones are kept, so that its
 	// state on disk does not grow too old to be used.
-	levelShare = 8
+	touchShare = 8
 )
 
 // housekeeping keeps limits: windows, read budget, age of messages, expired state, records of the mailbox. Only the loop touches it.
@@ -38,55 +38,55 @@ type housekeeping struct {
 	partitions partitions
 	readers    *reading.Readers
 	dispatcher *dispatch.Dispatcher
-	effects    *nextTransaction
-	level      time.Duration // after which a quiet partition is committed once
+	nextTxn    *nextTransaction
+	touchAfter time.Duration // after which a quiet partition is committed once
 	measure    func()        // sets gauges
 	registries func()        // looks at what waits for schemas
-	trimming   trimming
+	trimmer    trimmer
 	letters    func()      // forgets what became of deleted dead letters
 	leaving    bool        // tasks have sources that the module has no longer
 	leave      func() bool // lets go of them, and reports whether there are some left
 
-	kept, swept, forgot time.Time
+	ranAt, sweptAt, forgotAt time.Time
 }
 
 func (w *runningWorker) newHousekeeping() housekeeping {
 	return housekeeping{
-		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, effects: &w.effects,
-		level: w.plan.TombstoneRetention / levelShare, measure: w.measure,
-		registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgot: time.Now(),
-		trimming: trimming{
-			cluster: w.peers.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources,
-			deleting: chore{log: w.log, warning: "could not delete processed records, trying again", owned: &w.owned},
+		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, nextTxn: &w.next,
+		touchAfter: w.plan.TombstoneRetention / touchShare, measure: w.measure,
+		registries: w.watchRegistries, letters: w.forgetLetters, leave: w.leaveSources, forgotAt: time.Now(),
+		trimmer: trimmer{
+			cluster: w.group.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources,
+			deleting: periodicJob{log: w.log, warning: "could not delete processed records, trying again", owned: &w.owned},
 		},
 	}
 }
 
-// keep does what is due. Transaction is the one that is on its way.
-func (h *housekeeping) keep(now time.Time, transaction *cutTransaction) error {
-	if h.trimming.due(now) {
-		h.trimming.trim(now, transaction)
+// run does what is due. Transaction is the one that is on its way.
+func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
+	if h.trimmer.due(now) {
+		h.trimmer.trim(now, transaction)
 	}
-	if now.Sub(h.forgot) >= forgetLettersEvery {
-		h.forgot = now
+	if now.Sub(h.forgotAt) >= forgetLettersEvery {
+		h.forgotAt = now
 		h.letters()
 	}
 	if h.leaving && transaction == nil {
 		h.leaving = h.leave()
 	}
-	if now.Sub(h.kept) < housekeepEvery {
+	if now.Sub(h.ranAt) < housekeepEvery {
 		return nil
 	}
-	h.kept = now
-	slow := now.Sub(h.swept) >= sweepEvery
+	h.ranAt = now
+	slow := now.Sub(h.sweptAt) >= sweepEvery
 	if slow {
-		h.swept = now
+		h.sweptAt = now
 	}
-	count, bytes := h.effects.most()
+	count, bytes := h.nextTxn.capacity()
 	h.readers.Spill(reading.SpillOptions{Now: now, Every: housekeepEvery, Aged: slow, Effects: count, Bytes: bytes})
 	h.lookForOldest()
 	for p := range h.partitions.running() {
-		if now.Sub(p.cutAt) > h.level {
+		if now.Sub(p.cutAt) > h.touchAfter {
 			p.task.Touch()
 		}
 		if slow {
@@ -123,10 +123,10 @@ func (h *housekeeping) lookForOldest() {
 	}
 }
 
-// next is when the loop has to wake up to keep house: soon while sources wait to be read on, or messages to be copied.
-func (h *housekeeping) next(now time.Time) time.Time {
+// wakeAt is when the loop has to wake up to keep house: soon while sources wait to be read on, or messages to be copied.
+func (h *housekeeping) wakeAt(now time.Time) time.Time {
 	if h.readers.Busy() {
-		return h.kept.Add(housekeepEvery)
+		return h.ranAt.Add(housekeepEvery)
 	}
 	return now.Add(idle)
 }
@@ -158,23 +158,23 @@ func (w *runningWorker) patience(topic string) time.Duration {
 // trimEvery is how often topics that keep everything are relieved of what is done.
 const trimEvery = time.Minute
 
-// trimming deletes what is done from the topics that keep everything else for ever: the mailbox, and what the program fills.
+// trimmer deletes what is done from the topics that keep everything else for ever: the mailbox, and what the program fills.
 // Only the loop touches it.
-type trimming struct {
+type trimmer struct {
 	cluster    *cluster.Client
 	background *background
 	epoch      *epoch
 	partitions partitions
 	sources    *sources.Sources
-	deleting   chore
+	deleting   periodicJob
 
 	last time.Time
 }
 
-func (t *trimming) due(now time.Time) bool { return now.Sub(t.last) >= trimEvery }
+func (t *trimmer) due(now time.Time) bool { return now.Sub(t.last) >= trimEvery }
 
 // trim deletes what can be deleted now. While a transaction runs it stays due: under load there is only a moment now and then.
-func (t *trimming) trim(now time.Time, transaction *cutTransaction) {
+func (t *trimmer) trim(now time.Time, transaction *cutTransaction) {
 	if transaction != nil {
 		return
 	}
@@ -193,7 +193,7 @@ func (t *trimming) trim(now time.Time, transaction *cutTransaction) {
 
 // deletable are the positions below which nothing is read again, for those topics. While a transaction runs there are
 // none: it takes positions along that are not committed, and after an abort or a crash the records below them are needed.
-func (t *trimming) deletable(transaction *cutTransaction) kadm.Offsets {
+func (t *trimmer) deletable(transaction *cutTransaction) kadm.Offsets {
 	below := kadm.Offsets{}
 	if transaction != nil {
 		return below
@@ -208,9 +208,9 @@ func (t *trimming) deletable(transaction *cutTransaction) kadm.Offsets {
 	return below
 }
 
-// chore is work that a worker repeats by itself now and then. It logs failures, but leaves an outage of the brokers to the one
-// line of ownership, and to readiness. Only the loop touches it.
-type chore struct {
+// periodicJob logs the failures of work that a worker repeats by itself. It leaves an outage of the brokers to readiness, and to the one log line of
+// ownership. Only the loop touches it.
+type periodicJob struct {
 	log     *slog.Logger
 	warning string
 	owned   *ownership
@@ -220,9 +220,9 @@ type chore struct {
 
 // ended takes in how the work went. One failure is not logged: it may be the first sign of an outage, of which the group's
 // client learns some seconds later.
-func (c *chore) ended(err error) {
+func (c *periodicJob) ended(err error) {
 	again := c.failed
-	c.failed = err != nil && c.owned.away == nil
+	c.failed = err != nil && c.owned.groupErr == nil
 	if again && c.failed {
 		c.log.Warn(c.warning, "error", err)
 	}

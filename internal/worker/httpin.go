@@ -16,47 +16,47 @@ func (w *Worker) Web() *httpin.Service { return w.web }
 
 func (w *Worker) newWeb() (*httpin.Service, error) {
 	return httpin.New(httpin.Config{
-		Ingresses: w.given.Module.HTTPIngresses, Worker: webWorker{w}, Registerer: w.given.Registerer, Logger: w.log, Listen: w.given.Listen,
+		Ingresses: w.given.Module.HTTPIngresses, Worker: webAdapter{w}, Registerer: w.given.Registerer, Logger: w.log, Listen: w.given.Listen,
 	})
 }
 
-// webWorker is the worker for requests of web clients.
-type webWorker struct{ w *Worker }
+// webAdapter implements httpin.Worker and httpin.Loop, through which the requests of web clients reach the worker.
+type webAdapter struct{ w *Worker }
 
-func (a webWorker) running() *runningWorker { return a.w.running.Load() }
+func (a webAdapter) running() *runningWorker { return a.w.running.Load() }
 
 // Begun is httpin.Worker's.
-func (a webWorker) Begun() bool { return a.running() != nil }
+func (a webAdapter) Begun() bool { return a.running() != nil }
 
 // Serves is httpin.Worker's.
-func (a webWorker) Serves(fn protocol.TypeName) bool {
+func (a webAdapter) Serves(fn protocol.TypeName) bool {
 	_, served := a.w.router.Endpoint(fn)
 	return served
 }
 
 // Wake is httpin.Worker's.
-func (a webWorker) Wake() { a.running().background.post(func() {}) }
+func (a webAdapter) Wake() { a.running().background.post(func() {}) }
 
 // Name is httpin.Worker's.
-func (a webWorker) Name() string { return a.running().self.Name }
+func (a webAdapter) Name() string { return a.running().self.Name }
 
 // Ready is httpin.Worker's.
-func (a webWorker) Ready() error { return a.w.Ready() }
+func (a webAdapter) Ready() error { return a.w.Ready() }
 
 // Partition is httpin.Worker's.
-func (a webWorker) Partition(id string) int32 {
+func (a webAdapter) Partition(id string) int32 {
 	return router.Partition(id, a.running().plan.Partitions)
 }
 
 // Owner is httpin.Worker's.
-func (a webWorker) Owner(ctx context.Context, of protocol.Address) (control.Member, error) {
+func (a webAdapter) Owner(ctx context.Context, of protocol.Address) (control.Member, error) {
 	return a.w.control.Owner(ctx, of)
 }
 
 // Owns waits until the group's last answer is out of date, so that web clients cannot make the worker ask the brokers more often.
-func (a webWorker) Owns(ctx context.Context, of protocol.Address) bool {
+func (a webAdapter) Owns(ctx context.Context, of protocol.Address) bool {
 	select {
-	case <-time.After(membersFor):
+	case <-time.After(memberCacheTTL):
 	case <-ctx.Done():
 		return false
 	}
@@ -65,17 +65,17 @@ func (a webWorker) Owns(ctx context.Context, of protocol.Address) bool {
 }
 
 // Read is httpin.Worker's.
-func (a webWorker) Read(partition int32, key []byte) ([]byte, error) {
+func (a webAdapter) Read(partition int32, key []byte) ([]byte, error) {
 	return a.running().store.Get(partition, key)
 }
 
 // Fits is httpin.Worker's.
-func (a webWorker) Fits(e protocol.Envelope) error {
+func (a webAdapter) Fits(e protocol.Envelope) error {
 	return a.running().recordSize.CheckEnvelopes([]protocol.Envelope{e})
 }
 
 // Reserve is httpin.Worker's.
-func (a webWorker) Reserve(bytes int64) bool {
+func (a webAdapter) Reserve(bytes int64) bool {
 	budget := a.running().readers.Budget
 	if budget.Used()+bytes > budget.Limit() {
 		return false
@@ -85,14 +85,14 @@ func (a webWorker) Reserve(bytes int64) bool {
 }
 
 // Free is httpin.Worker's.
-func (a webWorker) Free(bytes int64) { a.running().readers.Budget.Add(-bytes) }
+func (a webAdapter) Free(bytes int64) { a.running().readers.Budget.Add(-bytes) }
 
 // Now is httpin.Loop's.
-func (a webWorker) Now() time.Time { return a.running().now }
+func (a webAdapter) Now() time.Time { return a.running().now }
 
 // Task is httpin.Loop's.
-func (a webWorker) Task(partition int32) (*task.Task, error) {
-	r := operated{a.running()}
+func (a webAdapter) Task(partition int32) (*task.Task, error) {
+	r := adminAdapter{a.running()}
 	if _, err := r.Owned(partition); err != nil {
 		return nil, err
 	}
@@ -100,33 +100,33 @@ func (a webWorker) Task(partition int32) (*task.Task, error) {
 }
 
 // Has is httpin.Loop's.
-func (a webWorker) Has(t *task.Task) bool {
+func (a webAdapter) Has(t *task.Task) bool {
 	p := a.running().partitions[t.Partition]
 	return p != nil && p.task == t
 }
 
 // Full is httpin.Loop's. Answers leave room for new messages, as they do for delayed ones.
-func (a webWorker) Full() bool { return a.running().effects.fullForDue() }
+func (a webAdapter) Full() bool { return a.running().next.fullForDue() }
 
 // IsFull is httpin.Loop's.
-func (a webWorker) IsFull(t *task.Task, fn protocol.TypeName) bool {
+func (a webAdapter) IsFull(t *task.Task, fn protocol.TypeName) bool {
 	return a.running().readers.IsFull(t, fn)
 }
 
 // Stopping is httpin.Loop's.
-func (a webWorker) Stopping() bool { return a.running().end.stopping() }
+func (a webAdapter) Stopping() bool { return a.running().shutdown.stopping() }
 
 // Sent is httpin.Loop's.
-func (a webWorker) Sent(to protocol.TypeName) { a.w.metrics.flows.add(webClients, to, 1) }
+func (a webAdapter) Sent(to protocol.TypeName) { a.w.metrics.flows.add(webClients, to, 1) }
 
 // Fail is httpin.Loop's.
-func (a webWorker) Fail(err error) { a.running().end.fail(err) }
+func (a webAdapter) Fail(err error) { a.running().shutdown.fail(err) }
 
 // webChanged lets the client of a request know of it when the next transaction is committed.
 func (w *runningWorker) webChanged(r *task.WebRequest, err error) {
 	if err != nil {
-		w.end.fail(err)
+		w.shutdown.fail(err)
 		return
 	}
-	w.effects.web = append(w.effects.web, r)
+	w.next.web = append(w.next.web, r)
 }

@@ -7,30 +7,34 @@ import (
 	"strings"
 )
 
-// briefBytes is how much of a text the log gets.
-const briefBytes = 8 << 10
+// maxLoggedBytes is the longest text that the log gets in one attribute.
+const maxLoggedBytes = 8 << 10
 
-// brief is a handler that cuts long texts: an error names what a function made up, an id or the name of a state, and that
-// has any length up to the largest answer.
-type brief struct{ slog.Handler }
+// truncatingHandler shortens long texts. An error may quote what a function has made up, such as an id or the name of a state, which can be as long as the
+// largest answer.
+type truncatingHandler struct{ slog.Handler }
 
 // Handle hands a line on.
-func (b brief) Handle(ctx context.Context, r slog.Record) error {
+func (h truncatingHandler) Handle(ctx context.Context, r slog.Record) error {
 	line := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		line.AddAttrs(cutText(a))
+		line.AddAttrs(truncate(a))
 		return true
 	})
-	return b.Handler.Handle(ctx, line)
+	return h.Handler.Handle(ctx, line)
 }
 
 // WithAttrs is the handler with further attributes, which nobody makes up.
-func (b brief) WithAttrs(attrs []slog.Attr) slog.Handler { return brief{b.Handler.WithAttrs(attrs)} }
+func (h truncatingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return truncatingHandler{h.Handler.WithAttrs(attrs)}
+}
 
 // WithGroup is the handler with a group.
-func (b brief) WithGroup(name string) slog.Handler { return brief{b.Handler.WithGroup(name)} }
+func (h truncatingHandler) WithGroup(name string) slog.Handler {
+	return truncatingHandler{h.Handler.WithGroup(name)}
+}
 
-func cutText(a slog.Attr) slog.Attr {
+func truncate(a slog.Attr) slog.Attr {
 	var text string
 	switch v := a.Value.Resolve(); v.Kind() {
 	case slog.KindString:
@@ -44,8 +48,8 @@ func cutText(a slog.Attr) slog.Attr {
 	default:
 		return a
 	}
-	if len(text) <= briefBytes {
+	if len(text) <= maxLoggedBytes {
 		return a
 	}
-	return slog.String(a.Key, fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(text[:briefBytes], ""), len(text)))
+	return slog.String(a.Key, fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(text[:maxLoggedBytes], ""), len(text)))
 }

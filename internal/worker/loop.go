@@ -28,10 +28,10 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 	defer wake.Stop()
 	stop := ctx.Done()
 	var deadline <-chan time.Time
-	in := calls.Inbox{Full: w.effects.full, FullForDue: w.effects.fullForDue, FullOfBulk: w.effects.bulk.full, FullOfChains: w.effects.fullOfChains}
-	for w.end.failure == nil {
+	in := calls.Inbox{Full: w.next.full, FullForDue: w.next.fullForDue, FullOfBulk: w.next.bulk.full, FullOfChains: w.next.fullOfChains}
+	for w.shutdown.failure == nil {
 		batches := w.readers.Batches()
-		if w.effects.full() { // what is collected fills a transaction; records that cross wait until it is cut
+		if w.next.full() { // what is collected fills a transaction; records that cross wait until it is cut
 			batches = nil
 		}
 		select {
@@ -61,15 +61,15 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 		in.Gather(w.calls.Answers())
 		w.applyAnswers(&in)
 		again := w.step()
-		if w.end.stopping() && !w.end.draining && w.committing == nil && !w.effects.any() {
-			return w.end.failure
+		if w.shutdown.stopping() && !w.shutdown.draining && w.committing == nil && !w.next.any() {
+			return w.shutdown.failure
 		}
 		if in.Ready() { // the step may have cut, which makes room
 			again = w.now
 		}
 		wake.Reset(max(again.Sub(w.now), 0))
 	}
-	return w.end.failure
+	return w.shutdown.failure
 }
 
 // step does what follows from any event: delayed messages, parked addresses, calls, a cut. It returns when to look
@@ -77,17 +77,17 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 func (w *runningWorker) step() (again time.Time) {
 	again = w.now.Add(idle)
 	w.watchCommits()
-	w.outbox.TakeSettled(w.effects.full)
+	w.outbox.TakeSettled(w.next.full)
 	w.holdSenders()
 	again = earlier(again, w.wakeTasks())
 	if at := w.owned.retake(w.now); !at.IsZero() {
 		again = earlier(again, at)
 	}
-	if !w.end.stopping() {
-		if err := w.housekeeping.keep(w.now, w.committing); err != nil {
-			w.end.fail(err)
+	if !w.shutdown.stopping() {
+		if err := w.housekeeping.run(w.now, w.committing); err != nil {
+			w.shutdown.fail(err)
 		}
-		again = earlier(again, w.housekeeping.next(w.now))
+		again = earlier(again, w.housekeeping.wakeAt(w.now))
 		w.lookAfterRecording()
 		w.noticeSpare()
 	}
@@ -96,14 +96,14 @@ func (w *runningWorker) step() (again time.Time) {
 		again = w.now
 	}
 	w.dispatch()
-	if at := w.dispatcher.NextProbe(w.now); !at.IsZero() && !w.end.stopping() { // nobody is called then
+	if at := w.dispatcher.NextProbe(w.now); !at.IsZero() && !w.shutdown.stopping() { // nobody is called then
 		again = earlier(again, at)
 	}
-	cuts := w.effects.cuts
+	cuts := w.next.cuts
 	if at := w.maybeCut(); !at.IsZero() {
 		again = earlier(again, at)
 	}
-	if w.effects.cuts != cuts { // there is room again: what is due takes it BEFORE the answers that wait fill it up
+	if w.next.cuts != cuts { // there is room again: what is due takes it BEFORE the answers that wait fill it up
 		again = earlier(again, w.wakeTasks())
 		w.dispatch()
 	}
@@ -113,17 +113,17 @@ func (w *runningWorker) step() (again time.Time) {
 // wakeTasks fires delayed messages whose time has come, and returns when the next ones are due.
 func (w *runningWorker) wakeTasks() (again time.Time) {
 	again = w.now.Add(idle)
-	now, full := w.now.UnixMilli(), w.effects.fullForDue() // which goes over all partitions, so it is asked again only after some were fired
+	now, full := w.now.UnixMilli(), w.next.fullForDue() // which goes over all partitions, so it is asked again only after some were fired
 	for _, p := range w.partitions {
-		if p.stage != running || w.end.stopping() || w.end.failure != nil {
+		if p.stage != running || w.shutdown.stopping() || w.shutdown.failure != nil {
 			continue
 		}
 		if next := p.task.NextMillis(); next > 0 && next <= now {
 			if err := w.wakeTask(p, full); err != nil {
-				w.end.fail(err)
+				w.shutdown.fail(err)
 				return again
 			}
-			full = w.effects.fullForDue()
+			full = w.next.fullForDue()
 		}
 		if next := p.task.NextMillis(); next > 0 && !full { // else what is due waits for the commit, which wakes the loop
 			again = earlier(again, time.UnixMilli(next))
@@ -164,13 +164,13 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 // beginStop lets go of all that waits: readers and calls. What is applied goes into one more commit.
 func (w *runningWorker) beginStop() {
 	w.log.Info("stopping: what is applied is committed, calls in flight are left to the next owner", "in_flight", w.dispatcher.Flight())
-	w.end.since = w.now
+	w.shutdown.since = w.now
 	w.unready("stopping")
-	w.effects.barriers = nil
+	w.next.barriers = nil
 	w.takeovers.cancel()
 	w.stopOutbox()
 	w.messages.Stop()
-	w.refetch()
+	w.replaceReaders()
 	w.epoch.cancel()
 }
 

@@ -302,7 +302,7 @@ func (w *runningWorker) measure() {
 	m.pendingLimit.Set(float64(w.module.get().Application.Limits.PendingBytes))
 	m.applicationPartitions.Set(float64(w.plan.Partitions))
 	m.inFlight.Set(float64(w.dispatcher.Flight()))
-	effects, bytes := w.effects.size()
+	effects, bytes := w.next.size()
 	m.collected.Set(float64(effects))
 	m.collectedBytes.Set(float64(bytes))
 	m.answerBytes.Set(float64(w.dispatcher.Answers.Held()))
@@ -374,8 +374,8 @@ func (f *flows) add(from, to protocol.TypeName, messages int) {
 
 func (f *flows) of(way flow) prometheus.Counter {
 	c := f.known[way]
-	if c == nil && len(f.known) < mostFlows && len(place(way.from)) <= longestFunction && len(place(way.to)) <= longestFunction {
-		c = f.counted.WithLabelValues(place(way.from), place(way.to))
+	if c == nil && len(f.known) < mostFlows && len(flowLabel(way.from)) <= longestFunction && len(flowLabel(way.to)) <= longestFunction {
+		c = f.counted.WithLabelValues(flowLabel(way.from), flowLabel(way.to))
 		f.known[way] = c
 	}
 	if c == nil {
@@ -416,8 +416,8 @@ func (f *flows) answered(a *calls.Answer) {
 	}
 }
 
-// place is a function as namespace/name, or a topic, whose name has no slash.
-func place(t protocol.TypeName) string {
+// flowLabel is a function as namespace/name, or a topic, whose name has no slash.
+func flowLabel(t protocol.TypeName) string {
 	if t.Namespace == "" {
 		return t.Name
 	}

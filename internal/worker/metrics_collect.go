@@ -105,7 +105,7 @@ func (w *runningWorker) lookForEnds(ctx context.Context) {
 // endsOf asks each cluster once for the ends of all its topics. A topic is missing that has no answer for a partition: nobody knows how
 // much there is to read.
 func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) topicEnds {
-	looked := w.growths.looked.Load()
+	looked := w.discoveries.current.Load()
 	requests, found := map[*cluster.Client]*kmsg.ListOffsetsRequest{}, map[*cluster.Client]topicEnds{}
 	for source, partitions := range read {
 		at, name := looked.ClusterOf(source)

@@ -30,11 +30,11 @@ import (
 // Control returns the worker as operators see it.
 func (w *Worker) Control() *operate.Control { return w.control }
 
-// operated is the worker for the requests of operators.
-type operated struct{ w *runningWorker }
+// adminAdapter implements operate.Loop and operate.InLoop, through which the requests of operators reach the worker.
+type adminAdapter struct{ w *runningWorker }
 
 // Ask is operate.Loop's.
-func (o operated) Ask(ctx context.Context, f func()) error {
+func (o adminAdapter) Ask(ctx context.Context, f func()) error {
 	err := o.w.background.ask(ctx, f)
 	if errors.Is(err, errNoLoop) {
 		return control.ErrNotRunning
@@ -43,30 +43,30 @@ func (o operated) Ask(ctx context.Context, f func()) error {
 }
 
 // Ended is operate.Loop's.
-func (o operated) Ended() <-chan struct{} { return o.w.background.done }
+func (o adminAdapter) Ended() <-chan struct{} { return o.w.background.done }
 
 // Members is operate.Loop's.
-func (o operated) Members(ctx context.Context) ([]membership.Peer, error) {
+func (o adminAdapter) Members(ctx context.Context) ([]membership.Peer, error) {
 	return o.w.members.ask(ctx, o.w.askMembers)
 }
 
 // Group is operate.Loop's.
-func (o operated) Group() *cluster.Group { return o.w.peers }
+func (o adminAdapter) Group() *cluster.Group { return o.w.group }
 
 // View is operate.Loop's.
-func (o operated) View(ctx context.Context, a protocol.Address) (view.State, error) {
+func (o adminAdapter) View(ctx context.Context, a protocol.Address) (view.State, error) {
 	return o.w.view(ctx, a)
 }
 
 // Module is operate.Loop's.
-func (o operated) Module() (*module.Module, time.Time) {
+func (o adminAdapter) Module() (*module.Module, time.Time) {
 	used := o.w.module.now.Load()
 	return used.Module, used.since
 }
 
 // PrepareModule is operate.Loop's.
-func (o operated) PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange, dryRun bool) (operate.ModuleVersion, error) {
-	v := &version{w: o.w, before: o.w.module.get(), after: to, changes: changes}
+func (o adminAdapter) PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange, dryRun bool) (operate.ModuleVersion, error) {
+	v := &moduleVersion{w: o.w, before: o.w.module.get(), after: to, changes: changes}
 	err := v.prepare(ctx)
 	if err == nil && !dryRun {
 		v.prepareRecording(ctx)
@@ -75,24 +75,24 @@ func (o operated) PrepareModule(ctx context.Context, to *module.Module, changes 
 }
 
 // PrepareAudit is operate.Loop's.
-func (o operated) PrepareAudit(ctx context.Context) error { return o.w.held.Audit.Prepare(ctx) }
+func (o adminAdapter) PrepareAudit(ctx context.Context) error { return o.w.held.Audit.Prepare(ctx) }
 
 // Now is operate.InLoop's.
-func (o operated) Now() time.Time { return o.w.now }
+func (o adminAdapter) Now() time.Time { return o.w.now }
 
 // Tick is operate.InLoop's.
-func (o operated) Tick() { o.w.now = o.w.now.Add(max(time.Since(o.w.now), time.Microsecond)) }
+func (o adminAdapter) Tick() { o.w.now = o.w.now.Add(max(time.Since(o.w.now), time.Microsecond)) }
 
 // RecordsChanges is operate.InLoop's.
-func (o operated) RecordsChanges(a protocol.Address) bool {
+func (o adminAdapter) RecordsChanges(a protocol.Address) bool {
 	return o.w.recorder.Wants(a, recording.Changed)
 }
 
 // Stopping is operate.InLoop's.
-func (o operated) Stopping() bool { return o.w.end.stopping() }
+func (o adminAdapter) Stopping() bool { return o.w.shutdown.stopping() }
 
 // Owned is operate.InLoop's.
-func (o operated) Owned(partition int32) (epoch any, err error) {
+func (o adminAdapter) Owned(partition int32) (epoch any, err error) {
 	p := o.w.partitions[partition]
 	switch {
 	case p != nil && p.stage == running:
@@ -104,7 +104,7 @@ func (o operated) Owned(partition int32) (epoch any, err error) {
 }
 
 // Task is operate.InLoop's.
-func (o operated) Task(partition int32) *task.Task {
+func (o adminAdapter) Task(partition int32) *task.Task {
 	if p := o.w.partitions[partition]; p != nil && p.stage == running {
 		return p.task
 	}
@@ -112,10 +112,10 @@ func (o operated) Task(partition int32) *task.Task {
 }
 
 // Tasks is operate.InLoop's.
-func (o operated) Tasks() iter.Seq[*task.Task] { return o.w.partitions.tasks() }
+func (o adminAdapter) Tasks() iter.Seq[*task.Task] { return o.w.partitions.tasks() }
 
 // Partitions is operate.InLoop's.
-func (o operated) Partitions() []operate.Partition {
+func (o adminAdapter) Partitions() []operate.Partition {
 	w := o.w
 	list := make([]operate.Partition, 0, len(w.partitions))
 	for _, id := range slices.Sorted(maps.Keys(w.partitions)) {
@@ -133,7 +133,7 @@ func (o operated) Partitions() []operate.Partition {
 }
 
 // Standby is operate.InLoop's.
-func (o operated) Standby() []int32 {
+func (o adminAdapter) Standby() []int32 {
 	if now := o.w.standbys.now; now != nil {
 		return slices.Sorted(maps.Keys(now.wanted))
 	}
@@ -141,13 +141,15 @@ func (o operated) Standby() []int32 {
 }
 
 // Dispatcher is operate.InLoop's.
-func (o operated) Dispatcher() *dispatch.Dispatcher { return o.w.dispatcher }
+func (o adminAdapter) Dispatcher() *dispatch.Dispatcher { return o.w.dispatcher }
 
 // Functions is operate.InLoop's.
-func (o operated) Functions() iter.Seq[protocol.TypeName] { return maps.Keys(o.w.metrics.functions) }
+func (o adminAdapter) Functions() iter.Seq[protocol.TypeName] {
+	return maps.Keys(o.w.metrics.functions)
+}
 
 // AbandonCall is operate.InLoop's.
-func (o operated) AbandonCall(t *task.Task, a protocol.Address) {
+func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
 	for call := range o.w.dispatcher.Calls() {
 		if call.Target == a && t.Current(call.Call) {
 			call.Abandon()
@@ -157,37 +159,37 @@ func (o operated) AbandonCall(t *task.Task, a protocol.Address) {
 }
 
 // RetryFunction is operate.InLoop's.
-func (o operated) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
+func (o adminAdapter) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
 	return o.w.retryFunction(fn, dryRun)
 }
 
 // HeedPauses is operate.InLoop's.
-func (o operated) HeedPauses() { o.w.heedPauses() }
+func (o adminAdapter) HeedPauses() { o.w.heedPauses() }
 
 // Hindrances is operate.InLoop's.
-func (o operated) Hindrances() []control.Hindrance { return o.w.hindrances() }
+func (o adminAdapter) Hindrances() []control.Hindrance { return o.w.hindrances() }
 
 // Backlog is operate.InLoop's.
-func (o operated) Backlog() control.Waiting {
+func (o adminAdapter) Backlog() control.Waiting {
 	return control.Waiting{Egresses: o.w.outbox.Backlog(), Clients: o.w.web.WaitingClients()}
 }
 
 // Full is operate.InLoop's. Answers leave room for changes, as they do for delayed messages.
-func (o operated) Full() bool { return o.w.effects.fullForDue() }
+func (o adminAdapter) Full() bool { return o.w.next.fullForDue() }
 
 // Commit is operate.InLoop's.
-func (o operated) Commit(r *operate.Request) {
-	o.w.effects.addRecord(r.Record)
-	o.w.effects.requests = append(o.w.effects.requests, r)
+func (o adminAdapter) Commit(r *operate.Request) {
+	o.w.next.addRecord(r.Record)
+	o.w.next.requests = append(o.w.next.requests, r)
 }
 
 // Send is operate.InLoop's.
-func (o operated) Send(partition int32, e protocol.Envelope) {
+func (o adminAdapter) Send(partition int32, e protocol.Envelope) {
 	o.w.messages.Send(partition, e, o.w.now)
 }
 
 // Skipped is operate.InLoop's.
-func (o operated) Skipped(t *task.Task, message task.Dropped, was failures.Address) {
+func (o adminAdapter) Skipped(t *task.Task, message task.Dropped, was failures.Address) {
 	t.GiveUpWeb(&message.Envelope, o.w.now)
 	d := &o.w.deadLetters
 	d.addMessage(t.Partition, message.Target.Type, d.OfFailed(message, was, reason(errSkipped), errSkipped))
@@ -235,7 +237,7 @@ func (w *runningWorker) heedPauses() {
 		w.dispatcher.Pause(fn, true)
 	}
 	w.paused = paused
-	for fn := range w.services.holds { // which may have another endpoint by now
+	for fn := range w.httpEgresses.holds { // which may have another endpoint by now
 		w.dispatcher.Hold(fn, true)
 	}
 }
@@ -263,7 +265,7 @@ func (w *runningWorker) view(ctx context.Context, a protocol.Address) (view.Stat
 
 // ownerOf asks the group whose a partition is.
 func (w *runningWorker) ownerOf(ctx context.Context, partition int32) (worker, host string, err error) {
-	owner, err := w.peers.Owner(ctx, partition)
+	owner, err := w.group.Owner(ctx, partition)
 	return owner.Name, owner.Host, err
 }
 

@@ -40,7 +40,7 @@ func (w *Worker) findDestinations() (all []destination, err error) {
 			if settings, err = kafka.ForEgress(e); err != nil {
 				return nil, fmt.Errorf("egress %s: %w", e.ID, err)
 			}
-			settings = settings.LogIn(w.given.renews(kafka.LoginOfEgress(m, e), e.ID.String())).With(w.clients.options...)
+			settings = settings.LogIn(w.given.renewPasswordOnRefusal(kafka.LoginOfEgress(m, e), e.ID.String())).With(w.clients.options...)
 			w.log.Info("egress writes to another cluster: at least once, after the commit",
 				"egress", e.ID.String(), "brokers", e.OtherCluster, "id_header", outbox.HeaderID)
 		}
@@ -80,7 +80,7 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 			Cluster: d.settings.String(), Shown: d.egress.OtherCluster != nil,
 		}
 	}
-	for name, service := range w.services.all {
+	for name, service := range w.httpEgresses.all {
 		destinations[name] = outbox.Destination{NewDeliverer: service.NewDeliverer, Shown: true}
 	}
 	keep := func(queue *heldback.Queue, release func(outbox.Result)) {
@@ -96,7 +96,7 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	limits := w.config.Module.Application.Limits
 	return outbox.New(outbox.Needs{
 		Application: w.config.ApplicationID, Destinations: destinations, MostRows: limits.OutboxRows, MostBytes: limits.OutboxBytes,
-		Post: w.background.post, Spawn: w.background.run, Refused: w.refusedForGood, Reply: w.reply, Failed: w.end.fail, Metrics: w.metrics.outbox,
+		Post: w.background.post, Spawn: w.background.run, Refused: w.refusedForGood, Reply: w.reply, Failed: w.shutdown.fail, Metrics: w.metrics.outbox,
 		Log: w.log,
 	})
 }
@@ -119,7 +119,7 @@ func (w *runningWorker) openEgress(e *module.Egress, settings kafka.Settings) (o
 func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.Result) {
 	cluster, what := w.outbox.Destinations[target].Cluster, "another cluster refuses a record for good"
 	switch {
-	case w.services.all[target] != nil: // it may as well have had no answer, or an operator has ended it
+	case w.httpEgresses.all[target] != nil: // it may as well have had no answer, or an operator has ended it
 		what = "an HTTP request of a function has failed for good"
 	case cluster == "":
 		what = "a sink refuses a record for good"
@@ -132,18 +132,18 @@ func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.
 // commit of their answers.
 const drainTimeout = 4 * time.Second
 
-// services are the HTTP egresses of the module. Their requests are rows of the outbox, and each answer is a message in the transaction that
+// httpEgresses are the HTTP egresses of the module. Their requests are rows of the outbox, and each answer is a message in the transaction that
 // removes its row. Only the loop touches it, apart from all, which does not change, and share.
-type services struct {
+type httpEgresses struct {
 	all   map[string]*httpout.Service // by the id of the egress
 	full  map[string]bool             // those for which so many requests wait that functions are not called which send there
 	holds map[protocol.TypeName]bool  // these functions
 	share atomic.Uint64               // bits of the part of the application's partitions that the worker has
 }
 
-// newServices makes the services of the module. Nothing is connected yet.
-func (w *runningWorker) newServices() (*services, error) {
-	s := &services{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}}
+// newHTTPEgresses makes the services of the module. Nothing is connected yet.
+func (w *runningWorker) newHTTPEgresses() (*httpEgresses, error) {
+	s := &httpEgresses{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}}
 	if len(w.config.Module.HTTPEgresses) == 0 {
 		return s, nil
 	}
@@ -164,8 +164,8 @@ func (w *runningWorker) newServices() (*services, error) {
 }
 
 // HTTPEgresses is operate.Loop's.
-func (o operated) HTTPEgresses() []*httpout.Service {
-	all := o.w.services.all
+func (o adminAdapter) HTTPEgresses() []*httpout.Service {
+	all := o.w.httpEgresses.all
 	list := make([]*httpout.Service, 0, len(all))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		list = append(list, all[name])
@@ -173,8 +173,8 @@ func (o operated) HTTPEgresses() []*httpout.Service {
 	return list
 }
 
-// has notes how many of the application's partitions the worker has: so large is its share of the limits.
-func (s *services) has(partitions int, all int32) {
+// setShare notes how many of the application's partitions the worker has: so large is its share of the limits.
+func (s *httpEgresses) setShare(partitions int, all int32) {
 	share := math.Float64bits(float64(partitions) / float64(all))
 	if s.share.Swap(share) == share {
 		return
@@ -186,7 +186,7 @@ func (s *services) has(partitions int, all int32) {
 
 // drain waits until the requests under way have ended and their answers are committed, for the services and partitions that leave. It gives up
 // when the loop has ended, and after lastCommitTimeout. No more requests of these partitions begin: they have to be closed before ctx ends.
-func (s *services) drain(ctx context.Context, loopEnded <-chan struct{}, leaves func(*httpout.Service, int32) bool) {
+func (s *httpEgresses) drain(ctx context.Context, loopEnded <-chan struct{}, leaves func(*httpout.Service, int32) bool) {
 	var all []<-chan struct{}
 	for _, one := range s.all {
 		all = append(all, one.Drain(ctx, func(partition int32) bool { return leaves(one, partition) }, time.Now().Add(drainTimeout)))
@@ -205,15 +205,15 @@ func (s *services) drain(ctx context.Context, loopEnded <-chan struct{}, leaves 
 
 // stopOutbox ends all deliveries of a worker that stops, once the requests under way have their answers.
 func (w *runningWorker) stopOutbox() {
-	if len(w.services.all) == 0 {
+	if len(w.httpEgresses.all) == 0 {
 		w.outbox.Stop()
 		return
 	}
-	w.end.draining = true
+	w.shutdown.draining = true
 	w.background.run(func() {
-		w.services.drain(w.background.ctx, w.background.done, func(*httpout.Service, int32) bool { return true })
+		w.httpEgresses.drain(w.background.ctx, w.background.done, func(*httpout.Service, int32) bool { return true })
 		w.background.post(func() {
-			w.end.draining = false
+			w.shutdown.draining = false
 			w.outbox.Stop()
 		})
 	})
@@ -222,7 +222,7 @@ func (w *runningWorker) stopOutbox() {
 // drainAndRelease gives partitions away, but first lets those of their requests end that the next owner must not repeat. Other requests do not
 // delay a rebalance.
 func (w *runningWorker) drainAndRelease(r *revocation) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(w.services.all)), (*httpout.Service).AtMostOnce) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(w.httpEgresses.all)), (*httpout.Service).AtMostOnce) {
 		w.release(r)
 		return
 	}
@@ -232,14 +232,14 @@ func (w *runningWorker) drainAndRelease(r *revocation) {
 	ctx, handedOver := context.WithCancel(w.background.ctx)
 	w.background.run(func() {
 		defer handedOver()
-		w.services.drain(ctx, w.background.done, leaves)
+		w.httpEgresses.drain(ctx, w.background.done, leaves)
 		w.background.post(func() { w.release(r) })
-		w.background.await([]chan struct{}{r.handed})
+		w.background.await([]chan struct{}{r.handedOver})
 	})
 }
 
 // close ends the requests that are under way. Whoever has their rows next makes them again.
-func (s *services) close() {
+func (s *httpEgresses) close() {
 	for _, one := range s.all {
 		one.Close()
 	}
@@ -252,7 +252,7 @@ func (w *runningWorker) reply(partition int32, e protocol.Envelope) {
 
 // holdSenders keeps functions from being called that have too many requests waiting for a service, until a quarter of them is answered.
 func (w *runningWorker) holdSenders() {
-	s := w.services
+	s := w.httpEgresses
 	for name, one := range s.all {
 		n, most := one.Waiting(), one.Egress.MaxWaiting
 		if n >= most && !s.full[name] {

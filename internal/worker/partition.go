@@ -92,18 +92,18 @@ func (p *partition) reads(s *task.Source) bool {
 	return s == p.mailbox || slices.Contains(p.sources, sources.Source{Topic: s.Topic, Partition: s.Partition, Owner: p.id})
 }
 
-// start gives a partition a task made of what the store has.
-func (w *runningWorker) start(p *partition) error {
+// startPartition gives a partition a task made of what the store has.
+func (w *runningWorker) startPartition(p *partition) error {
 	position, _, err := w.store.Position(p.id)
 	if err != nil {
 		return err
 	}
 	view := w.store.Partition(p.id)
 	t := task.New(task.Config{
-		Partition: p.id, Store: view, Registry: w.states, Ready: w.ready, Held: w.readers.Budget.Add,
+		Partition: p.id, Store: view, Registry: w.states, Ready: w.addressReady, Held: w.readers.Budget.Add,
 		MessagesInMemory: w.config.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
 	})
-	w.effects.replaceTask(p.task, t)
+	w.next.replaceTask(p.task, t)
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now
 	if err := t.Restore(position.Offset); err != nil {
 		return err
@@ -128,44 +128,44 @@ func (w *runningWorker) start(p *partition) error {
 	return err
 }
 
-// lose gives up every partition, whatever the client says; what the group assigns is taken over again.
-func (w *runningWorker) lose(why string) {
+// losePartitions gives up every partition, whatever the client says; what the group assigns is taken over again.
+func (w *runningWorker) losePartitions(why string) {
 	if len(w.partitions) > 0 {
 		w.log.Warn("all partitions are lost", "why", why)
 		w.events.Add(control.Event{Type: control.EventLost, Partitions: slices.Sorted(maps.Keys(w.partitions)), Error: why})
 	}
 	w.metrics.losses.Inc()
-	w.drop()
+	w.dropUncommitted()
 	if w.committing != nil {
-		w.committing.orphan = true // it still has the producer; a late apply to the store is a prefix of the changelog
+		w.committing.partitionsLost = true // it still has the producer; a late apply to the store is a prefix of the changelog
 	}
 	for _, p := range w.partitions {
-		w.forget(p)
+		w.closePartition(p)
 	}
 	w.owned.handOver() // nothing is left to commit for them
-	w.refetch()
+	w.replaceReaders()
 	w.standbys.follow()
-	w.report()
+	w.updateReadiness()
 }
 
-func (w *runningWorker) forget(p *partition) {
+func (w *runningWorker) closePartition(p *partition) {
 	if p.task != nil {
 		p.task.Release()
 	}
 	p.outbox.Close()
 	w.messages.Drop(p.id)
-	w.remove(p)
+	w.removePartition(p)
 }
 
-// remove takes a partition from the worker's, with whatever its task has collected.
-func (w *runningWorker) remove(p *partition) {
-	w.effects.replaceTask(p.task, nil)
+// removePartition takes a partition from the worker's, with whatever its task has collected.
+func (w *runningWorker) removePartition(p *partition) {
+	w.next.replaceTask(p.task, nil)
 	delete(w.partitions, p.id)
 }
 
-// writers keeps apart who writes to the store beside each other: a partition of it has one writer at a time, which is a
+// storeWriters keeps apart who writes to the store beside each other: a partition of it has one writer at a time, which is a
 // take-over, a standby, or the commit. Only the loop touches it.
-type writers struct {
+type storeWriters struct {
 	last   map[int32]chan struct{} // closed when the last take-over or standby of a partition has ended
 	commit chan struct{}           // closed when the loop has the last transaction back; nil: there was none
 }
@@ -174,7 +174,7 @@ type writers struct {
 // each may have a fetch in hand that it still puts there. And the running transaction: one whose partitions were lost may
 // still commit, after offsets would have been fetched. The new writer waits for them even when it is cancelled, because
 // who comes next waits for this one alone.
-func (w *writers) next(partitions []int32, ended chan struct{}) (before []chan struct{}) {
+func (w *storeWriters) next(partitions []int32, ended chan struct{}) (before []chan struct{}) {
 	for _, id := range partitions {
 		if last := w.last[id]; last != nil {
 			before = append(before, last)

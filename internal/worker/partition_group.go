@@ -43,9 +43,9 @@ func (l groupListener) Assigned(token string, ids []int32) {
 
 // Revoked waits until the loop has committed what the partitions did, or has ended.
 func (l groupListener) Revoked(token string, ids []int32) {
-	r := &revocation{partitions: ids, handed: make(chan struct{})}
+	r := &revocation{partitions: ids, handedOver: make(chan struct{})}
 	l.w.background.post(func() { l.w.owned.revoke(token, r) })
-	l.w.background.await([]chan struct{}{r.handed})
+	l.w.background.await([]chan struct{}{r.handedOver})
 }
 
 // Lost lets the loop give all partitions up.
@@ -67,60 +67,60 @@ func (l groupListener) Silent(now func() error) {
 }
 
 // Fail ends the loop.
-func (l groupListener) Fail(err error) { l.w.background.post(func() { l.w.end.fail(err) }) }
+func (l groupListener) Fail(err error) { l.w.background.post(func() { l.w.shutdown.fail(err) }) }
 
 // ownership is what the group has given to this worker. It says when partitions are taken over, and when all are given up.
 // Only the loop touches it, but for the member.
 type ownership struct {
-	log      *slog.Logger
-	brokers  []string            // for the log: an error such as EOF does not name them
-	member   *membership.Member  // this worker in the group
-	takeOver func(ids []int32)   // begins to take over those that are not taken over yet
-	lose     func(why string)    // gives up every partition
-	release  func(r *revocation) // hands partitions over after a last commit
-	report   func()              // tells readiness of a change
+	log             *slog.Logger
+	brokers         []string            // for the log: an error such as EOF does not name them
+	member          *membership.Member  // this worker in the group
+	takeOver        func(ids []int32)   // begins to take over those that are not taken over yet
+	lose            func(why string)    // gives up every partition
+	release         func(r *revocation) // hands partitions over after a last commit
+	updateReadiness func()              // tells readiness of a change
 
-	assigned map[int32]bool
-	captured string        // the member's token, to which ownership is tied; empty: it has not joined yet
-	placed   bool          // the group has given it a partition since its start, or has none for it: see noticeSpare
-	retakeAt time.Time     // when to look whether lost partitions are this worker's still; zero: not
-	refusals int           // of its offsets by the group, in a row
-	revokes  []*revocation // that wait for a last commit
-	silent   bool          // heartbeats are not answered, whatever else the client says
-	away     error         // why the group cannot be reached, nil: it can
+	assigned        map[int32]bool
+	memberToken     string        // the member's token, to which ownership is tied; empty: it has not joined yet
+	assignmentKnown bool          // the group has given it a partition since its start, or has none for it: see noticeSpare
+	retakeAt        time.Time     // when to look whether lost partitions are this worker's still; zero: not
+	refusals        int           // of its offsets by the group, in a row
+	revocations     []*revocation // that wait for a last commit
+	silent          bool          // heartbeats are not answered, whatever else the client says
+	groupErr        error         // why the group cannot be reached, nil: it can
 }
 
 // assign begins the take-over of added partitions, or of all when the member id has changed: the client hides
 // that the group had given them to somebody else in between, who may have written.
 func (o *ownership) assign(token string, added []int32) {
-	defer o.report() // a take-over of nothing does not
-	o.reached()
+	defer o.updateReadiness() // a take-over of nothing does not
+	o.groupReached()
 	for _, p := range added {
-		o.assigned[p], o.placed = true, true
+		o.assigned[p], o.assignmentKnown = true, true
 	}
-	if token == o.captured {
+	if token == o.memberToken {
 		o.takeOver(added)
 		return
 	}
-	if o.captured != "" {
+	if o.memberToken != "" {
 		o.lose("the group knows this worker under a new member id")
 	}
-	o.captured = token
+	o.memberToken = token
 	o.takeOverAll()
 }
 
 // revoke hands partitions over that others are to get.
 func (o *ownership) revoke(token string, r *revocation) {
 	o.remove(r.partitions)
-	if token != o.captured {
+	if token != o.memberToken {
 		o.lose("the group knows this worker under a new member id")
-		o.captured = token
-		close(r.handed)
+		o.memberToken = token
+		close(r.handedOver)
 		o.takeOverAll()
 		return
 	}
 	if len(r.partitions) == 0 { // the client asks so before each join; nothing is given up, so nothing is waited for
-		close(r.handed)
+		close(r.handedOver)
 		return
 	}
 	o.log.Info("partitions revoked", "partitions", r.partitions)
@@ -136,10 +136,10 @@ func (o *ownership) lost(gone []int32) {
 
 // handOver answers all revokes.
 func (o *ownership) handOver() {
-	for _, r := range o.revokes {
-		close(r.handed)
+	for _, r := range o.revocations {
+		close(r.handedOver)
 	}
-	o.revokes = nil
+	o.revocations = nil
 }
 
 func (o *ownership) remove(gone []int32) {
@@ -174,7 +174,7 @@ func (o *ownership) retake(now time.Time) (again time.Time) {
 		return o.retakeAt
 	}
 	o.retakeAt = time.Time{}
-	if o.captured != "" && o.member.Token() == o.captured {
+	if o.memberToken != "" && o.member.Token() == o.memberToken {
 		o.takeOverAll()
 	}
 	return again
@@ -182,11 +182,11 @@ func (o *ownership) retake(now time.Time) (again time.Time) {
 
 // unreachable makes the worker unready until the group has answered again, and says so once.
 func (o *ownership) unreachable(err error) {
-	if o.away == nil {
-		o.log.Warn(awayText(err, "the group cannot be reached")+", joining again", "brokers", o.brokers, "error", err)
+	if o.groupErr == nil {
+		o.log.Warn(groupErrText(err, "the group cannot be reached")+", joining again", "brokers", o.brokers, "error", err)
 	}
-	o.away = err
-	o.report()
+	o.groupErr = err
+	o.updateReadiness()
 }
 
 // heartbeatsChanged takes in why the brokers answer no heartbeats, or nil if they answer again.
@@ -195,25 +195,25 @@ func (o *ownership) heartbeatsChanged(err error) {
 	if o.silent {
 		o.unreachable(err)
 	} else {
-		o.reached()
+		o.groupReached()
 	}
 }
 
-// awayText says what an error means that keeps the worker from its group: the brokers answer that they refuse it, or something else.
-func awayText(err error, otherwise string) string {
+// groupErrText says what an error means that keeps the worker from its group: the brokers answer that they refuse it, or something else.
+func groupErrText(err error, otherwise string) string {
 	if broker := (*kerr.Error)(nil); errors.As(err, &broker) && !broker.Retriable {
 		return "the group does not admit the worker"
 	}
 	return otherwise
 }
 
-// reached notes that the brokers answer again.
-func (o *ownership) reached() {
+// groupReached notes that the brokers answer again.
+func (o *ownership) groupReached() {
 	o.refusals = 0
-	if o.away != nil && !o.silent {
-		o.away = nil
+	if o.groupErr != nil && !o.silent {
+		o.groupErr = nil
 		o.log.Info("the brokers answer again")
-		o.report()
+		o.updateReadiness()
 	}
 }
 
@@ -221,7 +221,7 @@ func (o *ownership) reached() {
 type revocation struct {
 	partitions []int32
 	cut        bool // the last commit has been begun
-	handed     chan struct{}
+	handedOver chan struct{}
 }
 
 // release hands partitions over once they have had a last commit.
@@ -230,8 +230,8 @@ func (w *runningWorker) release(r *revocation) {
 	for _, p := range r.partitions {
 		w.stopPartition(p)
 	}
-	w.owned.revokes = append(w.owned.revokes, r)
-	w.refetch()
+	w.owned.revocations = append(w.owned.revocations, r)
+	w.replaceReaders()
 	w.finishRevokes()
 }
 
@@ -248,28 +248,28 @@ func (w *runningWorker) stopPartition(id int32) {
 		p.stage = revoking
 		return
 	}
-	w.remove(p)
+	w.removePartition(p)
 }
 
 // finishRevokes hands over what waits for nothing any more: the running transaction, and then one that carries what
 // was applied before the revoke.
 func (w *runningWorker) finishRevokes() {
-	if len(w.owned.revokes) == 0 || w.committing != nil {
+	if len(w.owned.revocations) == 0 || w.committing != nil {
 		return
 	}
 	uncut := false
-	for _, r := range w.owned.revokes {
+	for _, r := range w.owned.revocations {
 		uncut = uncut || !r.cut
 		r.cut = true
 	}
-	if uncut && w.effects.any() {
+	if uncut && w.next.any() {
 		w.cut()
 		return
 	}
-	for _, r := range w.owned.revokes {
+	for _, r := range w.owned.revocations {
 		for _, id := range r.partitions {
 			if p := w.partitions[id]; p != nil && p.stage == revoking {
-				w.forget(p)
+				w.closePartition(p)
 			}
 		}
 	}
@@ -278,7 +278,7 @@ func (w *runningWorker) finishRevokes() {
 	w.heedPauses()
 	w.background.run(func() { w.book.Keep(kept...) }) // beside the loop: there may be very many addresses
 	w.standbys.follow()
-	w.report()
+	w.updateReadiness()
 }
 
 // askSpareEvery is how often a new member without partitions asks the group whether it is to get some.
@@ -302,22 +302,22 @@ func (w *runningWorker) noticeSpare() {
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, cluster.Timeout)
 		defer cancel()
-		spare, err := w.peers.IsSpare(ctx, w.self.Name, w.plan.Partitions)
+		spare, err := w.group.IsSpare(ctx, w.self.Name, w.plan.Partitions)
 		w.background.post(func() {
 			s.asking = false
 			if err != nil {
 				w.log.Debug("could not ask whether the group has partitions for this worker", "error", err)
 			} else if spare && w.mayBeSpare() {
-				w.owned.placed = true
+				w.owned.assignmentKnown = true
 				w.log.Info("the group has no partitions for this worker, which is ready to take some over")
-				w.report()
+				w.updateReadiness()
 			}
 		})
 	})
 }
 
 func (w *runningWorker) mayBeSpare() bool {
-	return !w.owned.placed && w.owned.captured != "" && w.owned.away == nil && !w.standbys.warming()
+	return !w.owned.assignmentKnown && w.owned.memberToken != "" && w.owned.groupErr == nil && !w.standbys.warming()
 }
 
 // peerWatcher is the worker as it watches others.
@@ -350,26 +350,26 @@ func (o peerWatcher) Left(_ string, ended time.Time, removed bool) {
 	o.w.owned.member.Rejoin(ended)
 }
 
-// members are the workers of the application, as the group has told of them a moment ago. Whoever holds the lock may use them: unlike a
+// memberCache are the workers of the application, as the group has told of them a moment ago. Whoever holds the lock may use them: unlike a
 // mutex it can be waited for no longer than a request may take, when the brokers do not answer.
-type members struct {
+type memberCache struct {
 	lock chan struct{}
 	list []membership.Peer
 	at   time.Time
 }
 
-// membersFor is how long the answer of the group is good: whoever asks for many addresses shall not ask the brokers each time.
-const membersFor = time.Second
+// memberCacheTTL is how long the answer of the group is good: whoever asks for many addresses shall not ask the brokers each time.
+const memberCacheTTL = time.Second
 
 // ask returns what is known, or asks the group.
-func (m *members) ask(ctx context.Context, group func(context.Context) ([]membership.Peer, error)) ([]membership.Peer, error) {
+func (m *memberCache) ask(ctx context.Context, group func(context.Context) ([]membership.Peer, error)) ([]membership.Peer, error) {
 	select {
 	case m.lock <- struct{}{}:
 		defer func() { <-m.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if time.Since(m.at) < membersFor {
+	if time.Since(m.at) < memberCacheTTL {
 		return m.list, nil
 	}
 	list, err := group(ctx)
@@ -381,7 +381,7 @@ func (m *members) ask(ctx context.Context, group func(context.Context) ([]member
 
 // askMembers asks for the workers of the application with their addresses.
 func (w *runningWorker) askMembers(ctx context.Context) (list []membership.Peer, err error) {
-	live, err := w.peers.Members(ctx)
+	live, err := w.group.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -436,7 +436,7 @@ func (w *runningWorker) admins(ctx context.Context) (map[int32]transaction.Metad
 	for p := range w.plan.Partitions {
 		asked = append(asked, module.TopicPartition{Topic: w.topics.Mailbox, Partition: p})
 	}
-	offsets, err := w.peers.Offsets(ctx, asked)
+	offsets, err := w.group.Offsets(ctx, asked)
 	if err != nil {
 		return nil, err
 	}

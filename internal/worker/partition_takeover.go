@@ -18,10 +18,10 @@ import (
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
 		Log: w.log, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources,
-		Cluster: w.peers.Cluster, Group: w.peers, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
+		Cluster: w.group.Cluster, Group: w.group, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
 		StateFolder: w.config.StateDir, AcceptOffsetReset: w.config.AcceptOffsetReset, TransactionTimeout: w.config.TransactionTimeout,
 		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished,
-		Commit:   func(b *takeover.Barrier) { w.background.post(func() { w.effects.addBarrier(b) }) },
+		Commit:   func(b *takeover.Barrier) { w.background.post(func() { w.next.addBarrier(b) }) },
 		Spawn:    w.background.run,
 		Restored: w.metrics.restored, Left: w.metrics.restoreLeft, Truncations: w.metrics.truncations,
 	}
@@ -32,8 +32,8 @@ func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 type takeovers struct {
 	env        *takeover.Env
 	background *background
-	writers    *writers
-	end        *ending
+	writers    *storeWriters
+	shutdown   *shutdown
 	restored   func(*takeover.Takeover) // called in the loop for one that has ended well
 
 	now []*takeover.Takeover
@@ -84,7 +84,7 @@ func (ts *takeovers) beginTogether(ctx context.Context, ids []int32) {
 		case err == nil:
 			ts.background.post(func() { ts.restored(t) })
 		case !t.Cancelled():
-			ts.background.post(func() { ts.end.fail(fmt.Errorf("take over partitions %v: %w", ids, err)) })
+			ts.background.post(func() { ts.shutdown.fail(fmt.Errorf("take over partitions %v: %w", ids, err)) })
 		}
 	})
 }
@@ -108,7 +108,7 @@ func (w *runningWorker) takeOver(ids []int32) {
 		p := w.partitions[id]
 		return p != nil && p.stage != restoring || w.takeovers.of(id) != nil
 	})
-	if len(ids) == 0 || w.end.stopping() {
+	if len(ids) == 0 || w.shutdown.stopping() {
 		return
 	}
 	for _, id := range ids {
@@ -116,7 +116,7 @@ func (w *runningWorker) takeOver(ids []int32) {
 	}
 	w.takeovers.begin(w.epoch.ctx, ids)
 	w.standbys.follow() // what is taken over is followed no more
-	w.report()
+	w.updateReadiness()
 }
 
 // dropTakeover lets go of a partition under restore; the take-over of the others starts again.
@@ -127,7 +127,7 @@ func (w *runningWorker) dropTakeover(id int32) {
 	}
 	t.Cancel()
 	w.takeovers.remove(t)
-	w.effects.barriers = slices.DeleteFunc(w.effects.barriers, func(b *takeover.Barrier) bool { return b.Takeover == t })
+	w.next.barriers = slices.DeleteFunc(w.next.barriers, func(b *takeover.Barrier) bool { return b.Takeover == t })
 	delete(w.partitions, id)
 	w.takeOver(slices.DeleteFunc(slices.Clone(t.Partitions()), func(other int32) bool { return other == id }))
 }
@@ -141,45 +141,45 @@ func (w *runningWorker) runRestored(t *takeover.Takeover) {
 	for _, id := range t.Partitions() {
 		w.partitions[id].sources = t.SourcesOf(id)
 		w.recorder.TakenOver(id, t.Last(id))
-		if err := w.start(w.partitions[id]); err != nil {
-			w.end.fail(err)
+		if err := w.startPartition(w.partitions[id]); err != nil {
+			w.shutdown.fail(err)
 			return
 		}
 	}
 	w.messages.Reset()
-	w.refetch()
+	w.replaceReaders()
 	w.events.Add(control.Event{Type: control.EventTakenOver, Partitions: t.Partitions(), Seconds: time.Since(t.Began).Seconds()})
 	w.log.Info("partitions run", "partitions", t.Partitions(), "took", time.Since(t.Began).Round(time.Millisecond).String())
-	w.report()
+	w.updateReadiness()
 }
 
 // takeOverAgain takes all partitions over again, because a reader found that the log of one of its sources is not what it
 // was. See internal/worker/takeover/truncation.go.
 func (w *runningWorker) takeOverAgain() {
-	if w.end.stopping() {
+	if w.shutdown.stopping() {
 		return
 	}
-	w.lose("the log of a source is not what it was")
+	w.losePartitions("the log of a source is not what it was")
 	w.owned.takeOverAll()
 }
 
-// askAgain is the least time between two wishes for a new distribution, each of which makes all workers join.
-const askAgain = 5 * time.Second
+// rebalanceRequestGap is the shortest time between two requests for a rebalance, each of which makes all workers join.
+const rebalanceRequestGap = 5 * time.Second
 
 // standbys follows the changelog of partitions that others own, into the store. A standby begins when the last commit and
 // take-over of its partitions here are through, and a take-over begins when the standby has ended. Only the loop touches it.
 type standbys struct {
 	env          *takeover.Env
 	background   *background
-	writers      *writers
-	end          *ending
+	writers      *storeWriters
+	shutdown     *shutdown
 	metrics      *metrics
 	partitions   partitions // of this worker, which are not followed
 	redistribute func()     // makes the group distribute the partitions again
 
-	wanted []balance.Follow // what the group's leader wants this worker to follow
-	now    *standby         // nil: follows nothing yet
-	wished time.Time        // for a new distribution
+	wanted      []balance.Follow // what the group's leader wants this worker to follow
+	now         *standby         // nil: follows nothing yet
+	requestedAt time.Time        // for a new distribution
 }
 
 // standby follows some partitions. It is replaced as a whole when the set changes.
@@ -199,7 +199,7 @@ func (s *standbys) want(list []balance.Follow) {
 func (s *standbys) follow() {
 	wanted := map[int32]bool{} // value: warm-up
 	for _, f := range s.wanted {
-		if s.partitions[f.Partition] == nil && !s.end.stopping() {
+		if s.partitions[f.Partition] == nil && !s.shutdown.stopping() {
 			wanted[f.Partition] = f.WarmUp
 		}
 	}
@@ -220,7 +220,7 @@ func (s *standbys) follow() {
 		s.background.await(before)
 		if ctx.Err() == nil && len(ids) > 0 {
 			if err := s.env.Standby(ids, s.lag(wanted)).Run(ctx); err != nil {
-				s.background.post(func() { s.end.fail(err) })
+				s.background.post(func() { s.shutdown.fail(err) })
 			}
 		}
 		for _, id := range ids {
@@ -242,7 +242,7 @@ func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) 
 	return func(partition int32, rows int64) {
 		s.metrics.standbyLag.WithLabelValues(strconv.Itoa(int(partition))).Set(float64(rows))
 		if wanted[partition] && rows <= membership.AcceptableLag {
-			s.background.post(s.wishForMore)
+			s.background.post(s.requestRebalance)
 		}
 	}
 }
@@ -252,11 +252,11 @@ func (s *standbys) warming() bool {
 	return slices.ContainsFunc(s.wanted, func(f balance.Follow) bool { return f.WarmUp && s.partitions[f.Partition] == nil })
 }
 
-// wishForMore makes the group distribute the partitions again, since this worker is warm for one that it is to get.
-func (s *standbys) wishForMore() {
-	if s.end.stopping() || time.Since(s.wished) < askAgain || !s.warming() {
+// requestRebalance makes the group distribute the partitions again, since this worker is warm for one that it is to get.
+func (s *standbys) requestRebalance() {
+	if s.shutdown.stopping() || time.Since(s.requestedAt) < rebalanceRequestGap || !s.warming() {
 		return
 	}
-	s.wished = time.Now()
+	s.requestedAt = time.Now()
 	s.redistribute()
 }

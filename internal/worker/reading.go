@@ -18,13 +18,13 @@ import (
 // newReaders makes the readers of all sources. They read nothing yet.
 func (w *runningWorker) newReaders() *reading.Readers {
 	same := func(topic string) string { return topic }
-	seen := &readersLoop{w: w, separate: map[*sources.Separate]*reading.Cluster{}}
+	seen := &readingAdapter{w: w, dedicated: map[*sources.Separate]*reading.Cluster{}}
 	settings := w.clients.settings.ForCluster(w.clusterID)
 	seen.own = &reading.Cluster{Settings: settings, SourceName: same, TopicName: same, Recreated: func(ctx context.Context, topic string) error {
-		return w.growths.looked.Load().Recreated(ctx, topic)
+		return w.discoveries.current.Load().Recreated(ctx, topic)
 	}}
-	for _, s := range w.separates.all {
-		seen.separate[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf, Recreated: s.Recreated}
+	for _, s := range w.dedicated.list {
+		seen.dedicated[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf, Recreated: s.Recreated}
 	}
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
@@ -32,49 +32,49 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	})
 }
 
-// readersLoop is the worker for its readers.
-type readersLoop struct {
-	w        *runningWorker
-	own      *reading.Cluster                       // of the application
-	separate map[*sources.Separate]*reading.Cluster // of the ingresses with readers of their own
+// readingAdapter implements reading.Loop and reading.InLoop, through which the readers reach the worker.
+type readingAdapter struct {
+	w         *runningWorker
+	own       *reading.Cluster                       // of the application
+	dedicated map[*sources.Separate]*reading.Cluster // of the ingresses with readers of their own
 }
 
 // Post is reading.Loop's.
-func (l *readersLoop) Post(f func()) { l.w.background.post(f) }
+func (l *readingAdapter) Post(f func()) { l.w.background.post(f) }
 
 // Spawn is reading.Loop's.
-func (l *readersLoop) Spawn(f func()) { l.w.background.run(f) }
+func (l *readingAdapter) Spawn(f func()) { l.w.background.run(f) }
 
 // LookSoon is reading.Loop's.
-func (l *readersLoop) LookSoon() { l.w.growths.lookSoon() }
+func (l *readingAdapter) LookSoon() { l.w.discoveries.lookSoon() }
 
 // DeadLetter is reading.Loop's.
-func (l *readersLoop) DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record {
+func (l *readingAdapter) DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record {
 	return l.w.deadLetters.OfRecord(record, why)
 }
 
 // ClusterOf is reading.InLoop's.
-func (l *readersLoop) ClusterOf(topic string) *reading.Cluster {
+func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 	if s := l.w.sources.SeparateOf(topic); s != nil {
-		return l.separate[s]
+		return l.dedicated[s]
 	}
 	return l.own
 }
 
 // Tasks is reading.InLoop's.
-func (l *readersLoop) Tasks() iter.Seq[*task.Task] { return l.w.partitions.tasks() }
+func (l *readingAdapter) Tasks() iter.Seq[*task.Task] { return l.w.partitions.tasks() }
 
 // Runs is reading.InLoop's.
-func (l *readersLoop) Runs(t *task.Task) bool { return l.w.partitions.runs(t) }
+func (l *readingAdapter) Runs(t *task.Task) bool { return l.w.partitions.runs(t) }
 
 // Idle is reading.InLoop's.
-func (l *readersLoop) Idle(fn protocol.TypeName) bool {
+func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
 	e := l.w.dispatcher.Endpoint(fn)
 	return e != nil && e.Lacks(l.w.now, quietAfter)
 }
 
 // Down is reading.InLoop's.
-func (l *readersLoop) Down(fn protocol.TypeName) (down, untried bool) {
+func (l *readingAdapter) Down(fn protocol.TypeName) (down, untried bool) {
 	e := l.w.dispatcher.Endpoint(fn)
 	if e == nil {
 		return false, false
@@ -83,31 +83,31 @@ func (l *readersLoop) Down(fn protocol.TypeName) (down, untried bool) {
 }
 
 // RefusesAll is reading.InLoop's.
-func (l *readersLoop) RefusesAll(fn protocol.TypeName) bool { return l.w.refusesAll(fn) }
+func (l *readingAdapter) RefusesAll(fn protocol.TypeName) bool { return l.w.refusesAll(fn) }
 
 // OutboxUsedTo is reading.InLoop's.
-func (l *readersLoop) OutboxUsedTo(part float64) bool { return l.w.outbox.Full(part) }
+func (l *readingAdapter) OutboxUsedTo(part float64) bool { return l.w.outbox.Full(part) }
 
 // Patience is reading.InLoop's.
-func (l *readersLoop) Patience(topic string) time.Duration { return l.w.patience(topic) }
+func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patience(topic) }
 
 // Retake is reading.InLoop's.
-func (l *readersLoop) Retake() { l.w.takeOverAgain() }
+func (l *readingAdapter) Retake() { l.w.takeOverAgain() }
 
 // Fail is reading.InLoop's.
-func (l *readersLoop) Fail(err error) { l.w.end.fail(err) }
+func (l *readingAdapter) Fail(err error) { l.w.shutdown.fail(err) }
 
-// refetch replaces the readers by ones for the sources of the partitions that run now, and by none when the worker stops. A
-// source that a growth has begun and not committed is not read: another start could be found after a crash.
-func (w *runningWorker) refetch() {
+// replaceReaders replaces the readers by ones for the sources of the partitions that run now, and by none when the worker stops. A
+// source that a sourceDiscovery has begun and not committed is not read: another start could be found after a crash.
+func (w *runningWorker) replaceReaders() {
 	w.heedPauses()
 	w.housekeeping.leaving = true // a take-over may have begun with the module before
-	if w.end.stopping() {
+	if w.shutdown.stopping() {
 		w.readers.Replace(partitions{}.committedSources())
 		return
 	}
 	w.readers.Replace(w.wantedSources())
-	w.growths.extend()
+	w.discoveries.extend()
 }
 
 // wantedSources are those of the running partitions whose start is committed, but for those that the module has no longer.

@@ -58,7 +58,7 @@ func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *modul
 	ctx, cancel := context.WithTimeout(ctx, recordedTopicWait)
 	defer cancel()
 	wanted := w.plan.RecordedCalls(setting)
-	batch, err := heldback.PrepareTopic(ctx, w.admin, w.peers.Cluster, wanted)
+	batch, err := heldback.PrepareTopic(ctx, w.admin, w.group.Cluster, wanted)
 	if err != nil {
 		return 0, err
 	}
@@ -69,7 +69,7 @@ func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *modul
 
 // compareRetention warns of a topic that keeps calls otherwise than the module says: they may be private, and the disk is shared.
 func (w *runningWorker) compareRetention(ctx context.Context, wanted topics.Topic) {
-	found, _ := w.peers.Cluster.DescribeTopicConfigs(ctx, wanted.Name) // not everybody may
+	found, _ := w.group.Cluster.DescribeTopicConfigs(ctx, wanted.Name) // not everybody may
 	for _, setting := range []string{"retention.ms", "retention.bytes"} {
 		if value, told := found[wanted.Name][setting]; told && value != wanted.Configs[setting] {
 			w.log.Warn("the topic of recorded calls does not keep them as recording.keep and recording.size say: change it with kafka-configs.sh",
@@ -80,11 +80,11 @@ func (w *runningWorker) compareRetention(ctx context.Context, wanted topics.Topi
 
 // settleRecording begins another run if one is due, and brings it to all partitions. No transaction is on its way.
 func (w *runningWorker) settleRecording() {
-	if !w.effects.any() {
+	if !w.next.any() {
 		w.recorder.Settle(w.now)
 	}
-	if !w.end.stopping() {
-		w.recorder.Reach(w.effects.tasks)
+	if !w.shutdown.stopping() {
+		w.recorder.Reach(w.next.tasks)
 	}
 }
 
@@ -114,27 +114,27 @@ func (f *callFailures) recordFailure(a *calls.Answer, outcome recording.Outcome,
 }
 
 // Changing is operate.InLoop's.
-func (o operated) Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
+func (o adminAdapter) Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
 	if o.w.recorder.Wants(a, recording.Changed) {
 		o.w.recorder.AddChange(t, a, note, changes, o.w.now)
 	}
 }
 
 // prepareRecording looks for the topic of a recording that a new version of the module begins.
-func (v *version) prepareRecording(ctx context.Context) {
+func (v *moduleVersion) prepareRecording(ctx context.Context) {
 	if setting := v.after.Application.Recording; setting != nil && v.before.Application.Recording == nil {
-		v.recordedBytes, v.unrecorded = v.w.prepareRecordedTopic(ctx, setting)
+		v.recordedBytes, v.recordingErr = v.w.prepareRecordedTopic(ctx, setting)
 	}
 }
 
 // applyRecording takes over the setting of a new version.
-func (v *version) applyRecording() {
+func (v *moduleVersion) applyRecording() {
 	w := v.w
 	w.recorder.Set(v.after.Application.Recording)
-	if v.recordedBytes > 0 || v.unrecorded != nil {
-		w.recorder.Looked(v.recordedBytes, v.unrecorded, w.now, w.now.Add(w.config.LookEvery))
+	if v.recordedBytes > 0 || v.recordingErr != nil {
+		w.recorder.Looked(v.recordedBytes, v.recordingErr, w.now, w.now.Add(w.config.LookEvery))
 	}
-	if !w.effects.any() {
+	if !w.next.any() {
 		w.recorder.Settle(w.now)
 	}
 }

@@ -24,9 +24,9 @@ import (
 //
 //	compare  the files are read, and compared with the module that runs; what cannot change is refused as a whole
 //	prepare  callers of new endpoints are made, new ingress topics are looked up, beside the loop
-//	revise   the loop takes all of it over in one step, between two cuts
+//	apply    the loop takes all of it over in one step, between two cuts
 //
-// Calls in flight end with the settings that they began with. New sources begin as partitions do that a topic has got (see growth).
+// Calls in flight end with the settings that they began with. New sources begin as partitions do that a topic has got (see sourceDiscovery).
 // Sources that are gone are not read on, and leave once everything of them is done and committed (leaveSources).
 
 // currentModule is the module that runs. Any goroutine may look at it, only the loop changes it.
@@ -43,19 +43,19 @@ func (c *currentModule) get() *module.Module { return c.now.Load().Module }
 
 func (c *currentModule) set(m *module.Module) { c.now.Store(&usedModule{m, time.Now()}) }
 
-// version is another version of the module on its way into the worker.
-type version struct {
+// moduleVersion is another version of the module on its way into the worker.
+type moduleVersion struct {
 	w             *runningWorker
 	before, after *module.Module
 	changes       []control.ModuleChange
 	endpoints     []dispatch.Declared
 	plan          *topics.Plan // with the new ingress topics; nil: there are none
 	recordedBytes int          // of a batch that the topic of a new recording takes
-	unrecorded    error        // why it takes none
+	recordingErr  error        // why it takes none
 }
 
 // prepare does what takes time, and finds what is wrong besides: certificates, topics.
-func (v *version) prepare(ctx context.Context) error {
+func (v *moduleVersion) prepare(ctx context.Context) error {
 	for i := range v.after.Endpoints {
 		one := dispatch.Declared{Spec: &v.after.Endpoints[i]}
 		for j := range v.before.Endpoints {
@@ -80,7 +80,7 @@ func (v *version) prepare(ctx context.Context) error {
 }
 
 // Drop is operate.ModuleVersion's.
-func (v *version) Drop() {
+func (v *moduleVersion) Drop() {
 	for _, one := range v.endpoints {
 		if one.Caller != nil {
 			one.Caller.Close()
@@ -110,7 +110,7 @@ func ingressTopics(m *module.Module) map[string]bool {
 
 // findTopics looks for the ingress topics if there are others than before, and for where the new ones begin. A topic that cannot be
 // read, such as one that was deleted and created again since, is found out here and ends no worker.
-func (v *version) findTopics(ctx context.Context) (err error) {
+func (v *moduleVersion) findTopics(ctx context.Context) (err error) {
 	if reflect.DeepEqual(ingressTopics(v.before), ingressTopics(v.after)) {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (v *version) findTopics(ctx context.Context) (err error) {
 }
 
 // Apply is operate.ModuleVersion's.
-func (v *version) Apply() {
+func (v *moduleVersion) Apply() {
 	w := v.w
 	w.router.Replace(v.after)
 	w.dispatcher.Replace(v.endpoints)
@@ -166,9 +166,9 @@ func (v *version) Apply() {
 	w.calls.SetModule(v.after)
 	for i := range v.after.HTTPEgresses { // nothing else of them can change
 		e := &v.after.HTTPEgresses[i]
-		w.services.all[e.ID.String()].Change(e)
+		w.httpEgresses.all[e.ID.String()].Change(e)
 	}
-	w.effects.limits, w.readers.Module = v.after.Application.Limits, v.after
+	w.next.limits, w.readers.Module = v.after.Application.Limits, v.after
 	w.metrics.flows.expect(v.after)
 	w.module.set(v.after)
 	v.forgetMetrics()
@@ -185,7 +185,7 @@ func (v *version) Apply() {
 }
 
 // forgetMetrics ends what is shown of endpoints that are gone: one that was down would stay so for ever.
-func (v *version) forgetMetrics() {
+func (v *moduleVersion) forgetMetrics() {
 	v.w.metrics.canaries.ended.Reset()
 	v.w.measureCanaries()
 	for i := range v.before.Endpoints {
@@ -200,7 +200,7 @@ func (v *version) forgetMetrics() {
 
 // reroute gives the messages of functions that have another endpoint now to it. Failing addresses are tried again at once: their
 // endpoint may have changed because they failed.
-func (v *version) reroute() {
+func (v *moduleVersion) reroute() {
 	w, same := v.w, map[*module.Endpoint]*module.Endpoint{}
 	for _, one := range v.endpoints {
 		if one.Before != nil {
@@ -226,18 +226,18 @@ func (v *version) reroute() {
 }
 
 // applyIngresses reads what the version has new, and no longer what it has lost.
-func (v *version) applyIngresses() {
+func (v *moduleVersion) applyIngresses() {
 	w := v.w
 	if !slices.ContainsFunc(v.changes, func(c control.ModuleChange) bool { return c.Ingress }) {
 		return
 	}
 	w.sources = w.sources.With(v.after, v.plan)
-	w.growths.looked.Store(w.sources)
+	w.discoveries.current.Store(w.sources)
 	env := *w.takeovers.env
 	env.Module, env.Sources = v.after, w.sources
-	w.takeovers.env, w.growths.env = &env, &env
-	w.housekeeping.trimming.sources = w.sources
-	w.refetch()
+	w.takeovers.env, w.discoveries.env = &env, &env
+	w.housekeeping.trimmer.sources = w.sources
+	w.replaceReaders()
 }
 
 // leaveSources lets tasks forget the sources that the module has no longer, once everything that was read is done and committed, and

@@ -134,12 +134,12 @@ func (p *process) dismiss() {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		members, err := running.peers.Members(ctx)
+		members, err := running.group.Members(ctx)
 		at := slices.IndexFunc(members, func(m cluster.Member) bool { return m.Name == p.name })
 		if err != nil || at < 0 {
 			break
 		}
-		if removed, err := running.peers.Remove(ctx, members[at], "a fault"); removed && err == nil {
+		if removed, err := running.group.Remove(ctx, members[at], "a fault"); removed && err == nil {
 			p.s.board.tookForGone(p.name)
 			return
 		}

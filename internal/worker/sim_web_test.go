@@ -52,7 +52,7 @@ func newSimWeb(s *sim) *simWeb {
 func (c *simWeb) plug(p *process) {
 	w := p.worker
 	web, err := httpin.New(httpin.Config{
-		Ingresses: w.given.Module.HTTPIngresses, Worker: crowded{webWorker{w}, c}, Registerer: prometheus.NewRegistry(), Logger: w.log, Listen: w.given.Listen,
+		Ingresses: w.given.Module.HTTPIngresses, Worker: crowded{webAdapter{w}, c}, Registerer: prometheus.NewRegistry(), Logger: w.log, Listen: w.given.Listen,
 	})
 	if err != nil {
 		c.s.t.Fatal(err)
@@ -71,7 +71,7 @@ func (c *simWeb) oneIn(n int) bool {
 
 // crowded is a worker at which limits.pending is often used up for web clients.
 type crowded struct {
-	webWorker
+	webAdapter
 	c *simWeb
 }
 

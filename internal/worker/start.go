@@ -33,8 +33,8 @@ const topicsAppear = 3 * time.Second
 // must be on disk before the worker goes on.
 const slowOpen = time.Second
 
-// found is what Run finds and opens on the cluster and on the disk before a worker can be made.
-type found struct {
+// resources are what Run opens on the cluster and on the disk before it can make a runningWorker.
+type resources struct {
 	// config is Worker.given with the id that the application has on the cluster. Its Module is the module of the start; the module that runs
 	// is runningWorker.module.
 	config Config
@@ -44,7 +44,7 @@ type found struct {
 	store      *state.Store
 	clusterID  string
 	topics     *commit.Topics
-	peers      *cluster.Group     // the workers of the application
+	group      *cluster.Group     // the workers of the application
 	self       *membership.Worker // this one among them
 	recordSize *recordsize.Limits
 	senders    *commit.Senders
@@ -52,64 +52,64 @@ type found struct {
 
 // open waits for the brokers, creates and checks the topics, and opens the store and the producers. After an error, what is open by then has
 // to be closed.
-func (f *found) open(ctx context.Context, w *Worker) (err error) {
-	if f.admin, err = w.clients.settings.Open(); err != nil {
+func (r *resources) open(ctx context.Context, w *Worker) (err error) {
+	if r.admin, err = w.clients.settings.Open(); err != nil {
 		return err
 	}
-	for _, warning := range kafka.Warnings(f.config.Module) {
+	for _, warning := range kafka.Warnings(r.config.Module) {
 		w.log.Warn(warning.Error())
 	}
-	a := application{Config: &f.config, log: w.log, admin: f.admin, unready: w.unready}
+	a := application{Config: &r.config, log: w.log, admin: r.admin, unready: w.unready}
 	plan, clusterID, err := a.plan(ctx)
 	if err != nil {
 		return err
 	}
-	f.plan, f.clusterID = plan, clusterID
+	r.plan, r.clusterID = plan, clusterID
 	for _, c := range plan.Concessions {
 		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 	}
-	if f.store, err = f.config.openStore(clusterID, w.log); err != nil {
+	if r.store, err = r.config.openStore(clusterID, w.log); err != nil {
 		return err
 	}
-	f.topics = commit.TopicsOf(plan)
-	name := f.store.Identity().WorkerID
-	w.log.Info("worker starts", "worker", name, "application", f.config.ApplicationID, "partitions", plan.Partitions,
-		"transaction_version", plan.TransactionVersion, "state", f.config.StateDir)
-	f.peers = &cluster.Group{
-		Cluster: cluster.New(f.admin), Name: f.config.ApplicationID, Consumer: f.config.Module.Application.GroupProtocol == module.GroupConsumer,
-		Topic: f.topics.Mailbox, TopicIDs: f.topics.IDs,
+	r.topics = commit.TopicsOf(plan)
+	name := r.store.Identity().WorkerID
+	w.log.Info("worker starts", "worker", name, "application", r.config.ApplicationID, "partitions", plan.Partitions,
+		"transaction_version", plan.TransactionVersion, "state", r.config.StateDir)
+	r.group = &cluster.Group{
+		Cluster: cluster.New(r.admin), Name: r.config.ApplicationID, Consumer: r.config.Module.Application.GroupProtocol == module.GroupConsumer,
+		Topic: r.topics.Mailbox, TopicIDs: r.topics.IDs,
 	}
-	f.self = &membership.Worker{
-		Name: name, Group: f.peers, TransactionTimeout: f.config.TransactionTimeout, SessionTimeout: f.config.SessionTimeout, Log: w.log,
+	r.self = &membership.Worker{
+		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
 		Slots: transaction.Slots,
 	}
-	if err := f.self.CheckName(ctx, f.store.Identity(), f.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
+	if err := r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
 		return err
 	}
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
-	f.recordSize = recordsize.New(recordsize.Config{
-		Mailbox: f.topics.Mailbox, Changelog: f.topics.Changelog, DeadLetter: f.topics.DeadLetter,
-		RecordBytes: int(plan.MaxRecordBytes()), DeadLetterBytes: deadLetter.MaxMessageBytes(), Describe: f.peers.Cluster.DescribeTopicConfigs, Log: w.log,
+	r.recordSize = recordsize.New(recordsize.Config{
+		Mailbox: r.topics.Mailbox, Changelog: r.topics.Changelog, DeadLetter: r.topics.DeadLetter,
+		RecordBytes: int(plan.MaxRecordBytes()), DeadLetterBytes: deadLetter.MaxMessageBytes(), Describe: r.group.Cluster.DescribeTopicConfigs, Log: w.log,
 	})
-	f.recordSize.Learn(ctx)
-	f.senders = commit.NewSenders(clusterID, f.topics, f.recordSize, reserved(plan))
-	return f.senders.Open(ctx, f.self.TransactionalID, w.log, transaction.Config{
-		Group: f.config.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: f.config.TransactionTimeout, Kafka: w.clients.producing,
+	r.recordSize.Learn(ctx)
+	r.senders = commit.NewSenders(clusterID, r.topics, r.recordSize, reserved(plan))
+	return r.senders.Open(ctx, r.self.TransactionalID, w.log, transaction.Config{
+		Group: r.config.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: r.config.TransactionTimeout, Kafka: w.clients.producing,
 	})
 }
 
-func (f *found) close(log *slog.Logger) {
-	if f.senders != nil {
-		f.senders.Close()
+func (r *resources) close(log *slog.Logger) {
+	if r.senders != nil {
+		r.senders.Close()
 	}
-	if f.admin != nil {
-		f.admin.Close()
+	if r.admin != nil {
+		r.admin.Close()
 	}
-	if f.store == nil {
+	if r.store == nil {
 		return
 	}
-	if err := f.store.Close(); err != nil {
-		log.Error("close the state folder", "folder", f.config.StateDir, "error", err)
+	if err := r.store.Close(); err != nil {
+		log.Error("close the state folder", "folder", r.config.StateDir, "error", err)
 	}
 }
 
@@ -258,20 +258,20 @@ type clients struct {
 	password  *kafka.Login // for the application's cluster; nil: there is none
 	options   []kgo.Opt    // of clients for any cluster
 
-	// hangUp ends whatever any client of the worker is doing. The context of a request does not do: it is not looked at
+	// cancel ends whatever any client of the worker is doing. The context of a request does not do: it is not looked at
 	// while its connection is being made, which takes ten seconds with a broker that answers nothing.
-	hangUp context.CancelFunc
+	cancel context.CancelFunc
 	ctx    context.Context // done then
 }
 
 func newClients(c *Config) (k clients, err error) {
-	k.ctx, k.hangUp = context.WithCancel(context.Background())
+	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.options = append(slices.Clone(c.ClientOptions), kgo.WithContext(k.ctx))
 	reading, producing, err := kafka.ForModule(c.Module, c.Brokers)
 	if err != nil {
 		return k, err
 	}
-	k.password = c.renews(kafka.LoginOf(c.Module), "application")
+	k.password = c.renewPasswordOnRefusal(kafka.LoginOf(c.Module), "application")
 	k.settings, k.producing = reading.LogIn(k.password).With(k.options...), producing.LogIn(k.password).With(k.options...)
 	return k, nil
 }
@@ -294,9 +294,9 @@ func (k *clients) login(ctx context.Context) error {
 	return client.Ping(ctx)
 }
 
-// renews lets a login, which may be nil, take over another password from the module once it is refused. Nothing else of the module is
-// taken over. Whose says which cluster it is for.
-func (c *Config) renews(l *kafka.Login, whose string) *kafka.Login {
+// renewPasswordOnRefusal makes a login, which may be nil, read its password from the module again when the brokers refuse it. Nothing else of the module is
+// taken over. Whose names the cluster in the log.
+func (c *Config) renewPasswordOnRefusal(l *kafka.Login, whose string) *kafka.Login {
 	if l == nil || c.Reload == nil {
 		return l
 	}

@@ -27,13 +27,13 @@ type cutTransaction struct {
 	commit.Transaction
 	waiters
 
-	tasks       []*task.Task    // whose rows are in the transaction
-	switches    router.Switches // that began at this cut
-	growths     []*growth       // whose sources have their progress rows in the transaction
-	effectCount int
-	bytes       int           // the size of the effects
-	orphan      bool          // the worker has lost its partitions since the cut
-	ended       chan struct{} // closed when the loop has learned the outcome
+	tasks          []*task.Task       // whose rows are in the transaction
+	switches       router.Switches    // that began at this cut
+	discoveries    []*sourceDiscovery // whose sources have their progress rows in the transaction
+	effectCount    int
+	bytes          int           // the size of the effects
+	partitionsLost bool          // the worker has lost its partitions since the cut
+	ended          chan struct{} // closed when the loop has learned the outcome
 }
 
 // maybeCut begins a transaction when it is time, and returns when to think of it again, zero for not by itself.
@@ -42,15 +42,15 @@ func (w *runningWorker) maybeCut() (again time.Time) {
 		return again
 	}
 	w.settleRecording()
-	if !w.effects.any() {
-		w.effects.since = time.Time{}
+	if !w.next.any() {
+		w.next.since = time.Time{}
 		if w.messages.MaySwitch() {
 			w.messages.LearnEnds(w.epoch.ctx, w.messages.Cut(w.now))
 		}
 		return again
 	}
-	if w.effects.since.IsZero() {
-		w.effects.since = w.now
+	if w.next.since.IsZero() {
+		w.next.since = w.now
 	}
 	if at := w.cutTime(); w.now.Before(at) {
 		return at
@@ -61,22 +61,22 @@ func (w *runningWorker) maybeCut() (again time.Time) {
 
 // cutTime is when the collected effects are to be committed.
 func (w *runningWorker) cutTime() time.Time {
-	e := &w.effects
-	interval := e.lastCut.Add(w.module.get().Application.CommitInterval)
-	if w.end.stopping() || len(e.barriers) > 0 || e.full() || e.bulk.full() {
+	next := &w.next
+	interval := next.lastCut.Add(w.module.get().Application.CommitInterval)
+	if w.shutdown.stopping() || len(next.barriers) > 0 || next.full() || next.bulk.full() {
 		return w.now
 	}
-	switch chains := e.chainsMove(w.now); {
+	switch chains := next.waitForChainsUntil(w.now); {
 	case w.messages.Holds(w.now):
-		return e.since.Add(router.HoldFor)
+		return next.since.Add(router.HoldFor)
 	case chains.After(w.now):
 		return chains
-	case e.fullOfChains(): // they stand, and only the cut lets others begin
-		return e.since.Add(chainsStand)
+	case next.fullOfChains(): // they stand, and only the cut lets others begin
+		return next.since.Add(chainStall)
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
 		return interval
 	}
-	at := e.since.Add(max(shortestWait, 2*e.lastCommit))
+	at := next.since.Add(max(shortestWait, 2*next.lastCommit))
 	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // from when on nothing in flight is young
 	if interval.After(at) {
 		return interval
@@ -87,13 +87,13 @@ func (w *runningWorker) cutTime() time.Time {
 // cut closes the next transaction and begins to commit it. A cut lies between two steps of the loop, so all effects of an answer are on one
 // side of it.
 func (w *runningWorker) cut() {
-	e := &w.effects
-	e.cuts++
-	_, size := e.size()
-	w.calls.Salt.Store(uint32(e.cuts))
+	next := &w.next
+	next.cuts++
+	_, size := next.size()
+	w.calls.Salt.Store(uint32(next.cuts))
 	tx := &cutTransaction{bytes: size, ended: make(chan struct{})}
-	tx.ID, tx.CutAt, tx.Token = fmt.Sprintf("%s/%s/%d", w.self.Name, w.store.Identity().Nonce, e.cuts), w.now, w.owned.captured
-	for _, b := range e.barriers {
+	tx.ID, tx.CutAt, tx.Token = fmt.Sprintf("%s/%s/%d", w.self.Name, w.store.Identity().Nonce, next.cuts), w.now, w.owned.memberToken
+	for _, b := range next.barriers {
 		tx.AddBarrier(b, w.self.Name)
 	}
 	tx.switches = w.messages.Cut(w.now) // BEFORE the partitions are cut, because it may give them rows
@@ -103,12 +103,12 @@ func (w *runningWorker) cut() {
 		}
 	}
 	w.cutRecorded(tx)
-	tx.growths = w.growths.takeCut()
-	tx.Records, tx.Letters = e.records, e.letters // only AFTER messages.Cut, which adds records for the mailbox: they would be lost
-	tx.waiters, tx.Audited = e.waiters, len(e.requests) > 0
+	tx.discoveries = w.discoveries.takeCut()
+	tx.Records, tx.Letters = next.records, next.letters // only AFTER messages.Cut, which adds records for the mailbox: they would be lost
+	tx.waiters, tx.Audited = next.waiters, len(next.requests) > 0
 	tx.effectCount += len(tx.Records)
-	e.clear()
-	e.since, e.lastCut = time.Time{}, w.now
+	next.clear()
+	next.since, next.lastCut = time.Time{}, w.now
 	w.committing, w.writers.commit = tx, tx.ended
 	w.metrics.effects.Observe(float64(tx.effectCount))
 	w.background.run(func() {

@@ -18,7 +18,7 @@ func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration,
 	w.traceCommit(tx, errors.Join(aborted, err))
 	switch {
 	case err != nil:
-		w.end.fail(err)
+		w.shutdown.fail(err)
 	case aborted != nil:
 		w.notCommitted(tx, aborted)
 	default:
@@ -34,9 +34,9 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.web.Committed(tx.web)
 	w.committedEvents(tx)
 	w.held.Committed(tx.Records, tx.Letters)
-	w.effects.committed(tx, took, w.config.TransactionTimeout)
-	w.owned.reached()
-	if tx.orphan {
+	w.next.committed(tx, took, w.config.TransactionTimeout)
+	w.owned.groupReached()
+	if tx.partitionsLost {
 		w.finishRevokes()
 		return
 	}
@@ -51,8 +51,8 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	for _, b := range tx.Barriers {
 		b.Committed()
 	}
-	for _, g := range tx.growths {
-		w.growths.committed(g)
+	for _, g := range tx.discoveries {
+		w.discoveries.committed(g)
 	}
 	w.messages.LearnEnds(w.epoch.ctx, tx.switches)
 	w.finishRevokes()
@@ -63,27 +63,27 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.committing = nil
 	w.stall.Failed(&tx.Transaction, err)
 	close(tx.ended)
-	operate.EndAll(tx.requests, tx.ID, tx.CutAt, whatOfRequests(err))
+	operate.EndAll(tx.requests, tx.ID, tx.CutAt, errorForOperators(err))
 	if errors.Is(err, commit.ErrRecording) {
 		w.recorder.Refused(err, w.now)
 	}
-	if tx.orphan {
+	if tx.partitionsLost {
 		w.finishRevokes()
 		return
 	}
 	w.metrics.aborts.WithLabelValues(abortReason(err)).Inc()
 	if errors.Is(err, context.DeadlineExceeded) {
-		w.effects.timedOut()
+		w.next.timedOut()
 	}
 	switch {
 	case errors.Is(err, transaction.ErrOwnership):
 		w.log.Warn("transaction not committed, all partitions are lost", "transaction", tx.ID, "error", err)
-		w.lose("ownership was lost")
+		w.losePartitions("ownership was lost")
 		w.owned.refused(w.now)
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch), errors.Is(err, kerr.InvalidProducerIDMapping):
 		// A loss of the producer id means that somebody may have taken over.
 		w.log.Warn("transaction not committed, the producer was fenced", "transaction", tx.ID, "error", err)
-		w.lose("the producer was fenced")
+		w.losePartitions("the producer was fenced")
 		w.owned.takeOverAll()
 	default:
 		said := []any{"transaction", tx.ID, "error", err}
@@ -96,9 +96,9 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.finishRevokes()
 }
 
-// whatOfRequests is what operators are told of their changes in such a transaction. One that may have been committed must not be called
+// errorForOperators is what operators are told of their changes in such a transaction. One that may have been committed must not be called
 // unwritten: a message would be sent twice.
-func whatOfRequests(err error) error {
+func errorForOperators(err error) error {
 	if errors.Is(err, transaction.ErrOutcomeUnknown) {
 		return control.ErrUnknown
 	}
@@ -117,13 +117,13 @@ func abortReason(err error) string {
 	return "other"
 }
 
-// drop forgets all that is not committed: effects, queues, calls in flight. Effects that were collected since the
+// dropUncommitted forgets all that is not committed: effects, queues, calls in flight. Effects that were collected since the
 // cut rest on those of the cut, and so do the calls that saw them; an abort of some partitions only would keep half
 // of a message between two of them.
-func (w *runningWorker) drop() {
+func (w *runningWorker) dropUncommitted() {
 	w.epoch.renew(w.background.ctx)
 	w.book.Keep()
-	w.effects.drop()
+	w.next.drop()
 	w.recorder.Settle(w.now)
 	w.messages.Abort()
 	w.dispatcher.Forget()
@@ -132,7 +132,7 @@ func (w *runningWorker) drop() {
 
 // abort builds every task again from the store and the committed positions.
 func (w *runningWorker) abort() {
-	w.drop()
+	w.dropUncommitted()
 	var again []int32
 	for id, p := range w.partitions {
 		if p.task != nil {
@@ -141,17 +141,17 @@ func (w *runningWorker) abort() {
 		switch p.stage {
 		case revoking:
 			p.outbox.Close()
-			w.remove(p)
+			w.removePartition(p)
 		case restoring:
 			again = append(again, id)
 		case running:
-			if err := w.start(p); err != nil {
-				w.end.fail(err)
+			if err := w.startPartition(p); err != nil {
+				w.shutdown.fail(err)
 				return
 			}
 		}
 	}
-	w.refetch()
+	w.replaceReaders()
 	w.takeOver(again)
-	w.report()
+	w.updateReadiness()
 }

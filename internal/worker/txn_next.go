@@ -57,90 +57,90 @@ const mostHalvings = 6
 // recordOverhead is what a record weighs in a transaction besides key, value and headers.
 const recordOverhead = 64
 
-func (e *nextTransaction) addRecord(r *kgo.Record) {
-	e.records = append(e.records, r)
-	e.bytes += len(r.Key) + len(r.Value) + recordOverhead
+func (n *nextTransaction) addRecord(r *kgo.Record) {
+	n.records = append(n.records, r)
+	n.bytes += len(r.Key) + len(r.Value) + recordOverhead
 	for _, h := range r.Headers {
-		e.bytes += len(h.Key) + len(h.Value)
+		n.bytes += len(h.Key) + len(h.Value)
 	}
 }
 
 // addBarrier puts the rows of a take-over's barrier into the next transaction.
-func (e *nextTransaction) addBarrier(b *takeover.Barrier) {
+func (n *nextTransaction) addBarrier(b *takeover.Barrier) {
 	if !b.Cancelled() {
-		e.barriers = append(e.barriers, b)
+		n.barriers = append(n.barriers, b)
 	}
 }
 
 // replaceTask notes that a partition has another task. Either may be nil.
-func (e *nextTransaction) replaceTask(before, now *task.Task) {
-	e.tasks = slices.DeleteFunc(e.tasks, func(t *task.Task) bool { return t == before })
+func (n *nextTransaction) replaceTask(before, now *task.Task) {
+	n.tasks = slices.DeleteFunc(n.tasks, func(t *task.Task) bool { return t == before })
 	if now != nil {
-		e.tasks = append(e.tasks, now)
+		n.tasks = append(n.tasks, now)
 	}
 }
 
 // size is the number and the size of the effects.
-func (e *nextTransaction) size() (count, bytes int) {
-	count, bytes = len(e.records), e.bytes+e.recorder.Bytes()
-	for _, t := range e.tasks {
+func (n *nextTransaction) size() (count, bytes int) {
+	count, bytes = len(n.records), n.bytes+n.recorder.Bytes()
+	for _, t := range n.tasks {
 		rows, size := t.Collected()
 		count, bytes = count+rows, bytes+size
 	}
 	return count, bytes
 }
 
-// most is how much a transaction takes now.
-func (e *nextTransaction) most() (count int, bytes int64) {
-	return max(e.limits.TransactionEffects>>e.halvings, 1), e.limits.TransactionBytes >> e.halvings
+// capacity is how much a transaction takes now.
+func (n *nextTransaction) capacity() (count int, bytes int64) {
+	return max(n.limits.TransactionEffects>>n.halvings, 1), n.limits.TransactionBytes >> n.halvings
 }
 
 // full reports whether answers must wait because a transaction's worth of effects is there: a larger one might not end
 // within its time-out, and would come again.
-func (e *nextTransaction) full() bool {
-	count, bytes := e.size()
-	mostCount, mostBytes := e.most()
+func (n *nextTransaction) full() bool {
+	count, bytes := n.size()
+	mostCount, mostBytes := n.capacity()
 	return count >= mostCount || int64(bytes) >= mostBytes
 }
 
 // fullForDue reports whether even delayed messages whose time has come must wait for the next transaction.
-func (e *nextTransaction) fullForDue() bool {
-	count, bytes := e.size()
-	mostCount, mostBytes := e.most()
+func (n *nextTransaction) fullForDue() bool {
+	count, bytes := n.size()
+	mostCount, mostBytes := n.capacity()
 	return count >= mostCount+mostCount/dueShare || int64(bytes) >= mostBytes+mostBytes/dueShare
 }
 
 // any reports whether there is something to commit.
-func (e *nextTransaction) any() bool {
-	return len(e.records) > 0 || len(e.barriers) > 0 || slices.ContainsFunc(e.tasks, (*task.Task).Touched)
+func (n *nextTransaction) any() bool {
+	return len(n.records) > 0 || len(n.barriers) > 0 || slices.ContainsFunc(n.tasks, (*task.Task).Touched)
 }
 
 // drop forgets what lies here. Requests of operators have come to nothing then.
-func (e *nextTransaction) drop() {
-	operate.EndAll(e.requests, "", time.Time{}, control.ErrNotWritten)
-	e.recorder.Drop()
-	e.clear()
+func (n *nextTransaction) drop() {
+	operate.EndAll(n.requests, "", time.Time{}, control.ErrNotWritten)
+	n.recorder.Drop()
+	n.clear()
 }
 
 // clear is drop for what a transaction has taken over.
-func (e *nextTransaction) clear() {
-	e.letters, e.bytes, e.barriers = nil, 0, nil
-	e.bulk.bytes, e.begun, e.done = 0, 0, 0
-	e.records = make([]*kgo.Record, 0, len(e.records)) // the next transaction has about as many
-	e.waiters = waiters{latencies: make([]latency, 0, len(e.latencies))}
+func (n *nextTransaction) clear() {
+	n.letters, n.bytes, n.barriers = nil, 0, nil
+	n.bulk.bytes, n.begun, n.done = 0, 0, 0
+	n.records = make([]*kgo.Record, 0, len(n.records)) // the next transaction has about as many
+	n.waiters = waiters{latencies: make([]latency, 0, len(n.latencies))}
 }
 
 // committed notes how long a transaction took. After a quick one that was large for the limits they may grow again.
-func (e *nextTransaction) committed(tx *cutTransaction, took, timeout time.Duration) {
-	e.lastCommit = took
-	e.bulk.committed(tx.bytes, took)
-	if large := tx.effectCount >= e.limits.TransactionEffects>>e.halvings/2; large && took < timeout/8 && e.halvings > 0 {
-		e.halvings--
+func (n *nextTransaction) committed(tx *cutTransaction, took, timeout time.Duration) {
+	n.lastCommit = took
+	n.bulk.committed(tx.bytes, took)
+	if large := tx.effectCount >= n.limits.TransactionEffects>>n.halvings/2; large && took < timeout/8 && n.halvings > 0 {
+		n.halvings--
 	}
 }
 
 // timedOut halves the limits, else the same transaction would come again.
-func (e *nextTransaction) timedOut() { e.halvings = min(e.halvings+1, mostHalvings) }
+func (n *nextTransaction) timedOut() { n.halvings = min(n.halvings+1, mostHalvings) }
 
 // bulk is the part of a transaction that functions get which write much while others write little. A transaction that was
 // full of their answers would take ten times as long as usual, and the others would wait for it.
@@ -176,19 +176,19 @@ func (b *bulk) committed(bytes int, took time.Duration) {
 const (
 	// chainShare is the part of a transaction's effects that may be under way before further chains wait.
 	chainShare = 8
-	// sparedRows is for how long each message that is done without rows lets the cut wait: about twice what they cost on a slow core. A function
+	// waitPerMessage is for how long each message that is done without rows lets the cut wait: about twice what they cost on a slow core. A function
 	// that is slow, or has little to do, earns nobody a wait.
-	sparedRows = 25 * time.Microsecond
-	// longestChainWait bounds the wait, and chainsStand ends it when no message has been done for so long.
+	waitPerMessage = 25 * time.Microsecond
+	// longestChainWait bounds the wait, and chainStall ends it when no message has been done for so long.
 	longestChainWait = 250 * time.Millisecond
-	chainsStand      = 20 * time.Millisecond
+	chainStall       = 20 * time.Millisecond
 )
 
 // chains counts the messages that were born inside since the last cut.
 type chains struct{ waiting, done int }
 
-func (e *nextTransaction) chains() (c chains) {
-	for _, t := range e.tasks {
+func (n *nextTransaction) chains() (c chains) {
+	for _, t := range n.tasks {
 		waiting, done := t.Fresh()
 		c.waiting, c.done = c.waiting+waiting, c.done+done
 	}
@@ -197,20 +197,20 @@ func (e *nextTransaction) chains() (c chains) {
 
 // fullOfChains reports whether answers that begin chains must wait, until others are done or the cut has made rows of them. Each transaction
 // takes its share of them in any case, or a fan-out or a flood of delayed messages would keep them all waiting.
-func (e *nextTransaction) fullOfChains() bool {
-	most, _ := e.most()
-	return e.begun > most/chainShare && e.chains().waiting > most/chainShare
+func (n *nextTransaction) fullOfChains() bool {
+	most, _ := n.capacity()
+	return n.begun > most/chainShare && n.chains().waiting > most/chainShare
 }
 
-// chainsMove is until when the cut waits for chains. It does so only under a backlog: at a steady load few are under way, and latency counts.
-func (e *nextTransaction) chainsMove(now time.Time) time.Time {
-	most, _ := e.most()
-	c := e.chains()
-	if e.begun <= most/chainShare || c.waiting <= most/chainShare/2 {
-		return e.since
+// waitForChainsUntil is until when the cut waits for chains. It does so only under a backlog: at a steady load few are under way, and latency counts.
+func (n *nextTransaction) waitForChainsUntil(now time.Time) time.Time {
+	most, _ := n.capacity()
+	c := n.chains()
+	if n.begun <= most/chainShare || c.waiting <= most/chainShare/2 {
+		return n.since
 	}
-	if c.done != e.done {
-		e.done, e.doneAt = c.done, now
+	if c.done != n.done {
+		n.done, n.doneAt = c.done, now
 	}
-	return earlier(e.since.Add(min(time.Duration(c.done)*sparedRows, longestChainWait)), e.doneAt.Add(chainsStand))
+	return earlier(n.since.Add(min(time.Duration(c.done)*waitPerMessage, longestChainWait)), n.doneAt.Add(chainStall))
 }

@@ -20,7 +20,7 @@ import (
 
 // mail are the records of the mailbox topic: messages that another worker may have to get. Only the loop adds some.
 type mail struct {
-	effects    *nextTransaction
+	next       *nextTransaction
 	partitions partitions // of the worker
 	count      int32      // partitions of the application
 	held       *heldback.Queue
@@ -32,7 +32,7 @@ type mail struct {
 func (m *mail) addRecord(from int32, r *kgo.Record) {
 	p := m.partitions[from]
 	if p == nil || !m.held.Holds() && !p.outbox.Has(m.held.Name) {
-		m.effects.addRecord(r)
+		m.next.addRecord(r)
 		return
 	}
 	m.held.Put(p.id, p.outbox, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value}))
@@ -68,7 +68,7 @@ func (m *mail) release(row outbox.Result) {
 		return
 	}
 	r.Topic, r.Partition = m.held.Topic.Name, router.Partition(string(r.Key), m.count)
-	m.effects.addRecord(r)
+	m.next.addRecord(r)
 }
 
 // errSkipped is why a message is in the dead-letter topic that an operator has skipped.
@@ -77,7 +77,7 @@ var errSkipped = errors.New("skipped by an operator")
 // deadLetters are the records of the dead-letter topic. Only the loop adds some.
 type deadLetters struct {
 	*deadletter.Topic
-	effects    *nextTransaction
+	next       *nextTransaction
 	partitions partitions // of the worker
 	written    prometheus.Counter
 	metrics    *metrics
@@ -89,7 +89,7 @@ type deadLetters struct {
 func (w *runningWorker) newDeadLetters() deadLetters {
 	t, _ := w.plan.Topic(topics.RoleDeadLetter)
 	d := deadLetters{
-		effects: &w.effects, partitions: w.partitions, written: w.metrics.deadLetters, metrics: w.metrics, log: w.log, held: w.held,
+		next: &w.next, partitions: w.partitions, written: w.metrics.deadLetters, metrics: w.metrics, log: w.log, held: w.held,
 		Topic: &deadletter.Topic{Name: t.Name, Application: w.config.ApplicationID, Limits: w.recordSize, Log: w.log},
 	}
 	d.Partitions.Store(t.Partitions)
@@ -131,9 +131,9 @@ func (d *deadLetters) release(queue *heldback.Queue, row outbox.Result) {
 
 // write adds a record to the next transaction.
 func (d *deadLetters) write(r *kgo.Record) {
-	r.Partition = d.Partition(r.Key, uint32(d.effects.cuts))
-	d.effects.addRecord(r)
-	d.effects.letters = append(d.effects.letters, r)
+	r.Partition = d.Partition(r.Key, uint32(d.next.cuts))
+	d.next.addRecord(r)
+	d.next.letters = append(d.next.letters, r)
 	d.written.Inc()
 }
 

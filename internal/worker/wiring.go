@@ -24,11 +24,11 @@ import (
 // runningWorker is a worker that has found its application. newRunningWorker sets every member of it.
 type runningWorker struct {
 	*Worker
-	*found
+	*resources
 
 	background  *background
 	module      currentModule     // the module that runs
-	members     members           // that operators have asked for
+	members     memberCache       // that operators have asked for
 	watch       *membership.Watch // over the other workers
 	mail        mail
 	deadLetters deadLetters
@@ -41,34 +41,34 @@ type runningWorker struct {
 
 // loop is what only the loop's goroutine touches, beside what it has of Worker.
 type loop struct {
-	sources   *sources.Sources           // of the current module
-	owned     ownership                  // what the group has given to this worker
-	paused    map[protocol.TypeName]bool // functions that the dispatcher was told of
-	failures  callFailures
-	recorder  *recorder.Recorder
-	readers   *reading.Readers
-	writers   writers // of the store
-	takeovers takeovers
-	standbys  standbys
-	growths   growths // of what running partitions read
-	separates separates
-	services  *services
-	outbox    *outbox.Partitions
-	messages  *router.Sender // between partitions
-	epoch     epoch
+	sources      *sources.Sources           // of the current module
+	owned        ownership                  // what the group has given to this worker
+	paused       map[protocol.TypeName]bool // functions that the dispatcher was told of
+	failures     callFailures
+	recorder     *recorder.Recorder
+	readers      *reading.Readers
+	writers      storeWriters // of the store
+	takeovers    takeovers
+	standbys     standbys
+	discoveries  sourceDiscoveries // of new sources for running partitions
+	dedicated    dedicatedIngresses
+	httpEgresses *httpEgresses
+	outbox       *outbox.Partitions
+	messages     *router.Sender // between partitions
+	epoch        epoch
 
-	effects          nextTransaction // of the next transaction
+	next             nextTransaction
 	committing       *cutTransaction // the transaction that is on its way, nil: none
 	stall            health.Stall
 	openTransactions *health.OpenTransactions
 	waits            *health.Waits
 	spare            spareInquiry
-	schemaTrouble    string     // see awaitedSchema
+	schemaWaitReason string     // see awaitedSchema
 	canaryLines      failureLog // of calls that failed at a canary
 	now              time.Time
 	housekeeping     housekeeping
 	unblocked        time.Time // when messages of sources that leave were sent to disk last
-	end              ending
+	shutdown         shutdown
 }
 
 // epoch bounds the calls that rest on one state of the tasks: an abort ends it.
@@ -85,31 +85,31 @@ func (e *epoch) renew(ctx context.Context) {
 	e.ctx, e.cancel = context.WithCancel(ctx)
 }
 
-// newRunningWorker makes a worker of what New and found have, and lets it join the group. Each part is made of those above it. The functions
-// that it gets are called once the loop has begun. The context is that of everything that the loop starts.
-func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningWorker, error) {
-	w := &runningWorker{Worker: checked, found: f, background: newBackground(ctx, checked.posts), members: members{lock: make(chan struct{}, 1)}}
+// newRunningWorker puts a worker together from the result of New and the resources, and lets it join the group. Each part is made of those above it. The
+// functions that a part gets are called once the loop has begun. The context is that of everything that the loop starts.
+func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (*runningWorker, error) {
+	w := &runningWorker{Worker: checked, resources: opened, background: newBackground(ctx, checked.posts), members: memberCache{lock: make(chan struct{}, 1)}}
 	w.module.set(w.config.Module)
 	w.watch = membership.NewWatch(w.self, w.watcher(w))
 	w.epoch.renew(ctx)
 	w.recorder = w.newRecorder(ctx)
-	w.effects.limits, w.effects.recorder = w.config.Module.Application.Limits, w.recorder
+	w.next.limits, w.next.recorder = w.config.Module.Application.Limits, w.recorder
 
-	w.held = heldback.New(w.config.ApplicationID, w.plan, w.admin, w.peers.Cluster, w.log)
-	w.mail = mail{effects: &w.effects, partitions: w.partitions, count: w.plan.Partitions, held: w.held.Mail, log: w.log}
+	w.held = heldback.New(w.config.ApplicationID, w.plan, w.admin, w.group.Cluster, w.log)
+	w.mail = mail{next: &w.next, partitions: w.partitions, count: w.plan.Partitions, held: w.held.Mail, log: w.log}
 	w.deadLetters = w.newDeadLetters()
 	w.committer = commit.New(w.senders, commit.Config{
-		Store: w.store, StateDir: w.config.StateDir, Group: w.peers, HeldBack: w.held, Timeout: w.config.TransactionTimeout, Log: w.log,
+		Store: w.store, StateDir: w.config.StateDir, Group: w.group, HeldBack: w.held, Timeout: w.config.TransactionTimeout, Log: w.log,
 		Phases: w.metrics.phases, UnknownOutcomes: w.metrics.unknown, Fit: w.deadLetters.Fit,
 		Member: func(token string) (transaction.Member, error) { return w.owned.member.Holding(token) },
 	})
 	var err error
-	if w.services, err = w.newServices(); err != nil {
+	if w.httpEgresses, err = w.newHTTPEgresses(); err != nil {
 		return nil, err
 	}
 	w.outbox = w.newOutbox()
 	w.messages = router.NewSender(router.SenderConfig{
-		Topic: w.topics.Mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.peers.Cluster.Ends,
+		Topic: w.topics.Mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.group.Cluster.Ends,
 		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log,
 	})
 	w.calls = w.newCalls()
@@ -120,32 +120,33 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 	}
 
 	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
-	w.separates = separates{
-		all: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
-		report: w.report, extend: w.growths.extend,
+	w.dedicated = dedicatedIngresses{
+		list: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
+		updateReadiness: w.updateReadiness, extend: w.discoveries.extend,
 	}
 	env := w.newTakeoverEnv()
 	w.writers.last = map[int32]chan struct{}{}
-	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, end: &w.end, restored: w.runRestored}
+	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, restored: w.runRestored}
 	w.standbys = standbys{
-		env: env, background: w.background, writers: &w.writers, end: &w.end, metrics: w.metrics, partitions: w.partitions,
+		env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, metrics: w.metrics, partitions: w.partitions,
 		redistribute: func() { w.owned.member.Redistribute() },
 	}
-	w.growths = growths{
-		env: env, background: w.background, end: &w.end, epoch: &w.epoch, partitions: w.partitions, separates: &w.separates,
-		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, now: map[*separate]*growth{}, lookNow: make(chan struct{}, 1),
-		looking: chore{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
+	w.discoveries = sourceDiscoveries{
+		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
+		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
+		lookJob: periodicJob{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
 	}
-	w.growths.looked.Store(w.sources)
+	w.discoveries.current.Store(w.sources)
 	w.readers = w.newReaders()
 	w.housekeeping = w.newHousekeeping()
-	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.report}
+	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.updateReadiness}
 	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.config.LookEvery), w.newWaits()
 	w.owned = ownership{
-		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.lose, release: w.drainAndRelease, report: w.report, assigned: map[int32]bool{},
+		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.losePartitions, release: w.drainAndRelease,
+		updateReadiness: w.updateReadiness, assigned: map[int32]bool{},
 	}
 	if w.owned.member, err = w.join(); err != nil {
-		w.services.close()
+		w.httpEgresses.close()
 	}
 	return w, err
 }
@@ -154,14 +155,14 @@ func newRunningWorker(ctx context.Context, checked *Worker, f *found) (*runningW
 func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) error {
 	running := w.background.ctx
 	w.events.Add(control.Event{Type: control.EventJoined})
-	w.background.run(func() { w.growths.watch(running, w.config.LookEvery) })
+	w.background.run(func() { w.discoveries.watch(running, w.config.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}
-	for _, s := range w.separates.all {
-		w.background.run(func() { w.separates.watch(running, s, w.config.LookEvery) })
+	for _, s := range w.dedicated.list {
+		w.background.run(func() { w.dedicated.watch(running, s, w.config.LookEvery) })
 	}
 	err := w.runLoop(ctx)
 	for t := range w.partitions.tasks() {
@@ -171,7 +172,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.web.End()
 	cancel()
 	w.epoch.cancel()
-	defer time.AfterFunc(time.Until(w.end.began().Add(lastCommitTimeout+membership.LeaveTimeout)), w.clients.hangUp).Stop()
+	defer time.AfterFunc(time.Until(w.shutdown.began().Add(lastCommitTimeout+membership.LeaveTimeout)), w.clients.cancel).Stop()
 	w.owned.member.Leave(err == nil)
 	if err == nil {
 		w.control.Leave()
@@ -187,7 +188,7 @@ func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
 		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
-		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.peers.Cluster, Store: w.store,
+		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store,
 	}
 	if w.config.WipeOtherCluster && len(w.config.Brokers) > 0 {
 		a.DevelopmentBroker = w.config.Brokers[0]
