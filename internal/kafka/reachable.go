@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,16 +23,4 @@ func Unreachable(err error) bool {
 		return true
 	}
 	return kgo.IsRetryableBrokerErr(err) // the client's own errors, such as that for a connection that has died
-}
-
-// Pause waits before a request is repeated, and reports whether ctx is not done.
-func Pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

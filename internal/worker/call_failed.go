@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
+	"github.com/statefun-kafka/statefun-kafka/internal/lograte"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
@@ -91,8 +92,7 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 	c := a.Call
 	attempts := c.Queue.Attempts() + 1
-	wait := backoffFor(attempts, c.Task.FailingAddresses(), err)
-	wait += time.Duration(rand.Int64N(int64(wait) / 4))
+	wait := backoff.Jitter(backoffFor(attempts, c.Task.FailingAddresses(), err), 1, 1.25)
 	var call *invoker.Error
 	if errors.As(err, &call) { // its attempts are in the book already
 		f.book.Postponed(c.Target, now.Add(wait))
@@ -194,7 +194,7 @@ func isTooLarge(err error) bool { return errors.Is(err, invoker.ErrTooLarge) }
 
 // backoffFor is how long an address waits after so many failures, beside others that are parked.
 func backoffFor(attempts, parked int, err error) time.Duration {
-	wait := min(firstBackoff<<min(attempts-1, 20), maxBackoff)
+	wait := backoff.After(attempts, firstBackoff, maxBackoff)
 	if isFixable(err) {
 		wait = min(wait, max(fixableBackoff, fixableShare*time.Duration(parked)))
 	}
@@ -410,18 +410,14 @@ type failureKind struct {
 }
 
 type failureLine struct {
-	logged     time.Time
-	suppressed int // failures since then
+	logged     lograte.Limiter
+	suppressed int // failures since the last warning
 }
 
 // level is that of the line about a failure, with the number of those that were suppressed before it.
 func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level slog.Level, suppressed int) {
 	kind := reasonOf(fn, err)
 	line := l[kind]
-	if line != nil && now.Sub(line.logged) < failureLogged {
-		line.suppressed++
-		return slog.LevelDebug, 0
-	}
 	if line == nil {
 		if len(l) >= mostFailures {
 			clear(l)
@@ -429,8 +425,11 @@ func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level
 		line = &failureLine{}
 		l[kind] = line
 	}
-	suppressed = line.suppressed
-	line.logged, line.suppressed = now, 0
+	if !line.logged.Allow(now, failureLogged) {
+		line.suppressed++
+		return slog.LevelDebug, 0
+	}
+	suppressed, line.suppressed = line.suppressed, 0
 	return slog.LevelWarn, suppressed
 }
 

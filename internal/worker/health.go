@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
@@ -154,7 +154,7 @@ func (w *runningWorker) watchCommits() {
 // watchOpenTransactions asks the brokers which transactions of other producers block the sources that have stalled, until ctx is done.
 func (w *runningWorker) watchOpenTransactions(ctx context.Context) {
 	open := w.openTransactions
-	for kafka.Pause(ctx, open.Every()) {
+	for backoff.Sleep(ctx, open.Every()) {
 		var stalled map[string][]int32
 		if err := w.background.ask(ctx, func() { stalled = open.Look(w.now, w.readers, w.lags.ends) }); err != nil {
 			return

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 )
@@ -84,7 +84,7 @@ func (l *lagGauges) measure(partitions partitions) {
 // lookForEnds asks where the topics end, until ctx is done. Readers know it too, but only of topics that they read: it would be out of date as
 // soon as a topic waits, and then it matters.
 func (w *runningWorker) lookForEnds(ctx context.Context) {
-	for wait := endsSoon; kafka.Pause(ctx, wait); {
+	for wait := endsSoon; backoff.Sleep(ctx, wait); {
 		wait = endsSoon
 		read := map[string][]int32{}
 		if err := w.background.ask(ctx, func() {

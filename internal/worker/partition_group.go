@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
@@ -162,8 +163,8 @@ func (o *ownership) takeOverAll() {
 // hears of it with its next heartbeat, which under the consumer protocol may be 5 s away. Until then each take-over ends like the last one, so
 // they become rarer.
 func (o *ownership) refused(now time.Time) {
-	o.retakeAt = now.Add(retakeAfter << min(o.refusals, mostDoublings))
 	o.refusals++
+	o.retakeAt = now.Add(backoff.After(o.refusals, retakeAfter, maxRetakeAfter))
 }
 
 // retake takes over what the group still counts as this worker's after it refused its offsets. A member that the group

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
@@ -294,7 +295,7 @@ func (all *dedicatedIngresses) watch(ctx context.Context, s *dedicatedIngress, e
 		if err != nil {
 			wait = min(every, otherClusterRetry)
 		}
-		if !kafka.Pause(ctx, wait) {
+		if !backoff.Sleep(ctx, wait) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
@@ -159,7 +160,7 @@ func (a *application) plan(ctx context.Context) (plan *topics.Plan, clusterID st
 			a.unready("the brokers cannot be reached")
 			said = "away"
 		}
-		if !kafka.Pause(ctx, brokersRetry) {
+		if !backoff.Sleep(ctx, brokersRetry) {
 			return nil, "", ctx.Err()
 		}
 	}

@@ -2,10 +2,7 @@ package heldback
 
 import (
 	"context"
-	"errors"
 	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
@@ -41,9 +38,7 @@ func (a *Audit) checkOrCreate(ctx context.Context) error {
 	case !isUnknownTopic(err):
 		return fmt.Errorf("nothing was changed: each change leaves a record in topic %s, which accepts none: %w", name, err)
 	}
-	_, err = topics.CreateTopic(ctx, a.checker.admin, a.topic)
-	a.checker.asks.Requests.PurgeTopicsFromClient(name) // after a search for changes, the client remembers that the topic was missing
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if err := topics.CreateOnDemand(ctx, a.checker.admin, a.topic); err != nil {
 		return fmt.Errorf("nothing was changed: each change leaves a record in topic %s, which cannot be created: "+
 			"create it yourself, with one partition, or allow this worker to: %w", name, err)
 	}

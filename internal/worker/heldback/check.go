@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
@@ -36,7 +36,6 @@ const (
 // checker knows which of the application's own topics accept records.
 type checker struct {
 	admin   *kgo.Client
-	asks    *cluster.Client
 	catalog *egress.Catalog
 	topics  *calls.Topics
 
@@ -48,7 +47,7 @@ type checker struct {
 func newChecker(admin *kgo.Client, asks *cluster.Client, retryAfter time.Duration) *checker {
 	catalog := egress.NewCatalog(egress.Options{RefusalAge: retryAfter})
 	return &checker{
-		admin: admin, asks: asks, catalog: catalog, topics: calls.NewTopics(asks, catalog, false), failures: map[string]int{}, unwritable: map[string]error{},
+		admin: admin, catalog: catalog, topics: calls.NewTopics(asks, catalog, false), failures: map[string]int{}, unwritable: map[string]error{},
 	}
 }
 
@@ -144,11 +143,10 @@ func PrepareTopic(ctx context.Context, admin *kgo.Client, asks *cluster.Client, 
 	c := newChecker(admin, asks, retryRefusedAfter)
 	partitions, err := c.check(ctx, wanted.Name, nil)
 	if isUnknownTopic(err) {
-		if _, err := topics.CreateTopic(ctx, admin, wanted); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if err := topics.CreateOnDemand(ctx, admin, wanted); err != nil {
 			return 0, fmt.Errorf("topic %s cannot be created: create it with statefun-kafka topics --create, or allow this worker to: %w", wanted.Name, err)
 		}
-		asks.Requests.PurgeTopicsFromClient(wanted.Name) // the client remembers that the topic was missing
-		for (isUnknownTopic(err) || kerr.IsRetriable(err)) && kafka.Pause(ctx, newTopicRetry) {
+		for (isUnknownTopic(err) || kerr.IsRetriable(err)) && backoff.Sleep(ctx, newTopicRetry) {
 			c.catalog.Forget(wanted.Name)
 			partitions, err = c.check(ctx, wanted.Name, nil)
 		}

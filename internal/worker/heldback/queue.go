@@ -137,7 +137,7 @@ func (q *Queue) create(ctx context.Context, missing error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if time.Since(q.createdAt) >= recreateEvery {
-		_, q.createErr = topics.CreateTopic(ctx, q.checker.admin, q.Topic)
+		q.createErr = topics.CreateOnDemand(ctx, q.checker.admin, q.Topic)
 		q.createdAt = time.Now()
 		if q.createErr == nil {
 			q.checker.catalog.Forget(q.Topic.Name)
