@@ -17,9 +17,9 @@ type sample struct {
 	// lag is how many records are not done; known once the worker has asked where the topic ends.
 	lag   int
 	known bool
-	// kafka and store are the time of all commits: what Kafka took of it, and the state store. commits is their number.
-	kafka, store, commits float64
-	functions             map[string]function
+	// kafka is the time that all commits have spent in Kafka, and commits is their number.
+	kafka, commits float64
+	functions      map[string]function
 }
 
 // function is what is counted of one function.
@@ -74,7 +74,7 @@ func (s *sample) take(name string, m *dto.Metric, topic string) {
 	case metricPhases:
 		h := m.GetHistogram()
 		if label == "store" {
-			s.store, s.commits = h.GetSampleSum(), float64(h.GetSampleCount())
+			s.commits = float64(h.GetSampleCount())
 		} else {
 			s.kafka += h.GetSampleSum()
 		}

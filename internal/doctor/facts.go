@@ -154,12 +154,11 @@ type Transactions struct {
 
 // OpenTransaction is a transaction on one partition.
 type OpenTransaction struct {
-	Topic            string
-	Partition        int32
-	StartOffset      int64
-	ProducerID       int64
-	ProducerEpoch    int16
-	CoordinatorEpoch int32
+	Topic         string
+	Partition     int32
+	StartOffset   int64
+	ProducerID    int64
+	ProducerEpoch int16
 	// TransactionalID is empty when no coordinator knows the transaction.
 	TransactionalID string
 	// Age is since its begin by the coordinator, else since its last record.

@@ -178,7 +178,7 @@ func (g *gathering) openOn(ctx context.Context, t *Topic) (open []OpenTransactio
 		idle := time.Since(time.UnixMilli(p.LastTimestamp))
 		open = append(open, OpenTransaction{
 			Topic: p.Topic, Partition: p.Partition, StartOffset: p.CurrentTxnStartOffset, ProducerID: p.ProducerID,
-			ProducerEpoch: p.ProducerEpoch, CoordinatorEpoch: p.CoordinatorEpoch, Age: idle, Idle: idle,
+			ProducerEpoch: p.ProducerEpoch, Age: idle, Idle: idle,
 		})
 	}
 	return open

@@ -86,7 +86,7 @@ func benchmarkToFunction(b *testing.B, n int) {
 	for i := range invocations {
 		invocations[i] = AppendIngressInvocation(nil, "io.statefun.types/string", make([]byte, 100))
 	}
-	dst := make([]byte, 0, SizeToFunction(benchmarkTarget, states, invocations))
+	dst := make([]byte, 0, sizeToFunction(benchmarkTarget, states, invocations))
 	b.SetBytes(int64(cap(dst)))
 	b.ReportAllocs()
 	for b.Loop() {

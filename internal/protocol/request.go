@@ -96,11 +96,6 @@ func AppendToFunction(dst []byte, target Address, states []StateValue, invocatio
 	return dst
 }
 
-// SizeToFunction is the number of bytes that AppendToFunction appends.
-func SizeToFunction(target Address, states []StateValue, invocations [][]byte) int {
-	return sizeMessage(invocationBatch, sizeBatch(sizeAddress(target), states, invocations))
-}
-
 func sizeBatch(address int, states []StateValue, invocations [][]byte) int {
 	size := sizeMessage(1, address)
 	for i := range states {

@@ -40,8 +40,8 @@ func toRequest(batch protoreflect.Message) []byte {
 	}
 	target := toAddress(value(batch, "target").Message())
 	b := AppendToFunction([]byte("before"), target, states, invocations)
-	if len(b) != SizeToFunction(target, states, invocations)+len("before") {
-		panic("SizeToFunction is wrong")
+	if len(b) != sizeToFunction(target, states, invocations)+len("before") {
+		panic("sizeToFunction is wrong")
 	}
 	return bytes.TrimPrefix(b, []byte("before"))
 }
@@ -187,4 +187,9 @@ func FuzzParseInvocation(f *testing.F) {
 		}
 		sameArgument(t, argument, m)
 	})
+}
+
+// sizeToFunction is the number of bytes that AppendToFunction appends.
+func sizeToFunction(target Address, states []StateValue, invocations [][]byte) int {
+	return sizeMessage(invocationBatch, sizeBatch(sizeAddress(target), states, invocations))
 }

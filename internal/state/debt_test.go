@@ -91,3 +91,16 @@ func TestTheStoreFlushesByItself(t *testing.T) {
 		t.Errorf("killed at %d, it stands at %d, %v", offset, pos.Offset, err)
 	}
 }
+
+// Pressure is how a store keeps up with its writes.
+type Pressure struct {
+	UnflushedRows, UnflushedBytes int64 // what a crash now would make the next start replay
+	Stalled                       bool  // writes wait for flushes or compactions
+	Err                           error // why the store can not go on
+}
+
+// Pressure returns how the store keeps up with its writes.
+func (s *Store) Pressure() Pressure {
+	rows, bytes := s.debt.unflushed()
+	return Pressure{UnflushedRows: rows, UnflushedBytes: bytes, Stalled: s.metrics.stallStart.Load() != 0, Err: s.Err()}
+}

@@ -8,19 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Pressure is how a store keeps up with its writes.
-type Pressure struct {
-	UnflushedRows, UnflushedBytes int64 // what a crash now would make the next start replay
-	Stalled                       bool  // writes wait for flushes or compactions
-	Err                           error // why the store can not go on
-}
-
-// Pressure returns how the store keeps up with its writes.
-func (s *Store) Pressure() Pressure {
-	rows, bytes := s.debt.unflushed()
-	return Pressure{UnflushedRows: rows, UnflushedBytes: bytes, Stalled: s.metrics.stallStart.Load() != 0, Err: s.Err()}
-}
-
 // metrics are the instruments of one store.
 type metrics struct {
 	registerer prometheus.Registerer // nil: not registered

@@ -11,13 +11,11 @@ import (
 // AddressStatus is what a task knows of an address at one moment.
 type AddressStatus struct {
 	Messages  int       // the messages that are not done, including those in the call
-	InCall    int       // the messages in the call
 	CallBegan time.Time // zero: no call is in flight
 	Attempts  int       // calls in a row that failed
 	RetryAt   time.Time // zero: the address does not wait to be retried
 	Paused    bool      // the address itself is paused
 	Held      bool      // the address's function is paused
-	Unserved  bool      // no endpoint of the worker's module serves the function
 }
 
 // Status returns the status of an address, also of one that has no messages.
@@ -27,8 +25,8 @@ func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 		return AddressStatus{Held: t.isFunctionPaused(a.Type)}
 	}
 	s = AddressStatus{
-		Messages: q.memory() + int(q.stored), InCall: q.taken(), Attempts: q.Attempts(),
-		Paused: q.paused, Held: t.isFunctionPaused(a.Type), Unserved: q.retryAt == never,
+		Messages: q.memory() + int(q.stored), Attempts: q.Attempts(),
+		Paused: q.paused, Held: t.isFunctionPaused(a.Type),
 	}
 	if q.flight != nil {
 		s.CallBegan = q.flight.Started

@@ -20,14 +20,13 @@ func Color(n int) string { return palette[n%len(palette)] }
 // canvas collects the elements of one picture.
 type canvas struct {
 	strings.Builder
-	width, height int
 }
 
 var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;")
 
 // newCanvas starts a picture on white, so that it can be read on a dark page too.
 func newCanvas(width, height int, title, subtitle string) *canvas {
-	c := &canvas{width: width, height: height}
+	c := &canvas{}
 	fmt.Fprintf(c, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" `+
 		`font-family="system-ui,sans-serif" font-size="13" fill="#222">`+"\n",
 		width, height, width, height)

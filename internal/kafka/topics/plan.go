@@ -181,10 +181,6 @@ func (p *Plan) partitionCount(c *cluster, ingresses []Topic) int32 {
 // wanted are the three topics of the application's own.
 func (p *Plan) wanted(c *cluster, ingresses []Topic) []Topic {
 	size := strconv.FormatInt(p.largestRecord(c, ingresses)+EnvelopeBytes, 10)
-	retention := p.options.DeadLetterRetention
-	if retention == 0 {
-		retention = defaultDeadLetterRetention
-	}
 	topic := func(name, role string, partitions int32, configs map[string]string) Topic {
 		configs[maxMessageBytes] = size
 		return Topic{Name: name, Role: role, Partitions: partitions, Replication: p.options.Replication, Configs: configs}
@@ -206,7 +202,7 @@ func (p *Plan) wanted(c *cluster, ingresses []Topic) []Topic {
 		}),
 		topic(p.DeadLetterName(), RoleDeadLetter, 1, map[string]string{
 			cleanupPolicy: "delete",
-			retentionMs:   milliseconds(retention),
+			retentionMs:   milliseconds(deadLetterRetention),
 		}),
 	}
 }

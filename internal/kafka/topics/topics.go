@@ -60,8 +60,8 @@ const (
 	// topic of all transactions, which takes a few seconds.
 	defaultProbeTimeout = 15 * time.Second
 
-	// defaultDeadLetterRetention gives people two weeks to look at what failed.
-	defaultDeadLetterRetention = 14 * 24 * time.Hour
+	// deadLetterRetention gives people two weeks to look at what failed.
+	deadLetterRetention = 14 * 24 * time.Hour
 )
 
 // Topic is one topic of the application, as it is or as it would be created.
@@ -83,8 +83,6 @@ type Options struct {
 	Partitions int32
 	// Replication of topics that are created; 0 leaves it to the broker.
 	Replication int16
-	// DeadLetterRetention is for a dead-letter topic that is created; 0 is 14 days.
-	DeadLetterRetention time.Duration
 	// CreateIngress makes Create create missing ingress topics too; without it a missing one is an error.
 	CreateIngress bool
 	// IngressPartitions is for ingress topics that are created; 0 is N if given, else 4.
