@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // The kinds of failure, for metrics and for whoever decides what to do about one.
@@ -74,11 +76,7 @@ func (e *Error) Busy() bool {
 
 // Error names the URL, the cause and the number of attempts.
 func (e *Error) Error() string {
-	plural := "s"
-	if e.Attempts == 1 {
-		plural = ""
-	}
-	return fmt.Sprintf("call %s: %s: %v (%d attempt%s)", e.URL, e.Kind, e.Err, e.Attempts, plural)
+	return fmt.Sprintf("call %s: %s: %v (%s)", e.URL, e.Kind, e.Err, wording.Count(e.Attempts, "attempt", "attempts"))
 }
 
 // Unwrap returns the cause.

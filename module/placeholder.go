@@ -1,9 +1,8 @@
 package module
 
 import (
+	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
 )
@@ -132,13 +131,8 @@ func fromProvider(provider, rest string) (string, error) {
 }
 
 func readSecret(path string) (string, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, secretBytes+1))
-	if err == nil && len(text) > secretBytes {
+	text, err := readUpTo(path, secretBytes)
+	if errors.Is(err, errTooLong) {
 		err = fmt.Errorf("%s is longer than %d bytes", path, secretBytes)
 	}
 	return string(text), err

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // ID is the id for a record's key. It is not for KeyLossyText.
@@ -16,12 +18,12 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 	switch f {
 	case KeyLong:
 		if len(key) != 8 {
-			return "", fmt.Errorf("its key has %s, and keyFormat: long takes 8", byteCount(len(key)))
+			return "", fmt.Errorf("its key has %s, and keyFormat: long takes 8", wording.Count(len(key), "byte", "bytes"))
 		}
 		return strconv.FormatInt(int64(binary.BigEndian.Uint64(key)), 10), nil
 	case KeyInt:
 		if len(key) != 4 {
-			return "", fmt.Errorf("its key has %s, and keyFormat: int takes 4", byteCount(len(key)))
+			return "", fmt.Errorf("its key has %s, and keyFormat: int takes 4", wording.Count(len(key), "byte", "bytes"))
 		}
 		return strconv.FormatInt(int64(int32(binary.BigEndian.Uint32(key))), 10), nil
 	case KeyHex:
@@ -41,13 +43,6 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 	return string(key), nil
 }
 
-func byteCount(n int) string {
-	if n == 1 {
-		return "1 byte"
-	}
-	return fmt.Sprintf("%d bytes", n)
-}
-
 // notText says what to set for keys that are not UTF-8.
 func notText(key []byte) error {
 	format := "hex (or base64)"
@@ -59,7 +54,7 @@ func notText(key []byte) error {
 	}
 	return fmt.Errorf("its key (%s, in hex %s) is not UTF-8 text: for such keys set keyFormat of the topic to %s. "+
 		"The value lossy-text gives the ids that StateFun and older versions gave, under which different keys share a state",
-		byteCount(len(key)), shortHex(key), format)
+		wording.Count(len(key), "byte", "bytes"), shortHex(key), format)
 }
 
 func shortHex(b []byte) string {

@@ -1,11 +1,11 @@
 package control
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // ActionImport is that of an operator who writes many values together, in the audit.
@@ -58,8 +58,5 @@ func (e *AuditEntry) imported() string {
 
 // ImportDone says that as many states were imported.
 func ImportDone(states int) string {
-	if states == 1 {
-		return "imported 1 state"
-	}
-	return fmt.Sprintf("imported %d states", states)
+	return "imported " + wording.Count(states, "state", "states")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -114,7 +115,7 @@ func otherClusters(f *Facts) []verdict {
 		case strings.HasPrefix(e.Name, "egress"):
 			list = append(list, ok("%s answers; records are written there at least once", at).of(e.Name))
 		default:
-			list = append(list, ok("%s answers and has %s", at, plural(e.Topics, "topic", "topics")).of(e.Name))
+			list = append(list, ok("%s answers and has %s", at, wording.Count(e.Topics, "topic", "topics")).of(e.Name))
 		}
 	}
 	return list

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // Print writes the report for people: a table an area, below it what to do, and a line that sums up.
 func (r *Report) Print(w io.Writer) error {
-	fmt.Fprintf(w, "application %s on cluster %s, %s\n", r.Application, orText(r.ClusterID, "unknown"), plural(r.Brokers, "broker", "brokers"))
+	fmt.Fprintf(w, "application %s on cluster %s, %s\n", r.Application, orText(r.ClusterID, "unknown"), wording.Count(r.Brokers, "broker", "brokers"))
 	area := ""
 	var table *tabwriter.Writer
 	for _, f := range r.Findings {
@@ -30,7 +32,7 @@ func (r *Report) Print(w io.Writer) error {
 	}
 	r.printAdvice(w)
 	_, err := fmt.Fprintf(w, "\n%d ok, %d unknown, %s, %d broken: %s\n",
-		r.Count(OK), r.Count(Unknown), plural(r.Count(Warning), "warning", "warnings"), r.Count(Broken), r.conclusion())
+		r.Count(OK), r.Count(Unknown), wording.Count(r.Count(Warning), "warning", "warnings"), r.Count(Broken), r.conclusion())
 	return err
 }
 
@@ -127,7 +129,7 @@ func (r *Report) conclusion() string {
 		Broken:  "workers cannot run safely until the broken checks are fixed",
 	}[kafka]
 	if unreached > 0 {
-		text += "; " + plural(unreached, "function endpoint", "function endpoints") + " cannot be reached"
+		text += "; " + wording.Count(unreached, "function endpoint", "function endpoints") + " cannot be reached"
 	}
 	return text
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // may tells whether an operation is allowed.
@@ -77,7 +79,7 @@ func topicAccess(f *Facts) []verdict {
 		}
 	}
 	list = append(list, operatorAccess(f)...)
-	return append(list, ok("this user has the rights that workers need on %s", plural(told, "existing topic", "existing topics")))
+	return append(list, ok("this user has the rights that workers need on %s", wording.Count(told, "existing topic", "existing topics")))
 }
 
 // operatorAccess is about rights that workers need for what operators ask of them. Records are processed without these.
@@ -166,5 +168,5 @@ func takeoverAccess(f *Facts) []verdict {
 		list = append(list, unknown("", "transactions could not be listed: %s", f.Transactions.ListError))
 	}
 	return append(list, ok("this user may list transactions and describe the producers of %s, as workers do when they take over partitions",
-		plural(asked, "topic", "topics")))
+		wording.Count(asked, "topic", "topics")))
 }

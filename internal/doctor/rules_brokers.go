@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -40,7 +41,7 @@ func reachable(f *Facts) []verdict {
 				"does not answer at its advertised address %s: %s", b.Address, b.Error).of(b.name()))
 		}
 	}
-	return append(list, ok("%s", plural(len(f.Brokers), "broker answers at its advertised address", "brokers answer at their advertised addresses")))
+	return append(list, ok("%s", wording.Count(len(f.Brokers), "broker answers at its advertised address", "brokers answer at their advertised addresses")))
 }
 
 func oneCluster(f *Facts) []verdict {
@@ -61,7 +62,7 @@ func oneCluster(f *Facts) []verdict {
 		list = append(list, broken("give only brokers of one cluster: the application has its topics and state on one of them",
 			"the bootstrap addresses belong to %d clusters: %s", len(clusters), strings.Join(parts, "; ")))
 	}
-	return append(list, ok("cluster %s at %s", f.ClusterID, plural(len(f.Seeds), "bootstrap address", "bootstrap addresses")))
+	return append(list, ok("cluster %s at %s", f.ClusterID, wording.Count(len(f.Seeds), "bootstrap address", "bootstrap addresses")))
 }
 
 func release(f *Facts) []verdict {
@@ -207,11 +208,4 @@ func groupProtocols(f *Facts) []verdict {
 		return []verdict{ok("classic, which workers use, and consumer (KIP-848)")}
 	}
 	return []verdict{ok("classic, which workers use; no consumer protocol (KIP-848)")}
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

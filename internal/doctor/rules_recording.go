@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // recordedTopic is never broken: workers go on without recording. Only too few replicas can hold them up, since the topic is in their transactions.
@@ -31,7 +33,7 @@ func recordedTopic(f *Facts) []verdict {
 	list := append(recordedRights(f, t), recordedReplicas(f, t)...)
 	if n := int(f.Plan.Partitions); t.Partitions < n {
 		list = append(list, warning(fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions %d", f.Addresses, t.Name, n),
-			"has %s, and the application %d: no calls are recorded", plural(t.Partitions, "partition", "partitions"), n).of(t.Name))
+			"has %s, and the application %d: no calls are recorded", wording.Count(t.Partitions, "partition", "partitions"), n).of(t.Name))
 	}
 	if len(list) == 0 {
 		list = append(list, ok("has its partitions and replicas, and this user may read and write it").of(t.Name))
@@ -57,11 +59,11 @@ func recordedRights(f *Facts, t *Topic) []verdict {
 func recordedReplicas(f *Facts, t *Topic) (list []verdict) {
 	if t.Leaderless > 0 {
 		list = append(list, warning("start its brokers", "%s no leader: a transaction that has written there cannot end, and recording pauses",
-			plural(t.Leaderless, "partition has", "partitions have")).of(t.Name))
+			wording.Count(t.Leaderless, "partition has", "partitions have")).of(t.Name))
 	}
 	if c := f.Topics[f.Changelog]; c != nil && t.Replication < c.Replication {
 		list = append(list, warning(fmt.Sprintf("give it %d replicas with kafka-reassign-partitions.sh --bootstrap-server %s", c.Replication, f.Addresses),
-			"has %s, and the changelog %d: the loss of a broker can hold up all output", plural(t.Replication, "replica", "replicas"), c.Replication).of(t.Name))
+			"has %s, and the changelog %d: the loss of a broker can hold up all output", wording.Count(t.Replication, "replica", "replicas"), c.Replication).of(t.Name))
 	}
 	return list
 }

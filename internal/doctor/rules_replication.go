@@ -3,6 +3,8 @@ package doctor
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // wantedCopies and wantedInSync keep what was acknowledged when one broker is lost, and keep working meanwhile.
@@ -101,7 +103,7 @@ func replicationFactor(f *Facts) []verdict {
 				"%s one replica, on the only broker", c.state()).of(c.topic))
 		case c.factor < wantedCopies:
 			list = append(list, warning(advice, "%s %s on %d brokers, use %d or more",
-				c.state(), plural(int(c.factor), "replica", "replicas"), brokers, wantedCopies).of(c.topic))
+				c.state(), wording.Count(int(c.factor), "replica", "replicas"), brokers, wantedCopies).of(c.topic))
 		default:
 			list = append(list, ok("%s %d replicas", c.state(), c.factor).of(c.topic))
 		}
@@ -128,7 +130,7 @@ func minInSync(f *Facts) []verdict {
 			list = append(list, unknown(seeItself, "not known: %s", orText(c.unknownMin, c.unknown)).of(c.topic))
 		case c.minInSync > c.factor:
 			list = append(list, broken(f.lower(c), "%s %s=%d with %s: no transaction can be written",
-				c.state(), minInsync, c.minInSync, plural(int(c.factor), "replica", "replicas")).of(c.topic))
+				c.state(), minInsync, c.minInSync, wording.Count(int(c.factor), "replica", "replicas")).of(c.topic))
 		case c.factor > 1 && c.minInSync == c.factor:
 			list = append(list, broken(f.lower(c), "%s %s=%d with %d replicas: no transaction can commit while one broker restarts",
 				c.state(), minInsync, c.minInSync, c.factor).of(c.topic))
@@ -179,7 +181,7 @@ func uncleanElection(f *Facts) []verdict {
 		list = append(list, warning(f.alter(name, "unclean.leader.election.enable", "false"),
 			"unclean.leader.election.enable=true: a replica that lags can become leader, and records that workers have not read are lost").of(name))
 	}
-	return append(list, ok("disabled, or without effect, for %s", plural(read, "topic", "topics")))
+	return append(list, ok("disabled, or without effect, for %s", wording.Count(read, "topic", "topics")))
 }
 
 func replicasNow(f *Facts) []verdict {
@@ -196,7 +198,7 @@ func replicasNow(f *Facts) []verdict {
 		switch {
 		case t.Leaderless > 0:
 			list = append(list, broken("start the brokers that have its replicas", "%s without a leader",
-				plural(t.Leaderless, "partition is", "partitions are")).of(name))
+				wording.Count(t.Leaderless, "partition is", "partitions are")).of(name))
 		case err == nil && t.InSync < least:
 			list = append(list, broken("start the brokers that have its replicas",
 				"a partition has %d replicas in sync and needs %d: it cannot be written", t.InSync, least).of(name))
@@ -204,7 +206,7 @@ func replicasNow(f *Facts) []verdict {
 			list = append(list, warning("start the brokers that have its replicas", "a partition has %d of %d replicas in sync", t.InSync, t.Replication).of(name))
 		}
 	}
-	return append(list, ok("every partition of %s has a leader and all replicas in sync", plural(len(seen), "topic", "topics")))
+	return append(list, ok("every partition of %s has a leader and all replicas in sync", wording.Count(len(seen), "topic", "topics")))
 }
 
 func orText(text, otherwise string) string {

@@ -91,7 +91,7 @@ func hangingTransactions(f *Facts) []verdict {
 			running++
 		}
 	}
-	return append(list, ok("none on %s; %s in progress", plural(asked, "topic", "topics"), plural(running, "transaction is", "transactions are")))
+	return append(list, ok("none on %s; %s in progress", wording.Count(asked, "topic", "topics"), wording.Count(running, "transaction is", "transactions are")))
 }
 
 // judgeOpen: a transaction of a worker ends within the workers' time-out, another one within its own. What no coordinator
@@ -182,7 +182,7 @@ func groupMembers(f *Facts) []verdict {
 				"%s", m.Strange).of(place))
 		}
 	}
-	return append(list, ok("%s, group %s", plural(len(g.Members), "worker", "workers"), g.State))
+	return append(list, ok("%s, group %s", wording.Count(len(g.Members), "worker", "workers"), g.State))
 }
 
 func endpointsReachable(f *Facts) []verdict {

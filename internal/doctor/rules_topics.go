@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // missing is what the plan says of a topic that is not there.
@@ -100,7 +101,7 @@ func compression(f *Facts) []verdict {
 				"compression.type=%s: the broker compresses everything that workers write again", kind).of(name))
 		}
 	}
-	return append(list, ok("the brokers keep the compression of %s", plural(read, "topic", "topics")))
+	return append(list, ok("the brokers keep the compression of %s", wording.Count(read, "topic", "topics")))
 }
 
 func cleaner(f *Facts) []verdict {
@@ -134,7 +135,7 @@ func ingressTopics(f *Facts) []verdict {
 			list = append(list, broken(ifDeleted+p.Fix, "the %s does not exist", p.Setting).of(p.Topic))
 		}
 	}
-	return append(list, ok("%s", plural(len(f.Ingresses), "topic exists", "topics exist")))
+	return append(list, ok("%s", wording.Count(len(f.Ingresses), "topic exists", "topics exist")))
 }
 
 func ingressPartitions(f *Facts) []verdict {
@@ -224,5 +225,5 @@ func egressTopics(f *Facts) []verdict {
 			list = append(list, ok("compacted, so its records need a key").of(name))
 		}
 	}
-	return append(list, ok("%s", plural(len(f.Egresses), "topic exists", "topics exist")))
+	return append(list, ok("%s", wording.Count(len(f.Egresses), "topic exists", "topics exist")))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // troubles says what is wrong, by what the workers tell. What may be the cause of the rest comes first.
@@ -260,11 +261,8 @@ func (f *findings) letterTroubles() []Trouble {
 
 // counted puts a number before what is there once, or several times.
 func counted(n int, one, many string) string {
-	switch n {
-	case 0:
+	if n == 0 {
 		return "no " + one
-	case 1:
-		return "1 " + one
 	}
-	return fmt.Sprintf("%d %s", n, many)
+	return wording.Count(n, one, many)
 }

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // The names of the types that every SDK has, each a Protobuf message with one field of number 1. A value equal to the type's zero
@@ -38,47 +40,35 @@ func Encode(typename, text string) ([]byte, error) {
 	var err error
 	switch typename {
 	case String:
-		if text != "" {
-			b = protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), text)
-		}
+		b = protocol.SimpleString([]byte(text))
 	case Int:
 		var n int64
 		n, err = strconv.ParseInt(text, 10, 32)
-		if n != 0 {
-			b = fixed32(uint32(int32(n)))
-		}
+		b = protocol.SimpleFixed32(uint32(int32(n)))
 	case Long:
 		var n int64
 		n, err = strconv.ParseInt(text, 10, 64)
-		if n != 0 {
-			b = fixed64(uint64(n))
-		}
+		b = protocol.SimpleFixed64(uint64(n))
 	case Bool:
 		var v bool
 		v, err = strconv.ParseBool(text)
-		if v {
-			b = protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 1)
-		}
+		b = protocol.SimpleBool(v)
 	case Float:
 		var f float64
 		// The bits decide, not the value: minus zero equals zero and is not the default.
 		f, err = strconv.ParseFloat(text, 32)
-		if math.Float32bits(float32(f)) != 0 {
-			b = fixed32(math.Float32bits(float32(f)))
-		}
+		b = protocol.SimpleFixed32(math.Float32bits(float32(f)))
 	case Double:
 		var f float64
 		f, err = strconv.ParseFloat(text, 64)
-		if math.Float64bits(f) != 0 {
-			b = fixed64(math.Float64bits(f))
-		}
+		b = protocol.SimpleFixed64(math.Float64bits(f))
 	default:
 		return []byte(text), nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("value %q is not a valid %s", text, typename)
 	}
-	return append([]byte{}, b...), nil
+	return b, nil
 }
 
 // Decode turns the bytes of the type into text. It is the other way of Encode; bytes of a type that is not wrapped
@@ -154,12 +144,4 @@ func firstField(b []byte) (field, error) {
 		b = b[n+size:]
 	}
 	return f, nil
-}
-
-func fixed32(v uint32) []byte {
-	return protowire.AppendFixed32(protowire.AppendTag(nil, 1, protowire.Fixed32Type), v)
-}
-
-func fixed64(v uint64) []byte {
-	return protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), v)
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 func TestValuesOfTheSDKsTypesAreTheirWrapperMessages(t *testing.T) {
@@ -110,7 +112,7 @@ func FuzzEncodeDouble(f *testing.F) {
 		if math.IsNaN(v) {
 			return
 		}
-		if want := fixed64(math.Float64bits(v)); math.Float64bits(v) != 0 && !bytes.Equal(b, want) {
+		if want := protocol.SimpleFixed64(math.Float64bits(v)); math.Float64bits(v) != 0 && !bytes.Equal(b, want) {
 			t.Fatalf("%v encoded as %x, want %x", v, b, want)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 )
 
@@ -200,10 +201,7 @@ func (c *Control) retry(t *task.Task, a protocol.Address, o *control.Change) (do
 		t.Retry(a)
 		t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
 	}
-	if s.Messages == 1 {
-		return fmt.Sprintf("called %s again, with 1 message", a), nil
-	}
-	return fmt.Sprintf("called %s again, with %d messages", a, s.Messages), nil
+	return fmt.Sprintf("called %s again, with %s", a, wording.Count(s.Messages, "message", "messages")), nil
 }
 
 func pause(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
