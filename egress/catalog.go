@@ -1,6 +1,7 @@
 package egress
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sync"
 	"time"
@@ -24,18 +25,10 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
-	if o.FactsAge == 0 {
-		o.FactsAge = 5 * time.Minute
-	}
-	if o.RefusalAge == 0 {
-		o.RefusalAge = 10 * time.Second
-	}
-	if o.LookAge == 0 {
-		o.LookAge = 2 * time.Second
-	}
-	if o.MaxTopics == 0 {
-		o.MaxTopics = 10_000
-	}
+	o.FactsAge = cmp.Or(o.FactsAge, 5*time.Minute)
+	o.RefusalAge = cmp.Or(o.RefusalAge, 10*time.Second)
+	o.LookAge = cmp.Or(o.LookAge, 2*time.Second)
+	o.MaxTopics = cmp.Or(o.MaxTopics, 10_000)
 }
 
 const (

@@ -187,16 +187,13 @@ func invoke(functions []statefun.Function, traced bool) (invoker.Function, error
 		if err == nil {
 			return answer, nil
 		}
-		var p *statefun.PanicError
-		if errors.As(err, &p) { // the worker counts it as one, and logs its stack
+		if p, ok := errors.AsType[*statefun.PanicError](err); ok { // the worker counts it as one, and logs its stack
 			err = &invoker.Panic{Err: err, Stack: p.Stack}
 		}
-		var invalid *statefun.InvalidMessageError
-		if errors.As(err, &invalid) {
+		if invalid, ok := errors.AsType[*statefun.InvalidMessageError](err); ok {
 			err = &invoker.Invalid{Err: err, Reason: invalid.Error()}
 		}
-		var busy *statefun.BusyError
-		if errors.As(err, &busy) {
+		if busy, ok := errors.AsType[*statefun.BusyError](err); ok {
 			err = &invoker.Busy{Err: err, After: busy.After}
 		}
 		return answer, err

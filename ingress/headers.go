@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -47,12 +48,7 @@ const maxDigits = 20
 
 // IsReserved reports whether a header's name is the runtime's: a producer's headers under it are left out.
 func IsReserved(key string) bool {
-	for _, prefix := range reserved {
-		if strings.HasPrefix(key, prefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(reserved, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // Header is the value of the last header with a name, which is the one that counts in Kafka; nil if there is none.

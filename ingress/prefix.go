@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"unicode"
-	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // Serializers of a schema registry write a 0 and the id of the schema before the data: in 4 bytes, as Confluent does, or in 8, as
@@ -42,15 +42,7 @@ func keySchema(key []byte) uint64 {
 // isAvroText reports whether data is a string of Avro: twice its length, and so many bytes of text.
 func isAvroText(data []byte) bool {
 	length, n := binary.Varint(data)
-	if n <= 0 || length <= 0 || length != int64(len(data)-n) || !utf8.Valid(data[n:]) {
-		return false
-	}
-	for _, r := range string(data[n:]) {
-		if !unicode.IsPrint(r) {
-			return false
-		}
-	}
-	return true
+	return n > 0 && length > 0 && length == int64(len(data)-n) && wording.Printable(string(data[n:]))
 }
 
 // ofRegistry says what to do with keys that a registry's serializer wrote.

@@ -1,6 +1,7 @@
 package invoker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -115,9 +116,7 @@ func requestTarget(u *url.URL) string {
 		_, rest, _ := module.SplitSocket(u.Path)
 		path = (&url.URL{Path: rest}).EscapedPath()
 	}
-	if path == "" {
-		path = "/"
-	}
+	path = cmp.Or(path, "/")
 	if u.RawQuery != "" {
 		path += "?" + strings.ReplaceAll(u.RawQuery, " ", "%20")
 	}

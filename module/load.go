@@ -256,8 +256,7 @@ func Files(paths []string, opt Options) (all []string) {
 
 func (r *reader) unreadable(path string, err error) {
 	// The path is in the problem's position already.
-	var cause *fs.PathError
-	if errors.As(err, &cause) {
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		err = cause.Err
 	}
 	r.report(Position{File: path}, "cannot be read: "+err.Error(), "")

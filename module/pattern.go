@@ -85,8 +85,7 @@ func splitURL(text string) (*url.URL, error) {
 		return nil, errNoScheme
 	}
 	if err != nil {
-		var cause *url.Error
-		if errors.As(err, &cause) {
+		if cause, ok := errors.AsType[*url.Error](err); ok {
 			err = cause.Err
 		}
 		return nil, fmt.Errorf("not a URL: %w", err)

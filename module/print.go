@@ -355,10 +355,7 @@ func (t *IngressTopic) print() printedTopic {
 }
 
 func (f KeyFormat) print() printed {
-	if f == "" {
-		f = KeyText
-	}
-	return printed(f)
+	return printed(cmp.Or(f, KeyText))
 }
 
 type printedEgress struct {

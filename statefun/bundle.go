@@ -1,6 +1,7 @@
 package statefun
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -116,7 +117,7 @@ func readBundle(r *http.Request, buffer []byte) (body []byte, status int, err er
 
 // splitBundle finds the calls in the body of a bundle.
 func splitBundle(body []byte) ([]bundledCall, error) {
-	rest, ok := bytesAfter(body, bundleStart)
+	rest, ok := bytes.CutPrefix(body, []byte(bundleStart))
 	if !ok {
 		return nil, errors.New("the request does not begin as one of many calls")
 	}
@@ -148,13 +149,6 @@ func splitBundle(body []byte) ([]bundledCall, error) {
 		}
 	}
 	return calls, nil
-}
-
-func bytesAfter(b []byte, start string) (rest []byte, ok bool) {
-	if len(b) < len(start) || string(b[:len(start)]) != start {
-		return nil, false
-	}
-	return b[len(start):], true
 }
 
 // serve runs the calls and writes their answers. One goroutine runs them all if they are short. Otherwise each that is

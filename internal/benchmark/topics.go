@@ -1,6 +1,7 @@
 package benchmark
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,7 @@ const defaultPartitions = 4
 
 func create(ctx context.Context, client *kgo.Client, partitions int32, names ...string) error {
 	created, err := kadm.NewClient(client).CreateTopics(ctx, partitions, -1, nil, names...)
-	if err == nil {
-		err = created.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, created.Error()); err != nil {
 		return fmt.Errorf("create the topics of the benchmark, %s: %w", strings.Join(names, " and "), err)
 	}
 	return nil

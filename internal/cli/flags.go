@@ -41,8 +41,7 @@ func readEnvironment(flags *pflag.FlagSet, lookup func(string) (string, bool)) e
 		}
 		for _, v := range values {
 			err := flags.Set(f.Name, v)
-			var invalid *pflag.InvalidValueError
-			if errors.As(err, &invalid) {
+			if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 				err = explainValue(invalid)
 			}
 			if err != nil {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,23 +96,11 @@ func begin(clients kafka.Settings, s Settings) *Facts {
 	if s.Module.Application.GroupProtocol == module.GroupConsumer {
 		f.Protocol = module.GroupConsumer
 	}
-	if f.SessionTimeout == 0 {
-		f.SessionTimeout = clients.SessionTimeout()
-	}
-	if f.SessionTimeout == 0 {
-		f.SessionTimeout = defaultSessionTimeout
-	}
-	if f.TransactionTimeout == 0 {
-		f.TransactionTimeout = defaultTransactionTimeout
-	}
-	if f.MaxStop == 0 {
-		f.MaxStop = defaultMaxStop
-	}
+	f.SessionTimeout = cmp.Or(f.SessionTimeout, clients.SessionTimeout(), defaultSessionTimeout)
+	f.TransactionTimeout = cmp.Or(f.TransactionTimeout, defaultTransactionTimeout)
+	f.MaxStop = cmp.Or(f.MaxStop, defaultMaxStop)
 	f.Ingresses = ingressesHere(s.Module)
-	f.DeadLetter = s.Module.Application.DeadLetter.Topic
-	if f.DeadLetter == "" {
-		f.DeadLetter = id + "-dead-letter"
-	}
+	f.DeadLetter = cmp.Or(s.Module.Application.DeadLetter.Topic, id+"-dead-letter")
 	return f
 }
 

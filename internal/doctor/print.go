@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,7 +14,7 @@ import (
 
 // Print writes the report for people: a table an area, below it what to do, and a line that sums up.
 func (r *Report) Print(w io.Writer) error {
-	fmt.Fprintf(w, "application %s on cluster %s, %s\n", r.Application, orText(r.ClusterID, "unknown"), wording.Count(r.Brokers, "broker", "brokers"))
+	fmt.Fprintf(w, "application %s on cluster %s, %s\n", r.Application, cmp.Or(r.ClusterID, "unknown"), wording.Count(r.Brokers, "broker", "brokers"))
 	area := ""
 	var table *tabwriter.Writer
 	for _, f := range r.Findings {

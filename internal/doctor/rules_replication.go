@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -57,7 +58,7 @@ func (f *Facts) copiesOf(name, factorSetting, minSetting string) copies {
 		c.minFrom, c.unclean = minInsync, t.Settings["unclean.leader.election.enable"]
 		n, err := strconv.ParseInt(t.Settings[minInsync], 10, 64)
 		if c.minInSync = n; err != nil {
-			c.unknownMin = orText(t.SettingsError, "the broker does not report the setting")
+			c.unknownMin = cmp.Or(t.SettingsError, "the broker does not report the setting")
 		}
 		return c
 	}
@@ -127,7 +128,7 @@ func minInSync(f *Facts) []verdict {
 		}
 		switch {
 		case c.unknown != "" || c.unknownMin != "":
-			list = append(list, unknown(seeItself, "not known: %s", orText(c.unknownMin, c.unknown)).of(c.topic))
+			list = append(list, unknown(seeItself, "not known: %s", cmp.Or(c.unknownMin, c.unknown)).of(c.topic))
 		case c.minInSync > c.factor:
 			list = append(list, broken(f.lower(c), "%s %s=%d with %s: no transaction can be written",
 				c.state(), minInsync, c.minInSync, wording.Count(int(c.factor), "replica", "replicas")).of(c.topic))
@@ -165,7 +166,7 @@ func uncleanElection(f *Facts) []verdict {
 	for _, c := range f.kept() {
 		switch {
 		case c.unknown != "" || c.exists && c.unclean == "" && c.factor > 1:
-			list = append(list, unknown(seeItself, "not known: %s", orText(c.unknown, "the broker does not report the setting")).of(c.topic))
+			list = append(list, unknown(seeItself, "not known: %s", cmp.Or(c.unknown, "the broker does not report the setting")).of(c.topic))
 		case c.unclean == "true" && c.factor > 1:
 			list = append(list, broken(f.alter(c.topic, "unclean.leader.election.enable", "false"),
 				"unclean.leader.election.enable=true: a replica that lags can become leader, and committed transactions are lost").of(c.topic))
@@ -207,11 +208,4 @@ func replicasNow(f *Facts) []verdict {
 		}
 	}
 	return append(list, ok("every partition of %s has a leader and all replicas in sync", wording.Count(len(seen), "topic", "topics")))
-}
-
-func orText(text, otherwise string) string {
-	if text == "" {
-		return otherwise
-	}
-	return text
 }

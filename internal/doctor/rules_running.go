@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -165,7 +166,7 @@ func groupMembers(f *Facts) []verdict {
 	}
 	named := map[string]Member{}
 	for _, m := range g.Members {
-		place := fmt.Sprintf("member %s (client %s at %s)", orText(m.Name, m.ID), m.Client, m.Host)
+		place := fmt.Sprintf("member %s (client %s at %s)", cmp.Or(m.Name, m.ID), m.Client, m.Host)
 		if other, twice := named[m.Name]; twice && m.Name != "" {
 			list = append(list, broken("give each worker its own "+wording.WorkerID.String()+", and do not copy state folders",
 				"has the same name as the member at %s: each of them stops the other", other.Host).of(place))

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -95,7 +96,7 @@ func compression(f *Facts) []verdict {
 		case "producer", "uncompressed":
 			read++
 		case "":
-			list = append(list, unknown("allow DescribeConfigs on it", "not known: %s", orText(t.SettingsError, "the broker does not report compression.type")).of(name))
+			list = append(list, unknown("allow DescribeConfigs on it", "not known: %s", cmp.Or(t.SettingsError, "the broker does not report compression.type")).of(name))
 		default:
 			list = append(list, warning(f.alter(name, "compression.type", "producer"),
 				"compression.type=%s: the broker compresses everything that workers write again", kind).of(name))
@@ -169,7 +170,7 @@ func (f *Facts) ingressesRead(summary string, rule func(*Topic) (verdict, bool))
 		case t == nil || !t.Exists && t.Error == "":
 			continue
 		case t.Error != "" || t.Settings == nil:
-			list = append(list, unknown("allow DescribeConfigs on it", "not known: %s", orText(t.Error, t.SettingsError)).of(name))
+			list = append(list, unknown("allow DescribeConfigs on it", "not known: %s", cmp.Or(t.Error, t.SettingsError)).of(name))
 		default:
 			if v, bad := rule(t); bad {
 				list = append(list, v.of(name))

@@ -68,8 +68,7 @@ func (s *tokenSource) fromGoogle(ctx context.Context) (string, time.Duration, er
 
 // googleRefusal leaves out the body of an answer, which may hold anything.
 func googleRefusal(err error) error {
-	var refused *oauth2.RetrieveError
-	if errors.As(err, &refused) && refused.Response != nil {
+	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.Response != nil {
 		return refusal(refused.Response.StatusCode, refused.Body)
 	}
 	return &passingError{error: err}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -53,10 +54,7 @@ func (d *draft) connect() {
 
 // security checks the security properties without opening a file.
 func (d *draft) security() (s secured) {
-	name := strings.ToUpper(d.value("security.protocol"))
-	if name == "" {
-		name = "PLAINTEXT"
-	}
+	name := cmp.Or(strings.ToUpper(d.value("security.protocol")), "PLAINTEXT")
 	uses, ok := protocols[name]
 	if !ok {
 		d.problem(d.values["security.protocol"],

@@ -6,6 +6,7 @@ package keystore
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -53,9 +54,7 @@ func Trusted(data []byte, password string) ([]*x509.Certificate, error) {
 
 // Identity returns the private key of a key store with its chain. Of the key a password of its own is optional.
 func Identity(data []byte, password, keyPassword string) (tls.Certificate, error) {
-	if keyPassword == "" {
-		keyPassword = password
-	}
+	keyPassword = cmp.Or(keyPassword, password)
 	switch formOf(data) {
 	case formPEM:
 		return PEMIdentity(data, data, keyPassword)

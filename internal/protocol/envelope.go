@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // An Envelope is one message on its way to its target. Invocation is the encoded ToFunction.Invocation
@@ -86,10 +88,4 @@ func appendPrefixed(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-func sizePrefixed(s string) int {
-	n := len(s) + 1
-	for size := len(s); size >= 0x80; size >>= 7 {
-		n++
-	}
-	return n
-}
+func sizePrefixed(s string) int { return protowire.SizeBytes(len(s)) }

@@ -105,8 +105,7 @@ func (f *folder) path(name string) string { return f.fs.PathJoin(f.dir, name) }
 
 func (f *folder) takeLock() error {
 	lock, err := f.fs.Lock(f.path(lockFile))
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return wording.Errorf("lock the state folder %s: %w: name a folder that can be written with %s", f.dir, err, wording.StateDir)
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package traces
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +15,7 @@ const scope = "github.com/statefun-kafka/statefun-kafka/traces"
 
 // encodeSpans makes an ExportTraceServiceRequest of opentelemetry/proto/collector/trace/v1: one resource with one scope.
 func encodeSpans(resource []attribute, version string, spans []*span) []byte {
-	inScope := message(nil, 1, joined(bytesField(nil, 1, scope), bytesField(nil, 2, version)))
+	inScope := message(nil, 1, slices.Concat(bytesField(nil, 1, scope), bytesField(nil, 2, version)))
 	var one []byte
 	for _, s := range spans {
 		one = s.encode(one[:0])
@@ -102,11 +103,4 @@ func varint(b []byte, field protowire.Number, value uint64) []byte {
 
 func fixed64(b []byte, field protowire.Number, at time.Time) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), uint64(at.UnixNano()))
-}
-
-func joined(parts ...[]byte) (all []byte) {
-	for _, part := range parts {
-		all = append(all, part...)
-	}
-	return all
 }

@@ -232,8 +232,7 @@ func (e *exporter) post(body []byte) (refused refusal, again time.Duration, err 
 
 // withoutURL takes the URL out of an error: it may have a key in it.
 func withoutURL(err error) error {
-	var with *url.Error
-	if errors.As(err, &with) {
+	if with, ok := errors.AsType[*url.Error](err); ok {
 		return with.Err
 	}
 	return err

@@ -105,8 +105,7 @@ func (s *Server) setState(ctx context.Context, in *SetStateInput) (*body[control
 	}
 	if in.Body.Type == "" && in.Body.Text != nil {
 		known, err := s.findState(ctx, in.State)
-		var missing huma.StatusError
-		if errors.As(err, &missing) && missing.GetStatus() == http.StatusNotFound {
+		if missing, ok := errors.AsType[huma.StatusError](err); ok && missing.GetStatus() == http.StatusNotFound {
 			return nil, huma.Error422UnprocessableEntity("there is no state " + in.State + " yet: the body needs its type too")
 		}
 		if err != nil {

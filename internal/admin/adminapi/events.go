@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -139,10 +140,7 @@ func (p *bookmark) tell(worker, id string) {
 }
 
 func (p *bookmark) ids() []string {
-	ids := slices.Clone(p.older)
-	for _, id := range p.last {
-		ids = append(ids, id)
-	}
+	ids := slices.AppendSeq(slices.Clone(p.older), maps.Values(p.last))
 	slices.Sort(ids)
 	return ids
 }

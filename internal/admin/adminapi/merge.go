@@ -30,6 +30,5 @@ func (m *merger[R, P]) page(limit int) ([]R, *P) {
 	if len(rows) <= limit {
 		return rows, m.end
 	}
-	last := m.place(rows[limit-1])
-	return rows[:limit], &last
+	return rows[:limit], new(m.place(rows[limit-1]))
 }

@@ -220,8 +220,7 @@ func describe(op *operations.Operation) Operation {
 		d.Reason = p.Err.Error()
 	}
 	if !p.Ended.IsZero() {
-		ended := p.Ended.UTC()
-		d.Ended = &ended
+		d.Ended = new(p.Ended.UTC())
 	}
 	return d
 }

@@ -95,8 +95,7 @@ type Message NewValue
 
 // TransformSchema implements huma.SchemaTransformer.
 func (m *Message) TransformSchema(r huma.Registry, schema *huma.Schema) *huma.Schema {
-	one := 1
-	schema.Properties["type"].Nullable, schema.Properties["type"].MinLength = false, &one
+	schema.Properties["type"].Nullable, schema.Properties["type"].MinLength = false, new(1)
 	schema.Required = []string{"type"}
 	return (*NewValue)(m).TransformSchema(r, schema)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,10 +84,7 @@ func refused(resp *http.Response, body []byte) error {
 	e := &Error{Kind: kinds[resp.StatusCode], Status: resp.StatusCode}
 	var problem struct{ Title, Detail string } // of RFC 9457
 	_ = json.Unmarshal(body, &problem)         // without a text the status has to do
-	e.Title, e.Detail = problem.Title, problem.Detail
-	if e.Detail == "" {
-		e.Detail = "the worker answers with status " + resp.Status
-	}
+	e.Title, e.Detail = problem.Title, cmp.Or(problem.Detail, "the worker answers with status "+resp.Status)
 	if pause, ok := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Second, time.Now(), time.Hour); ok && e.Kind == Unavailable {
 		e.again = max(pause, time.Second)
 	}
@@ -118,8 +116,7 @@ func (c *Client) foreign(resp *http.Response) error {
 
 // noAnswer is the error for a request without an answer. A change that was sent may have been made.
 func (c *Client) noAnswer(err error, sent bool) error {
-	var asked *url.Error
-	if errors.As(err, &asked) {
+	if asked, ok := errors.AsType[*url.Error](err); ok {
 		err = asked.Err // without the address, which the text has already
 	}
 	e := &Error{Title: "No answer", Kind: Unavailable, err: err}

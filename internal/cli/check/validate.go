@@ -2,6 +2,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -212,10 +213,7 @@ func checkModule(p *cli.Program, flags cli.ModuleFlags, out io.Writer) (*module.
 
 // problemPosition returns file:line:column, as far as they are known.
 func problemPosition(p module.Problem) string {
-	text := p.File
-	if text == "" {
-		text = "module"
-	}
+	text := cmp.Or(p.File, "module")
 	if p.Line > 0 {
 		text += fmt.Sprintf(":%d", p.Line)
 		if p.Column > 0 {

@@ -280,10 +280,7 @@ func (t *tailer) partitions(ctx context.Context) (int, error) {
 func (t *tailer) positions(ctx context.Context, count int, fromStart bool) (map[int32]kgo.Offset, error) {
 	admin := kadm.NewClient(t.cl)
 	ends, err := admin.ListCommittedOffsets(ctx, t.topic)
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("look up the end of topic %s: %w", t.topic, err)
 	}
 	offsets := make(map[int32]kgo.Offset)

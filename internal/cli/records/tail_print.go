@@ -175,8 +175,7 @@ func jsonText(b []byte) (text *string, inBase64 string) {
 	case b == nil:
 		return nil, ""
 	case utf8.Valid(b):
-		s := string(b)
-		return &s, ""
+		return new(string(b)), ""
 	}
 	return nil, base64.StdEncoding.EncodeToString(b)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
@@ -22,14 +21,14 @@ func (p *partition) between(q *control.CallQuery, earlier, later *page) *control
 	}
 	g := p.gap(kind, reason)
 	if earlier != nil {
-		g.From = utc(earlier.time)
+		g.From = new(earlier.time.UTC())
 	}
 	switch {
 	case later == nil:
 	case later.err == nil && unselected(&later.Selection, q) == "": // what is missing lies before its calls
-		g.To = utc(later.began)
+		g.To = new(later.began.UTC())
 	default:
-		g.To = utc(later.time)
+		g.To = new(later.time.UTC())
 	}
 	if g.From != nil && g.To != nil && g.To.Before(*g.From) { // by the clocks of two workers
 		g.From, g.To = g.To, g.From
@@ -113,9 +112,4 @@ func unselected(s *recording.Selection, q *control.CallQuery) string {
 		return fmt.Sprintf("only %s of the ids were recorded", s.Share)
 	}
 	return ""
-}
-
-func utc(t time.Time) *time.Time {
-	t = t.UTC()
-	return &t
 }

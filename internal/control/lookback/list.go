@@ -156,7 +156,7 @@ func (l *list) step(ctx context.Context, p *partition, at *position) (full bool,
 	}
 	if current == nil || current.offset != at.offset { // deleted since the last answer
 		g := p.gap(control.GapBeginning, beginning)
-		g.To, at.stage = utc(time.UnixMilli(at.millis+1)), finished
+		g.To, at.stage = new(time.UnixMilli(at.millis+1).UTC()), finished
 		l.addGap(g)
 		return false, nil
 	}
@@ -237,7 +237,7 @@ func (l *list) add(p *partition, e *recording.Entry) bool {
 // skipped tells of a call that the query may be about. There may be very many, so each widens the gap of the others.
 func (l *list) skipped(p *partition, e *recording.Entry, kind control.GapKind, reason string) {
 	g := p.gap(kind, reason)
-	g.From, g.To = utc(e.Time), utc(e.Time)
+	g.From, g.To = new(e.Time.UTC()), new(e.Time.UTC())
 	if i := slices.IndexFunc(l.answer.Gaps, func(known control.Gap) bool { return known.Reason == reason }); i >= 0 {
 		if known := l.answer.Gaps[i].From; kind == control.GapHidden && known.After(e.Time) {
 			g.To = known

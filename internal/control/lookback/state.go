@@ -348,7 +348,7 @@ func (s *search) state(name string) control.PastState {
 		state.Value = &control.Value{Type: best.Type, Size: len(best.Value), Bytes: best.Value}
 	}
 	if best.basis != control.BasisToday {
-		state.Seen = utc(best.time)
+		state.Seen = new(best.time.UTC())
 	}
 	return state
 }

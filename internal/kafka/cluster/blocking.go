@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -60,11 +62,7 @@ func (c *Client) nameProducers(ctx context.Context, topic string, found map[int3
 	if len(open) == 0 {
 		return
 	}
-	var producers []int64
-	for id := range open {
-		producers = append(producers, id)
-	}
-	listed, _ := c.admin.ListTransactions(ctx, producers, nil)
+	listed, _ := c.admin.ListTransactions(ctx, slices.Collect(maps.Keys(open)), nil)
 	for _, t := range listed.Sorted() {
 		began, timeout := c.begun(ctx, t.TxnID)
 		for _, p := range open[t.ProducerID] {

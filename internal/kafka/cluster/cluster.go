@@ -5,6 +5,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -98,10 +99,7 @@ func (c *Client) Trim(ctx context.Context, below kadm.Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	deleted, err := c.admin.DeleteRecords(ctx, below)
-	if err == nil {
-		err = deleted.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete records (needs the right to delete on the mailbox topic and those that the program fills): %w", err)
 	}
 	return nil

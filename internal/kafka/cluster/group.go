@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,10 +179,7 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (map[module.Top
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
-	if err == nil {
-		err = committed.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, committed.Error()); err != nil {
 		return nil, fmt.Errorf("fetch the offsets of group %s: %w", group, err)
 	}
 	offsets := map[module.TopicPartition]int64{}
@@ -237,10 +235,7 @@ func (g *Group) offsets(ctx context.Context, partitions []module.TopicPartition,
 	}
 	offsets = map[module.TopicPartition]Offset{}
 	for _, t := range answer.Topics {
-		name := t.Topic
-		if name == "" {
-			name = names[t.TopicID]
-		}
+		name := cmp.Or(t.Topic, names[t.TopicID])
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return nil, false, g.unstable(err)

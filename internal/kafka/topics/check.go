@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -52,7 +53,7 @@ func (e Errors) Error() string {
 func (p *Plan) check(want Topic, f found) Errors {
 	var problems Errors
 	configs := func(setting, wanted, value string) {
-		problems = append(problems, Problem{Topic: want.Name, Setting: setting, Found: orUnset(f.configs[setting]), Wanted: wanted,
+		problems = append(problems, Problem{Topic: want.Name, Setting: setting, Found: cmp.Or(f.configs[setting], "not set"), Wanted: wanted,
 			Fix: p.alter(want.Name, setting, value)})
 	}
 	if want.Role == RoleMailbox || want.Role == RoleChangelog {
@@ -140,11 +141,4 @@ func (p *Plan) alter(topic, setting, value string) string {
 
 func (p *Plan) tool(name string) string {
 	return name + " --bootstrap-server " + strings.Join(p.brokers, ",")
-}
-
-func orUnset(value string) string {
-	if value == "" {
-		return "not set"
-	}
-	return value
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,10 +51,7 @@ func readCluster(ctx context.Context, cl *kgo.Client, names []string) (*cluster,
 	if err != nil {
 		return nil, err
 	}
-	var existing []string
-	for name := range c.topics {
-		existing = append(existing, name)
-	}
+	existing := slices.Collect(maps.Keys(c.topics))
 	configs, err := adm.DescribeTopicConfigs(ctx, existing...)
 	if err != nil {
 		return nil, fmt.Errorf("read the settings of the topics %v: %w", existing, err)

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -282,9 +283,7 @@ func concessions(wanted, created Topic, reasons map[string]error, other error) (
 		if why == nil {
 			why = other
 		}
-		if got == "" {
-			got = "the cluster's default"
-		}
+		got = cmp.Or(got, "the cluster's default")
 		list = append(list, Concession{
 			Topic: wanted.Name, Setting: setting, Wanted: value, Found: fmt.Sprintf("%s (%s)", got, why), Effect: effectOf(setting),
 		})

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,9 +37,7 @@ const (
 // transactions, or of offsets, wants three copies — would otherwise hang the worker's first commit, or its join. refusal is the
 // cluster's fault, err a passing one.
 func probeTransactions(ctx context.Context, cl *kgo.Client, applicationID string, timeout time.Duration) (refusal, err error) {
-	if timeout == 0 {
-		timeout = defaultProbeTimeout
-	}
+	timeout = cmp.Or(timeout, defaultProbeTimeout)
 	id := applicationID + "-probe"
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -21,6 +21,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -137,9 +138,7 @@ func New(ctx context.Context, cl *kgo.Client, m *module.Module, opt Options) (*P
 		return nil, err
 	}
 	p.brokers, _ = cl.OptValue(kgo.SeedBrokers).([]string)
-	if p.options.Replication == 0 {
-		p.options.Replication = brokerDefault
-	}
+	p.options.Replication = cmp.Or(p.options.Replication, brokerDefault)
 	generations, err := FindGenerations(ctx, cl, p.ApplicationID)
 	if err != nil {
 		return nil, p.explainRead(err)

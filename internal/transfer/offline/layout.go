@@ -12,8 +12,7 @@ import (
 // cannot tell which one counts, and what is written now would lie beside what a rescale keeps.
 func (a *Application) CheckLayout(ctx context.Context, changelog string, partitions int32) error {
 	err := cluster.New(a.Admin).CheckLayout(ctx, changelog, partitions)
-	var misplaced *cluster.MisplacedError
-	if errors.As(err, &misplaced) {
+	if _, ok := errors.AsType[*cluster.MisplacedError](err); ok {
 		return fmt.Errorf("%w: %w", a.refused, err)
 	}
 	return err

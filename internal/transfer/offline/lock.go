@@ -99,8 +99,7 @@ func (l *lock) OnGroupManageError(err error) {
 		return
 	default:
 	}
-	var refusal *kerr.Error
-	if errors.As(err, &refusal) && !refusal.Retriable {
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
 		select {
 		case l.failed <- err:
 		default:

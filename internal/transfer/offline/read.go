@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,10 +65,7 @@ func (a *Application) spansNow(ctx context.Context, topic string, partitions int
 	if err == nil {
 		ends, err = a.Adm.ListCommittedOffsets(ctx, topic)
 	}
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
 	}
 	spans := map[int32]Span{}

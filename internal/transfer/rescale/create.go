@@ -32,8 +32,6 @@ const (
 	cleanupPolicy   = "cleanup.policy"
 )
 
-func text(s string) *string { return &s }
-
 // create makes the topics of the next generation, with the settings that the old ones were given.
 func (j *job) create(ctx context.Context) error {
 	changelog, err := j.settingsOf(ctx, j.from.changelog)
@@ -151,7 +149,7 @@ func (j *job) deleteTopics(ctx context.Context, existing map[string]topics.Exist
 			r := kmsg.NewDeleteTopicsRequestTopic()
 			r.TopicID = t.ID
 			if t.ID == [16]byte{} {
-				r.Topic, named = text(name), true
+				r.Topic, named = new(name), true
 			}
 			request.Topics = append(request.Topics, r)
 			request.TopicNames = append(request.TopicNames, name) // for brokers that take nothing else

@@ -1,6 +1,7 @@
 package rescale
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,17 +127,11 @@ func (j *job) endForgotten(ctx context.Context, open map[string][]int32) error {
 // unstable are the partitions whose committed records do not go up to their end.
 func (j *job) unstable(ctx context.Context, names []string) (map[string][]int32, error) {
 	ends, err := j.Adm.ListEndOffsets(ctx, names...)
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("list the end offsets of %v: %w", names, err)
 	}
 	committed, err := j.Adm.ListCommittedOffsets(ctx, names...)
-	if err == nil {
-		err = committed.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, committed.Error()); err != nil {
 		return nil, fmt.Errorf("list the committed offsets of %v: %w", names, err)
 	}
 	open := map[string][]int32{}

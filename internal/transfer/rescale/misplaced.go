@@ -2,6 +2,7 @@ package rescale
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -319,8 +320,7 @@ func (r *repair) flush() error {
 // partitionsAdded tells whether somebody has given the changelog partitions that its rows do not know of.
 func (j *job) partitionsAdded(ctx context.Context) (bool, error) {
 	err := cluster.New(j.Admin).CheckLayout(ctx, j.from.changelog, j.from.partitions)
-	var misplaced *cluster.MisplacedError
-	if errors.As(err, &misplaced) {
+	if _, ok := errors.AsType[*cluster.MisplacedError](err); ok {
 		return true, nil
 	}
 	return false, err
@@ -366,10 +366,7 @@ func (j *job) resumeEven(ctx context.Context) error {
 // even gives the other topic as many partitions. The rows that are misplaced then are repaired as if both topics had been given more.
 func (j *job) even(ctx context.Context, u *unevenError) error {
 	answers, err := j.Adm.UpdatePartitions(ctx, int(u.partitions), u.less)
-	if err == nil {
-		err = answers.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, answers.Error()); err != nil {
 		return fmt.Errorf("give topic %s as many partitions as %s has, %d: %w", u.less, u.more, u.partitions, err)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, topicPatience, fmt.Errorf("not there after %s", topicPatience))

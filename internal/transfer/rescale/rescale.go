@@ -20,6 +20,7 @@
 package rescale
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,9 +106,7 @@ func (c Config) open(command string) (*job, error) {
 	if c.At == nil {
 		c.At = func(string) error { return nil }
 	}
-	if c.RowsAtOnce == 0 {
-		c.RowsAtOnce = offline.TransactionRows
-	}
+	c.RowsAtOnce = cmp.Or(c.RowsAtOnce, offline.TransactionRows)
 	what := whatRescale
 	if command == whatRestore {
 		what = whatRestore

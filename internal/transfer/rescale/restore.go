@@ -1,6 +1,7 @@
 package rescale
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,9 +128,7 @@ func (r *restoration) layOutNew(ctx context.Context) error {
 	r.existing = g.Topics
 	generation := max(g.Current, 1)
 	for _, n := range []int32{int32(r.Module.Application.Partitions), g.Topics[topics.ChangelogOf(r.ApplicationID, generation)].Partitions, r.header.Partitions} {
-		if r.Partitions == 0 {
-			r.Partitions = n
-		}
+		r.Partitions = cmp.Or(r.Partitions, n)
 	}
 	if err := r.checkPartitions(); err != nil {
 		return err
@@ -247,10 +246,7 @@ func (r *restoration) checkNew(ctx context.Context) error {
 				continue
 			}
 			ends, err := r.Adm.ListEndOffsets(ctx, name)
-			if err == nil {
-				err = ends.Error()
-			}
-			if err != nil {
+			if err = cmp.Or(err, ends.Error()); err != nil {
 				return fmt.Errorf("list the end offsets of %s: %w", name, err)
 			}
 			ends.Each(func(o kadm.ListedOffset) {

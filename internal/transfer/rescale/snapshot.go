@@ -1,6 +1,7 @@
 package rescale
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,10 +161,7 @@ func (s *snapshot) look(ctx context.Context) (*cut, error) {
 
 func (s *snapshot) list(ctx context.Context, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (ends, error) {
 	listed, err := ask(ctx, s.topics()...)
-	if err == nil {
-		err = listed.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, listed.Error()); err != nil {
 		return nil, fmt.Errorf("list the offsets of %v: %w", s.topics(), err)
 	}
 	all := ends{}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -86,26 +88,10 @@ func equalJSON(a, b any) bool {
 	switch a := a.(type) {
 	case map[string]any:
 		b, is := b.(map[string]any)
-		if !is || len(a) != len(b) {
-			return false
-		}
-		for key, value := range a {
-			if other, is := b[key]; !is || !equalJSON(value, other) {
-				return false
-			}
-		}
-		return true
+		return is && maps.EqualFunc(a, b, equalJSON)
 	case []any:
 		b, is := b.([]any)
-		if !is || len(a) != len(b) {
-			return false
-		}
-		for i := range a {
-			if !equalJSON(a[i], b[i]) {
-				return false
-			}
-		}
-		return true
+		return is && slices.EqualFunc(a, b, equalJSON)
 	case json.Number:
 		b, is := b.(json.Number)
 		return is && (a == b || sameNumber(string(a), string(b)))

@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -343,10 +344,7 @@ func (m *move) goOn() error {
 func (m *move) checkEnds() error {
 	for _, p := range m.positions {
 		ends, err := m.Adm.ListEndOffsets(m.ctx, p.Topic)
-		if err == nil {
-			err = ends.Error()
-		}
-		if err != nil {
+		if err = cmp.Or(err, ends.Error()); err != nil {
 			return fmt.Errorf("list the offsets of %s: %w", p.Topic, err)
 		}
 		end, is := ends.Lookup(p.Topic, p.Partition)

@@ -187,8 +187,7 @@ func (r *lineReader) ahead(ctx context.Context) <-chan []parsed {
 }
 
 func (r *lineReader) fault(err error) error {
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return fmt.Errorf("line %d, byte %d: %w", r.number, syntax.Offset, err)
 	}
 	return fmt.Errorf("line %d: %w", r.number, err)

@@ -84,12 +84,10 @@ func (w *parquetWriter) put(v *Value) error {
 		row.Value = &text
 	}
 	if !v.Expires.IsZero() {
-		ms := v.Expires.UnixMilli()
-		row.Expires = &ms
+		row.Expires = new(v.Expires.UnixMilli())
 	}
 	if b := binaryTexts(fn, v); b != nil {
-		text := string(b)
-		row.Binary = &text
+		row.Binary = new(string(b))
 	}
 	w.batch = append(w.batch, row)
 	w.bytes += len(fn) + len(row.ID) + len(v.State) + len(v.Type) + 2*len(v.Bytes)

@@ -2,6 +2,7 @@ package statefile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -86,10 +87,7 @@ func (i *importer) copyTopic(ctx context.Context, t Topic) error {
 		return fmt.Errorf("%w: there is no topic %s on the application's cluster", ErrRefused, t.Name)
 	}
 	ends, err := i.Adm.ListEndOffsets(ctx, t.Name) // BEFORE the committed ones, which go on
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
+	if err = cmp.Or(err, ends.Error()); err != nil {
 		return fmt.Errorf("list the end offsets of %s: %w", t.Name, err)
 	}
 	spans, err := i.Spans(ctx, t.Name, found.Partitions, nil)

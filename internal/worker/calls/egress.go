@@ -29,8 +29,7 @@ type target struct {
 
 // SetModule takes the egresses and sinks of another version of the module. Any goroutine may call it.
 func (c *Calls) SetModule(m *module.Module) {
-	all := targets(m)
-	c.egresses.Store(&all)
+	c.egresses.Store(new(targets(m)))
 	c.identified.Store(identifies(m))
 }
 

@@ -115,8 +115,7 @@ func (c *Calls) request(call *dispatch.Call, dst []byte) ([]byte, error) {
 		return value, err
 	}
 	if err := call.Complete(get, time.Now()); err != nil {
-		var retyped *task.Retyped
-		if errors.As(err, &retyped) && !errors.Is(err, ErrRefused) {
+		if retyped, ok := errors.AsType[*task.Retyped](err); ok && !errors.Is(err, ErrRefused) {
 			err = fmt.Errorf("%w, or delete the value: statefun-kafka state delete %s %s", err,
 				wording.AddressWord(call.Target.String()), wording.ShellWord(retyped.State))
 		}

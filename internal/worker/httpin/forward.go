@@ -162,8 +162,8 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 	var sought, connected atomic.Bool // net/http may try several connections, and its error tells of the last one only
 	trace := &httptrace.ClientTrace{GetConn: func(string) { sought.Store(true) }, GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	answer, err := hop.RoundTrip(out.WithContext(httptrace.WithClientTrace(out.Context(), trace)))
-	var malformed textproto.ProtocolError
-	if errors.As(err, &malformed) { // older workers do not check the headers of a function's answer, and would send the same again
+	if _, ok := errors.AsType[textproto.ProtocolError](err); ok {
+		// older workers do not check the headers of a function's answer, and would send the same again
 		return fault(outcomeInvalidAnswer, http.StatusBadGateway, fmt.Sprintf("the answer of function %s has a header that HTTP does not allow", e.to.Type)), false, nil
 	} else if err != nil {
 		unsent := !connected.Load() && (sought.Load() || isNotConnected(err))

@@ -118,8 +118,7 @@ func (r *run) note(o *outcome) {
 	if o.safe {
 		r.doubt = nil
 	} else if o.unknown() {
-		doubt := r.last
-		r.doubt = &doubt
+		r.doubt = new(r.last)
 	}
 }
 

@@ -96,10 +96,7 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 		}
 		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), nil
 	}
-	after := state.Value{Type: o.Type, Bytes: o.Value}
-	if after.Type == "" {
-		after.Type = before.Type
-	}
+	after := state.Value{Type: cmp.Or(o.Type, before.Type), Bytes: o.Value}
 	if after.Type == "" {
 		return "", fmt.Errorf("%w: %s has no state %q yet, so the value needs a type", control.ErrInvalid, a, o.State)
 	}

@@ -465,6 +465,5 @@ func earlierMillis(a *time.Time, millis int64) *time.Time {
 	if millis == 0 || a != nil && a.UnixMilli() <= millis {
 		return a
 	}
-	b := time.UnixMilli(millis)
-	return &b
+	return new(time.UnixMilli(millis))
 }

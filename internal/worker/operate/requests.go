@@ -73,8 +73,7 @@ func (c *Control) OpenRequests(ctx context.Context, q control.RequestQuery) (pag
 	slices.SortFunc(page.Requests, func(a, b control.OpenRequest) int { return control.CompareRequests(a.Place(), b.Place()) })
 	if len(page.Requests) > q.Limit {
 		page.Requests = page.Requests[:q.Limit]
-		end := page.Requests[q.Limit-1].Place()
-		page.Next = &end
+		page.Next = new(page.Requests[q.Limit-1].Place())
 	}
 	return page, nil
 }
@@ -90,8 +89,7 @@ func openRequest(s *httpout.Service, o *httpout.Open) control.OpenRequest {
 	case o.Calling:
 		r.Status = control.RequestCalling
 	case !o.Next.IsZero():
-		next := o.Next.UTC()
-		r.NextTry = &next
+		r.NextTry = new(o.Next.UTC())
 	}
 	return r
 }

@@ -17,6 +17,7 @@ package revision
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -218,17 +219,10 @@ func (s settings) collect(key string, value any) {
 
 // compare visits the keys that differ between two parts of one name.
 func compare(was, is settings, visit func(key, before, after string)) {
-	var keys []string
-	for key := range was {
-		keys = append(keys, key)
-	}
-	for key := range is {
-		if _, both := was[key]; !both {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	both := settings{}
+	maps.Copy(both, was)
+	maps.Copy(both, is)
+	for _, key := range slices.Sorted(maps.Keys(both)) {
 		if was[key] != is[key] {
 			visit(key, was[key], is[key])
 		}

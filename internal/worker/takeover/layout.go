@@ -15,8 +15,7 @@ func (t *Takeover) checkLayout() error {
 	}
 	err := t.retry("the oldest rows of the changelog", func() (done bool, err error) {
 		err = t.Cluster.CheckLayout(t.ctx, t.changelog(), t.Plan.Partitions)
-		var misplaced *cluster.MisplacedError
-		if errors.As(err, &misplaced) {
+		if _, ok := errors.AsType[*cluster.MisplacedError](err); ok {
 			err = fmt.Errorf("%w: %w", errFinal, err)
 		}
 		return err == nil, err

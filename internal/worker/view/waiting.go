@@ -28,8 +28,7 @@ func (l *Addresses) inMemory(ctx context.Context, q control.AddressQuery, partit
 			if len(first) == 2*most {
 				slices.SortFunc(first, protocol.CompareAddresses)
 				first = first[:most]
-				end := first[most-1]
-				last = &end
+				last = new(first[most-1])
 			}
 		}
 	})
