@@ -1,0 +1,159 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// An address waits because a topic refuses what it sends. It goes on some seconds after somebody has mended that, and
+// nothing was lost: the topic is created, takes larger records, or may be written to again.
+func TestAnAddressGoesOnSoonAfterItsTopicIsMended(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		breaks func(l *lab) (mend func())
+		aborts float64
+	}{
+		"the topic is missing": {breaks: func(l *lab) func() {
+			return func() {
+				if _, err := l.admin.CreateTopic(context.Background(), 1, 1, nil, "sometimes"); err != nil {
+					t.Error(err)
+				}
+			}
+		}},
+		"the record is too large": {breaks: func(l *lab) func() {
+			takes := func(bytes string) {
+				if _, err := l.admin.CreateTopic(context.Background(), 1, 1, map[string]*string{"max.message.bytes": &bytes}, "sometimes"); err == nil {
+					return
+				}
+				changed, err := l.admin.AlterTopicConfigs(context.Background(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &bytes}}, "sometimes")
+				if err != nil || changed[0].Err != nil {
+					t.Error(err, changed)
+				}
+			}
+			takes("100")
+			return func() { takes("100000") }
+		}},
+		"the right to write is taken": {aborts: 1, breaks: func(l *lab) func() {
+			if _, err := l.admin.CreateTopic(context.Background(), 1, 1, nil, "sometimes"); err != nil {
+				t.Error(err)
+			}
+			written := make(chan struct{})
+			produce := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sometimes", Err: kerr.TopicAuthorizationFailed, Count: -1})
+			go func() { // the worker finds out by producing, before it looks
+				_ = produce.Wait(context.Background(), 1)
+				close(written)
+			}()
+			return func() {
+				<-written
+				metadata := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "sometimes", Err: kerr.TopicAuthorizationFailed, Count: -1})
+				if err := metadata.Wait(context.Background(), 1); err != nil {
+					t.Error(err)
+				}
+				produce.Remove()
+				metadata.Remove()
+			}
+		}},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1}, func(_ context.Context, call *callOf, r *reply) error {
+				r.egress("test/out", "sometimes", call.target.ID, strings.Repeat("v", 1000))
+				return nil
+			})
+			mend := test.breaks(l)
+			l.up()
+			l.put("in", 0, "X", "r0")
+			l.says("address is parked", "egress topic")
+			mend()
+			l.until("the record is there", func() bool { return len(l.read("sometimes")) == 1 })
+			if n := l.metric("statefun_worker_transactions_aborted_total"); n > test.aborts {
+				t.Errorf("%v transactions were aborted", n)
+			}
+		})
+	}
+}
+
+// Addresses whose topic may be fixed at any time are tried again after seconds, but many of them no oftener than all
+// others are. Of thousands that fail only some are tried again each second, or nobody else would be called.
+func TestTheWaitOfAFailingAddressGrowsWithItsFailuresAndWithTheOthers(t *testing.T) {
+	t.Parallel()
+	missing := fmt.Errorf("%w: %w", calls.ErrRefused, &egress.Refusal{Topic: "t", Reason: egress.UnknownTopic, Detail: errors.New("missing")})
+	for _, test := range []struct {
+		attempts, parked int
+		err              error
+		want             time.Duration
+	}{
+		{1, 1, missing, firstBackoff}, {20, 1, missing, fixableBackoff}, {20, 1000, missing, 10 * time.Second}, {20, 1 << 20, missing, maxBackoff},
+		{1, 1, calls.ErrRefused, firstBackoff}, {1, 3000, calls.ErrRefused, 3 * time.Second}, {1, 1 << 20, missing, maxBackoff}, {20, 1, calls.ErrRefused, maxBackoff},
+		{20, 1, &egress.Refusal{Topic: "t", Reason: egress.OwnTopic, Detail: errors.New("own")}, maxBackoff},
+	} {
+		if got := backoffFor(test.attempts, test.parked, test.err); got != test.want {
+			t.Errorf("after %d failures beside %d others: %v, want %v (%v)", test.attempts, test.parked, got, test.want, test.err)
+		}
+	}
+}
+
+// An egress topic is deleted and created anew while the worker runs: it goes on by itself, soon, and what the functions do
+// meanwhile is neither lost nor doubled, in the topic or elsewhere.
+func TestAnEgressTopicThatIsCreatedAnewGetsAllThatComes(t *testing.T) {
+	t.Parallel()
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := newLab(t, setting{partitions: 1, version: version}, func(ctx context.Context, call *callOf, r *reply) error {
+			for _, value := range call.arguments {
+				r.egress("test/out", "anew", call.target.ID, string(value))
+			}
+			return echo(ctx, call, r)
+		})
+		create := func() {
+			if _, err := l.admin.CreateTopic(t.Context(), 1, 1, nil, "anew"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		create()
+		l.up()
+		for i := range 2 * transaction.Slots { // each producer knows the topic
+			l.put("in", 0, "X", fmt.Sprint("r", i))
+			l.until("the topic has it", func() bool { return len(l.read("anew")) == i+1 })
+			l.settled()
+		}
+		if _, err := l.admin.DeleteTopic(t.Context(), "anew"); err != nil {
+			t.Fatal(err)
+		}
+		create()
+		delete(l.logs, "anew")
+		const messages = 20
+		for i := range messages {
+			l.put("in", 0, "Y", fmt.Sprint("r", i))
+		}
+		var there, out []string
+		l.until("all is there", func() bool { return len(l.read("anew")) >= messages })
+		for i, r := range l.read("anew") {
+			there, out = append(there, string(r.Value)), append(out, fmt.Sprintf("%d:r%d", i+1, i))
+		}
+		l.expect("Y", out...)
+		for i, value := range there {
+			if value != fmt.Sprint("r", i) || i >= messages {
+				t.Fatalf("the topic has %v", there)
+			}
+		}
+		if n := l.metric("statefun_worker_transactions_aborted_total"); n > 1 {
+			t.Errorf("%v transactions were aborted", n)
+		}
+		if l.said.has("address is parked") {
+			t.Error("the topic was taken for missing")
+		}
+	})
+}

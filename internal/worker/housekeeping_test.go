@@ -1,0 +1,108 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+const couldNotLook = "could not look for new partitions"
+
+// looks returns when the worker has looked for new partitions n more times, and its loop knows how that went.
+func (l *lab) looks(n int) {
+	for range n + 2 { // one wish may wait in the channel, and one look be on its way
+		l.running().discoveries.lookNow <- struct{}{}
+	}
+	l.loop(func(*runningWorker) {})
+}
+
+func TestLooksForNewPartitionsAreSilentWhileTheBrokersAreAway(t *testing.T) {
+	virtual.Test(t, testLooksForNewPartitionsAreSilentWhileTheBrokersAreAway)
+}
+
+func testLooksForNewPartitionsAreSilentWhileTheBrokersAreAway(t *testing.T) {
+	l := newLab(t, setting{}, nil)
+	l.up()
+	l.settled()
+	l.network.cut()
+	l.says("the group cannot be reached")
+	before := l.said.count(couldNotLook)
+	l.looks(3)
+	if more := l.said.count(couldNotLook) - before; more != 0 {
+		t.Errorf("the worker told of the same outage %d more times:\n%s", more, l.said.tail(5))
+	}
+	l.kill()
+}
+
+func TestLooksForNewPartitionsThatAloneFailAreLogged(t *testing.T) {
+	virtual.Test(t, testLooksForNewPartitionsThatAloneFailAreLogged)
+}
+
+func testLooksForNewPartitionsThatAloneFailAreLogged(t *testing.T) {
+	l := newLab(t, setting{change: looking}, nil)
+	l.up()
+	l.cluster.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.KeepControl()
+		if !slices.ContainsFunc(r.(*kmsg.MetadataRequest).Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic != nil && *t.Topic == "in" }) {
+			return nil, nil, false
+		}
+		return nil, errors.New("hang up"), true
+	})
+	l.says("WARN", couldNotLook)
+	l.kill()
+}
+
+func TestAChoreLogsItsSecondFailureInARow(t *testing.T) {
+	t.Parallel()
+	broken := errors.New("broken")
+	said, owned := &logBuffer{}, &ownership{}
+	c := periodicJob{log: slog.New(slog.NewTextHandler(said, nil)), warning: "it failed", owned: owned}
+	for i, step := range []struct {
+		err, away error
+		lines     int
+	}{
+		{broken, nil, 0}, {nil, nil, 0}, {broken, nil, 0}, {broken, broken, 0}, {broken, broken, 0}, {broken, nil, 0}, {broken, nil, 1}, {broken, nil, 2},
+	} {
+		owned.groupErr = step.away
+		c.ended(step.err)
+		if lines := said.count("it failed"); lines != step.lines {
+			t.Fatalf("%d lines after step %d, want %d", lines, i, step.lines)
+		}
+	}
+}
+
+type noRows struct{}
+
+func (noRows) Get([]byte) ([]byte, error)                               { return nil, nil }
+func (noRows) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }
+
+// The loop waits for the search for the oldest messages. It may not take longer because a worker has more partitions.
+func TestAllPartitionsTogetherAreSearchedForTheOldestInputBitByBit(t *testing.T) {
+	t.Parallel()
+	const count, addresses = 10, 3 * addressesLooked / 10
+	h := housekeeping{partitions: partitions{}}
+	for id := range int32(count) {
+		of := task.New(task.Config{Partition: id, Store: noRows{}, Registry: task.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
+		for i := range addresses {
+			of.Deliver(protocol.Envelope{Target: functionAt(fmt.Sprint(i))}, 1000)
+		}
+		h.partitions[id] = &partition{id: id, stage: running, task: of}
+		t.Cleanup(of.Release)
+	}
+	for look := 1; look <= 3; look++ { // the third one finds the end
+		h.lookForOldest()
+		for id, p := range h.partitions {
+			if found := p.task.Oldest(functionAt("").Type) == 1000; found != (look == 3) {
+				t.Errorf("partition %d knows its oldest input after %d looks: %v", id, look, found)
+			}
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package worker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func TestAnIngressStartsAtTheOffsetsOfItsOwnGroup(t *testing.T) {
+	virtual.Test(t, testAnIngressStartsAtTheOffsetsOfItsOwnGroup)
+}
+
+func testAnIngressStartsAtTheOffsetsOfItsOwnGroup(t *testing.T) {
+	text := strings.NewReplacer("consumerGroupId: app", "consumerGroupId: statefun", "{type: earliest}", "{type: group-offsets}").Replace(moduleText)
+	l := newLab(t, setting{partitions: 1, module: text}, echo)
+	for _, value := range []string{"done", "backlog"} {
+		l.put("in", 0, "X", value)
+	}
+	offsets := kadm.Offsets{}
+	offsets.AddOffset("in", 0, 1, -1)
+	if err := l.admin.CommitAllOffsets(t.Context(), "statefun", offsets); err != nil {
+		t.Fatal(err)
+	}
+	l.up()
+	l.expect("X", "1:backlog")
+}
+
+// commitFor sets a group's offset of topic "in" partition 0.
+func (l *lab) commitFor(group string, offset int64) {
+	l.t.Helper()
+	offsets := kadm.Offsets{}
+	offsets.AddOffset("in", 0, offset, -1)
+	if err := l.admin.CommitAllOffsets(l.t.Context(), group, offsets); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// startingBy is moduleText with another group and start of the ingress. What its group does not tell begins with the last record.
+func startingBy(group, start string) string {
+	return replaced("consumerGroupId: app", "consumerGroupId: "+group, "startupPosition: {type: earliest}", "startupPosition: "+start+"\n  autoOffsetResetPosition: latest")
+}
+
+// Offsets are read whatever the group is called and whoever still is a member, as StateFun's consumer is until it is
+// stopped. Those that somebody has set for the application's group count where the ingress' group has none.
+func TestAnIngressStartsAtTheOffsetsOfAGroup(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		group   string
+		offsets map[string]int64
+		member  bool
+		first   string
+	}{
+		"of its own":                {"statefun", map[string]int64{"statefun": 1}, false, "1:r1"},
+		"with a member":             {"statefun", map[string]int64{"statefun": 1}, true, "1:r1"},
+		"$Default":                  {"$Default", map[string]int64{"$Default": 2}, false, "1:r2"},
+		"of the application":        {"app", map[string]int64{"app": 1}, false, "1:r1"},
+		"set for the application":   {"statefun", map[string]int64{"app": 1}, false, "1:r1"},
+		"set for both":              {"statefun", map[string]int64{"app": 1, "statefun": 2}, false, "1:r2"},
+		"none: by the reset policy": {"statefun", nil, false, "1:r3"},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1, module: startingBy(c.group, "{type: group-offsets}")}, echo)
+			for i := range 3 {
+				l.put("in", 0, "K", fmt.Sprint("r", i))
+			}
+			for group, offset := range c.offsets {
+				l.commitFor(group, offset)
+			}
+			if c.member {
+				member, err := virtual.NewClient(kgo.SeedBrokers(l.brokers...), kgo.ConsumerGroup(c.group), kgo.ConsumeTopics("in"), kgo.DisableAutoCommit())
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer member.Close()
+				member.PollFetches(t.Context())
+			}
+			l.up()
+			l.put("in", 0, "K", "r3")
+			l.until("there is an output", func() bool { return len(l.outputs()["K"]) > 0 })
+			if got := l.outputs()["K"][0]; got != c.first {
+				t.Errorf("the first output is %s, want %s", got, c.first)
+			}
+		})
+	}
+}
+
+// deny refuses to tell a group's offsets.
+func (l *lab) deny(name string) {
+	l.cluster.ControlKey(int16(kmsg.OffsetFetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.KeepControl()
+		request := r.(*kmsg.OffsetFetchRequest)
+		if len(request.Groups) != 1 || request.Groups[0].Group != name {
+			return nil, nil, false
+		}
+		response, group := r.ResponseKind().(*kmsg.OffsetFetchResponse), kmsg.NewOffsetFetchResponseGroup()
+		group.Group, group.ErrorCode = name, kerr.GroupAuthorizationFailed.Code
+		response.Groups = append(response.Groups, group)
+		return response, nil, true
+	})
+}
+
+// A worker may have no right to read the ingress' group. That ends a start that depends on its offsets, and no other.
+func TestAGroupThatTheWorkerMayNotReadIsNamedWhereItIsNeeded(t *testing.T) {
+	t.Parallel()
+	for start, needed := range map[string]bool{
+		"{type: group-offsets}":                           true,
+		"{type: specific-offsets, offsets: [other/0: 0]}": true,
+		"{type: specific-offsets, offsets: [in/0: 0]}":    false,
+		"{type: earliest}":                                false,
+	} {
+		virtual.Subtest(t, start, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1, module: startingBy("secret", start)}, echo)
+			l.deny("secret")
+			l.put("in", 0, "K", "r0")
+			if needed {
+				l.refused("ingress test/in", "Describe on group secret", "startupPosition")
+				return
+			}
+			l.up()
+			l.expect("K", "1:r0")
+		})
+	}
+}
+
+// Both ingresses of a topic start at the offsets of one group, though the first commits there from then on.
+func TestIngressesOfATopicStartAtTheSameOffsets(t *testing.T) {
+	virtual.Test(t, testIngressesOfATopicStartAtTheSameOffsets)
+}
+
+func testIngressesOfATopicStartAtTheSameOffsets(t *testing.T) {
+	text := strings.ReplaceAll(readBy("a", "b"), "{type: earliest}", "{type: group-offsets}")
+	l := newLab(t, setting{partitions: 1, module: text}, report)
+	for _, value := range []string{"done", "r1", "r2"} {
+		l.put("in", 0, "K", value)
+	}
+	l.commitFor("app", 1)
+	l.up()
+	l.reported("a", []string{"r1", "r2"})
+	l.reported("b", []string{"r1", "r2"})
+}
+
+// Leaders move one by one, so what a take-over hears of a topic may be an error for one of its partitions, which is over a
+// moment later. The answer is kept for the other partitions; the error must not be.
+func TestATakeOverOutlivesThatAPartitionsLeaderMoves(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"in", "app-mailbox", "app-changelog"} {
+		virtual.Subtest(t, topic, func(t *testing.T) {
+			l := newLab(t, setting{}, echo)
+			ids := []string{idIn(0, 2, 0), idIn(1, 2, 0)}
+			l.up()
+			for p, id := range ids {
+				l.put("in", int32(p), id, "r0")
+				l.expect(id, "1:r0")
+			}
+			l.kill()
+			moving := l.cluster.Fault(kfake.Fault{
+				Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: topic, Partitions: []int32{1}, Err: kerr.NotLeaderForPartition, Count: -1,
+			})
+			l.start()
+			l.says("take-over waits")
+			moving.Remove()
+			for p, id := range ids {
+				l.put("in", int32(p), id, "r1")
+				l.expect(id, "1:r0", "2:r1")
+			}
+		})
+	}
+}
+
+// An offset to start at that the log does not have is a mistake, or of a log that was deleted. Kafka's consumer starts by
+// its reset policy then; an error about deleted records would say what did not happen.
+func TestAnOffsetOutOfTheLogStartsByTheResetPolicy(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ offset, policy, first string }{
+		{"99", "earliest", "1:r0"}, {"99", "latest", "1:r3"}, {"2", "latest", "1:r2"},
+	} {
+		virtual.Subtest(t, c.offset+" "+c.policy, func(t *testing.T) {
+			text := replaced("startupPosition: {type: earliest}",
+				"autoOffsetResetPosition: "+c.policy+"\n  startupPosition: {type: specific-offsets, offsets: [in/0: "+c.offset+"]}")
+			l := newLab(t, setting{partitions: 1, module: text}, echo)
+			for _, value := range []string{"r0", "r1", "r2"} {
+				l.put("in", 0, "K", value)
+			}
+			l.up()
+			l.put("in", 0, "K", "r3")
+			l.until("there is an output", func() bool { return len(l.outputs()["K"]) > 0 })
+			if got := l.outputs()["K"][0]; got != c.first {
+				t.Errorf("the first output is %s, want %s", got, c.first)
+			}
+		})
+	}
+}
