@@ -17,8 +17,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// mostCalls is how many calls the files of the process allow; 0: there is no such limit. Each call has a connection, and web clients could
-// take all files by sending to many addresses of a slow function.
+// mostCalls returns how many concurrent calls the limit on open files allows, or 0 for no limit. Each call has a connection, so web clients
+// could use up all file descriptors by sending to many addresses of a slow function.
 func (w *Worker) mostCalls() int {
 	m, files := w.given.Module, oslimit.Files()
 	if len(m.HTTPIngresses) == 0 {
@@ -31,7 +31,7 @@ func (w *Worker) mostCalls() int {
 	return most
 }
 
-// openEndpoints prepares to call the endpoints of the module.
+// openEndpoints returns a dispatcher with a caller for each endpoint of the module.
 func (w *Worker) openEndpoints() (*dispatch.Dispatcher, error) {
 	m := w.given.Module
 	d := dispatch.New(dispatch.Config{
@@ -48,14 +48,14 @@ func (w *Worker) openEndpoints() (*dispatch.Dispatcher, error) {
 	for i := range m.Ingresses {
 		for _, topic := range m.Ingresses[i].Topics {
 			for _, fn := range topic.Targets {
-				d.Endpoint(fn) // so that it keeps calls before its first message comes
+				d.Endpoint(fn) // This registers the function, so that calls are reserved for it before its first message comes.
 			}
 		}
 	}
 	return d, nil
 }
 
-// openCaller prepares to call an endpoint; separate gives further callers for it. Nothing is connected yet. Any goroutine may call it.
+// openCaller returns a caller for an endpoint, and a factory of more callers with their own circuits. It opens no connection. Any goroutine may call it.
 func (w *Worker) openCaller(e *module.Endpoint) (caller dispatch.Caller, separate func() dispatch.Caller, err error) {
 	if e.Canary != nil {
 		return w.openWithCanary(e)
@@ -75,7 +75,7 @@ func (w *Worker) openCaller(e *module.Endpoint) (caller dispatch.Caller, separat
 	return local, func() dispatch.Caller { return local.Separate() }, nil
 }
 
-// declaredStates are those that the module has for functions whose answers do not declare them.
+// declaredStates returns the states that the module declares for endpoints of protocol generation 2, whose answers cannot declare states.
 func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 	registry := task.NewRegistry()
 	for _, e := range d.Endpoints() {
@@ -86,7 +86,6 @@ func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 	return registry
 }
 
-// newCalls returns what makes the calls.
 func (w *runningWorker) newCalls() *calls.Calls {
 	topics := calls.NewTopics(w.group.Cluster, w.senders.Catalog, w.config.CreateTopics)
 	return calls.New(calls.Config{
@@ -95,15 +94,15 @@ func (w *runningWorker) newCalls() *calls.Calls {
 	}, w.background.done)
 }
 
-// awaitCalls waits until all calls have ended, whose contexts are done, but for functions in process only until the time for a
-// clean stop is over. One that takes no notice is left to itself: its answer would be dropped in any case.
+// awaitCalls waits until all calls have ended; their contexts must be done. An in-process function that ignores its context is left running once
+// stopTimeout has passed, because its answer would be dropped anyway.
 func (w *runningWorker) awaitCalls() {
 	if !w.calls.Wait(w.shutdown.began().Add(stopTimeout)) {
 		w.log.Error("functions in process ignore the end of their context: the worker does not wait for them, and drops their answers", "after", stopTimeout.String())
 	}
 }
 
-// addressReady takes an address that a task has made ready.
+// addressReady hands an address that has become ready to the dispatcher, and warns if no endpoint serves its function.
 func (w *runningWorker) addressReady(m *task.Queue) {
 	if w.dispatcher.Ready(m) {
 		w.log.Warn("no endpoint of this worker's module serves a function: its inputs are kept until the partition is with a worker whose module does",
@@ -111,7 +110,7 @@ func (w *runningWorker) addressReady(m *task.Queue) {
 	}
 }
 
-// dispatch makes calls for as long as there are ready addresses and nothing stands in their way.
+// dispatch calls ready addresses until none is left or a limit is reached.
 func (w *runningWorker) dispatch() {
 	if w.shutdown.stopping() {
 		return
@@ -121,40 +120,40 @@ func (w *runningWorker) dispatch() {
 	}
 }
 
-// makeCall sends a call on its way; its answer comes through w.calls.Answers.
+// makeCall starts a call. The answer arrives on w.calls.Answers.
 func (w *runningWorker) makeCall(c *dispatch.Call) {
 	w.metrics.called(c)
 	w.calls.Make(c)
 }
 
 const (
-	// answersAtOnce bounds the answers that are applied before the loop looks at the rest again.
+	// answersAtOnce bounds the answers that the loop applies before it turns to its other work.
 	answersAtOnce = 64
 
-	// roundsWithoutNews is how often a function may ask for states that it was sent already.
-	roundsWithoutNews = 3
-	// rounds is how often one batch may be answered by a request for states.
-	rounds = 100
+	// maxRoundsWithoutNewStates is how often a function may ask for states that it was sent already.
+	maxRoundsWithoutNewStates = 3
+	// maxRounds is how often a function may answer one batch with a request for states.
+	maxRounds = 100
 )
 
-// applyAnswers applies answers, up to a bound, for as long as there is room in the transaction.
+// applyAnswers applies up to answersAtOnce answers, while the next transaction has room.
 func (w *runningWorker) applyAnswers(in *calls.Inbox) {
 	for range answersAtOnce {
 		a := in.Next()
 		if a == nil {
 			return
 		}
-		w.now = time.Now() // a delayed message counts from here
+		w.now = time.Now() // The delay of a delayed message counts from here.
 		w.answered(a)
 	}
 }
 
-// answered takes a call back. A call of a task that is no longer the one running, or that was abandoned, is dropped
-// with all its effects: another call of its messages has been or will be made.
+// answered handles the result of a call. If the call's task no longer runs, or the call was abandoned, the answer is dropped with all its
+// effects: another call with the same messages has been or will be made.
 func (w *runningWorker) answered(a *calls.Answer) {
 	c := a.Call
 	if w.calls.CheckLarge(a) {
-		return // it comes back
+		return // The answer returns to the loop once its compressed size is known.
 	}
 	w.dispatcher.End(c, w.now)
 	w.dispatcher.Answers.Applied(a.Size)
@@ -171,19 +170,19 @@ func (w *runningWorker) answered(a *calls.Answer) {
 	switch invalid := asInvalid(a.Err); {
 	case invalid != nil && a.Context.Err() == nil:
 		w.invalidMessage(a, invalid)
-	case errors.Is(a.Err, calls.ErrState): // this machine's fault, not the function's: its policy must not drop the message
+	case errors.Is(a.Err, calls.ErrState): // The disk has failed, not the function, so onFailure must not drop the message.
 		w.shutdown.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, a.Err))
 	case a.Err != nil:
 		w.failures.failed(a, a.Err, w.now)
 	case a.Asks:
 		w.resend(a)
 	default:
-		w.dispatcher.Answered(c, w.now) // its place was taken until now
+		w.dispatcher.Answered(c, w.now) // The call has occupied its slot until now.
 		w.apply(w.partitions[c.Task.Partition], a)
 	}
 }
 
-// apply takes the effects of an answer as one step.
+// apply checks the effects of an answer and adds them to the next transaction, all in one step of the loop.
 func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 	c := a.Call
 	if err := c.Task.Check(c.Call, &a.Effects); err != nil {
@@ -238,9 +237,9 @@ func (w *runningWorker) apply(p *partition, a *calls.Answer) {
 
 var errKeepsAsking = errors.New("the function keeps asking for states that it was sent")
 
-// keepsAsking tells a function that has asked so often for states already, and now for so many new ones, that it will not stop.
+// keepsAsking reports whether a function has asked for states too often. asked counts its earlier requests, and news the new states in this one.
 func keepsAsking(asked, news int) bool {
-	return asked >= rounds || news == 0 && asked >= roundsWithoutNews
+	return asked >= maxRounds || news == 0 && asked >= maxRoundsWithoutNewStates
 }
 
 // resend registers the states that a function asks for and sends the same messages once more.
@@ -262,10 +261,10 @@ func (w *runningWorker) resend(a *calls.Answer) {
 	w.makeCall(w.dispatcher.Resend(w.epoch.ctx, c, w.now))
 }
 
-// errDropped ends the trace of a call whose answer nobody waits for any more.
+// errDropped ends the trace of a call whose answer is no longer wanted.
 var errDropped = errors.New("the answer came after the partition had moved, or after an abort: its messages are sent to the function again")
 
-// traceFailed ends the part of a trace that a failed call has.
+// traceFailed ends the span of a failed call, if the call is traced.
 func traceFailed(a *calls.Answer, err error, now time.Time) {
 	switch {
 	case a.Trace == nil:
@@ -276,7 +275,7 @@ func traceFailed(a *calls.Answer, err error, now time.Time) {
 	}
 }
 
-// traceApplied ends the part of a trace that an applied call has, and lets the transaction link it.
+// traceApplied ends the span of an applied call, and keeps it for the transaction's span to link to.
 func (w *runningWorker) traceApplied(a *calls.Answer) {
 	if a.Trace != nil {
 		w.next.traced.Add(a.Trace.Recorded())
@@ -284,7 +283,7 @@ func (w *runningWorker) traceApplied(a *calls.Answer) {
 	}
 }
 
-// traceCommit records a transaction that has ended, if it has effects of recorded calls.
+// traceCommit traces a transaction that has ended, if it has effects of traced calls.
 func (w *runningWorker) traceCommit(tx *cutTransaction, err error) {
 	if w.config.Tracer == nil {
 		return

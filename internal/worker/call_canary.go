@@ -18,7 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// canaryMetrics are the instruments of canaries.
+// canaryMetrics compare the canary of an endpoint with its old version.
 type canaryMetrics struct {
 	answered, failures *prometheus.CounterVec
 	duration           *prometheus.HistogramVec
@@ -41,8 +41,8 @@ func (m *canaryMetrics) succeeded(a *calls.Answer, version string) {
 	m.duration.WithLabelValues(name, version).Observe(a.Ended.Sub(a.Started).Seconds())
 }
 
-// openWithCanary is openCaller for an endpoint with a canary, whose trial begins. Failures of the canary are no failures of the function:
-// they reach neither the invoker's metrics nor the book of failing addresses.
+// openWithCanary is openCaller for an endpoint with a canary, and begins the canary's trial. A failure of the canary does not count as a failure
+// of the function: it reaches neither the invoker's metrics nor the book of failing addresses.
 func (w *Worker) openWithCanary(e *module.Endpoint) (caller dispatch.Caller, separate func() dispatch.Caller, err error) {
 	trial, shared := canary.New(e.Canary.Share), w.callers
 	shared.Failed = func(a protocol.Address, failure *invoker.Error, next time.Time) {
@@ -76,10 +76,10 @@ func (w *Worker) canaryCircuitChanged(endpoint module.Pattern, to invoker.Circui
 	}
 }
 
-// trialAnswered takes a call of either version of an endpoint with a canary back. It reports whether it has settled the call. If not, the
-// answer goes the way of all others, and one of the canary is sure to be applied.
+// trialAnswered handles an answer from either version of an endpoint that has a canary, and reports whether nothing is left to do. Otherwise the
+// caller handles the answer like any other; an answer of the canary has then passed all checks and will be applied.
 func (w *runningWorker) trialAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
-	if errors.Is(a.Err, calls.ErrState) || a.Err != nil && a.Context.Err() != nil { // neither says anything of a version
+	if errors.Is(a.Err, calls.ErrState) || a.Err != nil && a.Context.Err() != nil { // A disk error or a cancellation is no version's fault.
 		return false
 	}
 	before := trial.Ended()
@@ -96,18 +96,18 @@ func (w *runningWorker) trialAnswered(a *calls.Answer, trial *canary.Trial) (set
 	return settled
 }
 
-// isCurrent reports whether a trial is still that of a function. Calls may outlast their module.
+// isCurrent reports whether the function's endpoint still has this trial. A call can outlast a reload of the module.
 func (w *runningWorker) isCurrent(trial *canary.Trial, fn protocol.TypeName) bool {
 	e := w.dispatcher.Endpoint(fn)
 	return e != nil && e.Trial() == trial
 }
 
-// oldAnswered tells the trial how the old version does, and learns which states it has.
+// oldAnswered counts an answer of the old version in the trial, and compares the states that it declares with the canary's.
 func (w *runningWorker) oldAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
 	c, fn := a.Call, a.Target.Type
 	var call *invoker.Error
 	switch {
-	case errors.As(a.Err, &call) && !call.TooMany && call.Kind != invoker.KindInvalidMessage: // the invoker has told of its attempts
+	case errors.As(a.Err, &call) && !call.TooMany && call.Kind != invoker.KindInvalidMessage: // The invoker has reported each attempt already.
 	case a.Asks:
 		if err := trial.States.Contradicts(fn, a.Missing); err != nil {
 			trial.End(err.Error(), w.now)
@@ -125,10 +125,10 @@ func (w *runningWorker) oldAnswered(a *calls.Answer, trial *canary.Trial) (settl
 	return false
 }
 
-// errPassedOn ends the trace of a call that passOn has taken.
+// errPassedOn ends the trace of a call whose messages passOn has given back.
 var errPassedOn = errors.New("the old version has declared its states: the messages go to the canary")
 
-// passOn registers the states that the old version declares, and lets the canary have the messages that it was sent for that.
+// passOn registers the states of the old version, which was called only to declare them, and gives the messages back so that the canary gets them.
 func (w *runningWorker) passOn(a *calls.Answer) (passed bool) {
 	if _, err := w.states.Register(a.Target.Type, a.Missing); err != nil || !w.states.Declared(a.Target.Type) {
 		return false
@@ -138,10 +138,10 @@ func (w *runningWorker) passOn(a *calls.Answer) (passed bool) {
 	return true
 }
 
-// errCanaryEnded is why an answer is not used that comes after the end.
+// errCanaryEnded is the reason for discarding an answer that the canary gives after its trial has ended.
 var errCanaryEnded = errors.New("the canary has ended: the messages go to the old version")
 
-// canaryAnswered lets a good answer pass, and gives the messages of all others to the old version.
+// canaryAnswered lets a good answer of the canary pass, and repeats a call that asks for states. After a failure the old version gets the messages.
 func (w *runningWorker) canaryAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
 	c, err := a.Call, a.Err
 	switch {
@@ -168,7 +168,7 @@ func (w *runningWorker) canaryAnswered(a *calls.Answer, trial *canary.Trial) (se
 	return true
 }
 
-// canaryAsks registers the states that the canary declares. Another type of a known state ends it, before it has stored such a value.
+// canaryAsks registers the states that the canary declares. Another type for a known state ends the trial, before a value of that type is stored.
 func (w *runningWorker) canaryAsks(a *calls.Answer, trial *canary.Trial) error {
 	fn, news := a.Target.Type, 0
 	err := w.states.Contradicts(fn, a.Missing)
@@ -186,7 +186,7 @@ func (w *runningWorker) canaryAsks(a *calls.Answer, trial *canary.Trial) error {
 	return fmt.Errorf("%w: %w", calls.ErrRefused, err)
 }
 
-// checkCanary finds what would be refused of an answer, or would become a dead letter.
+// checkCanary returns an error if the task would refuse the answer, or if one of its records would become a dead letter.
 func (w *runningWorker) checkCanary(a *calls.Answer, trial *canary.Trial) error {
 	err := a.Task.Check(a.Call.Call, &a.Effects)
 	if retyped := (*task.Retyped)(nil); errors.As(err, &retyped) {
@@ -201,7 +201,7 @@ func (w *runningWorker) checkCanary(a *calls.Answer, trial *canary.Trial) error 
 	return err
 }
 
-// canaryFailed counts and logs a failure. While the old version is down too, the cause is probably one that both depend on.
+// canaryFailed counts and logs a failure. The trial does not count it while the old version is down too: the cause is probably a shared dependency.
 func (w *runningWorker) canaryFailed(a *calls.Answer, trial *canary.Trial, err error) {
 	if errors.Is(err, errCanaryEnded) {
 		return
@@ -213,11 +213,11 @@ func (w *runningWorker) canaryFailed(a *calls.Answer, trial *canary.Trial, err e
 			"error", err, "hidden_before", suppressed)
 	}
 	if old := w.dispatcher.Endpoint(fn); old != nil && old.Circuit() != invoker.CircuitOpen && !errors.Is(err, invoker.ErrNoRoom) {
-		trial.Failed(fn, errors.New(reason(err)), w.now) // only the kind: the text may quote a value, and the status is shown to every role
+		trial.Failed(fn, errors.New(reason(err)), w.now) // Only the kind: the text may quote a value, and every role can see the status.
 	}
 }
 
-// trials visits the canary of each endpoint of the module once.
+// trials visits the trial of each endpoint once, although several functions may share it. end is nil while the trial runs.
 func (w *runningWorker) trials(visit func(e *dispatch.Endpoint, end *canary.End)) {
 	seen := map[*canary.Trial]bool{}
 	for _, e := range w.dispatcher.Endpoints() {
@@ -228,7 +228,7 @@ func (w *runningWorker) trials(visit func(e *dispatch.Endpoint, end *canary.End)
 	}
 }
 
-// measureCanaries shows which canaries have ended.
+// measureCanaries sets the gauge statefun_canary_ended for each endpoint with a canary.
 func (w *runningWorker) measureCanaries() {
 	w.trials(func(e *dispatch.Endpoint, end *canary.End) {
 		ended := 0.0
@@ -239,7 +239,7 @@ func (w *runningWorker) measureCanaries() {
 	})
 }
 
-// troubledCanaries tells operators of the canaries that are down or have ended.
+// troubledCanaries returns a hindrance for each canary that is down or has ended.
 func (w *runningWorker) troubledCanaries() (list []control.Hindrance) {
 	w.trials(func(e *dispatch.Endpoint, end *canary.End) {
 		if end == nil && e.CanaryIsDown() {

@@ -28,35 +28,34 @@ const (
 	firstBackoff = 200 * time.Millisecond
 	maxBackoff   = time.Minute
 
-	// fixableBackoff is how long an address waits at most whose answer was refused by the topic of an egress record: the topic
-	// may be fixed at any time, and nobody else's failure tells when. fixableShare keeps many of them from calling all the
-	// time: a partition makes no more such calls than one in that time.
+	// fixableBackoff caps the wait of an address whose answer was refused by the topic of an egress record: the topic may be fixed at any time, and
+	// only a retry finds out. fixableShare raises the cap when many addresses wait, so that a partition makes at most one such call in that time.
 	fixableBackoff = 5 * time.Second
 	fixableShare   = 10 * time.Millisecond
 
-	// retryShare does the same for all failures: a partition calls failing addresses no more than once in that time. Thousands of
-	// them would else keep all others from being called and read, until their pauses have grown.
+	// retryShare spaces out the retries of all failures: a partition calls a failing address at most once in that time. Otherwise thousands of
+	// failing addresses would keep all others from being called and read, until their backoffs have grown.
 	retryShare = time.Millisecond
 )
 
-// callFailures decides what becomes of messages whose call has failed. Only the loop touches it.
+// callFailures decides what happens to the messages of a failed call. Only the loop touches it.
 type callFailures struct {
 	log         *slog.Logger
 	dispatcher  *dispatch.Dispatcher
 	deadLetters *deadLetters
 	recorder    *recorder.Recorder
 	lines       failureLog
-	book        *failures.Book // for operators
+	book        *failures.Book // lists failing addresses for operators
 	progress    health.Progress
 	ended       func(how control.EventType, was failures.Address)
 }
 
-// failed parks the address, or ends its messages when the endpoint's policy says so.
+// failed handles a failed call: it halves the batch, gives the messages back, parks the address, or gives the messages up if onFailure says so.
 func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 	c := a.Call
 	traceFailed(a, err, now)
 	if c.Context.Err() != nil {
-		return // abandoned with its epoch
+		return // The call was cancelled, for example because its epoch has ended.
 	}
 	if refused, is := isTooMany(err); is {
 		f.tooMany(a, refused, now)
@@ -65,19 +64,19 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 	f.dispatcher.Admitted(c)
 	if isTooLarge(err) || isAnswerTooLarge(err) {
 		f.dispatcher.TooLarge(c, now)
-		if c.Task.Halve(c.Call) { // at once, whatever the policy: the same batch would fail again
+		if c.Task.Halve(c.Call) { // Retry at once, whatever the policy: the same batch would fail again.
 			f.log.Debug("request or answer too large, batch halved", "address", c.Target.String(), "inputs", c.Messages(), "error", err)
 			return
 		}
 	}
 	if isDown(err) {
-		f.book.Ended(c.Target) // the endpoint is at fault, and says so itself
+		f.book.Ended(c.Target) // The endpoint is at fault, not the address, and its circuit reports that.
 		c.Task.Return(c.Call)
 		return
 	}
 	policy := c.Spec.OnFailure
-	if policy != module.FailureRetry && !errors.Is(err, invoker.ErrNoRoom) { // the call has used up its budget or its attempts
-		if refusedBatch(err) && c.Task.Halve(c.Call) {
+	if policy != module.FailureRetry && !errors.Is(err, invoker.ErrNoRoom) { // The call has used up its time or its attempts.
+		if mayBeOneMessage(err) && c.Task.Halve(c.Call) {
 			f.log.Warn("call failed; retrying its messages in smaller batches to find the one at fault",
 				"address", c.Target.String(), "inputs", c.Messages(), "error", err)
 			return
@@ -88,13 +87,13 @@ func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
 	f.park(a, err, now)
 }
 
-// park lets the address of a failed call wait until it is retried.
+// park makes the address of a failed call wait for a retry, with a backoff.
 func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 	c := a.Call
 	attempts := c.Queue.Attempts() + 1
 	wait := backoff.Jitter(backoffFor(attempts, c.Task.FailingAddresses(), err), 1, 1.25)
 	var call *invoker.Error
-	if errors.As(err, &call) { // its attempts are in the book already
+	if errors.As(err, &call) { // attemptFailed has entered the attempts in the book already.
 		f.book.Postponed(c.Target, now.Add(wait))
 	} else {
 		f.book.Failed(c.Target, c.Task.Partition, attempt(err, now, now.Add(wait)))
@@ -104,8 +103,8 @@ func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 		f.log.Log(c.Context, level, "call failed, address is parked", "address", c.Target.String(), "inputs", c.Messages(), "attempts", attempts,
 			"retry_in", wait.Round(time.Millisecond).String(), "error", err, "hidden_before", suppressed)
 	}
-	if attempts > 1 && mayTakeFewer(err) { // the first time it may be chance
-		c.Narrow() // a batch that no call gets through as a whole must not keep its address for ever
+	if attempts > 1 && smallerBatchMayHelp(err) { // A single failure may be chance.
+		c.Narrow() // A batch that is too much for any call must not block its address for ever.
 	}
 	if attempts == 1 {
 		f.recordFailure(a, recording.Failed, err, now)
@@ -113,14 +112,14 @@ func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 	c.Task.Failed(c.Call, now.Add(wait))
 }
 
-// attemptFailed notes a failed attempt. The loop hears of it only when its call has used up its attempts, maybe minutes later. Calls are made
-// by nobody but the loop, so it has begun.
+// attemptFailed enters a failed attempt in the book at once, because the loop learns of a failure only when the call has used up its attempts,
+// maybe minutes later. w.running is set by then, since only the loop starts calls.
 func (w *Worker) attemptFailed(a protocol.Address, err *invoker.Error, next time.Time) {
 	w.book.Failed(a, router.Partition(a.ID, w.running.Load().plan.Partitions), attempt(err, time.Now(), next))
 }
 
-// forgetLateFailure follows a call that was dropped. It may have reported a failed attempt after another call, or an operator, had ended its
-// messages, or after its partition had left. Then nothing else would take the address out of the book.
+// forgetLateFailure removes the address of a dropped call from the book if it has no messages here. The call may have reported a failed attempt
+// after another call or an operator had ended its messages, or after its partition had left. Nothing else would remove that entry.
 func (w *runningWorker) forgetLateFailure(c *dispatch.Call) {
 	if _, failing := w.book.Of(c.Target); !failing {
 		return
@@ -130,7 +129,7 @@ func (w *runningWorker) forgetLateFailure(c *dispatch.Call) {
 	}
 }
 
-// attempt is a failed call as the book of failing addresses has it.
+// attempt converts the error of a call to an entry for the book of failing addresses.
 func attempt(err error, now, next time.Time) failures.Attempt {
 	a := failures.Attempt{At: now, Kind: reason(err), Error: err.Error(), Next: next}
 	var call *invoker.Error
@@ -140,18 +139,17 @@ func attempt(err error, now, next time.Time) failures.Attempt {
 	return a
 }
 
-// isTooMany tells a call that its endpoint refused because there were too many.
+// isTooMany reports whether the endpoint refused a call because it gets too many.
 func isTooMany(err error) (refused *invoker.Error, is bool) {
 	is = errors.As(err, &refused) && refused.TooMany
 	return refused, is
 }
 
-// tooMany gives the messages of a refused call back to their address. That is no failed attempt. The endpoint's policy applies
-// only to an address that was refused for as long as a call may take while others were served: where everybody is
-// refused, nobody's message is at fault.
+// tooMany gives the messages of a refused call back to their address, without counting a failed attempt. onFailure applies only if the address
+// was refused for a whole call time-out while others were served: if all addresses are refused, no message is at fault.
 func (f *callFailures) tooMany(a *calls.Answer, err *invoker.Error, now time.Time) {
 	c := a.Call
-	if f.dispatcher.Endpoint(c.Target.Type) != c.Endpoint() { // replaced since the call: nobody looks after who waits there
+	if f.dispatcher.Endpoint(c.Target.Type) != c.Endpoint() { // A reload has replaced the endpoint, so nothing would wake an address there.
 		c.Task.Return(c.Call)
 		return
 	}
@@ -167,14 +165,14 @@ func (f *callFailures) tooMany(a *calls.Answer, err *invoker.Error, now time.Tim
 }
 
 const (
-	// refusedFor is how long an endpoint refuses calls before the log says so, and refusalsLogged how often it does.
-	refusedFor     = 3 * time.Second
-	refusalsLogged = time.Minute
+	// refusedFor is how long an endpoint must refuse calls before the first warning, and refusalsLogEvery is the time between warnings.
+	refusedFor       = 3 * time.Second
+	refusalsLogEvery = time.Minute
 )
 
 func (f *callFailures) logRefusals(c *dispatch.Call, err *invoker.Error, now time.Time) {
 	e := c.Endpoint()
-	if now.Sub(e.Refusals.Since) < refusedFor || now.Sub(e.Refusals.Logged) < refusalsLogged {
+	if now.Sub(e.Refusals.Since) < refusedFor || now.Sub(e.Refusals.Logged) < refusalsLogEvery {
 		return
 	}
 	e.Refusals.Logged = now
@@ -183,16 +181,16 @@ func (f *callFailures) logRefusals(c *dispatch.Call, err *invoker.Error, now tim
 		"refused_addresses", e.Refused(), "error", err, "metric", "statefun_invoker_refused_calls_total")
 }
 
-// isDown tells a call that ended because its endpoint's circuit is open. What it failed with is not the fault of its address.
+// isDown reports whether a call ended because its endpoint's circuit is open, which is not the fault of its address.
 func isDown(err error) bool {
 	var call *invoker.Error
 	return errors.As(err, &call) && call.Down
 }
 
-// isTooLarge tells a function's refusal of a body for its size.
+// isTooLarge reports whether the function refused a request because of its size.
 func isTooLarge(err error) bool { return errors.Is(err, invoker.ErrTooLarge) }
 
-// backoffFor is how long an address waits after so many failures, beside others that are parked.
+// backoffFor returns how long an address waits after that many failed attempts, in a partition with that many parked addresses.
 func backoffFor(attempts, parked int, err error) time.Duration {
 	wait := backoff.After(attempts, firstBackoff, maxBackoff)
 	if isFixable(err) {
@@ -201,23 +199,22 @@ func backoffFor(attempts, parked int, err error) time.Duration {
 	return max(wait, min(retryShare*time.Duration(parked), maxBackoff))
 }
 
-// isFixable tells an answer that may be taken when it comes again.
+// isFixable reports whether an egress refused a record that it may accept later.
 func isFixable(err error) bool {
 	var why *egress.Refusal
 	return errors.As(err, &why) && why.Fixable()
 }
 
-// isAnswerTooLarge tells an answer that is larger than the endpoint allows.
+// isAnswerTooLarge reports whether an answer exceeded the endpoint's size limit.
 func isAnswerTooLarge(err error) bool {
 	var call *invoker.Error
 	return errors.As(err, &call) && call.Kind == invoker.KindAnswerTooLarge
 }
 
-// refusedBatch tells a failure that one message of a batch may have caused from one of the endpoint as a whole, where
-// every smaller batch would only use up the budget again. A connection that is dropped to the last attempt is how a
-// function's process ends that crashes over its message, and how some servers refuse a body for its size; a server that is
-// away lets nobody connect.
-func refusedBatch(err error) bool {
+// mayBeOneMessage reports whether one message of the batch may have caused a failure. If the endpoint as a whole has failed, each smaller batch
+// would only use up the attempts again. A connection that is still dropped at the last attempt counts: that happens when a message crashes the
+// function's process, and when some servers refuse a large body. A server that is down accepts no connection at all.
+func mayBeOneMessage(err error) bool {
 	var call *invoker.Error
 	if errors.Is(err, calls.ErrRefused) || !errors.As(err, &call) {
 		return errors.Is(err, calls.ErrRefused)
@@ -231,12 +228,12 @@ func refusedBatch(err error) bool {
 	return false
 }
 
-// mayTakeFewer tells a failure after which a call with fewer messages may be answered: the function was reached, and may have been given more
-// than it can do in the time of a call.
-func mayTakeFewer(err error) bool {
+// smallerBatchMayHelp reports whether a call with fewer messages may succeed: the function was reached, and may have been given more than it can
+// process within the time-out.
+func smallerBatchMayHelp(err error) bool {
 	var call *invoker.Error
-	if refusedBatch(err) || !errors.As(err, &call) {
-		return refusedBatch(err)
+	if mayBeOneMessage(err) || !errors.As(err, &call) {
+		return mayBeOneMessage(err)
 	}
 	switch call.Kind {
 	case invoker.KindWriteTimeout, invoker.KindReadTimeout, invoker.KindCallTimeout:
@@ -245,7 +242,7 @@ func mayTakeFewer(err error) bool {
 	return false
 }
 
-// mismatched makes a dead letter of an egress record that does not fit its schema, in the transaction of the rest of its answer.
+// mismatched dead-letters an egress record that does not fit its schema, in the same transaction as the rest of the answer.
 func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Time) {
 	if level, suppressed := f.lines.level(a.Target.Type, m.Why, now); f.log.Enabled(a.Context, level) {
 		f.log.Log(a.Context, level, "output record does not fit its schema and is dead-lettered", "address", a.Target.String(), "egress", m.Egress,
@@ -254,7 +251,7 @@ func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Ti
 	f.deadLetters.addMessage(a.Task.Partition, a.Target.Type, f.deadLetters.OfMismatch(a.Target, m.Egress, m.Record, m.Why))
 }
 
-// giveUp ends the messages of a call by policy.
+// giveUp skips or dead-letters the messages of a failed call, as the policy says.
 func (f *callFailures) giveUp(a *calls.Answer, policy string, err error, now time.Time) {
 	f.log.Error("call failed for good", "address", a.Target.String(), "inputs", a.Messages(), "policy", policy, "error", err)
 	if policy == module.FailureSkip {
@@ -263,7 +260,7 @@ func (f *callFailures) giveUp(a *calls.Answer, policy string, err error, now tim
 	f.drop(a, policy != module.FailureSkip, err, now)
 }
 
-// drop ends the messages of a failed call, with or without dead letters.
+// drop removes the messages of a failed call from their address, with or without dead letters.
 func (f *callFailures) drop(a *calls.Answer, deadLetter bool, err error, now time.Time) {
 	c := a.Call
 	was := f.book.Ended(c.Target)
@@ -277,11 +274,11 @@ func (f *callFailures) drop(a *calls.Answer, deadLetter bool, err error, now tim
 	}
 }
 
-// A function answers with status 422 when a message is at fault, mostly because the function cannot decode it. What becomes of the message
-// depends on who can correct it. Producers and web clients are outside of the application, so their message must not hold its address. A
-// message of a function or a timer is the application's own, and the next version of the application may be able to read it.
+// A function answers with status 422 when a message is at fault, mostly because the function cannot decode it. What happens to the message
+// depends on who can correct it. Producers and web clients are outside the application, so their message must not block its address. A message
+// from a function or a timer is the application's own, and the next version of the application may be able to read it.
 
-// asInvalid returns the error of a call whose function has called a message invalid, and nil for all other errors.
+// asInvalid returns the invoker's error if the function has rejected a message as invalid, and nil for all other errors.
 func asInvalid(err error) *invoker.Error {
 	if call, is := errors.AsType[*invoker.Error](err); is && call.Kind == invoker.KindInvalidMessage {
 		return call
@@ -289,12 +286,12 @@ func asInvalid(err error) *invoker.Error {
 	return nil
 }
 
-// invalidMessage decides what becomes of a call that has an invalid message.
+// invalidMessage halves the batch until the invalid message is alone, and then handles that message according to its sender.
 func (w *runningWorker) invalidMessage(a *calls.Answer, err *invoker.Error) {
 	c := a.Call
 	traceFailed(a, err, w.now)
 	w.dispatcher.Admitted(c)
-	if c.Task.Halve(c.Call) { // the answer does not say which message it is
+	if c.Task.Halve(c.Call) { // The answer does not say which message is invalid.
 		return
 	}
 	if origin := c.Origin(0); origin.Topic != "" {
@@ -307,7 +304,7 @@ func (w *runningWorker) invalidMessage(a *calls.Answer, err *invoker.Error) {
 			policy = module.FailureDeadLetter
 		}
 		if c.Task.RefuseWeb(*request, err.Reason, w.now) {
-			if w.web.Awaited(*request) { // a client that was told 202 may never ask again, so its message is kept as a dead letter
+			if w.web.Awaited(*request) { // Only a client that still waits learns the reason. One that got 202 may never ask again, so it needs a dead letter.
 				policy = module.FailureSkip
 			}
 			w.log.Debug("invalid message of a web client", "address", c.Target.String(), "error", err)
@@ -325,7 +322,7 @@ func (w *runningWorker) invalidMessage(a *calls.Answer, err *invoker.Error) {
 	}
 }
 
-// invalidRecord applies the invalidRecordHandling of its topic to an invalid message that was a record.
+// invalidRecord handles an invalid message that came from an ingress record, as the topic's invalidRecordHandling says.
 func (w *runningWorker) invalidRecord(a *calls.Answer, origin task.Origin, err *invoker.Error) {
 	handling, evenIfMost := w.sources.InvalidHandling(origin.Topic)
 	stream := failures.Stream{Function: a.Target.Type, Topic: origin.Topic}
@@ -346,14 +343,14 @@ func (w *runningWorker) invalidRecord(a *calls.Answer, origin task.Origin, err *
 		origin.Topic, origin.Partition, origin.Offset, a.Target.Type, err.Reason))
 }
 
-// parkInvalid lets the address of an invalid message wait. The invoker has not reported the attempt, because most invalid messages end at once,
-// and their addresses never count as failing.
+// parkInvalid parks the address of an invalid message and enters the attempt in the book. The invoker does not report such attempts, because
+// most invalid messages are dropped at once, and their addresses never count as failing.
 func (w *runningWorker) parkInvalid(a *calls.Answer, err *invoker.Error) {
 	w.book.Failed(a.Target, a.Task.Partition, attempt(err, w.now, time.Time{}))
 	w.failures.park(a, err, w.now)
 }
 
-// holdInvalid lets an invalid message wait because its stream has no budget. The log says so once, since the messages before were given up.
+// holdInvalid parks an invalid message whose stream has no budget left to give it up. It warns once, when the stream begins to wait.
 func (w *runningWorker) holdInvalid(a *calls.Answer, err *invoker.Error, stream failures.Stream) {
 	w.parkInvalid(a, err)
 	if w.book.Hold(a.Target, stream) {
@@ -362,7 +359,7 @@ func (w *runningWorker) holdInvalid(a *calls.Answer, err *invoker.Error, stream 
 	}
 }
 
-// accepted adds the messages of a call that has succeeded to the budgets for invalid messages. The call must not be applied yet.
+// accepted credits the messages of a successful call to their streams' budgets for invalid messages. Call it before the answer is applied.
 func (w *runningWorker) accepted(c *task.Call) {
 	if !w.book.HasBudgets() {
 		return
@@ -372,8 +369,8 @@ func (w *runningWorker) accepted(c *task.Call) {
 	}
 }
 
-// mostlyInvalid tells operators of the functions whose invalid messages wait. It quotes no error, because every role may see it and the error
-// may have a value in it. The failing addresses have the errors.
+// mostlyInvalid returns a hindrance for each stream whose invalid messages wait. It quotes no error, because every role can see hindrances and
+// an error may contain a value. The list of failing addresses has the errors.
 func (w *runningWorker) mostlyInvalid() (list []control.Hindrance) {
 	for _, held := range w.book.Held() {
 		h := control.Hindrance{Kind: control.HindranceMostlyInvalid, Since: health.TimeOrNil(held.Since)}
@@ -392,18 +389,18 @@ func whyHeld(s failures.Stream) (what, advice string) {
 }
 
 const (
-	// failureLogged is how often the log warns of one kind of failure of one function. There may be thousands of addresses that
-	// fail for the same reason, each again and again.
+	// failureLogged is the time between two warnings about one kind of failure of one function. Thousands of addresses may fail for the same
+	// reason, each again and again.
 	failureLogged = time.Minute
 
-	// mostFailures bounds the kinds that are remembered: names of functions and topics come from messages.
+	// mostFailures bounds the size of a failureLog, because the names of functions and topics come from messages.
 	mostFailures = 1024
 )
 
-// failureLog says which failed calls the log warns of. Those between are for who debugs. Only the loop touches it.
+// failureLog limits the rate of warnings about failed calls; the failures in between are logged at debug level. Only the loop touches it.
 type failureLog map[failureKind]*failureLine
 
-// failureKind is a function and why its calls fail.
+// failureKind identifies the failures that share one warning.
 type failureKind struct {
 	function   protocol.TypeName
 	why, topic string
@@ -414,9 +411,9 @@ type failureLine struct {
 	suppressed int // failures since the last warning
 }
 
-// level is that of the line about a failure, with the number of those that were suppressed before it.
+// level returns the log level for a failure and, for a warning, how many were suppressed since the last one.
 func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level slog.Level, suppressed int) {
-	kind := reasonOf(fn, err)
+	kind := failureKindOf(fn, err)
 	line := l[kind]
 	if line == nil {
 		if len(l) >= mostFailures {
@@ -433,7 +430,7 @@ func (l failureLog) level(fn protocol.TypeName, err error, now time.Time) (level
 	return slog.LevelWarn, suppressed
 }
 
-func reasonOf(fn protocol.TypeName, err error) failureKind {
+func failureKindOf(fn protocol.TypeName, err error) failureKind {
 	kind := failureKind{function: fn}
 	var topic *egress.Refusal
 	var call *invoker.Error

@@ -19,9 +19,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// updateReadiness sets whether the worker is ready, and why not.
+// updateReadiness sets whether the worker is ready, and why not. It also updates everything else that depends on the set of partitions.
 func (w *runningWorker) updateReadiness() {
-	w.web.Moved() // if partitions came or went
+	w.web.Moved() // Partitions may have come or gone.
 	w.httpEgresses.setShare(len(w.partitions), w.plan.Partitions)
 	if w.shutdown.stopping() {
 		return
@@ -56,7 +56,7 @@ func (w *runningWorker) updateReadiness() {
 	}
 }
 
-// hindrances are what keeps the worker from its work, for operators.
+// hindrances collects, for operators, everything that keeps the worker from its work.
 func (w *runningWorker) hindrances() (list []control.Hindrance) {
 	if why, since := w.notReadyReason(); why != "" && !w.shutdown.stopping() {
 		list = append(list, control.Hindrance{
@@ -69,7 +69,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 		w.skipping(), w.failures.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name))
 }
 
-// skipping tells of the topics of which a partition drops every record. Nothing waits then, and there are no dead letters.
+// skipping returns a hindrance for each topic with a partition whose records are all skipped as invalid. No backlog or dead letter would show that.
 func (w *runningWorker) skipping() (list []control.Hindrance) {
 	topics := map[string]bool{}
 	for f := range w.readers.Feeds() {
@@ -87,20 +87,20 @@ func (w *runningWorker) skipping() (list []control.Hindrance) {
 	return list
 }
 
-// usualTimeout is the default time-out of a call. A module with a longer one expects slow calls.
-var usualTimeout = module.DefaultTransport(module.TransportAsync).Call
+// defaultCallTimeout is the default time-out of a call. An endpoint with a longer one expects slow calls.
+var defaultCallTimeout = module.DefaultTransport(module.TransportAsync).Call
 
-// slowCalls tells of the functions that leave a call unanswered for half of its time-out, or have stopped answering.
+// slowCalls returns a hindrance for each function that has left a call unanswered for half of its time-out, or has stopped answering.
 func (w *runningWorker) slowCalls() (list []control.Hindrance) {
 	told := map[protocol.TypeName]bool{}
 	for call := range w.dispatcher.Calls() { // the oldest first
 		fn, started, timeout := call.Target.Type, call.Started, call.Endpoint().Spec().Transport.Call
 		late := w.now.Sub(started) >= max(control.LongWait, timeout/2)
-		silent := timeout <= usualTimeout && w.failures.progress.IsSilent(fn, started, w.now)
+		silent := timeout <= defaultCallTimeout && w.failures.progress.IsSilent(fn, started, w.now)
 		if told[fn] || !late && !silent {
 			continue
 		}
-		if _, failing := w.book.Of(call.Target); failing { // the status tells of its address
+		if _, failing := w.book.Of(call.Target); failing { // The status lists this address as failing already.
 			continue
 		}
 		told[fn] = true
@@ -112,7 +112,7 @@ func (w *runningWorker) slowCalls() (list []control.Hindrance) {
 	return list
 }
 
-// notReadyReason returns the fault that keeps the worker from its work and does not end by itself, in the words of readiness. It is empty if there is none.
+// notReadyReason describes a lasting fault that keeps the worker from its work, or returns "". Passing states such as a restore do not count.
 func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 	if why, since := w.stall.Why(); why != "" {
 		return why, since
@@ -126,7 +126,7 @@ func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 // inquiryTimeout bounds one inquiry into the reason of a stall.
 const inquiryTimeout = 5 * time.Second
 
-// watchCommits shows health.Stall the running transaction, and asks the brokers for the reason of a stall when that is due.
+// watchCommits passes the running transaction to health.Stall, and asks the brokers for the reason of a stall when an inquiry is due.
 func (w *runningWorker) watchCommits() {
 	var running *commit.Transaction
 	if w.committing != nil {
@@ -177,8 +177,8 @@ func (w *runningWorker) newWaits() *health.Waits {
 	})
 }
 
-// diagnose looks for a reason outside the topics that keeps the worker from its group or from committing, and returns an empty text if it finds none. The
-// client's errors do not tell, because the client tries again until the time is over. Waits says that the worker waits for the group or for its partitions.
+// diagnose returns a reason outside the topics that keeps the worker from joining its group or from committing, or "". The client's errors do
+// not show the reason, because the client retries until the time-out. waits says that the worker waits for the group or for its partitions.
 func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	if what, advice := w.clients.settings.Refusal(w.clients.login(ctx)); what != "" {
 		return what + ": " + advice
@@ -196,7 +196,7 @@ func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	return ""
 }
 
-// watchRegistries lets readiness say when something waits for a registry that is down, and when that is over.
+// watchRegistries updates readiness when the worker begins or ceases to wait for a schema registry that is down.
 func (w *runningWorker) watchRegistries() {
 	if len(w.registries) == 0 {
 		return
@@ -207,8 +207,8 @@ func (w *runningWorker) watchRegistries() {
 	}
 }
 
-// awaitedSchema says what waits for a registry that is down. A schema that a working registry does not have is no such case, or one
-// record with a wrong id would make the worker unready.
+// awaitedSchema describes what waits for a registry that is down, or returns "". A schema that a working registry lacks does not count, or one
+// record with a wrong schema id would make the worker unready.
 func (w *runningWorker) awaitedSchema() string {
 	var waiting []*reading.Feed
 	for f := range w.readers.Feeds() {

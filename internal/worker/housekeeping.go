@@ -14,38 +14,38 @@ import (
 )
 
 const (
-	// housekeepEvery is how often the worker looks at what only time changes.
+	// housekeepEvery is how often the loop checks the limits that depend on time.
 	housekeepEvery = 100 * time.Millisecond
-	// sweepEvery is how often expired state is looked for.
+	// sweepEvery is how often the loop deletes expired state.
 	sweepEvery = time.Second
-	// sweepsAtOnce bounds a sweep, which the loop waits for: 16 times 256 rows take a few milliseconds.
+	// sweepsAtOnce bounds a sweep, because it blocks the loop: 16 times 256 rows take a few milliseconds.
 	sweepsAtOnce = 16
-	// addressesLooked is how many addresses of all partitions are looked at each time to find the oldest message: about a millisecond.
+	// addressesLooked is how many addresses of all partitions one round checks for the oldest message. That takes about a millisecond.
 	addressesLooked = 5000
-	// quietAfter is when an endpoint without calls counts as one that nobody sends to, and not as starved.
+	// quietAfter is the time without calls after which an endpoint counts as unused rather than starved.
 	quietAfter = 5 * time.Second
-	// longestWait is how long a message may wait in its topic before it is copied into the changelog: topics delete old records.
+	// longestWait is how long a message may wait in its topic before it is copied into the changelog, because retention deletes old records.
 	longestWait = time.Minute
-	// forgetLettersEvery is how often marks of dead letters are looked for that retention has deleted.
+	// forgetLettersEvery is how often the worker removes the marks of dead letters that retention has deleted.
 	forgetLettersEvery = 10 * time.Minute
-	// touchShare: a quiet partition is committed once in this part of the time that tombstones are kept, so that its
-	// state on disk does not grow too old to be used.
+	// touchShare is how often an idle partition is committed within the retention of tombstones, so that its state on disk does not grow too old to
+	// be used.
 	touchShare = 8
 )
 
-// housekeeping keeps limits: windows, read budget, age of messages, expired state, records of the mailbox. Only the loop touches it.
+// housekeeping does the loop's periodic work: it spills messages to disk, deletes expired state, trims topics and sets gauges. Only the loop touches it.
 type housekeeping struct {
 	partitions partitions
 	readers    *reading.Readers
 	dispatcher *dispatch.Dispatcher
 	nextTxn    *nextTransaction
-	touchAfter time.Duration // after which a quiet partition is committed once
+	touchAfter time.Duration // an idle partition is committed after this time
 	measure    func()        // sets gauges
-	registries func()        // looks at what waits for schemas
+	registries func()        // updates readiness for schema registries
 	trimmer    trimmer
-	letters    func()      // forgets what became of deleted dead letters
-	leaving    bool        // tasks have sources that the module has no longer
-	leave      func() bool // lets go of them, and reports whether there are some left
+	letters    func()      // removes the marks of deleted dead letters
+	leaving    bool        // tasks still have sources that a reload has removed
+	leave      func() bool // removes those sources, and reports whether some are left
 
 	ranAt, sweptAt, forgotAt time.Time
 }
@@ -62,7 +62,7 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 	}
 }
 
-// run does what is due. Transaction is the one that is on its way.
+// run does the work that is due. transaction is the one being committed, or nil.
 func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	if h.trimmer.due(now) {
 		h.trimmer.trim(now, transaction)
@@ -104,7 +104,7 @@ func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	return nil
 }
 
-// forgetLetters removes marks of dead letters that retention has deleted, beside the loop.
+// forgetLetters removes, in the background, the marks of dead letters that retention has deleted.
 func (w *runningWorker) forgetLetters() {
 	ctx := w.background.ctx
 	w.background.run(func() {
@@ -116,14 +116,14 @@ func (w *runningWorker) forgetLetters() {
 	})
 }
 
-// lookForOldest gives each partition its part of the addresses that are looked at: the loop waits for all of them together.
+// lookForOldest continues the search for the oldest messages. The partitions share addressesLooked, because the loop waits for all of them.
 func (h *housekeeping) lookForOldest() {
 	for p := range h.partitions.running() {
 		p.task.LookForOldest(max(addressesLooked/len(h.partitions), 1))
 	}
 }
 
-// wakeAt is when the loop has to wake up to keep house: soon while sources wait to be read on, or messages to be copied.
+// wakeAt returns when the loop must wake for housekeeping. That is soon while sources are paused or messages are to be spilled.
 func (h *housekeeping) wakeAt(now time.Time) time.Time {
 	if h.readers.Busy() {
 		return h.ranAt.Add(housekeepEvery)
@@ -141,7 +141,7 @@ func sweep(p *partition, now time.Time) error {
 	return nil
 }
 
-// patience is how long messages of a topic may wait there.
+// patience returns how long messages may wait in a topic before they are copied into the changelog: at most a quarter of the topic's retention.
 func (w *runningWorker) patience(topic string) time.Duration {
 	if f := w.sources.SeparateOf(topic); f != nil {
 		t, _ := f.Topic(topic)
@@ -155,10 +155,10 @@ func (w *runningWorker) patience(topic string) time.Duration {
 	return longestWait
 }
 
-// trimEvery is how often topics that keep everything are relieved of what is done.
+// trimEvery is how often the trimmer runs.
 const trimEvery = time.Minute
 
-// trimmer deletes what is done from the topics that keep everything else for ever: the mailbox, and what the program fills.
+// trimmer deletes processed records from the topics with unlimited retention: the mailbox, and the ingress topics that the program itself fills.
 // Only the loop touches it.
 type trimmer struct {
 	cluster    *cluster.Client
@@ -173,7 +173,7 @@ type trimmer struct {
 
 func (t *trimmer) due(now time.Time) bool { return now.Sub(t.last) >= trimEvery }
 
-// trim deletes what can be deleted now. While a transaction runs it stays due: under load there is only a moment now and then.
+// trim starts to delete processed records. During a commit it does nothing and stays due, because under load the gaps between commits are rare.
 func (t *trimmer) trim(now time.Time, transaction *cutTransaction) {
 	if transaction != nil {
 		return
@@ -191,8 +191,8 @@ func (t *trimmer) trim(now time.Time, transaction *cutTransaction) {
 	})
 }
 
-// deletable are the positions below which nothing is read again, for those topics. While a transaction runs there are
-// none: it takes positions along that are not committed, and after an abort or a crash the records below them are needed.
+// deletable returns the offsets below which no record is read again. It returns none during a commit: the tasks' positions are not committed
+// yet, and after an abort or a crash the records below them are needed.
 func (t *trimmer) deletable(transaction *cutTransaction) kadm.Offsets {
 	below := kadm.Offsets{}
 	if transaction != nil {
@@ -208,18 +208,18 @@ func (t *trimmer) deletable(transaction *cutTransaction) kadm.Offsets {
 	return below
 }
 
-// periodicJob logs the failures of work that a worker repeats by itself. It leaves an outage of the brokers to readiness, and to the one log line of
-// ownership. Only the loop touches it.
+// periodicJob logs the failures of work that the worker repeats by itself. It is silent during an outage of the brokers, which readiness and
+// ownership report already. Only the loop touches it.
 type periodicJob struct {
 	log     *slog.Logger
 	warning string
 	owned   *ownership
 
-	failed bool // the last time, while the group could be reached
+	failed bool // the last run failed although the group was reachable
 }
 
-// ended takes in how the work went. One failure is not logged: it may be the first sign of an outage, of which the group's
-// client learns some seconds later.
+// ended records the result of a run, and warns from the second failure in a row. A single failure may be the first sign of an outage, which the
+// group's client notices only some seconds later.
 func (c *periodicJob) ended(err error) {
 	again := c.failed
 	c.failed = err != nil && c.owned.groupErr == nil

@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// Web answers requests of web clients below httpin.Prefix at the admin address, where other workers forward them to.
+// Web returns the service for web clients. It also answers below httpin.Prefix at the admin address, to which other workers forward requests.
 func (w *Worker) Web() *httpin.Service { return w.web }
 
 func (w *Worker) newWeb() (*httpin.Service, error) {
@@ -25,35 +25,35 @@ type webAdapter struct{ w *Worker }
 
 func (a webAdapter) running() *runningWorker { return a.w.running.Load() }
 
-// Begun is httpin.Worker's.
+// Begun reports whether the loop has begun. Most other methods need the runningWorker, which is nil until then.
 func (a webAdapter) Begun() bool { return a.running() != nil }
 
-// Serves is httpin.Worker's.
+// Serves reports whether the current module has an endpoint for a function.
 func (a webAdapter) Serves(fn protocol.TypeName) bool {
 	_, served := a.w.router.Endpoint(fn)
 	return served
 }
 
-// Wake is httpin.Worker's.
+// Wake makes the loop take a step, by posting an empty function.
 func (a webAdapter) Wake() { a.running().background.post(func() {}) }
 
-// Name is httpin.Worker's.
+// Name returns the worker's name in its group.
 func (a webAdapter) Name() string { return a.running().self.Name }
 
-// Ready is httpin.Worker's.
+// Ready returns why the worker is not ready, or nil.
 func (a webAdapter) Ready() error { return a.w.Ready() }
 
-// Partition is httpin.Worker's.
+// Partition returns the application's partition for an id.
 func (a webAdapter) Partition(id string) int32 {
 	return router.Partition(id, a.running().plan.Partitions)
 }
 
-// Owner is httpin.Worker's.
+// Owner returns the owner of an address's partition, from the cached list of group members.
 func (a webAdapter) Owner(ctx context.Context, of protocol.Address) (control.Member, error) {
 	return a.w.control.Owner(ctx, of)
 }
 
-// Owns waits until the group's last answer is out of date, so that web clients cannot make the worker ask the brokers more often.
+// Owns reports whether this worker owns an address. It first waits for the member cache to expire, so web clients cause no extra broker requests.
 func (a webAdapter) Owns(ctx context.Context, of protocol.Address) bool {
 	select {
 	case <-time.After(memberCacheTTL):
@@ -64,17 +64,17 @@ func (a webAdapter) Owns(ctx context.Context, of protocol.Address) bool {
 	return err == nil && owner.Self
 }
 
-// Read is httpin.Worker's.
+// Read returns a committed row from the local store, or nil.
 func (a webAdapter) Read(partition int32, key []byte) ([]byte, error) {
 	return a.running().store.Get(partition, key)
 }
 
-// Fits is httpin.Worker's.
+// Fits returns an error if a message is too large for the application's topics.
 func (a webAdapter) Fits(e protocol.Envelope) error {
 	return a.running().recordSize.CheckEnvelopes([]protocol.Envelope{e})
 }
 
-// Reserve is httpin.Worker's.
+// Reserve takes bytes from the read budget, which web clients share with the readers. It reports false if too few are left.
 func (a webAdapter) Reserve(bytes int64) bool {
 	budget := a.running().readers.Budget
 	if budget.Used()+bytes > budget.Limit() {
@@ -84,13 +84,13 @@ func (a webAdapter) Reserve(bytes int64) bool {
 	return true
 }
 
-// Free is httpin.Worker's.
+// Free returns reserved bytes to the read budget.
 func (a webAdapter) Free(bytes int64) { a.running().readers.Budget.Add(-bytes) }
 
-// Now is httpin.Loop's.
+// Now returns the time at which the loop's step began.
 func (a webAdapter) Now() time.Time { return a.running().now }
 
-// Task is httpin.Loop's.
+// Task returns the task of a running partition, or else control.ErrRestoring or control.ErrNotOwned.
 func (a webAdapter) Task(partition int32) (*task.Task, error) {
 	r := adminAdapter{a.running()}
 	if _, err := r.Owned(partition); err != nil {
@@ -99,30 +99,30 @@ func (a webAdapter) Task(partition int32) (*task.Task, error) {
 	return r.Task(partition), nil
 }
 
-// Has is httpin.Loop's.
+// Has reports whether t is still the task of its partition, also during a hand-over.
 func (a webAdapter) Has(t *task.Task) bool {
 	p := a.running().partitions[t.Partition]
 	return p != nil && p.task == t
 }
 
-// Full is httpin.Loop's. Answers leave room for new messages, as they do for delayed ones.
+// Full reports whether the next transaction has no room for new messages. They share the reserve for delayed messages, which answers cannot fill.
 func (a webAdapter) Full() bool { return a.running().next.fullForDue() }
 
-// IsFull is httpin.Loop's.
+// IsFull reports whether a function has too much backlog on disk, or web clients would take the share of the ingress topics.
 func (a webAdapter) IsFull(t *task.Task, fn protocol.TypeName) bool {
 	return a.running().readers.IsFull(t, fn)
 }
 
-// Stopping is httpin.Loop's.
+// Stopping reports whether the worker was told to stop.
 func (a webAdapter) Stopping() bool { return a.running().shutdown.stopping() }
 
-// Sent is httpin.Loop's.
+// Sent counts a web client's message in statefun_flow_messages_total.
 func (a webAdapter) Sent(to protocol.TypeName) { a.w.metrics.flows.add(webClients, to, 1) }
 
-// Fail is httpin.Loop's.
+// Fail ends the loop with an error.
 func (a webAdapter) Fail(err error) { a.running().shutdown.fail(err) }
 
-// webChanged lets the client of a request know of it when the next transaction is committed.
+// webChanged adds a changed web request to the next transaction, so that its client is told only after the commit.
 func (w *runningWorker) webChanged(r *task.WebRequest, err error) {
 	if err != nil {
 		w.shutdown.fail(err)

@@ -45,13 +45,13 @@ type metrics struct {
 	canaries  canaryMetrics
 	measured  map[int32]bool                         // partitions that have gauges; touched by the loop only
 	functions map[protocol.TypeName]*functionMetrics // touched by the loop only
-	others    *functionMetrics                       // of the functions beyond mostFunctions; nil while there are none
+	others    *functionMetrics                       // shared by the functions beyond mostFunctions; nil while there are none
 }
 
-// invocationBuckets reach from a call on the same machine to the longest that endpoints are given.
+// invocationBuckets range from a call on the same machine to the longest time-outs that endpoints are given.
 var invocationBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120}
 
-// functionMetrics are the instruments of one function, looked up once.
+// functionMetrics are the instruments of one function. They are cached to save a look-up by label for each call.
 type functionMetrics struct {
 	invocations, messages, failures, deadLetters prometheus.Counter
 	sentLocal, sentThroughMailbox, egress        prometheus.Counter
@@ -130,7 +130,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 }
 
-// factory makes and registers instruments.
+// factory creates and registers instruments.
 type factory struct{ prometheus.Registerer }
 
 func (f factory) counter(name, help string) prometheus.Counter {
@@ -185,8 +185,8 @@ func (m *metrics) function(fn protocol.TypeName) *functionMetrics {
 	return m.others
 }
 
-// An endpoint of a whole namespace serves whatever function a message names. mostFunctions of them are measured by their
-// names, unless these are longer than longestFunction, the rest together.
+// An endpoint for a whole namespace serves any function that a message names, so the labels need a bound. The first mostFunctions functions
+// whose names have at most longestFunction bytes get their own label, and the rest share the label "other".
 const (
 	mostFunctions   = 1024
 	longestFunction = 512
@@ -204,7 +204,7 @@ func (m *metrics) named(name string) *functionMetrics {
 	}
 }
 
-// forget removes the gauges of a partition that is somebody else's now.
+// forget removes the gauges of a partition that no longer runs here.
 func (m *metrics) forget(partition string) {
 	for _, g := range []*prometheus.GaugeVec{m.pending, m.stored, m.window, m.parkedAddresses, m.unserved, m.entries} {
 		g.DeleteLabelValues(partition)
@@ -217,11 +217,11 @@ func (m *metrics) answered(a *calls.Answer) {
 	f := m.function(a.Target.Type)
 	f.flight.Dec()
 	switch {
-	case a.ToCanary(): // it counts once its answer is sure to be applied
+	case a.ToCanary(): // canaryAnswered counts the call, once its answer is sure to be applied.
 	case a.Err == nil:
 		f.succeeded(a)
 	default:
-		if _, refused := isTooMany(a.Err); !refused { // it has a metric of its own
+		if _, refused := isTooMany(a.Err); !refused { // Refused calls have their own metric.
 			f.failures.Inc()
 		}
 	}
@@ -229,13 +229,13 @@ func (m *metrics) answered(a *calls.Answer) {
 
 func (f *functionMetrics) succeeded(a *calls.Answer) {
 	f.invocations.Inc()
-	if !a.Asks { // else the same messages are sent once more
+	if !a.Asks { // After a request for states the same messages are sent again.
 		f.messages.Add(float64(a.Messages()))
 	}
 	f.duration.Observe(a.Ended.Sub(a.Started).Seconds())
 }
 
-// backlogs sets, for every function, what is not done and in no call, and for how long the oldest message waits.
+// backlogs sets two gauges for each function: the number of messages that wait and are in no call, and the age of the oldest message.
 func (m *metrics) backlogs(partitions partitions, d *dispatch.Dispatcher, now time.Time) {
 	waiting, oldest := map[protocol.TypeName]int{}, map[protocol.TypeName]int64{}
 	for p := range partitions.running() {
@@ -294,7 +294,7 @@ func (m *metrics) windows(partitions partitions) {
 	}
 }
 
-// measure sets the gauges that would cost too much to keep level with every step.
+// measure sets the gauges that would be too expensive to update in every step of the loop.
 func (w *runningWorker) measure() {
 	m := w.metrics
 	m.held.Set(float64(w.readers.Budget.Used()))
@@ -312,7 +312,7 @@ func (w *runningWorker) measure() {
 	m.windows(w.partitions)
 	w.lags.measure(w.partitions)
 	w.measureCanaries()
-	ready, limits := map[string]int{}, map[string]int{} // of all functions of an endpoint
+	ready, limits := map[string]int{}, map[string]int{} // summed over the functions of each endpoint
 	for _, e := range w.dispatcher.Endpoints() {
 		ready[e.Name()] += e.Ready() + e.Postponed()
 		limits[e.Name()] = min(limits[e.Name()]+e.Limit(), w.module.get().Application.Limits.InFlight)
@@ -323,19 +323,19 @@ func (w *runningWorker) measure() {
 	}
 }
 
-// flows count the messages that go from a topic or a function to another one, from which the console draws the application. Only the
-// loop touches them.
+// flows counts the messages between each pair of topics and functions. The console draws the application's graph from these counters. Only the
+// loop touches it.
 type flows struct {
 	counted *prometheus.CounterVec
 	known   map[flow]prometheus.Counter
-	last    flow // mostly the next message goes the same way
+	last    flow // The next message mostly has the same flow, so counter caches the counter of last.
 	counter prometheus.Counter
 }
 
-// flow is a way of messages. A topic stands in the name of a type without a namespace; no function is called so.
+// flow is an edge of the application's graph. A topic is represented as a TypeName without a namespace, which no function can have.
 type flow struct{ from, to protocol.TypeName }
 
-// mostFlows bounds the ways that are told apart. Functions may name any other one.
+// mostFlows bounds the flows that get their own labels, because a function may send to any name.
 const mostFlows = 1024
 
 func newFlows(counted *prometheus.CounterVec) flows {
@@ -344,7 +344,7 @@ func newFlows(counted *prometheus.CounterVec) flows {
 
 func topic(name string) protocol.TypeName { return protocol.TypeName{Name: name} }
 
-// expect counts from 0 on what the module says, so that it can be drawn before anything flows.
+// expect creates the counters of the flows that the module declares, so that the console can draw them before the first message.
 func (f *flows) expect(m *module.Module) {
 	for i := range m.Ingresses {
 		in := &m.Ingresses[i]
@@ -362,7 +362,7 @@ func (f *flows) expect(m *module.Module) {
 	}
 }
 
-// webClients stand for all of them. No topic has a space in its name.
+// webClients is the one node for all web clients. It cannot collide with a topic, because topic names have no spaces.
 var webClients = topic("web clients")
 
 func (f *flows) add(from, to protocol.TypeName, messages int) {
@@ -386,7 +386,7 @@ func (f *flows) of(way flow) prometheus.Counter {
 
 // arrived counts the messages of ingress records.
 func (f *flows) arrived(source string, messages []protocol.Envelope) {
-	from := topic(source[strings.LastIndexByte(source, ':')+1:]) // without the ingress, see module.Ingress.SourceName
+	from := topic(source[strings.LastIndexByte(source, ':')+1:]) // Strip the ingress; see module.Ingress.SourceName.
 	for len(messages) > 0 {
 		to, n := messages[0].Target.Type, 1
 		for n < len(messages) && messages[n].Target.Type == to {
@@ -397,12 +397,12 @@ func (f *flows) arrived(source string, messages []protocol.Envelope) {
 	}
 }
 
-// answered counts what a function has sent, without delayed messages.
+// answered counts the messages and records that a function has sent, except delayed messages.
 func (f *flows) answered(a *calls.Answer) {
 	from := a.Target.Type
 	for i := range a.Effects.Messages {
 		to := &a.Effects.Messages[i].Target
-		if task.IsWebRequest(to) { // each is of another type
+		if task.IsWebRequest(to) { // Each web request has its own type name.
 			f.add(from, webClients, 1)
 			continue
 		}
@@ -416,7 +416,7 @@ func (f *flows) answered(a *calls.Answer) {
 	}
 }
 
-// flowLabel is a function as namespace/name, or a topic, whose name has no slash.
+// flowLabel returns namespace/name for a function and the plain name for a topic, which cannot contain a slash.
 func flowLabel(t protocol.TypeName) string {
 	if t.Namespace == "" {
 		return t.Name

@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// endsEvery is how often a worker asks where the topics end that it reads: one request to each broker.
-	endsEvery = 5 * time.Second
-	// endsSoon is the pause after it had nothing to ask for, or got no answer.
-	endsSoon = 500 * time.Millisecond
+	// endOffsetsEvery is how often the worker fetches the end offsets of the topics that it reads, with one request to each broker.
+	endOffsetsEvery = 5 * time.Second
+	// endOffsetsRetry is the shorter pause after a round in which the worker read no topics, or an answer was missing.
+	endOffsetsRetry = 500 * time.Millisecond
 )
 
-// topicEnds are the offsets behind the last records of topics, by partition.
+// topicEnds are end offsets by topic and partition.
 type topicEnds map[string]map[int32]int64
 
-// lagGauges tell for each topic how many of its records are not processed. The lag of the consumer group does not: a record that was
-// copied into the changelog is none of it.
+// lagGauges export the number of unprocessed records of each topic. The consumer group's lag is too low for that, because it leaves out the
+// records that were copied into the changelog.
 type lagGauges struct {
 	lag, unread *prometheus.Desc
 	now         atomic.Pointer[map[string]topicLag]
-	ends        topicEnds // as they were asked for last; the loop's
+	ends        topicEnds // the last result of lookForEnds; only the loop touches it
 }
 
-// topicLag is what of a topic is not processed, in the partitions of this worker.
+// topicLag counts a topic's records in this worker's partitions: those not read yet, and those read but not processed.
 type topicLag struct{ unread, open int64 }
 
 func newLagGauges(r prometheus.Registerer) *lagGauges {
@@ -44,13 +44,13 @@ func newLagGauges(r prometheus.Registerer) *lagGauges {
 	return l
 }
 
-// Describe is prometheus.Collector's.
+// Describe sends the descriptions of both gauges.
 func (l *lagGauges) Describe(out chan<- *prometheus.Desc) {
 	out <- l.lag
 	out <- l.unread
 }
 
-// Collect is prometheus.Collector's.
+// Collect sends the values of the last call of measure, so a scrape does not wait for the loop.
 func (l *lagGauges) Collect(out chan<- prometheus.Metric) {
 	now := l.now.Load()
 	if now == nil {
@@ -62,7 +62,7 @@ func (l *lagGauges) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// measure counts the records of the topics whose ends are known.
+// measure computes the lag of the topics whose end offsets are known.
 func (l *lagGauges) measure(partitions partitions) {
 	now := make(map[string]topicLag, len(l.ends))
 	for t := range partitions.tasks() {
@@ -81,11 +81,11 @@ func (l *lagGauges) measure(partitions partitions) {
 	l.now.Store(&now)
 }
 
-// lookForEnds asks where the topics end, until ctx is done. Readers know it too, but only of topics that they read: it would be out of date as
-// soon as a topic waits, and then it matters.
+// lookForEnds fetches the topics' end offsets periodically, until ctx is done. The readers learn end offsets too, but only while they fetch:
+// theirs are stale as soon as a topic is paused, which is when the lag matters.
 func (w *runningWorker) lookForEnds(ctx context.Context) {
-	for wait := endsSoon; backoff.Sleep(ctx, wait); {
-		wait = endsSoon
+	for wait := endOffsetsRetry; backoff.Sleep(ctx, wait); {
+		wait = endOffsetsRetry
 		read := map[string][]int32{}
 		if err := w.background.ask(ctx, func() {
 			for _, s := range w.partitions.committedSources() {
@@ -96,14 +96,14 @@ func (w *runningWorker) lookForEnds(ctx context.Context) {
 		}
 		ends := w.endsOf(ctx, read)
 		if len(ends) == len(read) && len(read) > 0 {
-			wait = endsEvery
+			wait = endOffsetsEvery
 		}
 		w.background.post(func() { w.lags.ends = ends })
 	}
 }
 
-// endsOf asks each cluster once for the ends of all its topics. A topic is missing that has no answer for a partition: nobody knows how
-// much there is to read.
+// endsOf asks each cluster once for the end offsets of all its topics. The result omits a topic if the answer for one of its partitions is
+// missing, because its lag is then unknown.
 func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) topicEnds {
 	looked := w.discoveries.current.Load()
 	requests, found := map[*cluster.Client]*kmsg.ListOffsetsRequest{}, map[*cluster.Client]topicEnds{}
@@ -117,7 +117,7 @@ func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) top
 		topic.Topic = name
 		for _, partition := range partitions {
 			one := kmsg.NewListOffsetsRequestTopicPartition()
-			one.Partition, one.Timestamp = partition, -1 // the end
+			one.Partition, one.Timestamp = partition, -1 // -1 asks for the end offset.
 			topic.Partitions = append(topic.Partitions, one)
 		}
 		requests[at].Topics = append(requests[at].Topics, topic)
@@ -135,7 +135,7 @@ func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) top
 	return all
 }
 
-// listEnds has the partitions that their brokers have answered for.
+// listEnds sends the request to the partitions' leaders, and returns the end offsets that came back without an error.
 func listEnds(ctx context.Context, at *cluster.Client, request *kmsg.ListOffsetsRequest) topicEnds {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
@@ -161,7 +161,7 @@ func (e topicEnds) add(answer *kmsg.ListOffsetsResponse) {
 	}
 }
 
-// failureGauges measures the addresses that fail, of each function, when somebody asks. To keep gauges level would cost the loop more.
+// failureGauges export the failing addresses of each function. They read the book during a scrape, because updating gauges would cost the loop more.
 type failureGauges struct {
 	book              *failures.Book
 	addresses, oldest *prometheus.Desc
@@ -180,17 +180,17 @@ func newFailureGauges(book *failures.Book) *failureGauges {
 	}
 }
 
-// Describe is prometheus.Collector's.
+// Describe sends the descriptions of the three metrics.
 func (f *failureGauges) Describe(out chan<- *prometheus.Desc) {
 	out <- f.addresses
 	out <- f.oldest
 	out <- f.unlisted
 }
 
-// Collect is prometheus.Collector's.
+// Collect reads the book and sends the number of failing addresses of each function, and how long the oldest has been failing.
 func (f *failureGauges) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(f.unlisted, prometheus.CounterValue, float64(f.book.Hidden()))
-	addresses, seconds := 0, 0.0 // of functions with long names, which messages may make up
+	addresses, seconds := 0, 0.0 // Messages can name any function, so overlong names share the label "other".
 	for fn, t := range f.book.Functions() {
 		since := 0.0
 		if !t.Oldest.IsZero() {
@@ -212,20 +212,20 @@ func (f *failureGauges) measure(out chan<- prometheus.Metric, function string, a
 	out <- prometheus.MustNewConstMetric(f.oldest, prometheus.GaugeValue, seconds, function)
 }
 
-// latency is the way of one call's first message through the worker, which ends with the commit of the call's effects. The loop
-// collects them for the next transaction, and who commits that observes them: the loop does not wait for the histograms.
+// latency measures the time from a call's first message to the commit of the call's effects. The loop collects latencies in the next
+// transaction, and the commit's goroutine observes them, so that the loop does not wait for the histograms.
 //
-// It begins with the record's timestamp, not with the moment when the worker read the record: an overloaded worker reads late, and its
-// latency would look good.
+// The time begins at the record's timestamp, not when the worker read the record: an overloaded worker reads late, and its latency would look
+// good.
 type latency struct {
 	function prometheus.Observer
-	since    int64 // milliseconds
+	since    int64 // Unix milliseconds
 }
 
-// latencyBuckets reach from one commit to the backlog of a night.
+// latencyBuckets range from one commit to the backlog of a night.
 var latencyBuckets = []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600, 14400, 43200}
 
-// newLatencies makes the histogram. It has native buckets too, for those who want exact quantiles.
+// newLatencies registers the latency histogram. It also has native buckets, which give more exact quantiles.
 func newLatencies(r prometheus.Registerer) *prometheus.HistogramVec {
 	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "statefun_function_latency_seconds",

@@ -27,13 +27,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// Control returns the worker as operators see it.
+// Control returns the API through which operators inspect and change the worker.
 func (w *Worker) Control() *operate.Control { return w.control }
 
 // adminAdapter implements operate.Loop and operate.InLoop, through which the requests of operators reach the worker.
 type adminAdapter struct{ w *runningWorker }
 
-// Ask is operate.Loop's.
+// Ask runs f on the loop and waits for it. It returns control.ErrNotRunning if the loop has ended.
 func (o adminAdapter) Ask(ctx context.Context, f func()) error {
 	err := o.w.background.ask(ctx, f)
 	if errors.Is(err, errNoLoop) {
@@ -42,29 +42,29 @@ func (o adminAdapter) Ask(ctx context.Context, f func()) error {
 	return err
 }
 
-// Ended is operate.Loop's.
+// Ended returns a channel that is closed when the loop has ended.
 func (o adminAdapter) Ended() <-chan struct{} { return o.w.background.done }
 
-// Members is operate.Loop's.
+// Members returns the members of the group, from a short-lived cache.
 func (o adminAdapter) Members(ctx context.Context) ([]membership.Peer, error) {
 	return o.w.members.ask(ctx, o.w.askMembers)
 }
 
-// Group is operate.Loop's.
+// Group returns the workers' consumer group.
 func (o adminAdapter) Group() *cluster.Group { return o.w.group }
 
-// View is operate.Loop's.
+// View reads the committed state of an address, as Worker.View does.
 func (o adminAdapter) View(ctx context.Context, a protocol.Address) (view.State, error) {
 	return o.w.view(ctx, a)
 }
 
-// Module is operate.Loop's.
+// Module returns the current module and the time at which it took effect.
 func (o adminAdapter) Module() (*module.Module, time.Time) {
 	used := o.w.module.now.Load()
 	return used.Module, used.since
 }
 
-// PrepareModule is operate.Loop's.
+// PrepareModule opens the callers and finds the topics that a new version of the module needs. A dry run creates no topic of recorded calls.
 func (o adminAdapter) PrepareModule(ctx context.Context, to *module.Module, changes []control.ModuleChange, dryRun bool) (operate.ModuleVersion, error) {
 	v := &moduleVersion{w: o.w, before: o.w.module.get(), after: to, changes: changes}
 	err := v.prepare(ctx)
@@ -74,24 +74,24 @@ func (o adminAdapter) PrepareModule(ctx context.Context, to *module.Module, chan
 	return v, err
 }
 
-// PrepareAudit is operate.Loop's.
+// PrepareAudit makes sure that the audit topic accepts records.
 func (o adminAdapter) PrepareAudit(ctx context.Context) error { return o.w.held.Audit.Prepare(ctx) }
 
-// Now is operate.InLoop's.
+// Now returns the time at which the loop's step began.
 func (o adminAdapter) Now() time.Time { return o.w.now }
 
-// Tick is operate.InLoop's.
+// Tick advances the loop's time to the present, and by at least a microsecond.
 func (o adminAdapter) Tick() { o.w.now = o.w.now.Add(max(time.Since(o.w.now), time.Microsecond)) }
 
-// RecordsChanges is operate.InLoop's.
+// RecordsChanges reports whether the recorder wants operators' changes of an address.
 func (o adminAdapter) RecordsChanges(a protocol.Address) bool {
 	return o.w.recorder.Wants(a, recording.Changed)
 }
 
-// Stopping is operate.InLoop's.
+// Stopping reports whether the worker was told to stop.
 func (o adminAdapter) Stopping() bool { return o.w.shutdown.stopping() }
 
-// Owned is operate.InLoop's.
+// Owned returns an error unless the partition runs here. The epoch is the *partition, which each take-over allocates anew.
 func (o adminAdapter) Owned(partition int32) (epoch any, err error) {
 	p := o.w.partitions[partition]
 	switch {
@@ -103,7 +103,7 @@ func (o adminAdapter) Owned(partition int32) (epoch any, err error) {
 	return nil, control.ErrNotOwned
 }
 
-// Task is operate.InLoop's.
+// Task returns the task of a running partition, or nil.
 func (o adminAdapter) Task(partition int32) *task.Task {
 	if p := o.w.partitions[partition]; p != nil && p.stage == running {
 		return p.task
@@ -111,10 +111,10 @@ func (o adminAdapter) Task(partition int32) *task.Task {
 	return nil
 }
 
-// Tasks is operate.InLoop's.
+// Tasks returns the tasks of the partitions that run or are being handed over.
 func (o adminAdapter) Tasks() iter.Seq[*task.Task] { return o.w.partitions.tasks() }
 
-// Partitions is operate.InLoop's.
+// Partitions describes the worker's partitions in ascending order, with the progress of their restores and their held-back records.
 func (o adminAdapter) Partitions() []operate.Partition {
 	w := o.w
 	list := make([]operate.Partition, 0, len(w.partitions))
@@ -132,7 +132,7 @@ func (o adminAdapter) Partitions() []operate.Partition {
 	return list
 }
 
-// Standby is operate.InLoop's.
+// Standby returns the partitions that this worker is a standby for, in ascending order.
 func (o adminAdapter) Standby() []int32 {
 	if now := o.w.standbys.now; now != nil {
 		return slices.Sorted(maps.Keys(now.wanted))
@@ -140,15 +140,15 @@ func (o adminAdapter) Standby() []int32 {
 	return nil
 }
 
-// Dispatcher is operate.InLoop's.
+// Dispatcher returns the dispatcher, which has the endpoints and the calls in flight.
 func (o adminAdapter) Dispatcher() *dispatch.Dispatcher { return o.w.dispatcher }
 
-// Functions is operate.InLoop's.
+// Functions returns the functions that have their own metrics: those that had a message since the start, up to mostFunctions.
 func (o adminAdapter) Functions() iter.Seq[protocol.TypeName] {
 	return maps.Keys(o.w.metrics.functions)
 }
 
-// AbandonCall is operate.InLoop's.
+// AbandonCall cancels the call in flight for an address, if there is one. An answer that still arrives is dropped.
 func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
 	for call := range o.w.dispatcher.Calls() {
 		if call.Target == a && t.Current(call.Call) {
@@ -158,45 +158,45 @@ func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
 	t.AbandonCall(a)
 }
 
-// RetryFunction is operate.InLoop's.
+// RetryFunction retries all failing addresses of a function now, and returns their number. A dry run only counts them.
 func (o adminAdapter) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
 	return o.w.retryFunction(fn, dryRun)
 }
 
-// HeedPauses is operate.InLoop's.
+// HeedPauses passes the paused functions of all partitions on to the dispatcher.
 func (o adminAdapter) HeedPauses() { o.w.heedPauses() }
 
-// Hindrances is operate.InLoop's.
+// Hindrances returns everything that keeps the worker from its work.
 func (o adminAdapter) Hindrances() []control.Hindrance { return o.w.hindrances() }
 
-// Backlog is operate.InLoop's.
+// Backlog returns what waits in the outbox, and the web clients that wait for an answer.
 func (o adminAdapter) Backlog() control.Waiting {
 	return control.Waiting{Egresses: o.w.outbox.Backlog(), Clients: o.w.web.WaitingClients()}
 }
 
-// Full is operate.InLoop's. Answers leave room for changes, as they do for delayed messages.
+// Full reports whether the next transaction has no room for changes. They share the reserve for delayed messages, which answers cannot fill.
 func (o adminAdapter) Full() bool { return o.w.next.fullForDue() }
 
-// Commit is operate.InLoop's.
+// Commit adds a request and its audit record to the next transaction. The request is answered when that transaction has ended.
 func (o adminAdapter) Commit(r *operate.Request) {
 	o.w.next.addRecord(r.Record)
 	o.w.next.requests = append(o.w.next.requests, r)
 }
 
-// Send is operate.InLoop's.
+// Send sends an operator's message from a partition, as part of the next transaction.
 func (o adminAdapter) Send(partition int32, e protocol.Envelope) {
 	o.w.messages.Send(partition, e, o.w.now)
 }
 
-// Skipped is operate.InLoop's.
+// Skipped dead-letters a message that an operator has skipped, and gives up its web request if it has one.
 func (o adminAdapter) Skipped(t *task.Task, message task.Dropped, was failures.Address) {
 	t.GiveUpWeb(&message.Envelope, o.w.now)
 	d := &o.w.deadLetters
 	d.addMessage(t.Partition, message.Target.Type, d.OfFailed(message, was, reason(errSkipped), errSkipped))
 }
 
-// retryFunction calls all failing addresses of a function again, those too whose calls wait between two attempts. A dry run only counts
-// them.
+// retryFunction retries all failing addresses of a function now, including those whose call waits between two attempts, and returns their
+// number. A dry run only counts them.
 func (w *runningWorker) retryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
 	var waiting []*dispatch.Call
 	for call := range w.dispatcher.Calls() {
@@ -212,7 +212,7 @@ func (w *runningWorker) retryFunction(fn protocol.TypeName, dryRun bool) (addres
 		return addresses
 	}
 	for _, call := range waiting {
-		call.Narrow() // a call that is given up does not count as failed, so an impatient operator would always get the same batch
+		call.Narrow() // An abandoned call does not count as failed, so an impatient operator would otherwise always retry the same batch.
 		call.Abandon()
 		call.Task.AbandonCall(call.Target)
 	}
@@ -222,7 +222,7 @@ func (w *runningWorker) retryFunction(fn protocol.TypeName, dryRun bool) (addres
 	return addresses
 }
 
-// heedPauses lets the dispatcher know which functions are paused in the partitions that run.
+// heedPauses tells the dispatcher which functions are paused in the running partitions.
 func (w *runningWorker) heedPauses() {
 	paused := map[protocol.TypeName]bool{}
 	for p := range w.partitions.running() {
@@ -237,18 +237,18 @@ func (w *runningWorker) heedPauses() {
 		w.dispatcher.Pause(fn, true)
 	}
 	w.paused = paused
-	for fn := range w.httpEgresses.holds { // which may have another endpoint by now
+	for fn := range w.httpEgresses.holds { // A reload may have given a held function another endpoint.
 		w.dispatcher.Hold(fn, true)
 	}
 }
 
-// View reads the state of an address as it was last committed: nothing of a transaction that may still be aborted is in it,
-// and all of it is of one moment. It follows a commit at once, but not in the same instant: who reads an egress topic may
-// know of a commit first. A sink does not: what it gets was in the store before.
+// View reads the last committed state of an address. The result is a snapshot of one moment, and has nothing of a transaction that may still be
+// aborted. The store is written just after Kafka commits, so a consumer of an egress topic may see a commit before View does. A sink cannot: its
+// records are in the store before they are delivered.
 //
-// It answers for the partitions that this worker runs. For another the error is a *view.NotOwned, for one that is being restored it
-// wraps view.ErrRestoring. A worker that the group has dropped without its knowledge, such as one that was stopped for longer than
-// the session, answers with what it had until it learns of that. View may be called from any goroutine.
+// View answers for the partitions that this worker runs. For another partition the error is a *view.NotOwned, and for one that is being restored
+// it wraps view.ErrRestoring. A worker that the group has dropped without its knowledge, for example after a pause longer than the session
+// time-out, answers with stale state until it finds out. View may be called from any goroutine.
 func (w *Worker) View(ctx context.Context, a protocol.Address) (view.State, error) {
 	r := w.running.Load()
 	if r == nil {
@@ -257,19 +257,19 @@ func (w *Worker) View(ctx context.Context, a protocol.Address) (view.State, erro
 	return r.view(ctx, a)
 }
 
-// view is View once the worker runs.
+// view implements View for a worker whose loop has begun.
 func (w *runningWorker) view(ctx context.Context, a protocol.Address) (view.State, error) {
 	r := view.Reader{Worker: w.self.Name, Partitions: w.plan.Partitions, Store: w.store, Inspect: w.inspect, Owner: w.ownerOf}
 	return r.Read(ctx, a)
 }
 
-// ownerOf asks the group whose a partition is.
+// ownerOf asks the group which worker owns a partition.
 func (w *runningWorker) ownerOf(ctx context.Context, partition int32) (worker, host string, err error) {
 	owner, err := w.group.Owner(ctx, partition)
 	return owner.Name, owner.Host, err
 }
 
-// inspect asks the loop how a partition stands.
+// inspect asks the loop for the status of a partition, and for the states that a function has declared.
 func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeName) (s view.PartitionStatus, err error) {
 	err = w.background.ask(ctx, func() {
 		p := w.partitions[id]
@@ -277,7 +277,7 @@ func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeN
 			s = view.PartitionStatus{Restoring: p != nil || w.owned.assigned[id]}
 			return
 		}
-		s = view.PartitionStatus{Ownership: p, States: w.states.States(fn)} // a revoked partition is ours until its last commit
+		s = view.PartitionStatus{Ownership: p, States: w.states.States(fn)} // A revoked partition is owned until its last commit.
 	})
 	if errors.Is(err, errNoLoop) {
 		err = view.ErrNotRunning
@@ -285,11 +285,11 @@ func (w *runningWorker) inspect(ctx context.Context, id int32, fn protocol.TypeN
 	return s, err
 }
 
-// newEvents returns the log of what operators can watch. What happens to addresses comes from the goroutines that make calls.
+// newEvents returns the event log that operators watch. The book adds an event when an address begins to fail, also from the goroutines of calls.
 func newEvents(book *failures.Book, r prometheus.Registerer) *events.Log {
 	log := events.New()
 	book.Began = func(t failures.Address) {
-		log.AddSome(events.Alike{Type: control.EventFailing, Function: t.Address.Type, Kind: t.Last.Kind}, func() control.Event { return aboutFailing(&t) })
+		log.AddSome(events.Alike{Type: control.EventFailing, Function: t.Address.Type, Kind: t.Last.Kind}, func() control.Event { return failingEvent(&t) })
 	}
 	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "statefun_worker_events_left_out_total",
@@ -298,21 +298,21 @@ func newEvents(book *failures.Book, r prometheus.Registerer) *events.Log {
 	return log
 }
 
-func aboutFailing(t *failures.Address) control.Event {
+func failingEvent(t *failures.Address) control.Event {
 	return control.Event{
 		Function: t.Address.Type.String(), Address: t.Address.String(), Status: t.Last.Status, Error: t.Last.Error,
 		Attempts: t.Attempts, Seconds: time.Since(t.First).Seconds(),
 	}
 }
 
-// failingEnded notes that an address has recovered, or that its messages were given up. Of one that did not fail it notes nothing.
+// failingEnded adds the event that an address has recovered, or that its messages were given up. It does nothing if the address was not failing.
 func (w *runningWorker) failingEnded(how control.EventType, was failures.Address) {
 	if was.Attempts > 0 {
-		w.events.AddSome(events.Alike{Type: how, Function: was.Address.Type, Kind: was.Last.Kind}, func() control.Event { return aboutFailing(&was) })
+		w.events.AddSome(events.Alike{Type: how, Function: was.Address.Type, Kind: was.Last.Kind}, func() control.Event { return failingEvent(&was) })
 	}
 }
 
-// circuitChanged notes what became of an endpoint.
+// circuitChanged adds the event that an endpoint is down, returning or up.
 func (w *Worker) circuitChanged(endpoint module.Pattern, to invoker.CircuitState, cause *invoker.Error, down time.Duration) {
 	what := map[invoker.CircuitState]control.EventType{
 		invoker.CircuitOpen: control.EventDown, invoker.CircuitRamping: control.EventReturning, invoker.CircuitClosed: control.EventUp,
@@ -325,27 +325,27 @@ func (w *Worker) circuitChanged(endpoint module.Pattern, to invoker.CircuitState
 	w.events.AddSome(a, func() control.Event { return e })
 }
 
-// committedEvents notes what a transaction has done that operators watch for. Dead letters know where their records lie by now.
+// committedEvents adds events for the operators' changes and the dead letters of a committed transaction, whose records have their offsets by now.
 func (w *runningWorker) committedEvents(tx *cutTransaction) {
 	if len(tx.requests)+len(tx.Letters) == 0 {
 		return
 	}
-	w.background.run(func() { // beside the loop: there may be very many letters
+	w.background.run(func() { // There may be too many dead letters to parse on the loop.
 		for _, r := range tx.requests {
 			e := control.Event{Type: control.EventChanged, Change: r.Entry}
-			if r.Entry.Action == control.ActionImport { // a file has thousands of them
+			if r.Entry.Action == control.ActionImport { // One import makes thousands of changes, so they are combined.
 				w.events.AddSome(events.Alike{Type: e.Type, Kind: r.Entry.Action}, func() control.Event { return e })
 				continue
 			}
 			w.events.Add(e)
 		}
 		for _, r := range tx.Letters {
-			w.wroteLetter(r)
+			w.addDeadLetterEvent(r)
 		}
 	})
 }
 
-func (w *runningWorker) wroteLetter(r *kgo.Record) {
+func (w *runningWorker) addDeadLetterEvent(r *kgo.Record) {
 	l := deadletter.Parse(r)
 	a := events.Alike{Type: control.EventDeadLetter, Kind: l.Reason}
 	if l.Target != nil {
@@ -360,7 +360,7 @@ func (w *runningWorker) wroteLetter(r *kgo.Record) {
 	})
 }
 
-// endEvents notes why the worker ends, and ends all who watch its events.
+// endEvents adds a last event that says why the worker ends, and ends all subscriptions.
 func (w *runningWorker) endEvents(err error) {
 	e := control.Event{Type: control.EventLeft}
 	if err != nil {

@@ -22,12 +22,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// destination is an egress or a sink of the module, as New has checked it.
+// destination is an egress or a sink of the module that New has checked.
 type destination struct {
-	egress   *module.Egress // nil: a sink
-	settings kafka.Settings // of the egress' cluster
+	egress   *module.Egress // nil for a sink
+	settings kafka.Settings // the egress's cluster
 	sink     *module.Sink
-	target   outbox.Target // of the sink
+	target   outbox.Target // receives the sink's records
 }
 
 // findDestinations checks the egresses and the sinks of the module. No connection is opened.
@@ -35,7 +35,7 @@ func (w *Worker) findDestinations() (all []destination, err error) {
 	m := w.given.Module
 	for i := range m.Egresses {
 		e := &m.Egresses[i]
-		settings := w.clients.producing // an egress that came back to this cluster may have rows of before
+		settings := w.clients.producing // An egress that has moved back to this cluster may still have rows in the outbox.
 		if e.OtherCluster != nil {
 			if settings, err = kafka.ForEgress(e); err != nil {
 				return nil, fmt.Errorf("egress %s: %w", e.ID, err)
@@ -115,11 +115,11 @@ func (w *runningWorker) openEgress(e *module.Egress, settings kafka.Settings) (o
 	return outbox.NewKafka(client, catalog, batches, learn, spawn), nil
 }
 
-// refusedForGood writes what a target will never take to the dead-letter topic, in the transaction that removes its row.
+// refusedForGood dead-letters a record that its target will never accept, in the transaction that removes the record's row.
 func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.Result) {
 	cluster, what := w.outbox.Destinations[target].Cluster, "another cluster refuses a record for good"
 	switch {
-	case w.httpEgresses.all[target] != nil: // it may as well have had no answer, or an operator has ended it
+	case w.httpEgresses.all[target] != nil: // This need not be a refusal: the request may have had no answer, or an operator has ended it.
 		what = "an HTTP request of a function has failed for good"
 	case cluster == "":
 		what = "a sink refuses a record for good"
@@ -128,20 +128,20 @@ func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.
 	w.deadLetters.addRecord(partition, w.deadLetters.OfRow(deadletter.Target{Name: target, Cluster: cluster}, r))
 }
 
-// drainTimeout is how long a stop, or a partition that is given away, waits for requests under way. The rest of lastCommitTimeout is for the
+// drainTimeout is how long a stop or a hand-over of partitions waits for HTTP requests in flight. The rest of lastCommitTimeout is for the
 // commit of their answers.
 const drainTimeout = 4 * time.Second
 
-// httpEgresses are the HTTP egresses of the module. Their requests are rows of the outbox, and each answer is a message in the transaction that
-// removes its row. Only the loop touches it, apart from all, which does not change, and share.
+// httpEgresses are the HTTP egresses of the module. Each request is a row of the outbox, and its answer is a message in the transaction that
+// removes the row. Only the loop touches full and holds; all never changes, and share is atomic.
 type httpEgresses struct {
 	all   map[string]*httpout.Service // by the id of the egress
-	full  map[string]bool             // those for which so many requests wait that functions are not called which send there
-	holds map[protocol.TypeName]bool  // these functions
-	share atomic.Uint64               // bits of the part of the application's partitions that the worker has
+	full  map[string]bool             // egresses that have reached maxWaiting
+	holds map[protocol.TypeName]bool  // functions that are not called because they send to a full egress
+	share atomic.Uint64               // the worker's fraction of all partitions, as math.Float64bits
 }
 
-// newHTTPEgresses makes the services of the module. Nothing is connected yet.
+// newHTTPEgresses creates a service for each HTTP egress of the module. It opens no connection.
 func (w *runningWorker) newHTTPEgresses() (*httpEgresses, error) {
 	s := &httpEgresses{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}}
 	if len(w.config.Module.HTTPEgresses) == 0 {
@@ -163,7 +163,7 @@ func (w *runningWorker) newHTTPEgresses() (*httpEgresses, error) {
 	return s, nil
 }
 
-// HTTPEgresses is operate.Loop's.
+// HTTPEgresses returns the services of the HTTP egresses, sorted by id.
 func (o adminAdapter) HTTPEgresses() []*httpout.Service {
 	all := o.w.httpEgresses.all
 	list := make([]*httpout.Service, 0, len(all))
@@ -173,7 +173,7 @@ func (o adminAdapter) HTTPEgresses() []*httpout.Service {
 	return list
 }
 
-// setShare notes how many of the application's partitions the worker has: so large is its share of the limits.
+// setShare sets the worker's share of each egress's limits to its fraction of the application's partitions.
 func (s *httpEgresses) setShare(partitions int, all int32) {
 	share := math.Float64bits(float64(partitions) / float64(all))
 	if s.share.Swap(share) == share {
@@ -184,8 +184,8 @@ func (s *httpEgresses) setShare(partitions int, all int32) {
 	}
 }
 
-// drain waits until the requests under way have ended and their answers are committed, for the services and partitions that leave. It gives up
-// when the loop has ended, and after lastCommitTimeout. No more requests of these partitions begin: they have to be closed before ctx ends.
+// drain waits until the requests in flight have ended and their answers are committed, for the services and partitions that leaves selects. It
+// gives up when the loop ends or after lastCommitTimeout. These partitions start no more requests, and must be closed before ctx ends.
 func (s *httpEgresses) drain(ctx context.Context, loopEnded <-chan struct{}, leaves func(*httpout.Service, int32) bool) {
 	var all []<-chan struct{}
 	for _, one := range s.all {
@@ -203,7 +203,7 @@ func (s *httpEgresses) drain(ctx context.Context, loopEnded <-chan struct{}, lea
 	}
 }
 
-// stopOutbox ends all deliveries of a worker that stops, once the requests under way have their answers.
+// stopOutbox ends all deliveries of a stopping worker, once the HTTP requests in flight have their answers.
 func (w *runningWorker) stopOutbox() {
 	if len(w.httpEgresses.all) == 0 {
 		w.outbox.Stop()
@@ -219,8 +219,8 @@ func (w *runningWorker) stopOutbox() {
 	})
 }
 
-// drainAndRelease gives partitions away, but first lets those of their requests end that the next owner must not repeat. Other requests do not
-// delay a rebalance.
+// drainAndRelease hands revoked partitions over, but first waits for their at-most-once requests, which the next owner must not repeat. Other
+// requests do not delay a rebalance.
 func (w *runningWorker) drainAndRelease(r *revocation) {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(w.httpEgresses.all)), (*httpout.Service).AtMostOnce) {
 		w.release(r)
@@ -238,19 +238,19 @@ func (w *runningWorker) drainAndRelease(r *revocation) {
 	})
 }
 
-// close ends the requests that are under way. Whoever has their rows next makes them again.
+// close cancels the requests in flight. Their rows stay in the outbox for the partition's next owner.
 func (s *httpEgresses) close() {
 	for _, one := range s.all {
 		one.Close()
 	}
 }
 
-// reply delivers the answer of a service to the function that has asked. Both are of one partition, since the id decides it.
+// reply delivers a service's answer to the address that sent the request. The request's row is in that address's partition.
 func (w *runningWorker) reply(partition int32, e protocol.Envelope) {
 	w.partitions[partition].task.Deliver(e, w.now.UnixMilli())
 }
 
-// holdSenders keeps functions from being called that have too many requests waiting for a service, until a quarter of them is answered.
+// holdSenders stops the calls of functions that send to an HTTP egress with maxWaiting requests, until a quarter of the requests are answered.
 func (w *runningWorker) holdSenders() {
 	s := w.httpEgresses
 	for name, one := range s.all {

@@ -14,10 +14,10 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// recordedTopicWait is how long a start or a reload waits for the topic of recorded calls, before it goes on without the topic.
+// recordedTopicWait is how long a start or a reload waits for the topic of recorded calls before it goes on without the topic.
 const recordedTopicWait = 5 * time.Second
 
-// newRecorder returns a recorder that records the first call already, if the module asks for it and the topic is there in time.
+// newRecorder returns the recorder. It prepares the topic first, if the module asks for recording, so that even the first call is recorded.
 func (w *runningWorker) newRecorder(ctx context.Context) *recorder.Recorder {
 	r := recorder.New(recorder.Config{
 		Topic: w.topics.Recorded, Process: w.store.Identity().Nonce, FirstPause: w.config.RecordingPause, Log: w.log, Metrics: w.metrics.recording,
@@ -41,7 +41,7 @@ func newRecorderMetrics(f factory) *recorder.Metrics {
 	}
 }
 
-// lookAfterRecording looks for the topic of a recording that is paused, when it is time.
+// lookAfterRecording checks the topic of a paused recording again, in the background, when a check is due.
 func (w *runningWorker) lookAfterRecording() {
 	setting, due := w.recorder.Look(w.now)
 	if !due {
@@ -53,7 +53,7 @@ func (w *runningWorker) lookAfterRecording() {
 	})
 }
 
-// prepareRecordedTopic creates the topic if it is missing, and returns how large a batch it takes. Any goroutine may call it.
+// prepareRecordedTopic creates the topic of recorded calls if it is missing, and returns its largest batch size. Any goroutine may call it.
 func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *module.Recording) (batchBytes int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, recordedTopicWait)
 	defer cancel()
@@ -67,9 +67,9 @@ func (w *runningWorker) prepareRecordedTopic(ctx context.Context, setting *modul
 	return int(batch), nil
 }
 
-// compareRetention warns of a topic that keeps calls otherwise than the module says: they may be private, and the disk is shared.
+// compareRetention warns if the topic's retention differs from the module's, because recorded calls may be private and the brokers' disks are shared.
 func (w *runningWorker) compareRetention(ctx context.Context, wanted topics.Topic) {
-	found, _ := w.group.Cluster.DescribeTopicConfigs(ctx, wanted.Name) // not everybody may
+	found, _ := w.group.Cluster.DescribeTopicConfigs(ctx, wanted.Name) // The worker may lack the right to describe configs.
 	for _, setting := range []string{"retention.ms", "retention.bytes"} {
 		if value, told := found[wanted.Name][setting]; told && value != wanted.Configs[setting] {
 			w.log.Warn("the topic of recorded calls does not keep them as recording.keep and recording.size say: change it with kafka-configs.sh",
@@ -78,7 +78,7 @@ func (w *runningWorker) compareRetention(ctx context.Context, wanted topics.Topi
 	}
 }
 
-// settleRecording begins another run if one is due, and brings it to all partitions. No transaction is on its way.
+// settleRecording begins a new run of the recording if one is due, and extends the run to all partitions. No commit may be running.
 func (w *runningWorker) settleRecording() {
 	if !w.next.any() {
 		w.recorder.Settle(w.now)
@@ -105,7 +105,7 @@ func (w *runningWorker) cutRecorded(tx *cutTransaction) {
 	w.recorder.Settle(w.now)
 }
 
-// recordFailure records a call that has failed, BEFORE the task is told.
+// recordFailure records a failed call. Call it BEFORE the task is told of the failure, while the messages still have their origins.
 func (f *callFailures) recordFailure(a *calls.Answer, outcome recording.Outcome, err error, now time.Time) {
 	if c := a.Call; f.recorder.Wants(c.Target, outcome) {
 		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Started), Note: err.Error()}
@@ -113,21 +113,21 @@ func (f *callFailures) recordFailure(a *calls.Answer, outcome recording.Outcome,
 	}
 }
 
-// Changing is operate.InLoop's.
+// Changing records an operator's change of an address's states among the recorded calls, if the address is being recorded.
 func (o adminAdapter) Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
 	if o.w.recorder.Wants(a, recording.Changed) {
 		o.w.recorder.AddChange(t, a, note, changes, o.w.now)
 	}
 }
 
-// prepareRecording looks for the topic of a recording that a new version of the module begins.
+// prepareRecording prepares the topic of recorded calls if the new version turns recording on.
 func (v *moduleVersion) prepareRecording(ctx context.Context) {
 	if setting := v.after.Application.Recording; setting != nil && v.before.Application.Recording == nil {
 		v.recordedBytes, v.recordingErr = v.w.prepareRecordedTopic(ctx, setting)
 	}
 }
 
-// applyRecording takes over the setting of a new version.
+// applyRecording gives the recorder the new version's setting, and the result of prepareRecording.
 func (v *moduleVersion) applyRecording() {
 	w := v.w
 	w.recorder.Set(v.after.Application.Recording)

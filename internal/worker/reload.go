@@ -20,16 +20,16 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// A module changes while the worker runs in three steps:
+// A reload changes the module of a running worker in three steps:
 //
 //	compare  the files are read, and compared with the module that runs; what cannot change is refused as a whole
 //	prepare  callers of new endpoints are made, new ingress topics are looked up, beside the loop
 //	apply    the loop takes all of it over in one step, between two cuts
 //
-// Calls in flight end with the settings that they began with. New sources begin as partitions do that a topic has got (see sourceDiscovery).
-// Sources that are gone are not read on, and leave once everything of them is done and committed (leaveSources).
+// Calls in flight end with the settings that they began with. A new source starts like a partition that was added to a topic (see sourceDiscovery). A
+// removed source is no longer read, and is forgotten once all its records that were read are processed and committed (see leaveSources).
 
-// currentModule is the module that runs. Any goroutine may look at it, only the loop changes it.
+// currentModule holds the module that runs. Any goroutine may read it; only the loop changes it.
 type currentModule struct {
 	now atomic.Pointer[usedModule]
 }
@@ -43,18 +43,18 @@ func (c *currentModule) get() *module.Module { return c.now.Load().Module }
 
 func (c *currentModule) set(m *module.Module) { c.now.Store(&usedModule{m, time.Now()}) }
 
-// moduleVersion is another version of the module on its way into the worker.
+// moduleVersion is a new version of the module that a reload prepares and then applies or drops. It implements operate.ModuleVersion.
 type moduleVersion struct {
 	w             *runningWorker
 	before, after *module.Module
 	changes       []control.ModuleChange
 	endpoints     []dispatch.Declared
-	plan          *topics.Plan // with the new ingress topics; nil: there are none
-	recordedBytes int          // of a batch that the topic of a new recording takes
-	recordingErr  error        // why it takes none
+	plan          *topics.Plan // has the new ingress topics; nil if the topics are the same
+	recordedBytes int          // the largest batch size of a new recording's topic
+	recordingErr  error        // why that topic cannot be used
 }
 
-// prepare does what takes time, and finds what is wrong besides: certificates, topics.
+// prepare does the slow part of a reload, outside the loop. It finds the errors that a comparison cannot, such as a bad certificate or a missing topic.
 func (v *moduleVersion) prepare(ctx context.Context) error {
 	for i := range v.after.Endpoints {
 		one := dispatch.Declared{Spec: &v.after.Endpoints[i]}
@@ -79,7 +79,7 @@ func (v *moduleVersion) prepare(ctx context.Context) error {
 	return nil
 }
 
-// Drop is operate.ModuleVersion's.
+// Drop closes the callers that prepare has opened.
 func (v *moduleVersion) Drop() {
 	for _, one := range v.endpoints {
 		if one.Caller != nil {
@@ -95,7 +95,7 @@ func sameEndpoint(a, b *module.Endpoint) bool {
 	return reflect.DeepEqual(before, after)
 }
 
-// ingressTopics are those of the application's cluster.
+// ingressTopics returns the module's ingress topics that are on the application's cluster.
 func ingressTopics(m *module.Module) map[string]bool {
 	all := map[string]bool{}
 	for _, in := range m.Ingresses {
@@ -108,8 +108,8 @@ func ingressTopics(m *module.Module) map[string]bool {
 	return all
 }
 
-// findTopics looks for the ingress topics if there are others than before, and for where the new ones begin. A topic that cannot be
-// read, such as one that was deleted and created again since, is found out here and ends no worker.
+// findTopics looks up the ingress topics if they have changed, and tries to find the start offsets of the new ones. So an unreadable topic, such
+// as one that was deleted and created again, fails the reload and does not end the worker.
 func (v *moduleVersion) findTopics(ctx context.Context) (err error) {
 	if reflect.DeepEqual(ingressTopics(v.before), ingressTopics(v.after)) {
 		return nil
@@ -123,14 +123,14 @@ func (v *moduleVersion) findTopics(ctx context.Context) (err error) {
 		if err := v.plan.Create(ctx, w.admin); err != nil {
 			return err
 		}
-		if v.plan, err = topics.New(ctx, w.admin, &m, topics.Options{}); err != nil { // which knows their ids
+		if v.plan, err = topics.New(ctx, w.admin, &m, topics.Options{}); err != nil { // The second plan has the created topics' ids.
 			return err
 		}
 	}
 	ids := maps.Clone(v.plan.IDs())
-	// If one that is known is another topic now, its reader finds out.
+	// A known topic keeps its id. If the topic was created again, its reader finds out.
 	maps.DeleteFunc(ids, func(topic string, _ [16]byte) bool { return w.topics.IDs.Of(topic) != [16]byte{} })
-	w.topics.IDs.Add(ids) // BEFORE the group is asked for offsets of the new ones
+	w.topics.IDs.Add(ids) // This must come BEFORE the group is asked for the new topics' offsets.
 	var env takeover.Env
 	has := map[int32][]sources.Source{}
 	err = w.background.ask(ctx, func() {
@@ -152,7 +152,7 @@ func (v *moduleVersion) findTopics(ctx context.Context) (err error) {
 	return trial.Find()
 }
 
-// Apply is operate.ModuleVersion's.
+// Apply switches every part of the worker to the new version. Only the loop may call it.
 func (v *moduleVersion) Apply() {
 	w := v.w
 	w.router.Replace(v.after)
@@ -164,7 +164,7 @@ func (v *moduleVersion) Apply() {
 		}
 	}
 	w.calls.SetModule(v.after)
-	for i := range v.after.HTTPEgresses { // nothing else of them can change
+	for i := range v.after.HTTPEgresses { // A reload cannot add or remove one, and changes only what Change takes over.
 		e := &v.after.HTTPEgresses[i]
 		w.httpEgresses.all[e.ID.String()].Change(e)
 	}
@@ -184,7 +184,7 @@ func (v *moduleVersion) Apply() {
 	}
 }
 
-// forgetMetrics ends what is shown of endpoints that are gone: one that was down would stay so for ever.
+// forgetMetrics deletes the metrics of removed endpoints. Otherwise an endpoint that was down would be shown as down for ever.
 func (v *moduleVersion) forgetMetrics() {
 	v.w.metrics.canaries.ended.Reset()
 	v.w.measureCanaries()
@@ -198,8 +198,8 @@ func (v *moduleVersion) forgetMetrics() {
 	}
 }
 
-// reroute gives the messages of functions that have another endpoint now to it. Failing addresses are tried again at once: their
-// endpoint may have changed because they failed.
+// reroute moves the messages of each function whose endpoint has changed to the new endpoint. Failing addresses are retried at once, because the
+// change may be the fix for their failures.
 func (v *moduleVersion) reroute() {
 	w, same := v.w, map[*module.Endpoint]*module.Endpoint{}
 	for _, one := range v.endpoints {
@@ -225,7 +225,7 @@ func (v *moduleVersion) reroute() {
 	}
 }
 
-// applyIngresses reads what the version has new, and no longer what it has lost.
+// applyIngresses starts to read the sources that the new version adds, and stops reading those that it removes.
 func (v *moduleVersion) applyIngresses() {
 	w := v.w
 	if !slices.ContainsFunc(v.changes, func(c control.ModuleChange) bool { return c.Ingress }) {
@@ -240,9 +240,9 @@ func (v *moduleVersion) applyIngresses() {
 	w.replaceReaders()
 }
 
-// leaveSources lets tasks forget the sources that the module has no longer, once everything that was read is done and committed, and
-// reports whether some are left. It must not wait for the next take-over: a group can have no offset of a topic that is deleted, so
-// each transaction would fail.
+// leaveSources makes the tasks forget each removed source once all records read from it are processed and committed, and reports whether some
+// sources are left. This cannot wait for the next take-over: a group cannot commit an offset of a deleted topic, so every transaction would
+// fail.
 func (w *runningWorker) leaveSources() (left bool) {
 	unblock := w.now.Sub(w.unblocked) > time.Second
 	if unblock {
@@ -258,8 +258,8 @@ func (w *runningWorker) leaveSources() (left bool) {
 	return left
 }
 
-// leaveSource reports whether the task has forgotten a source. With unblock what waits for its function becomes rows, and holds the
-// position no longer.
+// leaveSource reports whether the task has forgotten the source. If not, unblock copies the source's waiting messages into pending rows, so that
+// they no longer hold back its position.
 func (w *runningWorker) leaveSource(p *partition, s *task.Source, unblock bool) bool {
 	if p.task.Leave(s) {
 		p.forgetSource(s)
