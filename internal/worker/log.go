@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// maxLoggedBytes is the longest text that the log gets in one attribute.
+// maxLoggedBytes bounds the text of one log attribute.
 const maxLoggedBytes = 8 << 10
 
-// truncatingHandler shortens long texts. An error may quote what a function has made up, such as an id or the name of a state, which can be as long as the
-// largest answer.
+// truncatingHandler is a slog.Handler that shortens long attributes. An error may quote text from a function, such as an id or the name of a state, which can be
+// as long as the largest answer.
 type truncatingHandler struct{ slog.Handler }
 
-// Handle hands a line on.
+// Handle truncates the record's attributes and passes the record to the wrapped handler.
 func (h truncatingHandler) Handle(ctx context.Context, r slog.Record) error {
 	line := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	r.Attrs(func(a slog.Attr) bool {
@@ -24,12 +24,12 @@ func (h truncatingHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, line)
 }
 
-// WithAttrs is the handler with further attributes, which nobody makes up.
+// WithAttrs adds attributes without truncating them, because they never come from a function.
 func (h truncatingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return truncatingHandler{h.Handler.WithAttrs(attrs)}
 }
 
-// WithGroup is the handler with a group.
+// WithGroup opens a group in the wrapped handler, and keeps truncating.
 func (h truncatingHandler) WithGroup(name string) slog.Handler {
 	return truncatingHandler{h.Handler.WithGroup(name)}
 }
@@ -44,7 +44,7 @@ func truncate(a slog.Attr) slog.Attr {
 		if !is {
 			return a
 		}
-		text = fmt.Sprint(err) // of a program's callback; its Error may panic, which fmt and every other handler outlive
+		text = fmt.Sprint(err) // not err.Error(): the error of a user's callback may panic there, and fmt recovers
 	default:
 		return a
 	}

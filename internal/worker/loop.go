@@ -13,10 +13,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
+// This file has the loop, and type background, through which other goroutines reach the loop.
+
 const (
-	// timersAtOnce bounds the delayed messages that one partition fires before the loop looks at the rest again.
+	// timersAtOnce bounds the delayed messages that one partition fires in one step, so that the loop's other work does not starve.
 	timersAtOnce = 256
-	// resumedAtOnce does the same for parked addresses, of all partitions together: it takes about a millisecond.
+	// resumedAtOnce bounds the failing addresses that one step resumes, in all partitions together. So many take about a millisecond.
 	resumedAtOnce = 2000
 	// idle is how long the loop sleeps when nothing wakes it.
 	idle = time.Second
@@ -31,7 +33,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 	in := calls.Inbox{Full: w.next.full, FullForDue: w.next.fullForDue, FullOfBulk: w.next.bulk.full, FullOfChains: w.next.fullOfChains}
 	for w.shutdown.failure == nil {
 		batches := w.readers.Batches()
-		if w.next.full() { // what is collected fills a transaction; records that cross wait until it is cut
+		if w.next.full() { // records that cross partitions would add to the full transaction, so batches wait for the cut
 			batches = nil
 		}
 		select {
@@ -72,8 +74,8 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 	return w.shutdown.failure
 }
 
-// step does what follows from any event: delayed messages, parked addresses, calls, a cut. It returns when to look
-// again if nothing happens.
+// step does the work that may follow any event: it fires delayed messages, resumes failing addresses, dispatches calls and cuts a transaction. It returns when the
+// loop must wake if no event comes.
 func (w *runningWorker) step() (again time.Time) {
 	again = w.now.Add(idle)
 	w.watchCommits()
@@ -96,14 +98,14 @@ func (w *runningWorker) step() (again time.Time) {
 		again = w.now
 	}
 	w.dispatch()
-	if at := w.dispatcher.NextProbe(w.now); !at.IsZero() && !w.shutdown.stopping() { // nobody is called then
+	if at := w.dispatcher.NextProbe(w.now); !at.IsZero() && !w.shutdown.stopping() { // a stopping worker makes no calls
 		again = earlier(again, at)
 	}
 	cuts := w.next.cuts
 	if at := w.maybeCut(); !at.IsZero() {
 		again = earlier(again, at)
 	}
-	if w.next.cuts != cuts { // there is room again: what is due takes it BEFORE the answers that wait fill it up
+	if w.next.cuts != cuts { // the cut made room: due delayed messages get it before the waiting answers do
 		again = earlier(again, w.wakeTasks())
 		w.dispatch()
 	}
@@ -113,7 +115,7 @@ func (w *runningWorker) step() (again time.Time) {
 // wakeTasks fires delayed messages whose time has come, and returns when the next ones are due.
 func (w *runningWorker) wakeTasks() (again time.Time) {
 	again = w.now.Add(idle)
-	now, full := w.now.UnixMilli(), w.next.fullForDue() // which goes over all partitions, so it is asked again only after some were fired
+	now, full := w.now.UnixMilli(), w.next.fullForDue() // fullForDue visits every task, so it is called again only after firing
 	for _, p := range w.partitions {
 		if p.stage != running || w.shutdown.stopping() || w.shutdown.failure != nil {
 			continue
@@ -125,7 +127,7 @@ func (w *runningWorker) wakeTasks() (again time.Time) {
 			}
 			full = w.next.fullForDue()
 		}
-		if next := p.task.NextMillis(); next > 0 && !full { // else what is due waits for the commit, which wakes the loop
+		if next := p.task.NextMillis(); next > 0 && !full { // if full, due messages wait for the commit, which wakes the loop
 			again = earlier(again, time.UnixMilli(next))
 		}
 	}
@@ -139,8 +141,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// wakeTask makes the addresses of a partition ready that are to be tried again, and sends its delayed messages whose time has
-// come, up to a bound and if there is room for them.
+// wakeTask resumes the addresses of a partition whose retry is due. Unless the transaction is full, it also sends up to timersAtOnce delayed messages that are
+// due.
 func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	now := w.now.UnixMilli()
 	p.task.Resume(now, max(resumedAtOnce/len(w.partitions), 1))
@@ -150,7 +152,7 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	due, err := p.task.TakeDelayed(now, timersAtOnce)
 	for _, e := range due {
 		if w.messages.Send(p.id, e, w.now) {
-			continue // its owner knows nothing of the delay
+			continue // the message went through the mailbox topic, so its receiver cannot tell that it was delayed
 		}
 		if to := w.partitions[router.Partition(e.Target.ID, w.plan.Partitions)]; to.task != nil {
 			if m := to.task.Hasten(e.Target); m != nil {
@@ -161,7 +163,7 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	return err
 }
 
-// beginStop lets go of all that waits: readers and calls. What is applied goes into one more commit.
+// beginStop starts a clean stop: it cancels readers, take-overs and calls. The effects that are already applied go into one more commit.
 func (w *runningWorker) beginStop() {
 	w.log.Info("stopping: what is applied is committed, calls in flight are left to the next owner", "in_flight", w.dispatcher.Flight())
 	w.shutdown.since = w.now
@@ -177,7 +179,7 @@ func (w *runningWorker) beginStop() {
 // background runs the goroutines around the loop and brings their results to it. All of its methods may be called from
 // any goroutine.
 type background struct {
-	ctx   context.Context // of everything that the loop starts
+	ctx   context.Context // for everything that the loop starts
 	posts chan func()
 	done  chan struct{} // closed when the loop has ended
 	work  sync.WaitGroup
@@ -198,10 +200,10 @@ func (b *background) post(f func()) {
 	}
 }
 
-// errNoLoop is the error for who asks a loop that has ended.
+// errNoLoop is returned by ask after the loop has ended.
 var errNoLoop = errors.New("the worker's loop does not run")
 
-// ask lets the loop run f and returns when it has. If ask returns an error, f has not run and never will.
+// ask runs f on the loop and waits until f has returned. If ask returns an error, f has not run and never will.
 func (b *background) ask(ctx context.Context, f func()) error {
 	var claimed atomic.Bool
 	ended := make(chan struct{})
@@ -234,7 +236,7 @@ func (b *background) ask(ctx context.Context, f func()) error {
 	return nil
 }
 
-// await waits until all of these are closed, or the loop has ended.
+// await waits until all channels are closed, or the loop has ended.
 func (b *background) await(all []chan struct{}) {
 	for _, one := range all {
 		select {

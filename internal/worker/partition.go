@@ -13,7 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
-// stage is where an owned partition stands: restoring → running → revoking. From each of them it can be lost.
+// stage is the state of an owned partition: restoring → running → revoking. A partition can be lost in any stage.
 type stage uint8
 
 const (
@@ -29,25 +29,23 @@ func (s stage) String() string { return [...]string{"restoring", "running", "rev
 type partition struct {
 	id      int32
 	stage   stage
-	task    *task.Task // of a running or revoking partition
+	task    *task.Task // nil while restoring
 	mailbox *task.Source
-	sources []sources.Source // that have a progress row
-	cutAt   time.Time        // of the last transaction that touched it
+	sources []sources.Source // the sources that have a committed progress row
+	cutAt   time.Time        // when the last transaction that touched the partition was cut
 
-	outbox *outbox.Partition // of a running or revoking partition
+	outbox *outbox.Partition // nil while restoring
 }
 
-// partitions are those that are assigned to the worker and that it has begun to take over, by their ids. Only the loop
-// touches them.
+// partitions maps ids to the assigned partitions whose take-over has begun or is done. Only the loop touches the map.
 type partitions map[int32]*partition
 
-// runs reports whether a task is the one running of its partition.
+// runs reports whether t is the current task of a running partition.
 func (ps partitions) runs(t *task.Task) bool {
 	p := ps[t.Partition]
 	return p != nil && p.task == t && p.stage == running
 }
 
-// running are the partitions that run.
 func (ps partitions) running() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, p := range ps {
@@ -58,7 +56,7 @@ func (ps partitions) running() iter.Seq[*partition] {
 	}
 }
 
-// tasks are those of the partitions that run or are being revoked.
+// tasks yields the tasks of the partitions that run or are being revoked.
 func (ps partitions) tasks() iter.Seq[*task.Task] {
 	return func(yield func(*task.Task) bool) {
 		for _, p := range ps {
@@ -69,7 +67,7 @@ func (ps partitions) tasks() iter.Seq[*task.Task] {
 	}
 }
 
-// committedSources are those of the running partitions whose start is committed.
+// committedSources yields each source of the running partitions whose start offset is committed.
 func (ps partitions) committedSources() iter.Seq2[*task.Task, *task.Source] {
 	return func(yield func(*task.Task, *task.Source) bool) {
 		for p := range ps.running() {
@@ -82,17 +80,17 @@ func (ps partitions) committedSources() iter.Seq2[*task.Task, *task.Source] {
 	}
 }
 
-// forgetSource forgets a source that the task has left.
+// forgetSource is called after the task has dropped a source.
 func (p *partition) forgetSource(s *task.Source) {
 	p.sources = slices.DeleteFunc(p.sources, func(one sources.Source) bool { return one.Topic == s.Topic && one.Partition == s.Partition })
 }
 
-// reads reports whether a source is the mailbox, or has a progress row: then it may be read.
+// reads reports whether a source may be read: the source must be the mailbox, or have a committed progress row.
 func (p *partition) reads(s *task.Source) bool {
 	return s == p.mailbox || slices.Contains(p.sources, sources.Source{Topic: s.Topic, Partition: s.Partition, Owner: p.id})
 }
 
-// startPartition gives a partition a task made of what the store has.
+// startPartition builds a partition's task from the store, and makes the partition run.
 func (w *runningWorker) startPartition(p *partition) error {
 	position, _, err := w.store.Position(p.id)
 	if err != nil {
@@ -128,7 +126,8 @@ func (w *runningWorker) startPartition(p *partition) error {
 	return err
 }
 
-// losePartitions gives up every partition, whatever the client says; what the group assigns is taken over again.
+// losePartitions drops every partition without a last commit, even those that the Kafka client still counts as assigned. Partitions that remain assigned are taken
+// over again later.
 func (w *runningWorker) losePartitions(why string) {
 	if len(w.partitions) > 0 {
 		w.log.Warn("all partitions are lost", "why", why)
@@ -137,7 +136,7 @@ func (w *runningWorker) losePartitions(why string) {
 	w.metrics.losses.Inc()
 	w.dropUncommitted()
 	if w.committing != nil {
-		w.committing.partitionsLost = true // it still has the producer; a late apply to the store is a prefix of the changelog
+		w.committing.partitionsLost = true // the commit keeps its producer; its late write to the store is a prefix of the changelog
 	}
 	for _, p := range w.partitions {
 		w.closePartition(p)
@@ -157,23 +156,21 @@ func (w *runningWorker) closePartition(p *partition) {
 	w.removePartition(p)
 }
 
-// removePartition takes a partition from the worker's, with whatever its task has collected.
+// removePartition forgets a partition, together with the uncommitted rows of its task.
 func (w *runningWorker) removePartition(p *partition) {
 	w.next.replaceTask(p.task, nil)
 	delete(w.partitions, p.id)
 }
 
-// storeWriters keeps apart who writes to the store beside each other: a partition of it has one writer at a time, which is a
-// take-over, a standby, or the commit. Only the loop touches it.
+// storeWriters ensures that each partition of the store has one writer at a time: a take-over, a standby, or the commit. Only the loop touches it.
 type storeWriters struct {
 	last   map[int32]chan struct{} // closed when the last take-over or standby of a partition has ended
-	commit chan struct{}           // closed when the loop has the last transaction back; nil: there was none
+	commit chan struct{}           // closed when the loop knows the last transaction's outcome; nil before the first
 }
 
-// next gives partitions to another writer, which closes ended when it is through. First must end those that it replaces:
-// each may have a fetch in hand that it still puts there. And the running transaction: one whose partitions were lost may
-// still commit, after offsets would have been fetched. The new writer waits for them even when it is cancelled, because
-// who comes next waits for this one alone.
+// next registers a new writer of the partitions, which must close ended when it is done. The writer must first wait for the returned channels. They stand for the
+// previous writers, which may still be storing a fetch, and for the running transaction, which may commit even though its partitions were lost, after the new
+// writer would have fetched the offsets. The writer must wait even if it is cancelled, because its successor waits for this writer alone.
 func (w *storeWriters) next(partitions []int32, ended chan struct{}) (before []chan struct{}) {
 	for _, id := range partitions {
 		if last := w.last[id]; last != nil {

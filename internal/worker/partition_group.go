@@ -25,6 +25,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
+// This file handles the consumer group's assignments and revocations on the loop, and finds the other workers and their admin addresses.
+
 // join makes this worker a member of the consumer group.
 func (w *runningWorker) join() (*membership.Member, error) {
 	return membership.Join(w.clients.ctx, membership.MemberConfig{
@@ -42,7 +44,7 @@ func (l groupListener) Assigned(token string, ids []int32) {
 	l.w.background.post(func() { l.w.owned.assign(token, ids) })
 }
 
-// Revoked waits until the loop has committed what the partitions did, or has ended.
+// Revoked blocks until the loop has handed the partitions over after their last commit, or has ended.
 func (l groupListener) Revoked(token string, ids []int32) {
 	r := &revocation{partitions: ids, handedOver: make(chan struct{})}
 	l.w.background.post(func() { l.w.owned.revoke(token, r) })
@@ -70,31 +72,31 @@ func (l groupListener) Silent(now func() error) {
 // Fail ends the loop.
 func (l groupListener) Fail(err error) { l.w.background.post(func() { l.w.shutdown.fail(err) }) }
 
-// ownership is what the group has given to this worker. It says when partitions are taken over, and when all are given up.
-// Only the loop touches it, but for the member.
+// ownership tracks the partitions that the group has assigned to this worker, and decides when to take them over and when to give all of them up. Only the loop
+// touches its fields, except for member.
 type ownership struct {
 	log             *slog.Logger
 	brokers         []string            // for the log: an error such as EOF does not name them
 	member          *membership.Member  // this worker in the group
-	takeOver        func(ids []int32)   // begins to take over those that are not taken over yet
+	takeOver        func(ids []int32)   // starts the take-over of partitions that have none yet
 	lose            func(why string)    // gives up every partition
 	release         func(r *revocation) // hands partitions over after a last commit
-	updateReadiness func()              // tells readiness of a change
+	updateReadiness func()
 
 	assigned        map[int32]bool
 	memberToken     string        // the member's token, to which ownership is tied; empty: it has not joined yet
-	assignmentKnown bool          // the group has given it a partition since its start, or has none for it: see noticeSpare
-	retakeAt        time.Time     // when to look whether lost partitions are this worker's still; zero: not
-	refusals        int           // of its offsets by the group, in a row
-	revocations     []*revocation // that wait for a last commit
+	assignmentKnown bool          // the group has assigned a partition, or has none for this worker; see noticeSpare
+	retakeAt        time.Time     // when retake is due; zero if it is not
+	refusals        int           // how often in a row the group has refused the worker's offsets
+	revocations     []*revocation // the revocations that wait for a last commit
 	silent          bool          // heartbeats are not answered, whatever else the client says
 	groupErr        error         // why the group cannot be reached, nil: it can
 }
 
-// assign begins the take-over of added partitions, or of all when the member id has changed: the client hides
-// that the group had given them to somebody else in between, who may have written.
+// assign starts the take-over of the added partitions, or of all partitions if the member id has changed. In that case another worker may have owned and written
+// them in between, which the Kafka client does not report.
 func (o *ownership) assign(token string, added []int32) {
-	defer o.updateReadiness() // a take-over of nothing does not
+	defer o.updateReadiness() // takeOver skips the update if it has no partitions
 	o.groupReached()
 	for _, p := range added {
 		o.assigned[p], o.assignmentKnown = true, true
@@ -110,7 +112,7 @@ func (o *ownership) assign(token string, added []int32) {
 	o.takeOverAll()
 }
 
-// revoke hands partitions over that others are to get.
+// revoke hands over the partitions that the group gives to other workers.
 func (o *ownership) revoke(token string, r *revocation) {
 	o.remove(r.partitions)
 	if token != o.memberToken {
@@ -120,7 +122,7 @@ func (o *ownership) revoke(token string, r *revocation) {
 		o.takeOverAll()
 		return
 	}
-	if len(r.partitions) == 0 { // the client asks so before each join; nothing is given up, so nothing is waited for
+	if len(r.partitions) == 0 { // the client revokes an empty set before each join, which needs no commit
 		close(r.handedOver)
 		return
 	}
@@ -128,14 +130,14 @@ func (o *ownership) revoke(token string, r *revocation) {
 	o.release(r)
 }
 
-// lost gives all partitions up after the group has done so with some, and takes over again what is left.
+// lost handles the group's report that some partitions are lost: it gives up all partitions, and takes the remaining ones over again.
 func (o *ownership) lost(gone []int32) {
 	o.remove(gone)
 	o.lose("the group has given them up")
 	o.takeOverAll()
 }
 
-// handOver answers all revokes.
+// handOver unblocks all waiting revoke callbacks.
 func (o *ownership) handOver() {
 	for _, r := range o.revocations {
 		close(r.handedOver)
@@ -149,7 +151,6 @@ func (o *ownership) remove(gone []int32) {
 	}
 }
 
-// takeOverAll takes over again whatever is assigned.
 func (o *ownership) takeOverAll() {
 	ids := []int32{}
 	for p := range o.assigned {
@@ -159,17 +160,15 @@ func (o *ownership) takeOverAll() {
 	o.takeOver(ids)
 }
 
-// refused lets the worker look soon whether its partitions are its own still, after the group has refused its offsets. A member that was dropped
-// hears of it with its next heartbeat, which under the consumer protocol may be 5 s away. Until then each take-over ends like the last one, so
-// they become rarer.
+// refused schedules retake after the group has refused the worker's offsets. A member that was dropped learns of it with its next heartbeat, which under the
+// consumer protocol may be 5 s away. Until then every take-over fails in the same way, so the attempts back off.
 func (o *ownership) refused(now time.Time) {
 	o.refusals++
 	o.retakeAt = now.Add(backoff.After(o.refusals, retakeAfter, maxRetakeAfter))
 }
 
-// retake takes over what the group still counts as this worker's after it refused its offsets. A member that the group
-// has dropped learns that with its next heartbeat, joins under a new identity, and takes over then. It returns when to
-// look again, zero for never.
+// retake takes the assigned partitions over again at the time that refused has set, if the member id is unchanged. A member that the group has dropped instead
+// joins under a new id after its next heartbeat, and takes over then. retake returns when it is due, or zero if it is not scheduled.
 func (o *ownership) retake(now time.Time) (again time.Time) {
 	if o.retakeAt.IsZero() || now.Before(o.retakeAt) {
 		return o.retakeAt
@@ -181,7 +180,7 @@ func (o *ownership) retake(now time.Time) (again time.Time) {
 	return again
 }
 
-// unreachable makes the worker unready until the group has answered again, and says so once.
+// unreachable makes the worker unready until the group has answered again, and logs the error once.
 func (o *ownership) unreachable(err error) {
 	if o.groupErr == nil {
 		o.log.Warn(groupErrText(err, "the group cannot be reached")+", joining again", "brokers", o.brokers, "error", err)
@@ -190,7 +189,7 @@ func (o *ownership) unreachable(err error) {
 	o.updateReadiness()
 }
 
-// heartbeatsChanged takes in why the brokers answer no heartbeats, or nil if they answer again.
+// heartbeatsChanged is called with the reason why the brokers answer no heartbeats, or with nil when they answer again.
 func (o *ownership) heartbeatsChanged(err error) {
 	o.silent = err != nil
 	if o.silent {
@@ -200,7 +199,7 @@ func (o *ownership) heartbeatsChanged(err error) {
 	}
 }
 
-// groupErrText says what an error means that keeps the worker from its group: the brokers answer that they refuse it, or something else.
+// groupErrText describes an error that keeps the worker out of its group. It returns otherwise unless the brokers refuse the worker with a permanent error.
 func groupErrText(err error, otherwise string) string {
 	if broker := (*kerr.Error)(nil); errors.As(err, &broker) && !broker.Retriable {
 		return "the group does not admit the worker"
@@ -237,7 +236,7 @@ func (w *runningWorker) release(r *revocation) {
 }
 
 // stopPartition ends the work of a partition that is being revoked: its calls are abandoned, and what it has
-// applied goes into one more commit. Under restore nothing but a barrier is in flight, which is waited for.
+// applied goes into one more commit. A restoring partition has at most a barrier in flight, which finishRevokes waits for.
 func (w *runningWorker) stopPartition(id int32) {
 	w.dropTakeover(id)
 	p := w.partitions[id]
@@ -252,8 +251,8 @@ func (w *runningWorker) stopPartition(id int32) {
 	w.removePartition(p)
 }
 
-// finishRevokes hands over what waits for nothing any more: the running transaction, and then one that carries what
-// was applied before the revoke.
+// finishRevokes hands the revoked partitions over once two transactions have ended: the running one, and then one with the effects that were applied before the
+// revocation. It is called again after each transaction.
 func (w *runningWorker) finishRevokes() {
 	if len(w.owned.revocations) == 0 || w.committing != nil {
 		return
@@ -277,7 +276,7 @@ func (w *runningWorker) finishRevokes() {
 	w.owned.handOver()
 	kept := slices.Collect(maps.Keys(w.partitions))
 	w.heedPauses()
-	w.background.run(func() { w.book.Keep(kept...) }) // beside the loop: there may be very many addresses
+	w.background.run(func() { w.book.Keep(kept...) }) // off the loop, because there may be very many addresses
 	w.standbys.follow()
 	w.updateReadiness()
 }
@@ -285,14 +284,14 @@ func (w *runningWorker) finishRevokes() {
 // askSpareEvery is how often a new member without partitions asks the group whether it is to get some.
 const askSpareEvery = time.Second
 
-// spareInquiry is the question of a worker that has had no partition yet. Only the loop touches it.
+// spareInquiry is the state of noticeSpare's requests to the group. Only the loop touches it.
 type spareInquiry struct {
 	asked  time.Time
 	asking bool
 }
 
-// noticeSpare makes a worker ready that the group has no partitions for. An empty assignment does not show that: partitions that move come in a
-// second round, and those of this worker's killed process when its session is over. A worker that is about to get some stays unready, or a
+// noticeSpare makes the worker ready if the group has no partitions for it. An empty assignment does not prove that: partitions that move arrive in a second
+// rebalance, and those of this worker's killed process arrive when the old session has expired. A worker that is about to get partitions stays unready, or a
 // rolling restart would stop the next worker before this one has taken over from it.
 func (w *runningWorker) noticeSpare() {
 	s := &w.spare
@@ -321,29 +320,29 @@ func (w *runningWorker) mayBeSpare() bool {
 	return !w.owned.assignmentKnown && w.owned.memberToken != "" && w.owned.groupErr == nil && !w.standbys.warming()
 }
 
-// peerWatcher is the worker as it watches others.
+// peerWatcher implements membership.Watcher, through which the watch over other workers reaches this worker.
 type peerWatcher struct{ w *runningWorker }
 
-// Peers is membership.Watcher's.
+// Peers asks the group for its workers, bypassing memberCache.
 func (o peerWatcher) Peers(ctx context.Context) ([]membership.Peer, error) {
 	return o.w.askMembers(ctx)
 }
 
-// Connect is membership.Watcher's.
+// Connect opens a stream to another worker's admin address. The stream ends with that worker's process.
 func (o peerWatcher) Connect(ctx context.Context, admin, process string) (io.ReadCloser, error) {
 	return o.w.control.Connect()(ctx, admin, process)
 }
 
-// Spawn is membership.Watcher's.
+// Spawn runs f on a goroutine that the worker waits for.
 func (o peerWatcher) Spawn(f func()) { o.w.background.run(f) }
 
-// HasStandbys is membership.Watcher's.
+// HasStandbys reports whether the current module asks for standby replicas.
 func (o peerWatcher) HasStandbys() bool { return o.w.module.get().Application.StandbyReplicas > 0 }
 
-// Watches is membership.Watcher's.
+// Watches sets the metric of watched workers.
 func (o peerWatcher) Watches(workers int) { o.w.metrics.watched.Set(float64(workers)) }
 
-// Left is membership.Watcher's.
+// Left rejoins the group after another worker has left, so that its partitions are reassigned.
 func (o peerWatcher) Left(_ string, ended time.Time, removed bool) {
 	if removed {
 		o.w.metrics.removed.Inc()
@@ -351,18 +350,18 @@ func (o peerWatcher) Left(_ string, ended time.Time, removed bool) {
 	o.w.owned.member.Rejoin(ended)
 }
 
-// memberCache are the workers of the application, as the group has told of them a moment ago. Whoever holds the lock may use them: unlike a
-// mutex it can be waited for no longer than a request may take, when the brokers do not answer.
+// memberCache caches the group's list of workers. Its lock is a channel, so that a request can stop waiting at its deadline when the brokers do not answer, which
+// a mutex would not allow.
 type memberCache struct {
 	lock chan struct{}
 	list []membership.Peer
 	at   time.Time
 }
 
-// memberCacheTTL is how long the answer of the group is good: whoever asks for many addresses shall not ask the brokers each time.
+// memberCacheTTL is how long the list stays valid, so that a client that asks about many addresses does not cause a broker request for each.
 const memberCacheTTL = time.Second
 
-// ask returns what is known, or asks the group.
+// ask returns the cached list, and refreshes it with group if it has expired.
 func (m *memberCache) ask(ctx context.Context, group func(context.Context) ([]membership.Peer, error)) ([]membership.Peer, error) {
 	select {
 	case m.lock <- struct{}{}:
@@ -380,7 +379,7 @@ func (m *memberCache) ask(ctx context.Context, group func(context.Context) ([]me
 	return list, err
 }
 
-// askMembers asks for the workers of the application with their addresses.
+// askMembers asks for the workers of the application with their admin addresses.
 func (w *runningWorker) askMembers(ctx context.Context) (list []membership.Peer, err error) {
 	live, err := w.group.Members(ctx)
 	if err != nil {
@@ -414,8 +413,8 @@ func rackOf(worker, admin string, changelog [16]byte) string {
 	return rackPrefix + admin + " " + hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// adminOf finds the admin address of a worker beside one of its partitions, where all versions write it, or else in its rack. While it takes a
-// partition over, the address of the owner before it stands beside that.
+// adminOf returns a worker's admin address from the offset metadata of one of its partitions, where all versions write it, or else from its rack. During a
+// take-over the metadata still has the previous owner's address, so the writer's name must match.
 func adminOf(m cluster.Member, beside map[int32]transaction.Metadata, changelog [16]byte) string {
 	for _, p := range m.Owns {
 		worker, _, _ := strings.Cut(beside[p].Transaction, "/")
@@ -430,8 +429,8 @@ func adminOf(m cluster.Member, beside map[int32]transaction.Metadata, changelog 
 	return admin
 }
 
-// admins reads the admin address of each partition's owner, and who has written it. It stands beside the group's offset of the partition's
-// mailbox, which the owner commits when it takes the partition over: so nobody else can write it, with either protocol of the group.
+// admins reads the admin address of each partition's owner, and the writer's name, from the metadata of the group's offset for the partition's mailbox. The owner
+// commits that offset during the take-over, so nobody else can write the metadata, under either group protocol.
 func (w *runningWorker) admins(ctx context.Context) (map[int32]transaction.Metadata, error) {
 	var asked []module.TopicPartition
 	for p := range w.plan.Partitions {

@@ -14,6 +14,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
+// This file runs take-overs and standbys, which both fill the store from the changelog.
+
 // newTakeoverEnv returns what take-overs, standbys and the search for new sources share.
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
@@ -27,19 +29,18 @@ func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	}
 }
 
-// takeovers are those that are on their way. Each brings partitions from assigned to running, beside the loop. Only the loop
-// touches them.
+// takeovers tracks the take-overs under way. Each brings partitions from assigned to running, on a goroutine of its own. Only the loop touches takeovers.
 type takeovers struct {
 	env        *takeover.Env
 	background *background
 	writers    *storeWriters
 	shutdown   *shutdown
-	restored   func(*takeover.Takeover) // called in the loop for one that has ended well
+	restored   func(*takeover.Takeover) // called on the loop after a take-over has succeeded
 
 	now []*takeover.Takeover
 }
 
-// of is the take-over that a partition is in, nil: none.
+// of returns the take-over that includes a partition, or nil.
 func (ts *takeovers) of(id int32) *takeover.Takeover {
 	for _, t := range ts.now {
 		if slices.Contains(t.Partitions(), id) {
@@ -49,8 +50,8 @@ func (ts *takeovers) of(id int32) *takeover.Takeover {
 	return nil
 }
 
-// begin takes partitions over until ctx is done. What the disk has is served in some milliseconds: it does not wait for what is
-// restored from the log's start.
+// begin starts to take partitions over; ctx cancels the work. Partitions whose state is on disk get a take-over of their own, so that they run within milliseconds
+// and do not wait for partitions that are restored from the start of the changelog.
 func (ts *takeovers) begin(ctx context.Context, ids []int32) {
 	slices.Sort(ids)
 	onDisk, missing := []int32{}, []int32{}
@@ -89,12 +90,10 @@ func (ts *takeovers) beginTogether(ctx context.Context, ids []int32) {
 	})
 }
 
-// remove forgets a take-over.
 func (ts *takeovers) remove(t *takeover.Takeover) {
 	ts.now = slices.DeleteFunc(ts.now, func(other *takeover.Takeover) bool { return other == t })
 }
 
-// cancel lets go of all partitions under restore.
 func (ts *takeovers) cancel() {
 	for _, t := range ts.now {
 		t.Cancel()
@@ -102,7 +101,7 @@ func (ts *takeovers) cancel() {
 	ts.now = nil
 }
 
-// takeOver begins to take over partitions.
+// takeOver starts to take over the given partitions, except those that already run, are being revoked or are in a take-over.
 func (w *runningWorker) takeOver(ids []int32) {
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
 		p := w.partitions[id]
@@ -115,11 +114,11 @@ func (w *runningWorker) takeOver(ids []int32) {
 		w.partitions[id] = &partition{id: id, stage: restoring}
 	}
 	w.takeovers.begin(w.epoch.ctx, ids)
-	w.standbys.follow() // what is taken over is followed no more
+	w.standbys.follow() // a standby must not follow a partition that is being taken over
 	w.updateReadiness()
 }
 
-// dropTakeover lets go of a partition under restore; the take-over of the others starts again.
+// dropTakeover gives up a partition that is being restored. The other partitions of its take-over start again in a new take-over.
 func (w *runningWorker) dropTakeover(id int32) {
 	t := w.takeovers.of(id)
 	if t == nil {
@@ -132,7 +131,7 @@ func (w *runningWorker) dropTakeover(id int32) {
 	w.takeOver(slices.DeleteFunc(slices.Clone(t.Partitions()), func(other int32) bool { return other == id }))
 }
 
-// runRestored lets partitions run that are restored.
+// runRestored starts the partitions of a take-over that has succeeded.
 func (w *runningWorker) runRestored(t *takeover.Takeover) {
 	if t.Cancelled() {
 		return
@@ -153,8 +152,8 @@ func (w *runningWorker) runRestored(t *takeover.Takeover) {
 	w.updateReadiness()
 }
 
-// takeOverAgain takes all partitions over again, because a reader found that the log of one of its sources is not what it
-// was. See internal/worker/takeover/truncation.go.
+// takeOverAgain takes all partitions over again, because a reader found that the log of a source has changed, as it does by truncation. See
+// internal/worker/takeover/truncation.go.
 func (w *runningWorker) takeOverAgain() {
 	if w.shutdown.stopping() {
 		return
@@ -166,26 +165,26 @@ func (w *runningWorker) takeOverAgain() {
 // rebalanceRequestGap is the shortest time between two requests for a rebalance, each of which makes all workers join.
 const rebalanceRequestGap = 5 * time.Second
 
-// standbys follows the changelog of partitions that others own, into the store. A standby begins when the last commit and
-// take-over of its partitions here are through, and a take-over begins when the standby has ended. Only the loop touches it.
+// standbys copies the changelog of partitions that other workers own into the store. A standby starts after the last local commit and take-over of its partitions
+// have ended, and a take-over starts after the standby has ended. Only the loop touches standbys.
 type standbys struct {
 	env          *takeover.Env
 	background   *background
 	writers      *storeWriters
 	shutdown     *shutdown
 	metrics      *metrics
-	partitions   partitions // of this worker, which are not followed
+	partitions   partitions // the worker's own partitions, which are not followed
 	redistribute func()     // makes the group distribute the partitions again
 
 	wanted      []balance.Follow // what the group's leader wants this worker to follow
 	now         *standby         // nil: follows nothing yet
-	requestedAt time.Time        // for a new distribution
+	requestedAt time.Time        // when the last rebalance was requested
 }
 
 // standby follows some partitions. It is replaced as a whole when the set changes.
 type standby struct {
 	cancel context.CancelFunc
-	wanted map[int32]bool // what is followed; true: to become the owner once its lag is small
+	wanted map[int32]bool // the followed partitions; true for a warm-up, which the worker owns once its lag is small
 	ended  chan struct{}
 }
 
@@ -195,7 +194,7 @@ func (s *standbys) want(list []balance.Follow) {
 	s.follow()
 }
 
-// follow begins to follow what is to be followed and is neither owned nor being taken over.
+// follow replaces the standby, if necessary, so that it follows the wanted partitions that the worker neither owns nor is taking over.
 func (s *standbys) follow() {
 	wanted := map[int32]bool{} // value: warm-up
 	for _, f := range s.wanted {
@@ -229,7 +228,7 @@ func (s *standbys) follow() {
 	})
 }
 
-// covers tells whether the standby is already what is wanted.
+// covers reports whether the standby, which may be nil, follows exactly the wanted partitions.
 func (s *standby) covers(wanted map[int32]bool) bool {
 	if s == nil {
 		return len(wanted) == 0
@@ -237,7 +236,7 @@ func (s *standby) covers(wanted map[int32]bool) bool {
 	return maps.Equal(s.wanted, wanted)
 }
 
-// lag sets the lags and asks for a new distribution when a partition that is being warmed up is warm.
+// lag returns the standby's callback, which sets the lag metric and requests a rebalance when a warm-up partition has caught up.
 func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) {
 	return func(partition int32, rows int64) {
 		s.metrics.standbyLag.WithLabelValues(strconv.Itoa(int(partition))).Set(float64(rows))
@@ -247,12 +246,12 @@ func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) 
 	}
 }
 
-// warming tells whether the worker copies the state of a partition that it is to get.
+// warming reports whether the worker is copying the state of a partition that it will own.
 func (s *standbys) warming() bool {
 	return slices.ContainsFunc(s.wanted, func(f balance.Follow) bool { return f.WarmUp && s.partitions[f.Partition] == nil })
 }
 
-// requestRebalance makes the group distribute the partitions again, since this worker is warm for one that it is to get.
+// requestRebalance makes the group distribute the partitions again, because a warm-up partition of this worker has caught up.
 func (s *standbys) requestRebalance() {
 	if s.shutdown.stopping() || time.Since(s.requestedAt) < rebalanceRequestGap || !s.warming() {
 		return

@@ -15,6 +15,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
 
+// This file connects the readers to the loop, and hands their batches to the tasks.
+
 // newReaders makes the readers of all sources. They read nothing yet.
 func (w *runningWorker) newReaders() *reading.Readers {
 	same := func(topic string) string { return topic }
@@ -35,25 +37,25 @@ func (w *runningWorker) newReaders() *reading.Readers {
 // readingAdapter implements reading.Loop and reading.InLoop, through which the readers reach the worker.
 type readingAdapter struct {
 	w         *runningWorker
-	own       *reading.Cluster                       // of the application
-	dedicated map[*sources.Separate]*reading.Cluster // of the ingresses with readers of their own
+	own       *reading.Cluster                       // the application's cluster
+	dedicated map[*sources.Separate]*reading.Cluster // the cluster of each dedicated ingress
 }
 
-// Post is reading.Loop's.
+// Post hands f to the loop.
 func (l *readingAdapter) Post(f func()) { l.w.background.post(f) }
 
-// Spawn is reading.Loop's.
+// Spawn runs f on a goroutine that the worker waits for.
 func (l *readingAdapter) Spawn(f func()) { l.w.background.run(f) }
 
-// LookSoon is reading.Loop's.
+// LookSoon requests an early check for new ingress partitions.
 func (l *readingAdapter) LookSoon() { l.w.discoveries.lookSoon() }
 
-// DeadLetter is reading.Loop's.
+// DeadLetter builds the dead letter of an invalid record.
 func (l *readingAdapter) DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record {
 	return l.w.deadLetters.OfRecord(record, why)
 }
 
-// ClusterOf is reading.InLoop's.
+// ClusterOf returns the cluster from which a topic is read.
 func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 	if s := l.w.sources.SeparateOf(topic); s != nil {
 		return l.dedicated[s]
@@ -61,19 +63,19 @@ func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 	return l.own
 }
 
-// Tasks is reading.InLoop's.
+// Tasks yields the tasks of the partitions that run or are being revoked.
 func (l *readingAdapter) Tasks() iter.Seq[*task.Task] { return l.w.partitions.tasks() }
 
-// Runs is reading.InLoop's.
+// Runs reports whether t is the current task of a running partition.
 func (l *readingAdapter) Runs(t *task.Task) bool { return l.w.partitions.runs(t) }
 
-// Idle is reading.InLoop's.
+// Idle reports whether the function's endpoint could take more calls than it has ready addresses.
 func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
 	e := l.w.dispatcher.Endpoint(fn)
 	return e != nil && e.Lacks(l.w.now, quietAfter)
 }
 
-// Down is reading.InLoop's.
+// Down reports whether the function's endpoint is down, and whether the endpoint has ready addresses that have not failed yet.
 func (l *readingAdapter) Down(fn protocol.TypeName) (down, untried bool) {
 	e := l.w.dispatcher.Endpoint(fn)
 	if e == nil {
@@ -82,26 +84,26 @@ func (l *readingAdapter) Down(fn protocol.TypeName) (down, untried bool) {
 	return e.Down(), e.Unsuspected() > 0
 }
 
-// RefusesAll is reading.InLoop's.
+// RefusesAll reports whether the function's endpoint refuses every call as one too many.
 func (l *readingAdapter) RefusesAll(fn protocol.TypeName) bool { return l.w.refusesAll(fn) }
 
-// OutboxUsedTo is reading.InLoop's.
+// OutboxUsedTo reports whether the outbox has used the given fraction of its limits.
 func (l *readingAdapter) OutboxUsedTo(part float64) bool { return l.w.outbox.Full(part) }
 
-// Patience is reading.InLoop's.
+// Patience returns how long messages may wait in a topic before they are copied to the changelog.
 func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patience(topic) }
 
-// Retake is reading.InLoop's.
+// Retake gives up all partitions and takes them over again.
 func (l *readingAdapter) Retake() { l.w.takeOverAgain() }
 
-// Fail is reading.InLoop's.
+// Fail ends the loop with a fatal error.
 func (l *readingAdapter) Fail(err error) { l.w.shutdown.fail(err) }
 
-// replaceReaders replaces the readers by ones for the sources of the partitions that run now, and by none when the worker stops. A
-// source that a sourceDiscovery has begun and not committed is not read: another start could be found after a crash.
+// replaceReaders starts new readers for the sources of the running partitions, or none if the worker is stopping. A newly discovered source is not read until its
+// start offset is committed, because after a crash another start offset could be found.
 func (w *runningWorker) replaceReaders() {
 	w.heedPauses()
-	w.housekeeping.leaving = true // a take-over may have begun with the module before
+	w.housekeeping.leaving = true // a take-over under the previous module may have brought removed sources
 	if w.shutdown.stopping() {
 		w.readers.Replace(partitions{}.committedSources())
 		return
@@ -110,7 +112,7 @@ func (w *runningWorker) replaceReaders() {
 	w.discoveries.extend()
 }
 
-// wantedSources are those of the running partitions whose start is committed, but for those that the module has no longer.
+// wantedSources yields the committed sources of the running partitions, except those that were removed from the module.
 func (w *runningWorker) wantedSources() iter.Seq2[*task.Task, *task.Source] {
 	return func(yield func(*task.Task, *task.Source) bool) {
 		for t, s := range w.partitions.committedSources() {
@@ -127,7 +129,7 @@ func (w *runningWorker) refusesAll(fn protocol.TypeName) bool {
 	return e != nil && e.RefusesAll()
 }
 
-// arrive takes in a batch of a reader.
+// arrive hands the records of a reader's batch to their task, or passes them on if they are invalid or belong to another partition.
 func (w *runningWorker) arrive(b *reading.Batch) {
 	if b.Dropped() {
 		return
@@ -161,8 +163,8 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 	w.readers.Hold(b)
 }
 
-// cross ends a record for its source in this transaction: its messages go to another partition, where they are
-// born inside, or its bytes to the dead-letter topic.
+// cross finishes, in the next transaction, a record that its own task does not queue. The record's messages are sent to their partitions like messages from a
+// function; an invalid record goes to the dead-letter topic.
 func (w *runningWorker) cross(p *partition, s *task.Source, r *reading.Record, envelopes []protocol.Envelope) {
 	fresh := s.Fresh(r.Offset)
 	p.task.Arrive(s, r.Offset, nil, 0)
@@ -178,7 +180,7 @@ func (w *runningWorker) cross(p *partition, s *task.Source, r *reading.Record, e
 	}
 }
 
-// deadLetterBatch ends the records of a batch whose partition has too many pending messages.
+// deadLetterBatch sends a whole batch to the dead-letter topic, because its partition has too many pending messages.
 func (w *runningWorker) deadLetterBatch(b *reading.Batch) {
 	t, s, rest := b.Feed.Task, b.Feed.Source, b.Envelopes
 	for i := range b.Records {

@@ -22,28 +22,29 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
+// This file adds sources to partitions that already run: new partitions of ingress topics, and ingresses on other clusters.
+
 // lookEvery is how often a worker asks whether ingress topics have got more partitions: one request for all of them.
 const lookEvery = 30 * time.Second
 
-// sourceDiscovery finds new sources of running partitions, and begins to read them. Nothing else of these partitions waits
-// for it:
+// sourceDiscovery finds new sources of running partitions and starts to read them, while the partitions keep working. It has three steps:
 //
-//	find     on a goroutine: the group's offsets, the first record                       as a take-over does
+//	find     a goroutine finds the start offsets from the group's offsets or the first record, as a take-over does
 //	begin    the task gets the source; its progress row is in the worker's next transaction
-//	read     once that is committed, so that the start is the same after a crash; the reader's current fetch ends first, which may
+//	read     starts once that row is committed, so that the start is the same after a crash; the reader's current fetch ends first, which may
 //	         take fetch.max.wait.ms if no other records arrive
 //
-// An abort or a loss ends it with its epoch; what it had begun is found again.
+// An abort or a loss of the partitions cancels the discovery with its epoch. A later discovery finds the same sources again.
 type sourceDiscovery struct {
 	*takeover.Growth
-	ingress *dedicatedIngress // whose sources they are; nil: those of the application's cluster
+	ingress *dedicatedIngress // the ingress of the sources; nil for the application's cluster
 	tasks   map[int32]*task.Task
-	added   []discoveredSource // from begin on
-	placed  bool               // rows of it are among those that the tasks have collected
-	cut     bool               // its rows are in a transaction
+	added   []discoveredSource // set by begin
+	placed  bool               // begin has put rows into the tasks
+	cut     bool               // those rows are in a transaction that was cut
 }
 
-// sourceDiscoveries has the discoveries that are under way. Only the loop touches them, but for watch and lookSoon.
+// sourceDiscoveries tracks the discoveries that are under way. Only the loop calls its methods, except for watch and lookSoon.
 type sourceDiscoveries struct {
 	env        *takeover.Env
 	background *background
@@ -53,9 +54,9 @@ type sourceDiscoveries struct {
 	dedicated  *dedicatedIngresses
 	read       func(*task.Task, *task.Source) // begins to read a source
 
-	underWay map[*dedicatedIngress]*sourceDiscovery // at most one of each cluster; that of the application's is under nil
-	lookNow  chan struct{}                          // see watch
-	current  atomic.Pointer[sources.Sources]        // those of the current module, for watch
+	underWay map[*dedicatedIngress]*sourceDiscovery // at most one for each cluster; the key nil is the application's cluster
+	lookNow  chan struct{}                          // wakes watch early
+	current  atomic.Pointer[sources.Sources]        // the current module's sources, for other goroutines
 	lookJob  periodicJob
 }
 
@@ -66,8 +67,7 @@ type discoveredSource struct {
 	as     sources.Source
 }
 
-// watch looks for new partitions of the ingress topics until ctx is done: now and then, and at once when
-// a fetch met a partition or an answer that it did not expect.
+// watch checks the ingress topics for new partitions until ctx is done: periodically, and at once when a reader calls lookSoon after a fetch error.
 func (ds *sourceDiscoveries) watch(ctx context.Context, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -91,7 +91,7 @@ func (ds *sourceDiscoveries) watch(ctx context.Context, every time.Duration) {
 	}
 }
 
-// lookSoon asks for a look ahead of time; several such requests become one look.
+// lookSoon makes watch check at once. Several pending requests cause one check.
 func (ds *sourceDiscoveries) lookSoon() {
 	select {
 	case ds.lookNow <- struct{}{}:
@@ -99,8 +99,8 @@ func (ds *sourceDiscoveries) lookSoon() {
 	}
 }
 
-// extend begins to read what the running partitions have got since they were taken over, and everything of other
-// clusters. One discovery of each cluster is on its way at a time; its end looks again.
+// extend starts discoveries for the sources that the running partitions lack: those that appeared after the take-over, and all sources on other clusters. One
+// discovery runs for each cluster at a time, and its commit calls extend again.
 func (ds *sourceDiscoveries) extend() {
 	ds.extendFrom(nil)
 	for _, s := range ds.dedicated.list {
@@ -162,7 +162,7 @@ func (ds *sourceDiscoveries) begin(d *sourceDiscovery, err error) {
 	for _, id := range d.Partitions() {
 		p := ds.partitions[id]
 		if p == nil || p.stage != running || p.task != d.tasks[id] {
-			continue // revoked meanwhile: the next owner finds what it needs
+			continue // revoked meanwhile: the next owner discovers the sources itself
 		}
 		for _, s := range d.SourcesOf(id) {
 			progress, err := d.Progress(s)
@@ -186,7 +186,7 @@ func (ds *sourceDiscoveries) begin(d *sourceDiscovery, err error) {
 	}
 }
 
-// takeCut gives those whose rows are in the transaction that is being cut.
+// takeCut marks and returns the discoveries whose rows are in the transaction that is being cut.
 func (ds *sourceDiscoveries) takeCut() (cut []*sourceDiscovery) {
 	for _, d := range ds.underWay {
 		if d.placed && !d.cut {
@@ -209,7 +209,7 @@ func (ds *sourceDiscoveries) committed(d *sourceDiscovery) {
 			continue
 		}
 		p.sources = append(p.sources, a.as)
-		if ds.env.Sources.Has(a.as.Topic) { // else the module has lost it meanwhile
+		if ds.env.Sources.Has(a.as.Topic) { // a reload may have removed the topic meanwhile
 			ds.read(p.task, a.source)
 		}
 	}
@@ -217,44 +217,43 @@ func (ds *sourceDiscoveries) committed(d *sourceDiscovery) {
 }
 
 const (
-	// otherClusterLook is how often at least a worker asks another cluster for its topics, which tells whether it is there.
+	// otherClusterLook is the longest pause between two requests for another cluster's topics, which also show whether the cluster is reachable.
 	otherClusterLook = 5 * time.Second
-	// otherClusterRetry is the pause before a cluster that is away is asked again.
+	// otherClusterRetry is the pause before an unreachable cluster is asked again.
 	otherClusterRetry = time.Second
 )
 
-// dedicatedIngress is an ingress with a reader of its own. Nothing of the application lies on another cluster and no group of it: how
-// far a source is read is in the changelog alone, and a take-over knows nothing of it. Its sources come to the partitions
-// once these run and the cluster answers, as those of an ingress topic that grows (see sourceDiscovery), so nobody else waits for
-// it:
+// dedicatedIngress is an ingress with a reader of its own, usually because it is on another cluster. The application has no topics and no group there: the read
+// positions are only in the changelog, and a take-over ignores the ingress. Its sources are added by a sourceDiscovery once the partitions run and the cluster
+// answers, so nothing else waits for that cluster:
 //
-//	look     which topics and partitions there are                          a goroutine of its own, for as long as the worker runs
-//	grow     start positions, or what the progress rows say, compared with the topics; their rows in the next transaction
-//	read     once that is committed, by a client of its own
+//	look     a goroutine lists the topics and partitions, for as long as the worker runs
+//	grow     a discovery compares start positions or progress rows with the topics, and puts the rows into the next transaction
+//	read     the ingress's own client starts once these rows are committed
 //
-// Nothing is looked at for an ingress that shares topics of the application's cluster: its sources are taken over and grow
-// with the others. All fields are the loop's.
+// An ingress on the application's cluster that shares a topic with an earlier ingress is dedicated too. It needs no such goroutine: its sources are taken over and
+// discovered with the ordinary ones. Only the loop touches the fields.
 type dedicatedIngress struct {
 	*sources.Separate
-	away    error           // why the cluster or one of its topics is not there, nil: all are
-	stalled error           // why sources of it cannot begin, nil: nothing is in their way
-	logged  error           // which of them the log has, nil: neither
-	warned  map[string]bool // topics of which it was logged that they take larger records than the application's
+	away    error           // why the cluster or one of its topics is unavailable, or nil
+	stalled error           // why a discovery cannot start its sources, or nil
+	logged  error           // the last logged of these two errors, or nil
+	warned  map[string]bool // topics that warnOfLarge has logged
 }
 
-// dedicatedIngresses are the ingresses with readers of their own.
+// dedicatedIngresses watches the clusters of the dedicated ingresses, and reports which ingress waits for its cluster.
 type dedicatedIngresses struct {
 	list            []*dedicatedIngress
 	log             *slog.Logger
 	background      *background
 	waiting         *prometheus.GaugeVec // 1 while an ingress waits, by ingress
 	topics          *commit.Topics
-	sizes           *recordsize.Limits // of the application's topics
-	updateReadiness func()             // tells readiness that an ingress waits, or does no more: a deployment must not continue meanwhile
-	extend          func()             // looks for sources that can begin
+	sizes           *recordsize.Limits // the record size limits of the application's topics
+	updateReadiness func()             // a waiting ingress makes the worker unready, so that a rollout pauses
+	extend          func()             // sourceDiscoveries.extend
 }
 
-// findIngresses finds the ingresses of the module with readers of their own. Nothing is connected yet.
+// findIngresses finds the module's dedicated ingresses. Nothing is connected yet.
 func (w *Worker) findIngresses() (all []*dedicatedIngress, err error) {
 	found, err := sources.Separates(w.given.Module, w.clients.settings, w.clients.options...)
 	for _, s := range found {
@@ -272,7 +271,6 @@ func (w *Worker) findIngresses() (all []*dedicatedIngress, err error) {
 	return all, err
 }
 
-// sourcesOf lists the ingresses for the search for partitions.
 func sourcesOf(ingresses []*dedicatedIngress) (all []*sources.Separate) {
 	for _, s := range ingresses {
 		all = append(all, s.Separate)
@@ -280,10 +278,10 @@ func sourcesOf(ingresses []*dedicatedIngress) (all []*sources.Separate) {
 	return all
 }
 
-// errNotReached is why a cluster is not read when the worker has just begun.
+// errNotReached is why a cluster is not read before the first check of that cluster has ended.
 var errNotReached = errors.New("not reached yet")
 
-// watch looks at the cluster of an ingress until ctx is done.
+// watch lists the topics of an ingress on another cluster again and again, until ctx is done.
 func (all *dedicatedIngresses) watch(ctx context.Context, s *dedicatedIngress, every time.Duration) {
 	for ctx.Err() == nil && s.OfOtherCluster() {
 		err := s.Look(ctx)
@@ -301,7 +299,7 @@ func (all *dedicatedIngresses) watch(ctx context.Context, s *dedicatedIngress, e
 	}
 }
 
-// looked notes whether the cluster is there; only its ingress waits for it.
+// looked handles the result of one check by watch. An error makes only this ingress wait.
 func (all *dedicatedIngresses) looked(s *dedicatedIngress, err error) {
 	s.away = err
 	all.reportWait(s)
@@ -309,8 +307,7 @@ func (all *dedicatedIngresses) looked(s *dedicatedIngress, err error) {
 	all.extend()
 }
 
-// warnOfLarge says once of a topic that its records may be larger than the application's topics take, which were made
-// without a look at another cluster.
+// warnOfLarge warns once for each topic that allows larger records than the application's topics, whose limits were chosen without asking other clusters.
 func (all *dedicatedIngresses) warnOfLarge(s *dedicatedIngress) {
 	most := int64(all.sizes.RecordBytes())
 	for _, t := range s.Topics() {
@@ -324,14 +321,13 @@ func (all *dedicatedIngresses) warnOfLarge(s *dedicatedIngress) {
 	}
 }
 
-// stalled notes why sources of the cluster cannot begin, nil when they can. A cluster that answers a look may refuse what
-// they need besides.
+// stalled records why a discovery cannot start the ingress's sources, or nil. A cluster that lists its topics may still refuse other requests.
 func (all *dedicatedIngresses) stalled(s *dedicatedIngress, err error) {
 	s.stalled = err
 	all.reportWait(s)
 }
 
-// waits is why a cluster cannot be read, nil: it can.
+// waits returns why the ingress cannot be read, or nil.
 func (s *dedicatedIngress) waits() error { return cmp.Or(s.away, s.stalled) }
 
 // reportWait lets the log, the metric and readiness say whether an ingress waits for its cluster.
@@ -351,7 +347,7 @@ func (all *dedicatedIngresses) reportWait(s *dedicatedIngress) {
 	all.updateReadiness()
 }
 
-// away is what readiness waits for on other clusters, empty for nothing.
+// away returns the reason for unreadiness if an ingress waits for its cluster, and otherwise "".
 func (all *dedicatedIngresses) away() string {
 	for _, s := range all.list {
 		if err := s.waits(); err != nil {

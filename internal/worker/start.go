@@ -23,36 +23,37 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// brokersRetry is the pause between two attempts to reach brokers that are away.
+// This file opens what a worker needs before its loop starts: clients, topics, the store and the producers. It also renews passwords.
+
+// brokersRetry is the pause between two attempts to reach brokers that are unreachable.
 const brokersRetry = 500 * time.Millisecond
 
 // topicsAppear is how long a missing ingress topic is waited for: Kafka acknowledges the creation of a topic before all
 // brokers know of it.
 const topicsAppear = 3 * time.Second
 
-// slowOpen is when opening the state folder is worth a line in the log. It takes milliseconds, and its few small files
-// must be on disk before the worker goes on.
+// slowOpen is how long opening the state folder may take before a warning is logged. Opening normally takes milliseconds, but must wait until a few small files
+// are on disk.
 const slowOpen = time.Second
 
 // resources are what Run opens on the cluster and on the disk before it can make a runningWorker.
 type resources struct {
-	// config is Worker.given with the id that the application has on the cluster. Its Module is the module of the start; the module that runs
+	// config is Worker.given with the id that the application has on the cluster. config.Module stays the module that the worker started with; the current module
 	// is runningWorker.module.
 	config Config
 
-	admin      *kgo.Client // asks the application's cluster
+	admin      *kgo.Client // for admin requests to the application's cluster
 	plan       *topics.Plan
 	store      *state.Store
 	clusterID  string
 	topics     *commit.Topics
 	group      *cluster.Group     // the workers of the application
-	self       *membership.Worker // this one among them
+	self       *membership.Worker // this worker in the group
 	recordSize *recordsize.Limits
 	senders    *commit.Senders
 }
 
-// open waits for the brokers, creates and checks the topics, and opens the store and the producers. After an error, what is open by then has
-// to be closed.
+// open waits for the brokers, creates and checks the topics, and opens the store and the producers. The caller must call close, even after an error.
 func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 	if r.admin, err = w.clients.settings.Open(); err != nil {
 		return err
@@ -114,8 +115,7 @@ func (r *resources) close(log *slog.Logger) {
 	}
 }
 
-// reserved are the topics that no function may write to: the application's own, those that the program fills, and those
-// from before a rescale.
+// reserved lists the topics that no function may write to: the mailbox and changelog of each generation, the rescale journal, and the topics with topics.RoleOwn.
 func reserved(plan *topics.Plan) []string {
 	names := []string{topics.RescaleJournal(plan.ApplicationID)}
 	for generation := 1; generation <= plan.Generation(); generation++ {
@@ -131,13 +131,13 @@ func reserved(plan *topics.Plan) []string {
 
 // application finds the application on the cluster.
 type application struct {
-	*Config // gets the application's id
+	*Config // find may change its ApplicationID and Module
 	log     *slog.Logger
 	admin   *kgo.Client
 	unready func(why string)
 }
 
-// plan checks and creates the topics, and retries for as long as the cluster cannot be reached; it says so once.
+// plan checks and creates the topics. It retries for as long as the cluster cannot be reached, and logs the wait once.
 func (a *application) plan(ctx context.Context) (plan *topics.Plan, clusterID string, err error) {
 	said, began := "", time.Now()
 	for {
@@ -169,10 +169,10 @@ func (a *application) plan(ctx context.Context) (plan *topics.Plan, clusterID st
 // folderError is about the state folder, not the cluster: a retry does not help.
 type folderError struct{ error }
 
-// Unwrap gives the error as it came.
+// Unwrap returns the underlying error.
 func (e folderError) Unwrap() error { return e.error }
 
-// tryPlan gives the plan beside an error only for settings that somebody has to fix.
+// tryPlan makes one attempt for plan. It returns a plan together with an error only if an operator has to fix a setting.
 func (a *application) tryPlan(ctx context.Context) (*topics.Plan, string, error) {
 	if err := topics.CheckRequests(ctx, a.admin); err != nil {
 		return nil, "", err
@@ -193,7 +193,7 @@ func (a *application) tryPlan(ctx context.Context) (*topics.Plan, string, error)
 	if err != nil {
 		return nil, "", err
 	}
-	// Before anything is created: with a wrong application id or wrong brokers the topics would stay behind.
+	// The folder is checked first, or a start with a wrong application id or wrong brokers would leave topics behind.
 	if err := state.CheckOwner(a.storeOptions(clusterID)); err != nil {
 		return nil, "", folderError{err}
 	}
@@ -203,9 +203,9 @@ func (a *application) tryPlan(ctx context.Context) (*topics.Plan, string, error)
 	return plan, clusterID, nil
 }
 
-// find chooses the id of an application that is named after one of several consumer groups: the cluster has its
-// state under one of them. An id that the configuration gives is kept. Whoever has removed the ingress that named the
-// application is told that its state is not found; this is no error, because several applications may read the same topics.
+// find chooses the application id if the ingresses name several consumer groups: the cluster has the state under one of these names. An id that the configuration
+// gives is kept. If the application is new and others read the same topics, find warns, because the user may have removed the ingress that named the application.
+// That is no error, because several applications may read the same topics.
 func (a *application) find(ctx context.Context) error {
 	if a.ApplicationID != a.Module.Application.ID {
 		return nil
@@ -227,7 +227,6 @@ func (a *application) find(ctx context.Context) error {
 	return nil
 }
 
-// openStore opens the state folder.
 func (c *Config) openStore(clusterID string, log *slog.Logger) (*state.Store, error) {
 	o := c.storeOptions(clusterID)
 	o.Logger, o.Registerer = log, c.Registerer
@@ -240,7 +239,6 @@ func (c *Config) openStore(clusterID string, log *slog.Logger) (*state.Store, er
 	return store, err
 }
 
-// storeOptions say where the state is, and whose it is.
 func (c *Config) storeOptions(clusterID string) state.Options {
 	o := state.Options{
 		Dir: c.StateDir, FS: c.FileSystem, ApplicationID: c.ApplicationID, WorkerID: c.WorkerID, ClusterID: clusterID,
@@ -252,17 +250,17 @@ func (c *Config) storeOptions(clusterID string) state.Options {
 	return o
 }
 
-// clients says how the worker's clients are opened, and ends whatever they are doing.
+// clients holds the settings with which the worker opens Kafka clients, and can cancel all of these clients at once.
 type clients struct {
-	settings  kafka.Settings // for the application's cluster, of everything but the producer
+	settings  kafka.Settings // for the application's cluster, except for producers
 	producing kafka.Settings
 	password  *kafka.Login // for the application's cluster; nil: there is none
-	options   []kgo.Opt    // of clients for any cluster
+	options   []kgo.Opt    // for the clients of every cluster
 
-	// cancel ends whatever any client of the worker is doing. The context of a request does not do: it is not looked at
-	// while its connection is being made, which takes ten seconds with a broker that answers nothing.
+	// cancel interrupts every client of the worker. Cancelling a request's context is not enough: the client ignores that context while it connects, which takes
+	// ten seconds with a silent broker.
 	cancel context.CancelFunc
-	ctx    context.Context // done then
+	ctx    context.Context // ended by cancel
 }
 
 func newClients(c *Config) (k clients, err error) {
@@ -280,7 +278,7 @@ func newClients(c *Config) (k clients, err error) {
 // loginTimeout bounds the login that finds out whether the brokers take the worker's password.
 const loginTimeout = 2 * time.Second
 
-// login logs in on a new connection: those that are open go on after the password was changed.
+// login tests the password on a new connection, because open connections keep working after the password has changed.
 func (k *clients) login(ctx context.Context) error {
 	if k.password == nil {
 		return nil
@@ -295,8 +293,8 @@ func (k *clients) login(ctx context.Context) error {
 	return client.Ping(ctx)
 }
 
-// renewPasswordOnRefusal makes a login, which may be nil, read its password from the module again when the brokers refuse it. Nothing else of the module is
-// taken over. Whose names the cluster in the log.
+// renewPasswordOnRefusal makes l, which may be nil, read its password from the module again when the brokers refuse the password. No other change of the module is
+// applied. The argument whose names the cluster in the log.
 func (c *Config) renewPasswordOnRefusal(l *kafka.Login, whose string) *kafka.Login {
 	if l == nil || c.Reload == nil {
 		return l
@@ -316,7 +314,7 @@ func (c *Config) renewPasswordOnRefusal(l *kafka.Login, whose string) *kafka.Log
 	return l
 }
 
-// openRegistries makes the clients of the module's schema registries. It sends no request: a worker starts without them.
+// openRegistries makes the clients of the module's schema registries. It sends no request: a worker starts even if they are down.
 func (w *Worker) openRegistries() (registry.Clients, error) {
 	c := &w.given
 	if len(c.Module.Registries) == 0 {

@@ -11,13 +11,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
+// This file decides when to cut the next transaction, and starts its commit.
+
 const (
-	// youngCall is how recently a call must have begun for a cut to wait for it: its effects may still
-	// get into the transaction, and a message that is done before the cut needs no row.
+	// youngCall is the age up to which a cut waits for a call in flight. The call's effects may still get into the transaction, and a message that is done before
+	// the cut needs no row.
 	youngCall = 5 * time.Millisecond
 
-	// shortestWait is how long effects wait at least while young calls are in flight: less only makes
-	// transactions smaller.
+	// shortestWait is the lower bound of the time that a cut allows for young calls. A shorter time only makes transactions smaller.
 	shortestWait = 4 * time.Millisecond
 )
 
@@ -27,16 +28,16 @@ type cutTransaction struct {
 	commit.Transaction
 	waiters
 
-	tasks          []*task.Task       // whose rows are in the transaction
-	switches       router.Switches    // that began at this cut
-	discoveries    []*sourceDiscovery // whose sources have their progress rows in the transaction
+	tasks          []*task.Task       // the tasks with rows in the transaction
+	switches       router.Switches    // the path switches that began at this cut
+	discoveries    []*sourceDiscovery // the discoveries with progress rows in the transaction
 	effectCount    int
 	bytes          int           // the size of the effects
 	partitionsLost bool          // the worker has lost its partitions since the cut
 	ended          chan struct{} // closed when the loop has learned the outcome
 }
 
-// maybeCut begins a transaction when it is time, and returns when to think of it again, zero for not by itself.
+// maybeCut cuts the next transaction if the cut is due. Otherwise it returns when the cut will be due, or zero if only an event can make it due.
 func (w *runningWorker) maybeCut() (again time.Time) {
 	if w.committing != nil {
 		return again
@@ -71,21 +72,21 @@ func (w *runningWorker) cutTime() time.Time {
 		return next.since.Add(router.HoldFor)
 	case chains.After(w.now):
 		return chains
-	case next.fullOfChains(): // they stand, and only the cut lets others begin
+	case next.fullOfChains(): // the chains are stalled, and only a cut lets new ones begin
 		return next.since.Add(chainStall)
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
 		return interval
 	}
 	at := next.since.Add(max(shortestWait, 2*next.lastCommit))
-	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // from when on nothing in flight is young
+	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // after this time no call in flight is young
 	if interval.After(at) {
 		return interval
 	}
 	return at
 }
 
-// cut closes the next transaction and begins to commit it. A cut lies between two steps of the loop, so all effects of an answer are on one
-// side of it.
+// cut closes the next transaction and begins to commit it. A cut lies between two steps of the loop, so all effects of an answer are in the same
+// transaction.
 func (w *runningWorker) cut() {
 	next := &w.next
 	next.cuts++
@@ -96,7 +97,7 @@ func (w *runningWorker) cut() {
 	for _, b := range next.barriers {
 		tx.AddBarrier(b, w.self.Name)
 	}
-	tx.switches = w.messages.Cut(w.now) // BEFORE the partitions are cut, because it may give them rows
+	tx.switches = w.messages.Cut(w.now) // must precede the cut of the partitions, because it may give them rows
 	for _, p := range w.partitions {
 		if p.task != nil && p.task.Touched() {
 			tx.addPartition(p)
@@ -104,7 +105,7 @@ func (w *runningWorker) cut() {
 	}
 	w.cutRecorded(tx)
 	tx.discoveries = w.discoveries.takeCut()
-	tx.Records, tx.Letters = next.records, next.letters // only AFTER messages.Cut, which adds records for the mailbox: they would be lost
+	tx.Records, tx.Letters = next.records, next.letters // must follow messages.Cut, or the mailbox records that it adds would be lost
 	tx.waiters, tx.Audited = next.waiters, len(next.requests) > 0
 	tx.effectCount += len(tx.Records)
 	next.clear()
@@ -128,7 +129,7 @@ func (tx *cutTransaction) addPartition(p *partition) {
 	part := commit.Part{Partition: p.id, Rows: p.task.Cut(tx.ID, tx.CutAt).Rows}
 	p.outbox.Cut()
 	for _, s := range p.task.Sources() {
-		if !module.HasIngressID(s.Topic) { // the group has no offsets for an ingress with a reader of its own
+		if !module.HasIngressID(s.Topic) { // the group has no offsets for a dedicated ingress
 			part.Offsets = append(part.Offsets, transaction.Offset{Topic: s.Topic, Partition: s.Partition, Offset: s.Written()})
 		}
 	}

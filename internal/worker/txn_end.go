@@ -13,7 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 )
 
-// transactionEnded takes in the outcome of commit.Committer.Commit.
+// transactionEnded handles the outcome of commit.Committer.Commit on the loop. The error err is fatal; aborted says why the transaction was not committed.
 func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration, aborted, err error) {
 	w.traceCommit(tx, errors.Join(aborted, err))
 	switch {
@@ -26,7 +26,7 @@ func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration,
 	}
 }
 
-// committed goes on after a transaction whose rows are in the store.
+// committed tells the waiters, tasks and outboxes that a transaction is committed and that its rows are in the store.
 func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.committing = nil
 	close(tx.ended)
@@ -58,7 +58,7 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.finishRevokes()
 }
 
-// notCommitted goes on after a transaction that was not committed.
+// notCommitted recovers from a failed transaction. If ownership or the producer was lost, the worker loses all partitions; otherwise it rebuilds the tasks.
 func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.committing = nil
 	w.stall.Failed(&tx.Transaction, err)
@@ -81,7 +81,7 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 		w.losePartitions("ownership was lost")
 		w.owned.refused(w.now)
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch), errors.Is(err, kerr.InvalidProducerIDMapping):
-		// A loss of the producer id means that somebody may have taken over.
+		// A loss of the producer id means that another worker may have taken over.
 		w.log.Warn("transaction not committed, the producer was fenced", "transaction", tx.ID, "error", err)
 		w.losePartitions("the producer was fenced")
 		w.owned.takeOverAll()
@@ -96,8 +96,8 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.finishRevokes()
 }
 
-// errorForOperators is what operators are told of their changes in such a transaction. One that may have been committed must not be called
-// unwritten: a message would be sent twice.
+// errorForOperators returns the error for operators whose changes were in a failed transaction. A transaction that may have been committed must not be reported as
+// unwritten, or the operator would send a message twice.
 func errorForOperators(err error) error {
 	if errors.Is(err, transaction.ErrOutcomeUnknown) {
 		return control.ErrUnknown
@@ -117,9 +117,9 @@ func abortReason(err error) string {
 	return "other"
 }
 
-// dropUncommitted forgets all that is not committed: effects, queues, calls in flight. Effects that were collected since the
-// cut rest on those of the cut, and so do the calls that saw them; an abort of some partitions only would keep half
-// of a message between two of them.
+// dropUncommitted discards everything that is not committed: effects, queues and calls in flight. The effects collected since the cut depend on those of the
+// failed transaction, and so do the calls that saw them. All partitions are affected, because an abort of only some would keep one half of a message between two
+// partitions.
 func (w *runningWorker) dropUncommitted() {
 	w.epoch.renew(w.background.ctx)
 	w.book.Keep()

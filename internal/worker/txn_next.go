@@ -15,19 +15,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// nextTransaction is what will be committed next: rows that lie in the tasks, and what is here. Only the loop touches it.
+// nextTransaction collects the effects of the next commit: the records in its own fields, and the rows that the tasks hold. Only the loop touches it.
 type nextTransaction struct {
 	limits   module.Limits
-	tasks    []*task.Task       // of the worker's partitions; a list, because it is gone through for each answer
-	recorder *recorder.Recorder // has the recorded calls
+	tasks    []*task.Task       // the tasks of all partitions; a slice, because each answer iterates over it
+	recorder *recorder.Recorder // holds the recorded calls
 
 	records  []*kgo.Record // for mailbox, egresses and dead letters
-	bytes    int           // of records
+	bytes    int           // the size of records
 	bulk     bulk
-	begun    int           // chains, see chainShare
-	done     int           // of their messages, when the cut last looked
-	doneAt   time.Time     // when that had grown
-	letters  []*kgo.Record // those of the records that are dead letters
+	begun    int           // messages sent by answers that began chains; see chainShare
+	done     int           // messages of chains that were done at the last check
+	doneAt   time.Time     // when done last grew
+	letters  []*kgo.Record // the dead letters among records
 	barriers []*takeover.Barrier
 	waiters
 	since time.Time // when the first effect came; zero: there is none
@@ -35,26 +35,25 @@ type nextTransaction struct {
 	cuts       uint64 // transactions so far
 	lastCut    time.Time
 	lastCommit time.Duration // how long the last transaction took
-	halvings   int           // of the limits, after a transaction that did not end within its time-out
+	halvings   int           // how often the limits are halved; see timedOut
 }
 
 // waiters are all who wait for the outcome of a transaction. A cut moves them from the next transaction with one assignment. A new feature that
 // waits for a commit adds a field here, and handles both outcomes in txn_end.go.
 type waiters struct {
-	requests  []*operate.Request // of operators, who are answered after either outcome
-	web       []*task.WebRequest // of web clients, who are answered only after a commit
-	latencies []latency          // of the applied calls; the commit's goroutine observes them
+	requests  []*operate.Request // operators are answered after either outcome
+	web       []*task.WebRequest // web clients are answered only after a commit
+	latencies []latency          // one for each applied call; the commit's goroutine observes them
 	traced    traces.Calls       // the applied calls that are traced
 }
 
-// dueShare: a transaction that is full for everybody else takes a quarter more for delayed messages whose time has come
-// and for the answers to them. Else they would come after all that is being registered.
+// dueShare lets a full transaction take a quarter more for due delayed messages and the answers to them. Otherwise due messages would wait behind all answers that
+// register new delayed messages.
 const dueShare = 4
 
-// mostHalvings is how often the limits of a transaction are halved at most.
 const mostHalvings = 6
 
-// recordOverhead is what a record weighs in a transaction besides key, value and headers.
+// recordOverhead is the number of bytes that a record counts for in a transaction, besides key, value and headers.
 const recordOverhead = 64
 
 func (n *nextTransaction) addRecord(r *kgo.Record) {
@@ -72,7 +71,7 @@ func (n *nextTransaction) addBarrier(b *takeover.Barrier) {
 	}
 }
 
-// replaceTask notes that a partition has another task. Either may be nil.
+// replaceTask replaces a partition's task in n.tasks. Either task may be nil.
 func (n *nextTransaction) replaceTask(before, now *task.Task) {
 	n.tasks = slices.DeleteFunc(n.tasks, func(t *task.Task) bool { return t == before })
 	if now != nil {
@@ -80,7 +79,7 @@ func (n *nextTransaction) replaceTask(before, now *task.Task) {
 	}
 }
 
-// size is the number and the size of the effects.
+// size returns the number of collected effects, and their bytes.
 func (n *nextTransaction) size() (count, bytes int) {
 	count, bytes = len(n.records), n.bytes+n.recorder.Bytes()
 	for _, t := range n.tasks {
@@ -90,13 +89,13 @@ func (n *nextTransaction) size() (count, bytes int) {
 	return count, bytes
 }
 
-// capacity is how much a transaction takes now.
+// capacity returns the current limits of a transaction.
 func (n *nextTransaction) capacity() (count int, bytes int64) {
 	return max(n.limits.TransactionEffects>>n.halvings, 1), n.limits.TransactionBytes >> n.halvings
 }
 
-// full reports whether answers must wait because a transaction's worth of effects is there: a larger one might not end
-// within its time-out, and would come again.
+// full reports whether the effects have reached the limits, so that answers must wait. A larger transaction might time out, and would then be built and time out
+// again.
 func (n *nextTransaction) full() bool {
 	count, bytes := n.size()
 	mostCount, mostBytes := n.capacity()
@@ -115,14 +114,14 @@ func (n *nextTransaction) any() bool {
 	return len(n.records) > 0 || len(n.barriers) > 0 || slices.ContainsFunc(n.tasks, (*task.Task).Touched)
 }
 
-// drop forgets what lies here. Requests of operators have come to nothing then.
+// drop discards the records and recorded calls, and tells waiting operators that their changes were not written.
 func (n *nextTransaction) drop() {
 	operate.EndAll(n.requests, "", time.Time{}, control.ErrNotWritten)
 	n.recorder.Drop()
 	n.clear()
 }
 
-// clear is drop for what a transaction has taken over.
+// clear resets the collected records, barriers and waiters without answering anybody. After a cut they belong to the cutTransaction.
 func (n *nextTransaction) clear() {
 	n.letters, n.bytes, n.barriers = nil, 0, nil
 	n.bulk.bytes, n.begun, n.done = 0, 0, 0
@@ -130,7 +129,7 @@ func (n *nextTransaction) clear() {
 	n.waiters = waiters{latencies: make([]latency, 0, len(n.latencies))}
 }
 
-// committed notes how long a transaction took. After a quick one that was large for the limits they may grow again.
+// committed records how long a commit took. A quick commit of at least half the current limit undoes one halving.
 func (n *nextTransaction) committed(tx *cutTransaction, took, timeout time.Duration) {
 	n.lastCommit = took
 	n.bulk.committed(tx.bytes, took)
@@ -139,52 +138,52 @@ func (n *nextTransaction) committed(tx *cutTransaction, took, timeout time.Durat
 	}
 }
 
-// timedOut halves the limits, else the same transaction would come again.
+// timedOut halves the limits, because a transaction of the same size would time out again.
 func (n *nextTransaction) timedOut() { n.halvings = min(n.halvings+1, mostHalvings) }
 
-// bulk is the part of a transaction that functions get which write much while others write little. A transaction that was
-// full of their answers would take ten times as long as usual, and the others would wait for it.
+// bulk limits the share of a transaction that goes to functions that write much while others write little. A transaction full of their answers would take ten
+// times as long as usual, and the other functions would wait for it.
 //
-// Their part takes about as long as an ordinary commit. So they lose at most half of what Kafka could take.
+// The share takes about as long to write as an ordinary commit, so the heavy writers lose at most half of Kafka's throughput.
 type bulk struct {
-	bytes int           // of their answers, in the next transaction
-	usual time.Duration // what a small commit takes
+	bytes int           // the size of the heavy writers' answers in the next transaction
+	usual time.Duration // the moving average of a small commit's duration
 }
 
 const (
 	leastBulk = 512 << 10
 	// bulkPerMilli is how many bytes Kafka takes in a millisecond: some 100 MB a second.
 	bulkPerMilli = 100 << 10
-	// usualOf is how many commits the usual time is a mean of, about.
+	// usualOf is roughly the number of commits over which bulk.usual is averaged.
 	usualOf = 16
 )
 
-// full reports whether these functions have their part.
+// full reports whether the heavy writers have used their share.
 func (b *bulk) full() bool {
 	return b.bytes >= max(leastBulk, int(b.usual.Milliseconds())*bulkPerMilli)
 }
 
-// committed learns from a commit of so many bytes, whoever wrote them: what it would have taken without.
+// committed updates usual with the time that a commit would have taken without its bytes, whichever functions wrote them.
 func (b *bulk) committed(bytes int, took time.Duration) {
 	small := max(took-time.Duration(bytes/bulkPerMilli)*time.Millisecond, 0)
 	b.usual += (small - b.usual) / usualOf
 }
 
-// A message between two functions of a worker that is not done at a cut costs two rows, one to keep it and one to delete it: more than its call
-// does. Under a backlog the first function of a chain would fill each transaction with such messages, and none would be done in time. So only
-// so many chains are under way, and a cut waits while they get done.
+// A chain is a sequence of messages from function to function within a worker. Such a message that is not done at a cut costs two rows, one to store it and one to
+// delete it, which is more than its call costs. Under a backlog the first function of a chain would fill each transaction with such messages, and none would be
+// done in time. So the number of chains under way is limited, and a cut waits while they finish.
 const (
-	// chainShare is the part of a transaction's effects that may be under way before further chains wait.
+	// chainShare is a divisor: new chains wait once the messages under way exceed an eighth of a transaction's limit of effects.
 	chainShare = 8
-	// waitPerMessage is for how long each message that is done without rows lets the cut wait: about twice what they cost on a slow core. A function
-	// that is slow, or has little to do, earns nobody a wait.
+	// waitPerMessage is how much longer the cut may wait for each message that was done without rows: about twice the cost of the rows on a slow core. So a
+	// function that is slow, or has little to do, hardly delays the cut.
 	waitPerMessage = 25 * time.Microsecond
 	// longestChainWait bounds the wait, and chainStall ends it when no message has been done for so long.
 	longestChainWait = 250 * time.Millisecond
 	chainStall       = 20 * time.Millisecond
 )
 
-// chains counts the messages that were born inside since the last cut.
+// chains counts the messages that were sent within the worker since the last cut.
 type chains struct{ waiting, done int }
 
 func (n *nextTransaction) chains() (c chains) {
@@ -195,14 +194,15 @@ func (n *nextTransaction) chains() (c chains) {
 	return c
 }
 
-// fullOfChains reports whether answers that begin chains must wait, until others are done or the cut has made rows of them. Each transaction
-// takes its share of them in any case, or a fan-out or a flood of delayed messages would keep them all waiting.
+// fullOfChains reports whether answers that begin chains must wait until other chains are done, or until the cut has stored their messages as rows. Each
+// transaction accepts its share of new chains in any case, or a fan-out or a flood of delayed messages would keep all of them waiting.
 func (n *nextTransaction) fullOfChains() bool {
 	most, _ := n.capacity()
 	return n.begun > most/chainShare && n.chains().waiting > most/chainShare
 }
 
-// waitForChainsUntil is until when the cut waits for chains. It does so only under a backlog: at a steady load few are under way, and latency counts.
+// waitForChainsUntil returns the time until which the cut waits for chains. The cut waits only under a backlog: at a steady load few chains are under way, and
+// latency matters more.
 func (n *nextTransaction) waitForChainsUntil(now time.Time) time.Time {
 	most, _ := n.capacity()
 	c := n.chains()

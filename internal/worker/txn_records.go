@@ -18,17 +18,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// mail are the records of the mailbox topic: messages that another worker may have to get. Only the loop adds some.
+// This file adds mailbox records and dead letters to the next transaction, or holds them back in the outbox while their topic refuses them.
+
+// mail writes the records of the mailbox topic: messages whose receiver may be on another worker. Only the loop adds records.
 type mail struct {
 	next       *nextTransaction
-	partitions partitions // of the worker
-	count      int32      // partitions of the application
+	partitions partitions
+	count      int32 // the number of the application's partitions
 	held       *heldback.Queue
 	log        *slog.Logger
 }
 
-// addRecord adds a message of a partition to the next transaction: for the topic, or for the outbox while the topic refuses it, or has not yet
-// got what the partition has sent before.
+// addRecord adds a message from a partition to the next transaction. The message is held back in the outbox while the topic refuses records, and also while
+// earlier messages of the partition are held back, which keeps their order.
 func (m *mail) addRecord(from int32, r *kgo.Record) {
 	p := m.partitions[from]
 	if p == nil || !m.held.Holds() && !p.outbox.Has(m.held.Name) {
@@ -38,8 +40,7 @@ func (m *mail) addRecord(from int32, r *kgo.Record) {
 	m.held.Put(p.id, p.outbox, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value}))
 }
 
-// senderOf gives the id of the function that has sent a message; empty: it comes from elsewhere. With it messages keep their order in a
-// rescale.
+// senderOf returns the id of the function that sent a message, or "" if no function sent it. The id keeps held-back messages in order across a rescale.
 func senderOf(envelope []byte) string {
 	if e, err := protocol.ParseEnvelope(envelope); err == nil {
 		if caller, _, err := protocol.ParseInvocation(e.Invocation); err == nil && caller != nil {
@@ -59,11 +60,11 @@ func (m *mail) waits() bool {
 	return false
 }
 
-// release writes a message that was held back, in the transaction that removes its row. It does not look into the message, which a newer
+// release writes a message that was held back, in the transaction that removes its row. It does not parse the message, which a newer
 // version may have written.
 func (m *mail) release(row outbox.Result) {
 	r, err := outbox.ParseRecord(row.Payload)
-	if err != nil { // which the target has read
+	if err != nil { // unexpected: the outbox target has already parsed the row
 		m.log.Error("a message that was held back cannot be read", "id", row.ID, "error", err)
 		return
 	}
@@ -71,21 +72,20 @@ func (m *mail) release(row outbox.Result) {
 	m.next.addRecord(r)
 }
 
-// errSkipped is why a message is in the dead-letter topic that an operator has skipped.
+// errSkipped is the dead-letter reason of a message that an operator has skipped.
 var errSkipped = errors.New("skipped by an operator")
 
-// deadLetters are the records of the dead-letter topic. Only the loop adds some.
+// deadLetters writes the records of the dead-letter topic. Only the loop adds records.
 type deadLetters struct {
 	*deadletter.Topic
 	next       *nextTransaction
-	partitions partitions // of the worker
+	partitions partitions
 	written    prometheus.Counter
 	metrics    *metrics
 	log        *slog.Logger
 	held       *heldback.Set
 }
 
-// newDeadLetters finds the dead-letter topic.
 func (w *runningWorker) newDeadLetters() deadLetters {
 	t, _ := w.plan.Topic(topics.RoleDeadLetter)
 	d := deadLetters{
@@ -96,14 +96,13 @@ func (w *runningWorker) newDeadLetters() deadLetters {
 	return d
 }
 
-// addMessage adds the dead letter of a message of a partition.
+// addMessage is addRecord for the dead letter of a message, and also counts the dead letter for its function.
 func (d *deadLetters) addMessage(partition int32, function protocol.TypeName, r *kgo.Record) {
 	d.metrics.function(function).deadLetters.Inc()
 	d.addRecord(partition, r)
 }
 
-// addRecord adds a record that ends something of a partition to the next transaction: for the topic, or for the outbox while the topic
-// refuses it.
+// addRecord adds a partition's dead letter to the next transaction. The dead letter is held back in the outbox while the topic refuses records.
 func (d *deadLetters) addRecord(partition int32, r *kgo.Record) {
 	queue := d.held.Keyed
 	if r.Key == nil {
@@ -119,7 +118,7 @@ func (d *deadLetters) addRecord(partition int32, r *kgo.Record) {
 // release writes a record that was held back, in the transaction that removes its row.
 func (d *deadLetters) release(queue *heldback.Queue, row outbox.Result) {
 	r, err := d.Held(row.Payload)
-	if err != nil { // which the target has read
+	if err != nil { // unexpected: the outbox target has already parsed the row
 		d.log.Error("a dead letter that was held back cannot be read", "id", row.ID, "error", err)
 		return
 	}
@@ -129,7 +128,6 @@ func (d *deadLetters) release(queue *heldback.Queue, row outbox.Result) {
 	d.write(r)
 }
 
-// write adds a record to the next transaction.
 func (d *deadLetters) write(r *kgo.Record) {
 	r.Partition = d.Partition(r.Key, uint32(d.next.cuts))
 	d.next.addRecord(r)
@@ -137,7 +135,7 @@ func (d *deadLetters) write(r *kgo.Record) {
 	d.written.Inc()
 }
 
-// reason classes a failure for the header of a dead-letter record; docs/guarantees.md lists what there is.
+// reason classifies a failure for the header of a dead letter. docs/guarantees.md lists the values.
 func reason(err error) string {
 	var call *invoker.Error
 	var retyped *task.Retyped

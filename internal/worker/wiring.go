@@ -21,15 +21,15 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// runningWorker is a worker that has found its application. newRunningWorker sets every member of it.
+// runningWorker is a worker that has opened its resources. newRunningWorker builds and connects all its parts.
 type runningWorker struct {
 	*Worker
 	*resources
 
 	background  *background
-	module      currentModule     // the module that runs
-	members     memberCache       // that operators have asked for
-	watch       *membership.Watch // over the other workers
+	module      currentModule
+	members     memberCache       // the group's members, for operators' requests
+	watch       *membership.Watch // notices when another worker dies
 	mail        mail
 	deadLetters deadLetters
 	held        *heldback.Set
@@ -39,45 +39,45 @@ type runningWorker struct {
 	loop
 }
 
-// loop is what only the loop's goroutine touches, beside what it has of Worker.
+// loop holds the fields that only the loop's goroutine touches, apart from partitions, dispatcher and states in Worker.
 type loop struct {
-	sources      *sources.Sources           // of the current module
+	sources      *sources.Sources           // the sources of the current module
 	owned        ownership                  // what the group has given to this worker
-	paused       map[protocol.TypeName]bool // functions that the dispatcher was told of
+	paused       map[protocol.TypeName]bool // the paused functions, as the dispatcher knows them
 	failures     callFailures
 	recorder     *recorder.Recorder
 	readers      *reading.Readers
-	writers      storeWriters // of the store
+	writers      storeWriters
 	takeovers    takeovers
 	standbys     standbys
-	discoveries  sourceDiscoveries // of new sources for running partitions
+	discoveries  sourceDiscoveries
 	dedicated    dedicatedIngresses
 	httpEgresses *httpEgresses
 	outbox       *outbox.Partitions
-	messages     *router.Sender // between partitions
+	messages     *router.Sender // sends messages between partitions
 	epoch        epoch
 
 	next             nextTransaction
-	committing       *cutTransaction // the transaction that is on its way, nil: none
+	committing       *cutTransaction // the transaction that is being committed, or nil
 	stall            health.Stall
 	openTransactions *health.OpenTransactions
 	waits            *health.Waits
 	spare            spareInquiry
-	schemaWaitReason string     // see awaitedSchema
-	canaryLines      failureLog // of calls that failed at a canary
+	schemaWaitReason string     // the last result of awaitedSchema
+	canaryLines      failureLog // limits the log lines about failed canary calls
 	now              time.Time
 	housekeeping     housekeeping
-	unblocked        time.Time // when messages of sources that leave were sent to disk last
+	unblocked        time.Time // when the messages of removed sources were last spilled to disk
 	shutdown         shutdown
 }
 
-// epoch bounds the calls that rest on one state of the tasks: an abort ends it.
+// epoch is the context of all work that depends on the tasks' uncommitted state, such as calls. An abort or a loss of the partitions ends the epoch.
 type epoch struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-// renew ends what rests on the old state, and begins anew.
+// renew cancels the current epoch and starts the next one.
 func (e *epoch) renew(ctx context.Context) {
 	if e.cancel != nil {
 		e.cancel()
@@ -85,8 +85,8 @@ func (e *epoch) renew(ctx context.Context) {
 	e.ctx, e.cancel = context.WithCancel(ctx)
 }
 
-// newRunningWorker puts a worker together from the result of New and the resources, and lets it join the group. Each part is made of those above it. The
-// functions that a part gets are called once the loop has begun. The context is that of everything that the loop starts.
+// newRunningWorker builds a worker from the result of New and the resources, and joins the group. Each part depends only on the parts built before it, except
+// through callbacks, which run only after the loop has started. Everything that the loop starts runs under ctx.
 func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (*runningWorker, error) {
 	w := &runningWorker{Worker: checked, resources: opened, background: newBackground(ctx, checked.posts), members: memberCache{lock: make(chan struct{}, 1)}}
 	w.module.set(w.config.Module)
@@ -151,7 +151,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	return w, err
 }
 
-// run works until ctx is done, and leaves the group. Cancel ends the context that the worker was made with.
+// run runs the loop until ctx is done, and then leaves the group. The argument cancel must end the context that newRunningWorker got.
 func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) error {
 	running := w.background.ctx
 	w.events.Add(control.Event{Type: control.EventJoined})
@@ -166,7 +166,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	}
 	err := w.runLoop(ctx)
 	for t := range w.partitions.tasks() {
-		t.Release() // else one that looks for its oldest message would stay in memory for ever
+		t.Release() // or a task that is searching for its oldest message would never be freed
 	}
 	close(w.background.done)
 	w.web.End()
@@ -183,7 +183,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	return err
 }
 
-// application is what operators' requests need of what was found.
+// application describes the application to package operate, which answers operators' requests.
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
