@@ -55,10 +55,11 @@ func (c *Committer) send(ctx context.Context, s *transaction.Sender, tx *Transac
 			}
 		}
 	}
-	if c.batching.SendsApart() {
-		slices.SortStableFunc(tx.Records, func(a, b *kgo.Record) int { return strings.Compare(a.Topic, b.Topic) })
+	records := tx.Records
+	if c.batching.SendsApart() { // a copy is sorted, because the loop reads tx.Records when it asks why a commit takes long
+		records = slices.SortedStableFunc(slices.Values(records), func(a, b *kgo.Record) int { return strings.Compare(a.Topic, b.Topic) })
 	}
-	for _, r := range tx.Records {
+	for _, r := range records {
 		if c.topics.isEgress(r.Topic) || r.Topic == c.topics.DeadLetter {
 			s.Compress(r, egress.SmallCodec(r))
 		}

@@ -26,7 +26,7 @@ type Transaction struct {
 	// Parts has the rows and offsets of each partition that the transaction changes. Part says when they are written.
 	Parts []Part
 	// Records go to the mailbox, to egresses, to the dead-letter topic and to the audit topic. They must be acknowledged BEFORE the offsets are
-	// sent. Commit may sort them by topic.
+	// sent. The loop may read their topics while they are committed.
 	Records []*kgo.Record
 	// Letters are the dead letters among Records, and are not written a second time. They have their offsets AFTER the commit.
 	Letters []*kgo.Record
