@@ -100,7 +100,9 @@ func CreateTopic(ctx context.Context, cl *kgo.Client, wanted Topic) ([]Concessio
 // the client would otherwise answer the next look-up from its cache. A topic that another worker has just created is no error.
 func CreateOnDemand(ctx context.Context, cl *kgo.Client, wanted Topic) error {
 	_, err := CreateTopic(ctx, cl, wanted)
-	cl.PurgeTopicsFromClient(wanted.Name)
+	if ctx.Err() == nil { // purging takes no context, and waits for as long as the client's request for metadata hangs
+		cl.PurgeTopicsFromClient(wanted.Name)
+	}
 	return err
 }
 
