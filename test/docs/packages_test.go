@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestTheArchitectureHasEveryPackage compares the drawing of the folders, and the tables of packages, with what is there.
+// TestTheArchitectureHasEveryPackage compares the drawing of the folders, and the table of packages, with what is there.
 func TestTheArchitectureHasEveryPackage(t *testing.T) {
 	listed := listedPackages(t)
 	there := map[string]bool{}
@@ -34,9 +34,9 @@ func TestTheArchitectureHasEveryPackage(t *testing.T) {
 }
 
 // ofAnother are folders of which the page names the one above.
-var ofAnother = regexp.MustCompile(`^(cmd|examples|scripts|release|adapters)/|^test/.*/|^test/docs$|^statefun/statefuntest$|^internal$`)
+var ofAnother = regexp.MustCompile(`^(cmd|examples|scripts|release|adapters)/|^test/.*/|^statefun/statefuntest$|^internal$`)
 
-// listedPackages are the folders in the drawing, and the packages in the tables.
+// listedPackages are the folders in the drawing, and the packages in the table, whose rows begin with their folder.
 func listedPackages(t *testing.T) map[string]bool {
 	t.Helper()
 	p := find(t, "docs/architecture.md")
@@ -50,8 +50,9 @@ func listedPackages(t *testing.T) map[string]bool {
 	text, _, _ = strings.Cut(text, "\n## ")
 	for line := range strings.Lines(text) {
 		if cells := strings.Split(line, "|"); len(cells) > 2 {
-			for _, name := range code.FindAllString(cells[1], -1) {
-				listed[strings.Trim(name, "`")] = true
+			folder := strings.Trim(code.FindString(cells[1]), "`")
+			for _, name := range code.FindAllString(cells[2], -1) {
+				listed[folder+"/"+strings.Trim(name, "`")] = true
 			}
 		}
 	}
