@@ -30,7 +30,7 @@ func dialInMemory(ctx context.Context, network, address string) (net.Conn, error
 	return memnet.Dial(ctx, network, address)
 }
 
-// serve answers HTTP requests in memory until the test ends.
+// serveHTTP answers HTTP requests in memory until the test ends.
 func serveHTTP(t *testing.T, h http.Handler) *httptest.Server {
 	server := memnet.NewServer(h)
 	t.Cleanup(server.Close)

@@ -113,9 +113,9 @@ type printedError struct{ error }
 // Unwrap returns the marked error.
 func (t printedError) Unwrap() error { return t.error }
 
-// AlreadyPrinted marks an error of a command that has printed its JSON document. The error goes only to standard error, because scripts expect a
+// StderrOnly marks an error of a command that has printed its JSON document. The error goes only to standard error, because scripts expect a
 // single document.
-func AlreadyPrinted(err error) error { return printedError{err} }
+func StderrOnly(err error) error { return printedError{err} }
 
 // jsonFailuresAnnotation is the key under which PrintsFailuresAsJSON annotates a command.
 const jsonFailuresAnnotation = "json-failures"
@@ -133,13 +133,13 @@ func PrintsFailuresAsJSON(cmd *cobra.Command, when string) {
 }
 
 // printFailure writes an error to standard output for scripts, unless the command's output has reported the error already.
-func (p *Program) printFailure(cmd *cobra.Command, args []string, err error, understood bool) {
+func (p *Program) printFailure(cmd *cobra.Command, args []string, err error, usageValid bool) {
 	when := cmd.Annotations[jsonFailuresAnnotation]
 	if when == "" || !p.wantsJSON(args, when) || errors.Is(err, ErrReported) || errors.As(err, &printedError{}) {
 		return
 	}
 	code := ExitUsage
-	if understood {
+	if usageValid {
 		code = ExitCodeOf(err)
 	}
 	_ = PrintJSON(p.Out, AsFailure(err, code, p.ErrorText(err))) // standard error has the text too

@@ -127,8 +127,8 @@ func localAdmin(p *Program) (string, error) {
 	}
 }
 
-// UnlessDevRuns ends the error of a command that has found neither a module nor a "dev".
-const UnlessDevRuns = ", unless an application runs with dev on this machine"
+// UnlessDevRunsSuffix ends the error of a command that has found neither a module nor a "dev".
+const UnlessDevRunsSuffix = ", unless an application runs with dev on this machine"
 
 // LoadOrFindDev returns the module for send, tail and bench. With --module it is that module, redirected to a "dev" that runs it. Without --module
 // and --brokers it is the module of the only "dev" on this machine. It is nil if there is neither.

@@ -277,5 +277,5 @@ func (m *TimeFlag) Set(text string) (err error) {
 	return errors.New("want how long ago, like 2h, or a time like 2026-01-31T12:00:00Z, or 12:00 for today")
 }
 
-// FromInFuture is the format of the error for a --from that is in the future.
-const FromInFuture = "--from %s is in the future: a time without a date is one of today"
+// FromInFutureFormat is the format of the error for a --from that is in the future.
+const FromInFutureFormat = "--from %s is in the future: a time without a date is one of today"

@@ -44,8 +44,8 @@ type Network struct {
 func (p *Program) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	out := &checkedOutput{Writer: p.Out}
 	p.Out, p.Version = out, versionText(p.Version)
-	running := false // the command line was valid, so an error is the command's own
-	p.prepareRoot(root, &running)
+	usageValid := false // an error is the command's own once this is set
+	p.prepareRoot(root, &usageValid)
 	root.SetArgs(args)
 	cmd, err := checkCommandLine(root, args)
 	if err == nil {
@@ -63,9 +63,9 @@ func (p *Program) Execute(ctx context.Context, root *cobra.Command, args []strin
 	if !errors.Is(err, ErrReported) {
 		fmt.Fprintln(p.Err, "statefun-kafka:", wording.Visible(p.ErrorText(err)))
 	}
-	p.printFailure(cmd, args, err, running)
+	p.printFailure(cmd, args, err, usageValid)
 	switch {
-	case !running || errors.As(err, &usage):
+	case !usageValid || errors.As(err, &usage):
 		fmt.Fprintf(p.Err, "see '%s --help'\n", cmd.CommandPath())
 		return ExitUsage
 	case errors.As(err, &invalid):
@@ -75,8 +75,8 @@ func (p *Program) Execute(ctx context.Context, root *cobra.Command, args []strin
 }
 
 // prepareRoot gives the root command what all commands share: the streams, the version, the log flags, and flags from the environment.
-// The root command sets running when it has found the flags valid.
-func (p *Program) prepareRoot(root *cobra.Command, running *bool) {
+// The root command sets usageValid when it has found the flags valid.
+func (p *Program) prepareRoot(root *cobra.Command, usageValid *bool) {
 	var logs logFlags
 	logs.add(root.PersistentFlags())
 	root.SetIn(p.In)
@@ -93,7 +93,7 @@ func (p *Program) prepareRoot(root *cobra.Command, running *bool) {
 			return err
 		}
 		p.Log, err = logs.logger(p.Err)
-		*running = err == nil
+		*usageValid = err == nil
 		return err
 	}
 }

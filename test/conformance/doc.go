@@ -1,6 +1,6 @@
 // Package conformance checks that the built worker behaves as Apache Flink Stateful Functions does, case by case.
 //
-// A case (case.go) has the id it is known by, one line that says what it shows and, where ours differs on purpose, a
+// A case (case_test.go) has the id it is known by, one line that says what it shows and, where ours differs on purpose, a
 // sentence that says how and why. It runs against a worker process on an embedded broker process, and again on Apache
 // Kafka, with functions that record what they are sent and answer what the case says. Most cases share one worker, in
 // which each has a namespace, an ingress topic and an egress topic of its own; a case that restarts its worker or needs a

@@ -64,7 +64,7 @@ The table has the newest call last, and cuts values. --output json has the newes
 	completeFlag(cmd, "outcome", func() []string { return outcomes })
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		if from.InFuture() {
-			return cli.Usagef(cli.FromInFuture, cli.LocalTime(from.Time))
+			return cli.Usagef(cli.FromInFutureFormat, cli.LocalTime(from.Time))
 		}
 		filter.From, filter.To = from.OrNil(), to.OrNil()
 		if err := completeCallFilter(&filter, args, limit); err != nil {

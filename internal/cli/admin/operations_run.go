@@ -68,7 +68,7 @@ func (s *session) runOperation(ctx context.Context, c *changeFlags, in adminapi.
 		return err
 	}
 	if result.Failed > 0 || result.State != operations.Done {
-		return cli.AlreadyPrinted(&cli.Failure{Title: "Not all done", ExitCode: cli.ExitPartial,
+		return cli.StderrOnly(&cli.Failure{Title: "Not all done", ExitCode: cli.ExitPartial,
 			Detail: fmt.Sprintf("%s: %d done, %d failed, %d not tried%s", result.Action, result.Done, result.Failed, result.NotTried, reasonSuffix(result.Reason))})
 	}
 	return checkComplete(result.Missing)

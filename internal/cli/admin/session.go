@@ -98,7 +98,7 @@ func checkComplete(missing []adminapi.Missing) error {
 	for _, m := range missing {
 		texts = append(texts, m.String())
 	}
-	return cli.AlreadyPrinted(&cli.Failure{Title: "Not complete", Detail: "this is not the whole application: " + strings.Join(texts, "; "), ExitCode: cli.ExitPartial})
+	return cli.StderrOnly(&cli.Failure{Title: "Not complete", Detail: "this is not the whole application: " + strings.Join(texts, "; "), ExitCode: cli.ExitPartial})
 }
 
 // exitCodeHelp ends the help of each command of this package.

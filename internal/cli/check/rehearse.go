@@ -93,7 +93,7 @@ func (f *rehearseFlags) check(args []string) error {
 	case f.update && f.options.Old != "":
 		return cli.Usagef("--update and --old: with --old the answers in the file are not compared, so give one of them")
 	case f.from.InFuture():
-		return cli.Usagef(cli.FromInFuture, cli.LocalTime(f.from.Time))
+		return cli.Usagef(cli.FromInFutureFormat, cli.LocalTime(f.from.Time))
 	case f.perKind == 0:
 		return cli.Usagef("--per-kind 0: want 1 or more")
 	case f.options.Concurrency == 0 || f.options.Concurrency > maxConcurrency:
@@ -191,7 +191,7 @@ func (f *rehearseFlags) unreachableAdvice(err error) string {
 func (r *rehearseResult) verdict() error {
 	switch {
 	case r.Calls == r.FailAsBefore: // a version that fails every call would pass
-		return cli.AlreadyPrinted(&cli.Failure{Detail: "no answer was compared", ExitCode: cli.ExitNotFound})
+		return cli.StderrOnly(&cli.Failure{Detail: "no answer was compared", ExitCode: cli.ExitNotFound})
 	case r.Different > r.Accepted:
 		return cli.ErrReported
 	}
@@ -216,7 +216,7 @@ func (f *rehearseFlags) rehearseApplication(ctx context.Context, p *cli.Program,
 	var oldest time.Time // set if older calls are not read
 	var sampleErr error
 	gaps, err := api.RecordedCalls(ctx, filter, func(c *recording.Call) bool {
-		progress.printf("%s read", cli.Count(read, "recorded call"))
+		progress.printThrottled("%s read", cli.Count(read, "recorded call"))
 		if !f.functions.Matches(c.Target.Type) || c.Outcome == recording.Changed {
 			return true
 		}

@@ -24,7 +24,7 @@ type rehearseProgress struct {
 
 const rehearseProgressInterval = 5 * time.Second
 
-func (p *rehearseProgress) printf(format string, args ...any) {
+func (p *rehearseProgress) printThrottled(format string, args ...any) {
 	if time.Since(p.printedAt) >= rehearseProgressInterval {
 		p.printedAt = time.Now()
 		fmt.Fprintf(p.to, format+"\n", args...)
@@ -36,7 +36,7 @@ func (p *rehearseProgress) printRuns(r rehearsal.Runs) {
 	if r.Further > 0 {
 		further = fmt.Sprintf(", %d further runs", r.Further)
 	}
-	p.printf("%d%s calls made once, %d twice%s", r.First, p.total, r.Second, further)
+	p.printThrottled("%d%s calls made once, %d twice%s", r.First, p.total, r.Second, further)
 }
 
 // rehearsalReasons say why a place in an answer is ignored, or why a call is not rehearsed.

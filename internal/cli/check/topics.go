@@ -108,7 +108,7 @@ func runTopics(ctx context.Context, p *cli.Program, flags topicsFlags) error {
 	case printErr != nil:
 		return printErr
 	case err != nil:
-		return cli.AlreadyPrinted(err)
+		return cli.StderrOnly(err)
 	}
 	return nil
 }

@@ -266,7 +266,7 @@ func summary(m *module.Module, warnings int) string {
 // storeProperties name a file of certificates or keys.
 var storeProperties = []string{"ssl.truststore.location", "ssl.keystore.location"}
 
-const keyPassword = "client_key_password"
+const keyPasswordSetting = "client_key_password"
 
 // missingFiles warns of files that the module names and this machine lacks. They are no problems, because a module is often checked on another
 // machine than it runs on.
@@ -277,7 +277,7 @@ func missingFiles(m *module.Module) (warnings []module.Problem) {
 			return
 		}
 		if _, err := os.Stat(path); err != nil {
-			if what == keyPassword { // users write the password itself there by mistake, and it must not be printed
+			if what == keyPasswordSetting { // users write the password itself there by mistake, and it must not be printed
 				path = "that it names"
 			}
 			warnings = append(warnings, module.Problem{Position: at, Message: m.Hide(fmt.Sprintf("%s: the file %s does not exist on this machine", what, path)),
@@ -303,7 +303,7 @@ func missingFiles(m *module.Module) (warnings []module.Problem) {
 		checkFile(at, "trust_cacerts", authorities)
 		checkFile(at, "client_cert", cert)
 		checkFile(at, "client_key", key)
-		checkFile(at, keyPassword, password)
+		checkFile(at, keyPasswordSetting, password)
 	}
 	for _, e := range m.Endpoints {
 		client(e.Position, e.Transport.TrustCACerts, e.Transport.ClientCert, e.Transport.ClientKey, e.Transport.ClientKeyPassword)

@@ -141,7 +141,7 @@ func runBench(ctx context.Context, p *cli.Program, flags benchFlags, args []stri
 	if failed := cli.PrintJSON(p.Out, report); failed != nil || err == nil {
 		return errors.Join(failed, err)
 	}
-	return cli.AlreadyPrinted(err)
+	return cli.StderrOnly(err)
 }
 
 // target returns the ingress topic to measure. The caller closes its schemas.

@@ -199,7 +199,7 @@ func (w *schemaWriter) write(ctx context.Context, r *kgo.Record, t inputRecord) 
 		spec.Format.Value = ""
 	}
 	if spec.Format.Value == module.ValueRegistry {
-		r.Value = orJSONString(t.value)
+		r.Value = quoteUnlessJSON(t.value)
 	}
 	r.Headers = slices.Clone(r.Headers) // WriteSchemas deletes some headers
 	err := egress.WriteSchemas(ctx, r, &spec, w.writer)
@@ -221,8 +221,8 @@ func isRegistryError(err error) bool {
 type schemaReader struct {
 	source schemas.Source // nil without a registry
 	format module.Format
-	// guess is set if the module gives the topic no registry. Every record that names a schema is decoded then.
-	guess bool
+	// decodeUndeclared is set if the module gives the topic no registry. Every record that names a schema is decoded then.
+	decodeUndeclared bool
 	// hint is called for a value that names a schema and is not decoded.
 	hint func(schema string)
 }
@@ -233,7 +233,7 @@ func (f *registryFlag) reader(ctx context.Context, p *cli.Program, from target) 
 	if err != nil {
 		return nil, nil, err
 	}
-	s = &schemaReader{format: from.format, guess: from.registry == ""}
+	s = &schemaReader{format: from.format, decodeUndeclared: from.registry == ""}
 	if r == nil && !from.ingress {
 		r = onlyRegistry(from.Module)
 	}
@@ -259,7 +259,7 @@ func (f *registryFlag) reader(ctx context.Context, p *cli.Program, from target) 
 // key decodes the key of a record. The result is zero for a key without a schema.
 func (s *schemaReader) key(r *kgo.Record) registry.Shown {
 	declared := s.format.Key == module.KeyRegistry
-	if r.Key == nil || s.source == nil || !declared && (!s.guess || s.format.Key != "") {
+	if r.Key == nil || s.source == nil || !declared && (!s.decodeUndeclared || s.format.Key != "") {
 		return registry.Shown{}
 	}
 	shown := registry.ShowKey(s.source, originalTopic(r), r.Key, ingress.Header(r.Headers, schemas.KeyHeader))
@@ -277,7 +277,7 @@ func (s *schemaReader) value(r *kgo.Record) registry.Shown {
 	case r.Value == nil:
 	case s.format.Value == module.ValueRegistry:
 		return registry.ShowValue(s.source, originalTopic(r), r.Value, header)
-	case s.guess && s.source != nil:
+	case s.decodeUndeclared && s.source != nil:
 		return dropWrongGuess(registry.ShowValue(s.source, originalTopic(r), r.Value, header), r.Value)
 	case err == nil && len(r.Value) != longBytes:
 		s.hint(id.String())

@@ -172,7 +172,7 @@ func (f *sendFlags) target(ctx context.Context, p *cli.Program) (target, error) 
 	case f.ingress != "":
 		return target{}, cli.Usagef("--ingress needs a module: give --module")
 	case f.topic == "":
-		return target{}, cli.Usagef("no topic: give --module, or --brokers and --topic%s", cli.UnlessDevRuns)
+		return target{}, cli.Usagef("no topic: give --module, or --brokers and --topic%s", cli.UnlessDevRunsSuffix)
 	default:
 		on, err := f.module.ClusterWithoutModule()
 		return target{Cluster: on, topic: f.topic, valueType: f.valueType}, err

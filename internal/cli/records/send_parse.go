@@ -78,14 +78,14 @@ func keyOf(id string, format module.KeyFormat) ([]byte, error) {
 	case module.KeyRegistry:
 		return []byte(id), nil
 	case module.KeyConnectJSON, module.KeyConnectDecimals:
-		return orJSONString(id), nil
+		return quoteUnlessJSON(id), nil
 	}
 	return format.Key(id)
 }
 
-// orJSONString turns plain text into a JSON string, so that users need no quotes in a shell. Text that begins like JSON stays unchanged, and fails
+// quoteUnlessJSON turns plain text into a JSON string, so that users need no quotes in a shell. Text that begins like JSON stays unchanged, and fails
 // later if it is invalid.
-func orJSONString(text string) []byte {
+func quoteUnlessJSON(text string) []byte {
 	if json.Valid([]byte(text)) || strings.IndexAny(strings.TrimSpace(text), `{["`) == 0 {
 		return []byte(text)
 	}

@@ -134,7 +134,7 @@ func (f *tailFlags) source(ctx context.Context, p *cli.Program) (target, error) 
 	case err != nil:
 		return target{}, err
 	case m == nil && f.topic == "":
-		return target{}, cli.Usagef("no topic: give --topic, and --module or --brokers%s", cli.UnlessDevRuns)
+		return target{}, cli.Usagef("no topic: give --topic, and --module or --brokers%s", cli.UnlessDevRunsSuffix)
 	case m == nil:
 		on, err := f.module.ClusterWithoutModule()
 		return target{Cluster: on, topic: f.topic, valueType: f.valueType}, err
@@ -189,7 +189,7 @@ type tailer struct {
 var errNoTopic = errors.New("no such topic")
 
 func (t *tailer) run(ctx context.Context, p *cli.Program, fromStart bool) error {
-	offsets, err := t.offsets(ctx, p, fromStart)
+	offsets, err := t.awaitStartOffsets(ctx, p, fromStart)
 	if err != nil {
 		return err
 	}
@@ -223,9 +223,9 @@ func (t *tailer) run(ctx context.Context, p *cli.Program, fromStart bool) error 
 	}
 }
 
-// offsets waits for the topic and returns the start offsets. The end offsets are looked up now, and not with the first fetch, so that no record is
+// awaitStartOffsets waits for the topic and returns the start offsets. The end offsets are looked up now, and not with the first fetch, so that no record is
 // missed that is sent after the start.
-func (t *tailer) offsets(ctx context.Context, p *cli.Program, fromStart bool) (map[int32]kgo.Offset, error) {
+func (t *tailer) awaitStartOffsets(ctx context.Context, p *cli.Program, fromStart bool) (map[int32]kgo.Offset, error) {
 	waited, began := false, time.Now()
 	for {
 		count, err := t.partitions(ctx)
@@ -234,7 +234,7 @@ func (t *tailer) offsets(ctx context.Context, p *cli.Program, fromStart bool) (m
 		}
 		t.missing = count == 0
 		if count > 0 {
-			return t.positions(ctx, count, fromStart || waited)
+			return t.listStartOffsets(ctx, count, fromStart || waited)
 		}
 		if !waited {
 			waited = true
@@ -277,7 +277,7 @@ func (t *tailer) partitions(ctx context.Context) (int, error) {
 	return len(found.Partitions), nil
 }
 
-func (t *tailer) positions(ctx context.Context, count int, fromStart bool) (map[int32]kgo.Offset, error) {
+func (t *tailer) listStartOffsets(ctx context.Context, count int, fromStart bool) (map[int32]kgo.Offset, error) {
 	admin := kadm.NewClient(t.cl)
 	ends, err := admin.ListCommittedOffsets(ctx, t.topic)
 	if err = cmp.Or(err, ends.Error()); err != nil {

@@ -19,7 +19,7 @@ import (
 
 // NewBackup returns the command backup.
 func NewBackup(p *cli.Program) *cobra.Command {
-	var flags fileFlags
+	var flags transferFlags
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the data of an application to a file",
@@ -38,7 +38,7 @@ the file; if you share it with chmod, later backups keep its permissions. Do not
   statefun-kafka backup --application-id shop --brokers kafka:9092 shop.backup   # for a Go program`,
 		Args: func(cmd *cobra.Command, args []string) error { return cli.ExactArgs(cmd, args, "FILE") },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runBackup(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
+			return runBackupOrRestore(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
 				err = cli.WriteDataFile(p, args[0], func(to io.Writer) error {
 					report, err = rescale.Backup(ctx, c, to)
 					return err
@@ -51,8 +51,10 @@ the file; if you share it with chmod, later backups keep its permissions. Do not
 	return cmd
 }
 
-// runBackup runs backup or restore. The command fails if the report lists obstacles.
-func runBackup(ctx context.Context, p *cli.Program, flags *fileFlags, stdoutTaken bool, do func(context.Context, rescale.Config) (*rescale.Report, error)) error {
+// runBackupOrRestore runs backup or restore. The command fails if the report lists obstacles.
+func runBackupOrRestore(
+	ctx context.Context, p *cli.Program, flags *transferFlags, stdoutTaken bool, do func(context.Context, rescale.Config) (*rescale.Report, error),
+) error {
 	progress := func(s offline.Progress) {
 		if s.Done > 0 || s.Took > time.Second { // a backup polls for further rows, and most polls find none
 			fmt.Fprintln(p.Err, progressLine(s))

@@ -12,7 +12,7 @@ import (
 
 // NewRestore returns the command restore.
 func NewRestore(p *cli.Program) *cobra.Command {
-	var flags fileFlags
+	var flags transferFlags
 	var partitions int32
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -41,7 +41,7 @@ The exit code is 1 if something prevents the restore.`,
 			if partitions < 0 {
 				return cli.Usagef("--partitions is %d, want 1 or more", partitions)
 			}
-			return runBackup(cmd.Context(), p, &flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
+			return runBackupOrRestore(cmd.Context(), p, &flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
 				from, err := openFile(p, args[0])
 				if err != nil {
 					return nil, err

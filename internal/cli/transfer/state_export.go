@@ -19,7 +19,7 @@ import (
 
 // NewStateExport returns the command state export.
 func NewStateExport(p *cli.Program) *cobra.Command {
-	var flags fileFlags
+	var flags transferFlags
 	var functions []string
 	var prefix string
 	cmd := &cobra.Command{
@@ -69,7 +69,9 @@ backup keeps them. The file gets its name when it is complete.`,
 const parquetSuffix = ".parquet"
 
 // runStates runs state export or state import. The command fails if values were refused.
-func runStates(ctx context.Context, p *cli.Program, flags *fileFlags, stdoutTaken bool, do func(context.Context, statefile.Config) (*statefile.Report, error)) error {
+func runStates(
+	ctx context.Context, p *cli.Program, flags *transferFlags, stdoutTaken bool, do func(context.Context, statefile.Config) (*statefile.Report, error),
+) error {
 	report, err := runOnApplication(ctx, p, flags, stdoutTaken, func(app *cli.Application) (*statefile.Report, error) {
 		return do(ctx, statefile.Config{
 			Module: app.Module, Reading: app.Reading, Producing: app.Producing, WorkDir: flags.workDir, DialRegistry: p.Network.Dial,

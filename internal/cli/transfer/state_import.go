@@ -19,7 +19,7 @@ import (
 
 // NewStateImport returns the command state import.
 func NewStateImport(p *cli.Program) *cobra.Command {
-	var flags fileFlags
+	var flags transferFlags
 	var dryRun bool
 	var folder string
 	var oldPositions bool

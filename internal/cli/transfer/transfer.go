@@ -17,13 +17,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
 
-// fileFlags are the flags that backup, restore, state export and state import share.
-type fileFlags struct {
+// transferFlags are the flags that backup, restore, state export and state import share.
+type transferFlags struct {
 	application cli.ApplicationFlags
 	workDir     string
 }
 
-func (f *fileFlags) add(cmd *cobra.Command) {
+func (f *transferFlags) add(cmd *cobra.Command) {
 	f.application.Add(cmd.Flags())
 	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "folder for temporary files, which need the size of the state; default: the system's")
 }
@@ -31,7 +31,7 @@ func (f *fileFlags) add(cmd *cobra.Command) {
 // runOnApplication finds the application on its cluster, runs do, and prints the report of do as JSON or with printText. The report goes to
 // standard error if stdoutTaken says that the command writes its file to standard output.
 func runOnApplication[R any](
-	ctx context.Context, p *cli.Program, flags *fileFlags, stdoutTaken bool, do func(*cli.Application) (*R, error), printText func(io.Writer, *R) error,
+	ctx context.Context, p *cli.Program, flags *transferFlags, stdoutTaken bool, do func(*cli.Application) (*R, error), printText func(io.Writer, *R) error,
 ) (*R, error) {
 	app, err := flags.application.Open(p)
 	if err != nil {

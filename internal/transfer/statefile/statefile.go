@@ -7,7 +7,7 @@
 //	export.go  from the changelog into a file
 //	import.go  into the changelog of a stopped application, from a file
 //	running.go through the workers of a running application
-//	topic.go   the same from a topic; savepoint.go: from a savepoint of Flink StateFun
+//	topic.go   the same from a topic; importsavepoint.go: from a savepoint of Flink StateFun
 //	journal.go keeps workers from starting with a part of a savepoint
 //	report.go  what was written, and what was not
 package statefile
