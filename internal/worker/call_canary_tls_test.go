@@ -1,17 +1,15 @@
 package worker
 
 import (
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -50,10 +48,7 @@ func testACanaryBehindTLSTakesManyCallsInOneRequestAndEachFailsAlone(t *testing.
 	ids := idsOf(true, 150)
 	bad := ids[len(ids)/2]
 	old, next := sdkRelease(t, "old", "", new(atomic.Int64)), sdkRelease(t, "new", bad, &bundles)
-	authority := filepath.Join(t.TempDir(), "ca.pem") // both have the certificate of package httptest
-	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	authority := certs.WriteFile(t, certs.CertPEM(old.Certificate())) // both have the certificate of package httptest
 	endpoint := fmt.Sprintf("%s\n  transport: {trust_cacerts: %q, pool_size: 16}\n  canary: {urlPathTemplate: %q, share: %s, call: 1min}", old.URL, authority, next.URL, half)
 	l := &canaryLab{lab: newLab(t, setting{module: replaced("http://localhost:1/", endpoint), change: func(c *Config) { c.Functions = nil }}, nil)}
 	l.up()

@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // polyglotModule has the function test/f of 2.x, which reads the topic, and takes any other file beside it.
@@ -74,19 +75,15 @@ func (s *seen) add(line string) {
 // wait waits for a line that holds the text.
 func (s *seen) wait(t *testing.T, text string) {
 	t.Helper()
-	deadline := time.After(20 * time.Second)
-	for {
+	began, all := time.Now(), ""
+	found := wait.OnChange(func() (bool, <-chan struct{}) {
 		s.mu.Lock()
-		all, more := strings.Join(s.lines, "\n"), s.more
-		s.mu.Unlock()
-		if strings.Contains(all, text) {
-			return
-		}
-		select {
-		case <-more:
-		case <-deadline:
-			t.Fatalf("%q was not seen in\n%s", text, all)
-		}
+		defer s.mu.Unlock()
+		all = strings.Join(s.lines, "\n")
+		return strings.Contains(all, text), s.more
+	})
+	if !found || time.Since(began) > 20*time.Second {
+		t.Fatalf("%q was not seen within 20 s in\n%s", text, all)
 	}
 }
 

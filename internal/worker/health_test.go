@@ -23,6 +23,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // The password was changed on the brokers, and later in the file that the module names. The clients that are open go on with it.
@@ -72,10 +73,8 @@ spec:
 		}
 	}
 	now = with("new")
-	for began := time.Now(); w.diagnose(t.Context(), false) != ""; time.Sleep(50 * time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatal("the new password of the module is not used")
-		}
+	if !wait.Every(50*time.Millisecond, patience, func() bool { return w.diagnose(t.Context(), false) == "" }) {
+		t.Fatal("the new password of the module is not used")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

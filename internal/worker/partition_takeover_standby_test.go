@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // A standby follows what the owner commits. When the owner leaves, it takes over with the tail alone to replay.
@@ -75,12 +76,8 @@ type waits struct {
 
 func (w waits) until(what string, is func() bool) {
 	w.t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for !is() {
-		if time.Now().After(deadline) {
-			w.t.Fatalf("it did not come that %s; the value is %s", what, w.value())
-		}
-		time.Sleep(5 * time.Millisecond)
+	if !wait.Every(5*time.Millisecond, 20*time.Second, is) {
+		w.t.Fatalf("it did not come that %s; the value is %s", what, w.value())
 	}
 }
 

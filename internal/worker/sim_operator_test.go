@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // operator changes addresses while workers are killed, stalled and moved. What it was told to be done has to last, and what was
@@ -131,16 +132,17 @@ func (s *sim) sendAsOperator(a int, id string) {
 // resumeAll ends all pauses, so that what waits can be done.
 func (s *sim) resumeAll() {
 	for a := range simAddresses {
-		for until := time.Now().Add(simSettle); ; {
-			_, err := s.orderOf(a, control.Change{Action: control.ActionResume}, time.Second)
+		var err error
+		resumed := wait.Every(20*time.Millisecond, simSettle, func() bool { // a partition gets its owner at a time that nothing tells
+			_, err = s.orderOf(a, control.Change{Action: control.ActionResume}, time.Second)
 			if err == nil || errors.Is(err, control.ErrConflict) {
-				break
-			}
-			if time.Now().After(until) {
-				s.t.Fatalf("address %d cannot be resumed: %v", a, err)
+				return true
 			}
 			s.tend()
-			time.Sleep(20 * time.Millisecond) // a partition gets its owner at a time that nothing tells
+			return false
+		})
+		if !resumed {
+			s.t.Fatalf("address %d cannot be resumed: %v", a, err)
 		}
 		s.operator.paused[a] = []bool{false}
 	}
