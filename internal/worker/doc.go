@@ -47,8 +47,9 @@
 //
 // # Where to look
 //
-//	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store, and renewing passwords; connecting the parts
-//	loop, housekeeping, reload          the loop's steps; periodic jobs; switching to a new version of the module
+//	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store; connecting the parts
+//	loop, housekeeping                  the loop's steps; periodic jobs
+//	reload, password                    switching to a new version of the module, and to its new password
 //	reading, sources                    records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
 //	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary
 //	txn_*                               the next transaction, its mailbox records and dead letters, its cut, and the handling of commit and abort
