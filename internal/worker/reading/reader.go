@@ -67,7 +67,7 @@ type reader struct {
 
 	// Of the current poll, see schemas.go.
 	awaited time.Duration
-	rewinds map[string]map[int32]kgo.EpochOffset
+	rewinds map[string][]int32
 }
 
 // kind says what a reader reads.
@@ -239,12 +239,9 @@ func (r *reader) mayContinue(ctx context.Context, next *kgo.Record) bool {
 // setBack makes a record the next one of its partition when the poll ends.
 func (r *reader) setBack(record *kgo.Record) {
 	if r.rewinds == nil {
-		r.rewinds = map[string]map[int32]kgo.EpochOffset{}
+		r.rewinds = map[string][]int32{}
 	}
-	if r.rewinds[record.Topic] == nil {
-		r.rewinds[record.Topic] = map[int32]kgo.EpochOffset{}
-	}
-	r.rewinds[record.Topic][record.Partition] = kgo.EpochOffset{Epoch: record.LeaderEpoch, Offset: record.Offset}
+	r.rewinds[record.Topic] = append(r.rewinds[record.Topic], record.Partition)
 }
 
 // share is the weight at which a batch is full.

@@ -3,12 +3,14 @@ package reading
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // A record whose schema the registry has not given yet stops its source, and no other. The batch ends before the record. The reader drops
@@ -76,13 +78,24 @@ func (r *reader) stopAt(record *kgo.Record) {
 
 // stopped reports whether a partition was stopped earlier in this poll.
 func (r *reader) stopped(topic string, partition int32) bool {
-	_, is := r.rewinds[topic][partition]
-	return is
+	return slices.Contains(r.rewinds[topic], partition)
 }
 
 // rewind ends a poll. It sets all partitions back at once, because the client drops what it has fetched ahead each time.
+//
+// The partitions are assigned anew, because only then does the client compare the leader epoch with the log. SetOffsets would cancel a
+// comparison that an election has started since the poll, and a log that was cut off and has grown again would go unnoticed.
 func (r *reader) rewind() {
-	r.client.SetOffsets(r.rewinds)
+	starts := map[string]map[int32]kgo.Offset{}
+	for topic, partitions := range r.rewinds {
+		starts[topic] = map[int32]kgo.Offset{}
+		for _, partition := range partitions {
+			f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(topic), Partition: partition})
+			starts[topic][partition] = kgo.NewOffset().At(f.next).WithEpoch(f.epoch)
+		}
+	}
+	r.client.RemoveConsumePartitions(r.rewinds)
+	r.client.AddConsumePartitions(starts)
 	r.rewinds, r.awaited = nil, 0
 }
 
