@@ -29,11 +29,12 @@ type replicas struct {
 	options []kfake.Opt
 	ports   []int
 	leaders int32 // elections
+	ends    epochEnds
 }
 
 func newReplicas(t *testing.T, partitions int32, f script, options ...kfake.Opt) *replicas {
 	t.Helper()
-	r := &replicas{folder: t.TempDir()}
+	r := &replicas{folder: t.TempDir(), ends: epochEnds{}}
 	r.options = append(options,
 		kfake.DataDir(r.folder), kfake.GroupMinSessionTimeout(100*time.Millisecond), kfake.SeedTopics(partitions, "in", "out"),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "315360000000", "group.initial.rebalance.delay.ms": "0"}),
@@ -85,6 +86,8 @@ func (r *replicas) elect(topic string, partition int32, replica string) {
 	}
 	broker.WantNoMetrics(cluster)
 	r.cluster = cluster
+	r.ends.note(cluster, topic, partition)
+	r.ends.tell(cluster)
 	r.leaders++
 	if err := cluster.MoveTopicPartition(topic, partition, r.leaders%2); err != nil {
 		r.t.Fatal(err)
