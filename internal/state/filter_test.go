@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -11,47 +12,148 @@ import (
 
 // A filter must never say of a row that exists that it does not: the function would get an empty state, and write it back.
 func TestFiltersNeverDenyARowThatExists(t *testing.T) {
-	const first = 128 // keys of the first segment: filters grow, and come to their limit, in a few steps
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFilters(rapid.Int64Range(0, 1<<13).Draw(t, "limit"))
-		f.first = first
-		has := map[int32]map[string]bool{}
+		m := &filterModel{options: inMemory(), limit: rapid.Int64Range(0, 1<<12).Draw(t, "limit"), has: [2]map[uint32]bool{{}, {}}}
+		m.open(t)
+		defer func() { m.close(t) }()
 		t.Repeat(map[string]func(*rapid.T){
-			"begin": func(t *rapid.T) {
-				p := rapid.Int32Range(0, 2).Draw(t, "partition")
-				f.begin(p)
-				has[p] = map[string]bool{}
-			},
-			"drop": func(t *rapid.T) { f.drop(rapid.Int32Range(0, 2).Draw(t, "partition")) },
-			"add": func(t *rapid.T) {
-				p := rapid.Int32Range(0, 2).Draw(t, "partition")
-				if has[p] == nil {
-					return
-				}
-				from, count := rapid.Uint32().Draw(t, "from"), rapid.Uint32Range(1, 3*first).Draw(t, "count")
-				rows := make([]Row, count)
-				for i := range rows {
-					rows[i] = Row{Key: filterKey(from + uint32(i)), Value: []byte{1}}
-				}
-				f.add(p, rows)
-				for _, r := range rows {
-					has[p][string(r.Key)] = true
-				}
-			},
-			"": func(t *rapid.T) {
-				for p, keys := range has {
-					for key := range keys {
-						if f.lacks(p, []byte(key)) {
-							t.Fatalf("partition %d has %q", p, key)
-						}
-					}
-				}
-				if f.bytes.Load() > f.limit {
-					t.Fatalf("%d bytes, at most %d are allowed", f.bytes.Load(), f.limit)
-				}
-			},
+			"write":  func(t *rapid.T) { m.apply(t, []byte{1}) },
+			"delete": func(t *rapid.T) { m.apply(t, nil) },
+			"wipe":   m.wipe,
+			"reopen": func(t *rapid.T) { m.close(t); m.open(t) },
+			"refill": m.refill,
+			"":       m.check,
 		})
+		for len(m.refills) > 0 {
+			m.refill(t)
+		}
+		m.check(t)
 	})
+}
+
+// filterModel is a store beside the keys that it must have. The model runs the refills itself, in half steps, so that any write
+// can come between the reading of a page and its addition to the filter.
+type filterModel struct {
+	options Options
+	limit   int64
+	store   *Store
+	has     [2]map[uint32]bool
+	refills []*steppedRefill
+}
+
+type steppedRefill struct {
+	*refill
+	hasPage bool
+}
+
+func (m *filterModel) open(t *rapid.T) {
+	var err error
+	if m.store, err = Open(m.options); err != nil {
+		t.Fatal(err)
+	}
+	m.store.filters.limit, m.store.filters.first = m.limit, 128 // filters grow, and come to their limit, in a few steps
+	m.refills = nil
+	for p := range int32(len(m.has)) {
+		if r := claimRefill(m.store, p); r != nil {
+			r.pageKeys = 100
+			m.refills = append(m.refills, &steppedRefill{refill: r})
+		}
+	}
+}
+
+func (m *filterModel) close(t *rapid.T) {
+	if err := m.store.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (m *filterModel) apply(t *rapid.T, value []byte) {
+	p, from, count := rapid.Int32Range(0, 1).Draw(t, "partition"), rapid.Uint32Range(0, 1000).Draw(t, "from"), rapid.Uint32Range(1, 400).Draw(t, "count")
+	if err := m.store.Apply([]Change{{Partition: p, Rows: filterRows(from, count, value), Position: at(1)}}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range count {
+		m.has[p][from+i] = value != nil
+	}
+}
+
+func (m *filterModel) wipe(t *rapid.T) {
+	p := rapid.Int32Range(0, 1).Draw(t, "partition")
+	if err := m.store.Wipe(p); err != nil {
+		t.Fatal(err)
+	}
+	clear(m.has[p])
+}
+
+func (m *filterModel) refill(t *rapid.T) {
+	if len(m.refills) == 0 {
+		return
+	}
+	i := rapid.IntRange(0, len(m.refills)-1).Draw(t, "refill")
+	r := m.refills[i]
+	var err error
+	switch {
+	case r.hasPage:
+		if r.hasPage = false; !r.addPage() {
+			m.refills = slices.Delete(m.refills, i, i+1)
+		}
+	case rapid.IntRange(0, 4).Draw(t, "reserve") == 4:
+		r.reserve(rapid.IntRange(0, 2000).Draw(t, "estimate"))
+	default:
+		r.hasPage, err = true, r.readPage()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (m *filterModel) check(t *rapid.T) {
+	f, size := m.store.filters, int64(0)
+	for p, keys := range m.has {
+		for i, exists := range keys {
+			if exists && f.lacks(int32(p), filterKey(i)) {
+				t.Fatalf("the filter of partition %d denies a row that exists", p)
+			}
+		}
+		if known := f.get(int32(p)); known != nil {
+			size += known.size()
+		}
+	}
+	if size != f.bytes.Load() || size > f.limit {
+		t.Fatalf("the filters have %d bytes, %d are counted, and at most %d are allowed", size, f.bytes.Load(), f.limit)
+	}
+}
+
+func filterRows(from, count uint32, value []byte) []Row {
+	rows := make([]Row, count)
+	for i := range rows {
+		rows[i] = Row{Key: filterKey(from + uint32(i)), Value: value}
+	}
+	return rows
+}
+
+// percentPassed returns how many of a hundred missing keys the filter of a partition lets pass.
+func percentPassed(f *filters, p int32) int {
+	passed := 0
+	for i := range uint32(10_000) {
+		if !f.lacks(p, filterKey(1<<31+i)) {
+			passed++
+		}
+	}
+	return passed / 100
+}
+
+func TestAFullFilterGoesOnTakingKeys(t *testing.T) {
+	f := newFilters(firstSegment * bitsPerKey / 8)
+	f.begin(0, true)
+	rows := filterRows(0, 2*firstSegment, []byte{1})
+	f.add(0, rows)
+	if slices.ContainsFunc(rows, func(r Row) bool { return f.lacks(0, r.Key) }) {
+		t.Error("the filter denies a row that exists")
+	}
+	if passed := percentPassed(f, 0); passed > 15 || f.bytes.Load() != f.limit {
+		t.Errorf("%d %% of the missing keys pass a filter of %d bytes", passed, f.bytes.Load())
+	}
 }
 
 func filterKey(i uint32) []byte { return binary.BigEndian.AppendUint32([]byte{KindValue}, i) }
@@ -60,7 +162,7 @@ func TestFiltersKnowMostRowsThatAreMissing(t *testing.T) {
 	t.Parallel()
 	for _, count := range []uint32{1000, firstSegment, 20 * firstSegment} {
 		f := newFilters(filterBytes)
-		f.begin(0)
+		f.begin(0, true)
 		for i := range count {
 			f.add(0, []Row{{Key: filterKey(i), Value: []byte{1}}})
 		}
@@ -79,7 +181,7 @@ func TestFiltersKnowMostRowsThatAreMissing(t *testing.T) {
 // They come for ever, and each has a key of its own.
 func TestRequestsOfWebClientsTakeNoRoomInFilters(t *testing.T) {
 	f := newFilters(filterBytes)
-	f.begin(0)
+	f.begin(0, true)
 	request := func(name string) []byte {
 		return ValueKey(protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: name}}, "request")
 	}
@@ -89,8 +191,7 @@ func TestRequestsOfWebClientsTakeNoRoomInFilters(t *testing.T) {
 	}
 }
 
-// A partition has a filter only if that has seen all of its rows.
-func TestAStoreHasFiltersForWhatItHasSeenFromTheBeginning(t *testing.T) {
+func TestAFilterAnswersOnlyWhenItHasSeenAllRows(t *testing.T) {
 	o := inMemory()
 	s := mustOpen(t, o)
 	value := func(i int, v string) Row { return Row{Key: filterKey(uint32(i)), Value: []byte(v)} }
@@ -116,8 +217,10 @@ func TestAStoreHasFiltersForWhatItHasSeenFromTheBeginning(t *testing.T) {
 	}
 	s = mustOpen(t, o)
 	check("after a start", false, "", "b", "c", "")
+	awaitRefills(s)
+	check("after the refill", true, "", "b", "c", "")
 	mustApply(t, s, Change{Partition: 0, Rows: []Row{value(3, "d")}, Position: at(4)})
-	check("one more row", false, "", "b", "c", "d", "")
+	check("one more row", true, "", "b", "c", "d", "")
 	if err := s.Wipe(0); err != nil {
 		t.Fatal(err)
 	}

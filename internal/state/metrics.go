@@ -13,6 +13,7 @@ type metrics struct {
 	registerer prometheus.Registerer // nil: not registered
 	registered []prometheus.Collector
 
+	unfiltered   prometheus.Counter
 	flushes      prometheus.Counter
 	stalls       prometheus.Counter
 	stallSeconds prometheus.Counter
@@ -21,6 +22,8 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
+		unfiltered: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "statefun_state_unfiltered_reads_total", Help: "Reads of states that do not exist, which no filter answered."}),
 		flushes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "statefun_state_flushes_total", Help: "Flushes of state from memory to disk."}),
 		stalls: prometheus.NewCounter(prometheus.CounterOpts{
@@ -45,7 +48,7 @@ func (m *metrics) register(s *Store) error {
 	if m.registerer == nil {
 		return nil
 	}
-	for _, c := range []prometheus.Collector{m.flushes, m.stalls, m.stallSeconds, storeCollector{s}} {
+	for _, c := range []prometheus.Collector{m.unfiltered, m.flushes, m.stalls, m.stallSeconds, storeCollector{s}} {
 		if err := m.registerer.Register(c); err != nil {
 			return fmt.Errorf("register the metrics of the state store: %w", err)
 		}

@@ -59,6 +59,7 @@ func (s *Store) GetTo(dst []byte, p int32, key []byte) ([]byte, bool, error) {
 	*buf = rowKey((*buf)[:0], p, key)
 	value, closer, err := dbOf(s).Get(*buf)
 	if errors.Is(err, pebble.ErrNotFound) {
+		s.missed(p, key)
 		return dst, false, nil
 	}
 	if err != nil {

@@ -73,7 +73,7 @@ type Store struct {
 	failed   chan struct{} // closed once, after failure is set
 	failure  error
 
-	users  atomic.Int64 // calls in progress
+	users  atomic.Int64 // calls and refills in progress
 	closed atomic.Bool
 	idle   chan struct{} // a call that left a closed store says so
 }
@@ -120,6 +120,9 @@ func Open(o Options) (*Store, error) {
 	}
 	if _, onDisk := o.FS.(privateFS); onDisk && readByAll(o.Dir) {
 		s.log.Warn("every user of this machine can read the state folder", "folder", o.Dir, "repair", "chmod -R o= "+o.Dir)
+	}
+	for p := range s.positions {
+		s.filters.begin(p, false)
 	}
 	go s.writeBatches()
 	s.metrics.registerer = o.Registerer
@@ -172,7 +175,7 @@ func (s *Store) fail(err error) {
 }
 
 // Close writes to disk what is only in memory, so that the next start has nothing to replay, and lets go of the
-// folder. It waits for calls in progress.
+// folder. It waits for calls in progress, and for a refill of a filter, which stops after its current page.
 func (s *Store) Close() error {
 	if s.closed.Swap(true) {
 		return ErrClosed

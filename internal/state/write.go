@@ -57,7 +57,7 @@ func (s *Store) filter(changes []Change) {
 	for i, c := range changes {
 		_, known := s.position(c.Partition)
 		if !known && !slices.ContainsFunc(changes[:i], func(earlier Change) bool { return earlier.Partition == c.Partition }) {
-			s.filters.begin(c.Partition)
+			s.filters.begin(c.Partition, true)
 		}
 		s.filters.add(c.Partition, c.Rows)
 	}
