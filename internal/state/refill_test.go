@@ -134,7 +134,8 @@ func TestAFilterStaysUnusedAfterAnErrorOfItsRefill(t *testing.T) {
 	o := inMemory()
 	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	o.FS = errorfs.Wrap(o.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if broken.Load() && op.Kind == errorfs.OpFileReadAt {
+		// Only blocks of rows after the first fail, so that the error comes in the middle of a page.
+		if broken.Load() && op.Kind == errorfs.OpFileReadAt && op.Offset > 0 && op.Offset < 10_000 {
 			return syscall.EIO
 		}
 		return nil
@@ -145,11 +146,6 @@ func TestAFilterStaysUnusedAfterAnErrorOfItsRefill(t *testing.T) {
 	}
 	s.filters.turn <- struct{}{}
 	readMissing(t, s, 0)
-	from, to := KindRange(KindValue)
-	if _, err := (&refill{store: s, from: from, to: to}).estimateKeys(); err != nil {
-		t.Fatal(err)
-	}
-	dump(t, s, 0, nil, nil, 2*refillPageKeys) // The estimate and the first page are now in the cache, so a later page fails.
 	broken.Store(true)
 	<-s.filters.turn
 	awaitRefills(s)
