@@ -105,7 +105,7 @@ var starts = map[string]int{
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
 	"internal/kafka/cluster":      1, // the looks at the partitions of a changelog, which CheckLayout waits for
-	"internal/worker/calls":       3, // the goroutine pools, what compresses large answers, and the wait for those of functions in process; Calls.Wait waits for the former
+	"internal/worker/calls":       3, // the goroutine pools, what compresses large answers, and the wait for functions in process; Calls.Wait waits for the former
 	"statefun":                    2, // the HTTP server, which Serve waits for; the calls of a bundle, which its request waits for
 	"internal/transfer/statefile": 1, // lines that are read ahead, until their context is done
 	"internal/doctor":             1, // questions that are asked beside each other and waited for together

@@ -12,10 +12,10 @@ var start = time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
 func TestTheIntervalCountsFromTheLastAllowedLine(t *testing.T) {
 	var l Limiter
 	for _, step := range []struct {
-		second  time.Duration
+		second  int
 		allowed bool
 	}{{0, true}, {0, false}, {59, false}, {60, true}, {30, false}, {150, true}, {180, false}, {210, true}} {
-		if got := l.Allow(start.Add(step.second*time.Second), time.Minute); got != step.allowed {
+		if got := l.Allow(start.Add(time.Duration(step.second)*time.Second), time.Minute); got != step.allowed {
 			t.Errorf("at second %d: allowed is %v", step.second, got)
 		}
 	}
