@@ -131,7 +131,7 @@ def spelled(value):
         return type(value), sorted(map(repr, value))
     if isinstance(value, list | tuple):
         return type(value), list(map(spelled, value))
-    names = getattr(type(value), "model_fields", None) or getattr(value, "__match_args__", None)
+    names = getattr(type(value), "model_fields", None) or getattr(type(value), "__match_args__", None)
     return type(value), [spelled(getattr(value, name)) for name in names] if names else str(value)
 
 
