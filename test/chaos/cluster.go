@@ -69,9 +69,8 @@ type cluster struct {
 	client          *kgo.Client   // puts records on the partition that they name
 	admin           *kadm.Client
 
-	away     sync.Mutex                 // held while a broker is away: one at a time, so that of three two are there
-	moving   sync.Mutex                 // held while partitions are given to other brokers
-	replicas map[topicPartition][]int32 // see allReplicas
+	away   sync.Mutex // held while a broker is away: one at a time, so that of three two are there
+	moving sync.Mutex // held while partitions are given to other brokers
 
 	mu       sync.Mutex
 	troubles int       // faults of broker or network under way

@@ -159,10 +159,10 @@ func (h *hazard) drawOrder(details map[topicPartition]kadm.PartitionDetail) map[
 	order := map[topicPartition][]int32{}
 	for _, tp := range slices.SortedFunc(maps.Keys(details), topicPartition.compare) {
 		p := details[tp]
-		brokers := h.run.cluster.allReplicas(tp, p.Replicas)
-		if h.random.IntN(2) == 0 || len(brokers) < 2 {
+		if h.random.IntN(2) == 0 || len(p.Replicas) < 2 {
 			continue
 		}
+		brokers := slices.Clone(p.Replicas)
 		h.random.Shuffle(len(brokers), func(i, j int) { brokers[i], brokers[j] = brokers[j], brokers[i] })
 		if at := slices.Index(brokers, p.Leader); at >= 0 {
 			brokers = append(slices.Delete(brokers, at, at+1), p.Leader)
@@ -170,18 +170,6 @@ func (h *hazard) drawOrder(details map[topicPartition]kadm.PartitionDetail) map[
 		order[tp] = brokers
 	}
 	return order
-}
-
-// allReplicas returns a copy of the longest list of replicas that was seen for a partition. A slow broker may still describe the shorter
-// list of the round before, and a round that restored that list would take a replica away for good. The caller holds c.moving.
-func (c *cluster) allReplicas(tp topicPartition, described []int32) []int32 {
-	if c.replicas == nil {
-		c.replicas = map[topicPartition][]int32{}
-	}
-	if len(described) >= len(c.replicas[tp]) {
-		c.replicas[tp] = described
-	}
-	return slices.Clone(c.replicas[tp])
 }
 
 // partWay keeps one worker from one broker.
