@@ -17,17 +17,9 @@ import (
 // Encode makes r the record that a function sends, without a partition. The function gives the key as text, which the format
 // turns into bytes; an empty one means no key. The value is never absent: only WriteSchemas makes tombstones. Key and value are views of m.
 func Encode(r *kgo.Record, m protocol.EgressMessage, format module.KeyFormat) error {
-	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
+	p, err := recordOf(&m)
 	if err != nil {
-		return fmt.Errorf("egress %s: %w", m.Egress, err)
-	}
-	if !protocol.IsKafkaProducerRecord(typename) {
-		return fmt.Errorf("egress %s takes values of type %s, not %q: send it with the SDK's Kafka egress message",
-			m.Egress, protocol.KafkaProducerRecordType, typename)
-	}
-	p, err := protocol.ParseKafkaProducerRecord(value)
-	if err != nil {
-		return fmt.Errorf("egress %s: %w", m.Egress, err)
+		return err
 	}
 	if err := protocol.CheckTopic(p.Topic); err != nil {
 		return fmt.Errorf("egress %s: %w", m.Egress, err)
@@ -43,6 +35,25 @@ func Encode(r *kgo.Record, m protocol.EgressMessage, format module.KeyFormat) er
 		return fmt.Errorf("egress %s: %w", m.Egress, err)
 	}
 	return nil
+}
+
+// recordOf returns the record that a message carries, encoded or not.
+func recordOf(m *protocol.EgressMessage) (p protocol.KafkaProducerRecord, err error) {
+	if plain := protocol.RecordOf(m); plain != nil {
+		return *plain, nil
+	}
+	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
+	if err != nil {
+		return p, fmt.Errorf("egress %s: %w", m.Egress, err)
+	}
+	if !protocol.IsKafkaProducerRecord(typename) {
+		return p, fmt.Errorf("egress %s takes values of type %s, not %q: send it with the SDK's Kafka egress message",
+			m.Egress, protocol.KafkaProducerRecordType, typename)
+	}
+	if p, err = protocol.ParseKafkaProducerRecord(value); err != nil {
+		return p, fmt.Errorf("egress %s: %w", m.Egress, err)
+	}
+	return p, nil
 }
 
 func key(text string, format module.KeyFormat) ([]byte, error) {

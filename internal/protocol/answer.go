@@ -14,6 +14,29 @@ type Answer struct {
 	Egresses []EgressMessage
 }
 
+// keptElements bounds the lists that an Answer keeps for its next use: there may be thousands of answers, and most are short.
+const keptElements = 64
+
+// Reset empties the answer and lets go of all that it points to. It keeps the memory of its lists, unless they are long.
+func (a *Answer) Reset() {
+	a.Incomplete = false
+	empty(&a.Missing)
+	empty(&a.Mutations)
+	empty(&a.Messages)
+	empty(&a.Delayed)
+	empty(&a.Egresses)
+}
+
+func empty[T any](list *[]T) {
+	switch {
+	case cap(*list) > keptElements:
+		*list = nil
+	case len(*list) > 0:
+		clear(*list)
+		*list = (*list)[:0]
+	}
+}
+
 // An ExpireMode says what starts the expiry clock of a state anew.
 type ExpireMode uint8
 
@@ -70,7 +93,30 @@ type DelayedMessage struct {
 }
 
 // An EgressMessage leaves the application. Argument is the encoded TypedValue, a view of the answer's body.
+// A function in the process hands over a Kafka record as it is: then Argument is nil, and Encoded makes it.
 type EgressMessage struct {
 	Egress   TypeName
 	Argument []byte
+	record   KafkaProducerRecord // stands in place of Argument if it has a topic
+}
+
+// KafkaEgress returns the message that carries a record without encoding it. The record must have a topic.
+func KafkaEgress(egress TypeName, r KafkaProducerRecord) EgressMessage {
+	return EgressMessage{Egress: egress, record: r}
+}
+
+// RecordOf returns the record of a message of KafkaEgress, and nil for a message that has an Argument.
+func RecordOf(m *EgressMessage) *KafkaProducerRecord {
+	if m.record.Topic == "" {
+		return nil
+	}
+	return &m.record
+}
+
+// Encoded returns the TypedValue of the message, however it is carried.
+func (m *EgressMessage) Encoded() []byte {
+	if RecordOf(m) == nil {
+		return m.Argument
+	}
+	return m.appendArgument(make([]byte, 0, m.sizeArgument()))
 }

@@ -56,7 +56,7 @@ func parseKafkaProducerRecord(b []byte) (r KafkaProducerRecord, err error) {
 		case f.isBytes(4):
 			if r.Headers == nil { // most records have none, and are not counted
 				n, _ := count(b) // what is wrong there is found in its turn
-				r.Headers = sized[KafkaHeader](1 + n[4])
+				reserve(&r.Headers, 1+n[4])
 			}
 			err = appendParsed(&r.Headers, "header", f.value, parseKafkaHeader)
 		}

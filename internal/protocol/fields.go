@@ -1,8 +1,10 @@
 package protocol
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -116,8 +118,7 @@ func count(b []byte) (n [5]int, err error) {
 }
 
 func appendBytes(dst []byte, num protowire.Number, value []byte) []byte {
-	dst = protowire.AppendTag(dst, num, protowire.BytesType)
-	return protowire.AppendBytes(dst, value)
+	return append(appendHead(dst, num, len(value)), value...)
 }
 
 // appendText appends a string field; as in every proto3 encoding an empty one is left out.
@@ -125,8 +126,7 @@ func appendText(dst []byte, num protowire.Number, s string) []byte {
 	if s == "" {
 		return dst
 	}
-	dst = protowire.AppendTag(dst, num, protowire.BytesType)
-	return protowire.AppendString(dst, s)
+	return append(appendHead(dst, num, len(s)), s...)
 }
 
 func sizeText(num protowire.Number, s string) int {
@@ -138,11 +138,40 @@ func sizeText(num protowire.Number, s string) int {
 
 // sizeMessage is the size of a length-delimited field, tag and length included.
 func sizeMessage(num protowire.Number, size int) int {
-	return protowire.SizeTag(num) + protowire.SizeBytes(size)
+	return sizeTag(num) + sizeVarint(uint64(size)) + size
 }
+
+// sizeTag is right for the numbers below 2048, as all of the protocol are.
+func sizeTag(num protowire.Number) int {
+	if num < 16 {
+		return 1
+	}
+	return 2
+}
+
+// sizeVarint is short enough to be inlined into sizeText and its callers.
+func sizeVarint(n uint64) int { return (9*bits.Len64(n) + 64) >> 6 }
 
 // appendHead appends the tag and length of a message field whose content of that size follows.
 func appendHead(dst []byte, num protowire.Number, size int) []byte {
+	if num < 16 && size < 128 { // as nearly always: one byte each
+		return append(dst, byte(num)<<3|byte(protowire.BytesType), byte(size))
+	}
 	dst = protowire.AppendTag(dst, num, protowire.BytesType)
 	return protowire.AppendVarint(dst, uint64(size))
+}
+
+// appendNumber appends a number, bool or enum; 0 is left out.
+func appendNumber(dst []byte, num protowire.Number, n uint64) []byte {
+	if n == 0 {
+		return dst
+	}
+	return binary.AppendUvarint(binary.AppendUvarint(dst, protowire.EncodeTag(num, protowire.VarintType)), n)
+}
+
+func sizeNumber(num protowire.Number, n uint64) int {
+	if n == 0 {
+		return 0
+	}
+	return sizeTag(num) + sizeVarint(n)
 }

@@ -42,17 +42,27 @@ func (g Generation) AppendRequest(dst []byte, target Address, states []StateValu
 }
 
 // ParseAnswer reads the answer of a function of this generation, by the rules of the function ParseAnswer.
-func (g Generation) ParseAnswer(body []byte) (Answer, error) {
-	a, err := g.parseAnswer(body)
+func (g Generation) ParseAnswer(body []byte) (a Answer, err error) {
+	if err = ParseAnswerInto(&a, g, body); err != nil {
+		return Answer{}, err
+	}
+	return a, nil
+}
+
+// ErrAnswer is in the chain of the error for an answer that is refused.
+var ErrAnswer = errors.New("parse answer")
+
+// ParseAnswerInto is Generation.ParseAnswer that uses the lists of an empty answer again. After an error the answer is empty.
+func ParseAnswerInto(a *Answer, g Generation, body []byte) error {
+	err := g.parseAnswer(a, body)
 	if err == nil {
-		return a, nil
+		return nil
 	}
-	if inner, is := unbase64(body); is {
-		if _, failed := g.parseAnswer(inner); failed == nil {
-			err = errBase64
-		}
+	a.Reset()
+	if inner, is := unbase64(body); is && g.parseAnswer(&Answer{}, inner) == nil {
+		err = errBase64
 	}
-	return Answer{}, fmt.Errorf("parse answer: %w", err)
+	return fmt.Errorf("%w: %w", ErrAnswer, err)
 }
 
 // errBase64 names what API gateways do that take every answer for text.

@@ -53,7 +53,8 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse the metadata of a typed value: %w", err)
 	}
-	entries := sized[KafkaHeader](n[metadataField])
+	var entries []KafkaHeader
+	reserve(&entries, n[metadataField])
 	for len(b) > 0 {
 		var f field
 		if f, b, err = nextField(b); err != nil {

@@ -19,62 +19,68 @@ const (
 // anywhere is refused as a whole.
 func ParseAnswer(body []byte) (Answer, error) { return Generation3.ParseAnswer(body) }
 
-func (g Generation) parseAnswer(body []byte) (Answer, error) {
+// parseAnswer fills an empty answer. After an error it holds a part.
+func (g Generation) parseAnswer(a *Answer, body []byte) error {
 	var member protowire.Number
 	var content []byte
 	for rest := body; len(rest) > 0; {
 		var f field
 		var err error
 		if f, rest, err = nextField(rest); err != nil {
-			return Answer{}, err
+			return err
 		}
 		if !f.isBytes(invocationResult) && !f.isBytes(incompleteContext) {
 			continue
 		}
 		if f.num == incompleteContext && g == Generation2 {
-			return Answer{}, errIncomplete
+			return errIncomplete
 		}
 		if f.num != member { // of a oneof the last member counts, but no part may be malformed
-			if _, err = g.parseMember(member, content); err != nil {
-				return Answer{}, err
+			if err = g.checkMember(member, content); err != nil {
+				return err
 			}
 			member, content = f.num, nil
 		}
 		if content, err = merge(content, f.value); err != nil {
-			return Answer{}, err
+			return err
 		}
 	}
-	return g.parseMember(member, content)
+	return g.parseMember(a, member, content)
 }
 
-func (g Generation) parseMember(member protowire.Number, content []byte) (Answer, error) {
+func (g Generation) checkMember(member protowire.Number, content []byte) error {
+	if len(content) == 0 {
+		return nil
+	}
+	return g.parseMember(&Answer{}, member, content)
+}
+
+func (g Generation) parseMember(a *Answer, member protowire.Number, content []byte) error {
 	switch {
 	case member == invocationResult:
-		return g.parseResult(content)
+		return g.parseResult(a, content)
 	case member == incompleteContext:
-		return parseIncomplete(content)
+		return parseIncomplete(a, content)
 	}
-	return Answer{}, nil
+	return nil
 }
 
 // parseResult reads an InvocationResponse: 1 state_mutations, 2 outgoing_messages, 3 delayed_invocations,
 // 4 outgoing_egresses. Counting first gives every list its exact size.
-func (g Generation) parseResult(b []byte) (Answer, error) {
+func (g Generation) parseResult(a *Answer, b []byte) error {
 	part := &generations[g]
 	n, err := count(b)
 	if err != nil {
-		return Answer{}, err
+		return err
 	}
-	a := Answer{
-		Mutations: sized[Mutation](n[1]),
-		Messages:  sized[Message](n[2]),
-		Delayed:   sized[DelayedMessage](n[3]),
-		Egresses:  sized[EgressMessage](n[4]),
-	}
+	reserve(&a.Mutations, n[1])
+	reserve(&a.Messages, n[2])
+	reserve(&a.Delayed, n[3])
+	reserve(&a.Egresses, n[4])
 	for len(b) > 0 {
 		var f field
 		if f, b, err = nextField(b); err != nil {
-			return Answer{}, err
+			return err
 		}
 		switch {
 		case f.isBytes(1):
@@ -87,43 +93,45 @@ func (g Generation) parseResult(b []byte) (Answer, error) {
 			err = appendParsed(&a.Egresses, "egress message", f.value, part.egress)
 		}
 		if err != nil {
-			return Answer{}, err
+			return err
 		}
 	}
-	return a, nil
+	return nil
 }
 
 // parseIncomplete reads an IncompleteInvocationContext: 1 missing_values.
-func parseIncomplete(b []byte) (Answer, error) {
+func parseIncomplete(a *Answer, b []byte) error {
 	n, err := count(b)
 	if err != nil {
-		return Answer{}, err
+		return err
 	}
-	a := Answer{Incomplete: true, Missing: sized[StateSpec](n[1])}
+	a.Incomplete = true
+	reserve(&a.Missing, n[1])
 	for len(b) > 0 {
 		var f field
 		if f, b, err = nextField(b); err != nil {
-			return Answer{}, err
+			return err
 		}
 		if !f.isBytes(1) {
 			continue
 		}
 		if err = appendParsed(&a.Missing, "missing value", f.value, parseStateSpec); err != nil {
-			return Answer{}, err
+			return err
 		}
 	}
-	return a, nil
+	return nil
 }
 
-func sized[T any](n int) []T {
-	if n == 0 {
-		return nil
+// reserve gives an empty list room for n elements.
+func reserve[T any](list *[]T, n int) {
+	if cap(*list) < n {
+		*list = make([]T, 0, n)
 	}
-	return make([]T, 0, n)
 }
 
 func appendParsed[T any](list *[]T, what string, b []byte, parse func([]byte, *T) error) error {
-	*list = (*list)[:len(*list)+1]
+	var none T
+	*list = append(*list, none)
 	i := len(*list) - 1
 	if err := parse(b, &(*list)[i]); err != nil {
 		return fmt.Errorf("%s %d: %w", what, i, err)

@@ -11,6 +11,13 @@ import (
 // Its PersistedValue: 1 state_name, 2 state_value. Its Invocation: 1 caller, 2 argument.
 const invocationBatch protowire.Number = 100
 
+// A Request is a ToFunction taken apart: one batch of encoded Invocations for Target, with its states.
+type Request struct {
+	Target      Address
+	States      []StateValue
+	Invocations [][]byte
+}
+
 // A StateValue is one state as a request carries it. Of one that is not Present only the name is sent;
 // a present value may be empty.
 type StateValue struct {

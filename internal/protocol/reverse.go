@@ -3,22 +3,13 @@ package protocol
 import (
 	"errors"
 	"fmt"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A worker writes requests and reads answers. Recorded calls need the reverse of both, in the 3.x protocol.
-
-// A Request is a ToFunction taken apart. Values and Invocations are views of its bytes.
-type Request struct {
-	Target      Address
-	States      []StateValue
-	Invocations [][]byte
-}
+// A worker writes requests. Recorded calls need the reverse, in the 3.x protocol.
 
 var errNoBatch = errors.New("parse request: it has no batch of invocations")
 
-// ParseRequest is the reverse of AppendToFunction.
+// ParseRequest is the reverse of AppendToFunction. Values and Invocations are views of b.
 func ParseRequest(b []byte) (r Request, err error) {
 	err = eachOfBatch(b, func(f field) (more bool, err error) {
 		switch {
@@ -75,50 +66,4 @@ func parseState(b []byte, s *StateValue) (err error) {
 		}
 	}
 	return err
-}
-
-// AppendAnswer is the reverse of ParseAnswer, for an answer that is not Incomplete.
-func AppendAnswer(dst []byte, a *Answer) []byte {
-	var result, part []byte
-	for i := range a.Mutations {
-		part = appendMutation(part[:0], &a.Mutations[i])
-		result = appendBytes(result, 1, part)
-	}
-	for _, m := range a.Messages {
-		part = appendBytes(appendTarget(part[:0], 1, m.Target), 2, m.Argument)
-		result = appendBytes(result, 2, part)
-	}
-	for i := range a.Delayed {
-		part = appendDelayed(part[:0], &a.Delayed[i])
-		result = appendBytes(result, 3, part)
-	}
-	for _, m := range a.Egresses {
-		part = appendBytes(appendText(appendText(part[:0], 1, m.Egress.Namespace), 2, m.Egress.Name), 3, m.Argument)
-		result = appendBytes(result, 4, part)
-	}
-	return appendBytes(dst, invocationResult, result)
-}
-
-func appendMutation(dst []byte, m *Mutation) []byte {
-	if m.Delete {
-		return appendText(dst, 2, m.Name)
-	}
-	dst = appendText(appendNumber(dst, 1, 1), 2, m.Name)
-	return AppendTypedValue(appendHead(dst, 3, SizeTypedValue(m.Type, m.Value)), m.Type, m.Value)
-}
-
-func appendDelayed(dst []byte, m *DelayedMessage) []byte {
-	if m.Cancel {
-		return appendText(appendNumber(dst, 10, 1), 11, m.Token)
-	}
-	dst = appendTarget(appendNumber(dst, 1, uint64(m.Delay.Milliseconds())), 2, m.Target)
-	return appendText(appendBytes(dst, 3, m.Argument), 11, m.Token)
-}
-
-func appendTarget(dst []byte, num protowire.Number, a Address) []byte {
-	return AppendAddress(appendHead(dst, num, sizeAddress(a)), a)
-}
-
-func appendNumber(dst []byte, num protowire.Number, n uint64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(dst, num, protowire.VarintType), n)
 }
