@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // A call is one batch on its way through a function. It is made anew for every request, because a function may
@@ -17,6 +19,7 @@ type call struct {
 	self     Address
 	now      time.Time
 	logger   *slog.Logger
+	single   [1]Context // most batches have one message, whose Context then needs no allocation
 
 	mu      sync.Mutex
 	turn    int          // which message of the batch is being handled; the Contexts of others are over
@@ -29,8 +32,7 @@ type call struct {
 type work struct {
 	request
 	effects
-	answer []byte
-	record []byte // the egress record that is being written
+	encoded []byte // the answer as a FromFunction
 }
 
 // keptBytes bounds the memory that stays in the pool after an unusually large call.
@@ -39,8 +41,7 @@ const keptBytes = 256 << 10
 // reset empties work and tells whether it is small enough to be kept.
 func (w *work) reset() bool {
 	w.request.reset()
-	w.effects.reset()
-	size := cap(w.messages) + cap(w.delayed) + cap(w.egresses) + cap(w.answer) + cap(w.record) + 64*cap(w.invocations)
+	size := w.effects.reset() + cap(w.encoded) + 64*cap(w.invocations)
 	for _, c := range w.cells[:cap(w.cells)] {
 		size += cap(c.own)
 	}
@@ -50,9 +51,6 @@ func (w *work) reset() bool {
 // over marks that no message is being handled: no Context has this turn.
 const over = -1
 
-// unset is the type that a runtime gives to a state without one.
-const unset = "io.statefun.types/unset"
-
 // binding is a registered function with what is computed of it once.
 type binding struct {
 	Function
@@ -60,28 +58,42 @@ type binding struct {
 	specs []*stateSpec
 }
 
-// run calls the function for each message of the batch and returns its answer, which is a part of work.
-func (c *call) run(parent context.Context) ([]byte, error) {
+// run calls the function for each message of the batch, and leaves the answer in work.
+func (c *call) run(parent context.Context) error {
 	w := c.work
+	defer c.end()
 	if c.bind(); len(c.missing) > 0 {
-		return appendIncomplete(w.answer[:0], c.missing), nil
+		w.askFor(c.missing)
+		return nil
 	}
-	contexts := make([]Context, len(w.invocations))
+	contexts := c.single[:]
+	if len(w.invocations) != 1 {
+		contexts = make([]Context, len(w.invocations))
+	}
 	for i := range contexts {
 		if err := parent.Err(); err != nil {
-			return nil, fmt.Errorf("call %s: %w", c.self, err)
+			return fmt.Errorf("call %s: %w", c.self, err)
 		}
 		from := &w.invocations[i]
 		contexts[i] = Context{parent: parent, call: c, turn: i, caller: from.caller, argument: from.message.whole}
 		missing, err := c.handle(&contexts[i])
 		if len(missing) > 0 {
-			return appendIncomplete(w.answer[:0], missing), nil
+			w.askFor(missing)
+			return nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("call %s: %w", c.self, err)
+			return fmt.Errorf("call %s: %w", c.self, err)
 		}
 	}
-	return appendResult(w.answer[:0], &w.effects, w.cells), nil
+	w.complete(w.cells)
+	return nil
+}
+
+// end takes work away from all Contexts, also from that of a function that has ended its goroutine.
+func (c *call) end() {
+	c.mu.Lock()
+	c.work, c.turn = nil, over
+	c.mu.Unlock()
 }
 
 // bind gives each declared state its cell, and finds those that have not come.
@@ -132,7 +144,7 @@ func (c *call) cell(s *stateSpec) (*cell, error) {
 	if known := found.spec; known != nil && known != s && known.typename != s.typename {
 		return nil, fmt.Errorf("state %q is of type %s, and used as %s", s.name, known.typename, s.typename)
 	}
-	if sent := string(found.typename); sent != string(s.typename) && sent != "" && sent != unset {
+	if sent := found.typename; sent != string(s.typename) && sent != "" && sent != protocol.UnsetType {
 		return nil, fmt.Errorf("state %q holds a value of type %s, not %s", s.name, found.typename, s.typename)
 	}
 	return found, nil

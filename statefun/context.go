@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // A Context is what a function sees of its instance while it handles one message, and the way to all that it
@@ -48,7 +51,7 @@ func (ctx *Context) Caller() (caller Address, present bool) {
 	if !present {
 		return Address{}, false
 	}
-	return Address{Type: TypeName(string(c.namespace) + "/" + string(c.name)), ID: string(c.id)}, true
+	return Address{Type: TypeName(c.Type.String()), ID: strings.Clone(c.ID)}, true
 }
 
 // MessageID is the same each time the function is called for this message, and for no other message: a key by which a service recognizes a
@@ -80,7 +83,7 @@ func (ctx *Context) Send(to Address, v TypedValue) {
 		ctx.fail(fmt.Errorf("send to %s: %w", to, err))
 		return
 	}
-	ctx.call.work.messages = send(ctx.call.work.messages, target, &v)
+	ctx.call.work.send(target, &v)
 }
 
 // Reply sends a message to the caller.
@@ -99,7 +102,7 @@ func (ctx *Context) Reply(v TypedValue) {
 		ctx.fail(fmt.Errorf("reply: %w", err))
 		return
 	}
-	ctx.call.work.messages = send(ctx.call.work.messages, caller, &v)
+	ctx.call.work.send(caller, &v)
 }
 
 // SendAfter sends a message to an instance after a delay, counted from the end of the call. It is kept by the
@@ -132,7 +135,7 @@ func (ctx *Context) sendAfter(delay time.Duration, to Address, v *TypedValue, to
 		ctx.fail(fmt.Errorf("send to %s after %s: %w", to, delay, err))
 		return
 	}
-	ctx.call.work.delayed = sendAfter(ctx.call.work.delayed, uint64(delay.Milliseconds()), target, v, token)
+	ctx.call.work.sendAfter(delay, target, v, token)
 }
 
 // Cancel cancels the delayed message of that token, if it has not been sent yet.
@@ -147,7 +150,7 @@ func (ctx *Context) Cancel(token string) {
 		ctx.fail(fmt.Errorf("cancel a delayed message: %w", err))
 		return
 	}
-	ctx.call.work.delayed = cancel(ctx.call.work.delayed, token)
+	ctx.call.work.cancel(token)
 }
 
 // Egress sends a record out of the application, by the egress of that id.
@@ -171,13 +174,7 @@ func (ctx *Context) egress(id TypeName, r EgressRecord) error {
 	if r == nil {
 		return errNoRecord
 	}
-	w := ctx.call.work
-	v, err := r.egressValue(&w.record)
-	if err != nil {
-		return err
-	}
-	w.egresses = egress(w.egresses, namespace, name, &v)
-	return nil
+	return r.addTo(&ctx.call.work.effects, protocol.TypeName{Namespace: namespace, Name: name})
 }
 
 // Failure is the first error of Set, Remove, Send, SendAfter, Cancel, Reply and Egress in this call. With one the call
@@ -218,12 +215,12 @@ func (ctx *Context) open() error {
 }
 
 // target checks all that a message needs.
-func (ctx *Context) target(to Address, v *TypedValue) (wireAddress[string], error) {
+func (ctx *Context) target(to Address, v *TypedValue) (protocol.Address, error) {
 	if err := ctx.open(); err != nil {
-		return wireAddress[string]{}, err
+		return protocol.Address{}, err
 	}
 	if err := v.check(); err != nil {
-		return wireAddress[string]{}, err
+		return protocol.Address{}, err
 	}
 	return to.wire()
 }

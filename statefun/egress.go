@@ -6,19 +6,18 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// The type names under which the records of the two egress kinds travel.
-const (
-	kafkaRecordType   TypeName = "type.googleapis.com/io.statefun.sdk.egress.KafkaProducerRecord"
-	kinesisRecordType TypeName = "type.googleapis.com/io.statefun.sdk.egress.KinesisEgressRecord"
-)
+// kinesisRecordType is the type name under which a KinesisRecord travels.
+const kinesisRecordType TypeName = "type.googleapis.com/io.statefun.sdk.egress.KinesisEgressRecord"
 
 // An EgressRecord can be sent to an egress: a [KafkaRecord], a [KinesisRecord], or a [TypedValue] for an egress of
 // another kind.
 type EgressRecord interface {
-	// egressValue is the record as it travels, or why it cannot; it may use the memory of scratch until the next record.
-	egressValue(scratch *[]byte) (TypedValue, error)
+	// addTo adds a copy of the record to the effects, or says why it cannot be sent.
+	addTo(e *effects, egress protocol.TypeName) error
 }
 
 // A KafkaRecord is a record for a Kafka egress. An empty Key means that it has none. Value must not be nil: the protocol
@@ -48,24 +47,21 @@ var (
 	errNoKinesisValue = errors.New("a Kinesis record needs a value that is not nil")
 )
 
-// egressValue encodes a KafkaProducerRecord: 1 key, 2 value_bytes, 3 topic, 4 headers.
-func (r KafkaRecord) egressValue(scratch *[]byte) (TypedValue, error) {
+func (r KafkaRecord) addTo(e *effects, egress protocol.TypeName) error {
 	if err := r.check(); err != nil {
-		return TypedValue{}, err
+		return err
 	}
-	headers := r.Headers
+	first := len(e.headers)
+	for _, h := range r.Headers {
+		e.headers = append(e.headers, protocol.KafkaHeader{Key: e.text(h.Key), Value: e.bytes(h.Value)})
+	}
 	if !r.Timestamp.IsZero() {
-		stamp := strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)
-		headers = append(headers[:len(headers):len(headers)], Header{timestampHeader, stamp})
+		const digits = 20 // of any int64, with its sign
+		e.headers = append(e.headers, protocol.KafkaHeader{Key: timestampHeader, Value: strconv.AppendInt(e.room(digits), r.Timestamp.UnixMilli(), 10)})
 	}
-	b := appendText((*scratch)[:0], 1, r.Key)
-	b = appendText(b, 2, r.Value)
-	b = appendText(b, 3, r.Topic)
-	for i := range headers {
-		b = headers[i].append(b, headersField)
-	}
-	*scratch = b
-	return TypedValue{typename: kafkaRecordType, encoded: b}, nil
+	record := protocol.KafkaProducerRecord{Topic: e.text(r.Topic), Key: e.text(r.Key), Value: e.bytes(r.Value), Headers: e.headers[first:]}
+	e.answer.Egresses = append(e.answer.Egresses, protocol.KafkaEgress(e.typeName(egress), record))
+	return nil
 }
 
 func (r *KafkaRecord) check() error {
@@ -83,30 +79,37 @@ func (r *KafkaRecord) check() error {
 	return errors.Join(checkText("topic", r.Topic), checkText("key", r.Key))
 }
 
-// egressValue encodes a KinesisEgressRecord: 1 partition_key, 2 value_bytes, 3 stream, 4 explicit_hash_key.
-func (r KinesisRecord) egressValue(scratch *[]byte) (TypedValue, error) {
+// addTo encodes a KinesisEgressRecord: 1 partition_key, 2 value_bytes, 3 stream, 4 explicit_hash_key.
+func (r KinesisRecord) addTo(e *effects, egress protocol.TypeName) error {
 	switch {
 	case r.Stream == "":
-		return TypedValue{}, errNoStream
+		return errNoStream
 	case r.PartitionKey == "":
-		return TypedValue{}, errNoPartitionKey
+		return errNoPartitionKey
 	case r.Value == nil:
-		return TypedValue{}, errNoKinesisValue
+		return errNoKinesisValue
 	}
 	err := errors.Join(checkText("stream", r.Stream), checkText("partition key", r.PartitionKey),
 		checkText("explicit hash key", r.ExplicitHashKey))
 	if err != nil {
-		return TypedValue{}, err
+		return err
 	}
-	b := appendText((*scratch)[:0], 1, r.PartitionKey)
+	b := e.room(sizeText(1, r.PartitionKey) + sizeText(2, r.Value) + sizeText(3, r.Stream) + sizeText(4, r.ExplicitHashKey))
+	b = appendText(b, 1, r.PartitionKey)
 	b = appendText(b, 2, r.Value)
 	b = appendText(b, 3, r.Stream)
 	b = appendText(b, 4, r.ExplicitHashKey)
-	*scratch = b
-	return TypedValue{typename: kinesisRecordType, encoded: b}, nil
+	e.egress(egress, &TypedValue{typename: kinesisRecordType, encoded: b})
+	return nil
 }
 
-func (v TypedValue) egressValue(*[]byte) (TypedValue, error) { return v, v.check() }
+func (v TypedValue) addTo(e *effects, egress protocol.TypeName) error {
+	if err := v.check(); err != nil {
+		return err
+	}
+	e.egress(egress, &v)
+	return nil
+}
 
 func checkText(what, s string) error {
 	if !utf8.ValidString(s) {

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // DefaultMaxRequestBytes is the size of the largest request that a Handler reads unless told otherwise. A runtime sends
@@ -35,20 +37,17 @@ type Handler struct {
 	// Clock is what Context.Now reads; nil means time.Now.
 	Clock func() time.Time
 
-	functions map[functionKey]*binding
-	works     sync.Pool   // of *work
-	slow      atomic.Bool // the calls of the last bundle took long
+	functions map[protocol.TypeName]*binding // not by text: two type names that read the same may be cut at different slashes
+	works     sync.Pool                      // of *work
+	slow      atomic.Bool                    // the calls of the last bundle took long
 }
-
-// functionKey is a function type as it travels. Two type names that read the same may be cut at different slashes.
-type functionKey struct{ namespace, name string }
 
 // errRequest marks a request that no repetition makes better.
 var errRequest = errors.New("bad request")
 
 // NewHandler makes a handler for functions. The error names all that is wrong with them.
 func NewHandler(functions ...Function) (*Handler, error) {
-	h := &Handler{functions: map[functionKey]*binding{}}
+	h := &Handler{functions: map[protocol.TypeName]*binding{}}
 	var faults []error
 	for _, f := range functions {
 		if err := f.check(); err != nil {
@@ -56,7 +55,7 @@ func NewHandler(functions ...Function) (*Handler, error) {
 			continue
 		}
 		namespace, name, _ := f.Type.Split()
-		key := functionKey{namespace, name}
+		key := protocol.TypeName{Namespace: namespace, Name: name}
 		if h.functions[key] != nil {
 			faults = append(faults, fmt.Errorf("function %q is given twice", f.Type))
 			continue
@@ -136,51 +135,53 @@ func reasonOf(status int, err error) string {
 func (h *Handler) Invoke(ctx context.Context, body []byte) ([]byte, error) {
 	buffers := h.work()
 	defer h.release(buffers)
-	kept := buffers.answer
-	buffers.answer = nil // so that the answer gets memory of its own
-	answer, err := h.invoke(ctx, body, buffers)
-	if buffers.answer = kept; err != nil {
+	if err := h.parseAndRun(ctx, body, buffers); err != nil {
 		h.log(err)
 		return nil, err
 	}
-	return answer, nil
+	return protocol.AppendAnswer(nil, &buffers.answer), nil
 }
 
 // invoke runs a call with buffers that it may use until they are released; the answer is a part of them.
 func (h *Handler) invoke(ctx context.Context, body []byte, w *work) ([]byte, error) {
-	if err := w.parse(body); err != nil {
-		return nil, fmt.Errorf("%w: %w", errRequest, err)
+	if err := h.parseAndRun(ctx, body, w); err != nil {
+		return nil, err
 	}
+	w.encoded = protocol.AppendAnswer(w.encoded[:0], &w.answer)
+	return w.encoded, nil
+}
+
+func (h *Handler) parseAndRun(ctx context.Context, body []byte, w *work) error {
+	if err := w.parse(body); err != nil {
+		return fmt.Errorf("%w: %w", errRequest, err)
+	}
+	return h.run(ctx, w)
+}
+
+// run calls the function for the request that w holds, and leaves the answer there.
+func (h *Handler) run(ctx context.Context, w *work) error {
 	if h.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, h.Timeout)
 		defer cancel()
 	}
-	function := h.find(&w.target)
+	function := h.find(w.target.Type)
 	if function == nil {
-		return nil, fmt.Errorf("there is no function %s/%s here", w.target.namespace, w.target.name)
+		return fmt.Errorf("there is no function %s here", w.target.Type)
 	}
-	c := &call{function: function, work: w, turn: over, now: h.now(), logger: h.logger(),
-		self: Address{Type: function.Type, ID: string(w.target.id)}}
+	c := &call{function: function, work: w, turn: over, now: h.now(), logger: h.logger(), self: Address{Type: function.Type, ID: w.target.ID}}
 	if function.wild {
-		c.self.Type = TypeName(string(w.target.namespace) + "/" + string(w.target.name))
+		c.self.Type = TypeName(w.target.Type.String())
 	}
-	answer, err := c.run(ctx)
-	c.mu.Lock()
-	c.work = nil
-	c.mu.Unlock()
-	if err == nil {
-		w.answer = answer
-	}
-	return answer, err
+	return c.run(ctx)
 }
 
-// find is the function for a target: that of its type, or else that of its namespace.
-func (h *Handler) find(target *wireAddress[[]byte]) *binding {
-	if b := h.functions[functionKey{string(target.namespace), string(target.name)}]; b != nil && !b.wild {
+// find is the function for a type: its own, or else that of its namespace.
+func (h *Handler) find(t protocol.TypeName) *binding {
+	if b := h.functions[t]; b != nil && !b.wild {
 		return b
 	}
-	return h.functions[functionKey{string(target.namespace), wildcard}]
+	return h.functions[protocol.TypeName{Namespace: t.Namespace, Name: wildcard}]
 }
 
 // read takes the body of a request that looks like a call.

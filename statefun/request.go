@@ -3,8 +3,12 @@ package statefun
 import (
 	"errors"
 	"fmt"
+	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 var (
@@ -15,9 +19,10 @@ var (
 // batchField is the one member of ToFunction.
 const batchField protowire.Number = 100
 
-// A request is a parsed ToFunction: one batch of messages for one instance. It consists of views of the body.
+// A request is a parsed ToFunction: one batch of messages for one instance. It consists of views of the body, but for the id, which
+// functions often keep.
 type request struct {
-	target      wireAddress[[]byte]
+	target      protocol.Address
 	cells       []cell
 	invocations []invocation
 }
@@ -30,14 +35,14 @@ type invocation struct {
 
 // parseCaller reads the caller of an invocation that was parsed without a fault. An address without any part means nobody; some runtimes
 // send it instead of none.
-func parseCaller(b []byte) (caller wireAddress[[]byte], present bool) {
+func parseCaller(b []byte) (caller protocol.Address, present bool) {
 	caller, _ = parseAddress(b)
-	return caller, len(caller.namespace)+len(caller.name)+len(caller.id) > 0
+	return caller, caller != protocol.Address{}
 }
 
 // A cell is one state of the instance, from the moment that it comes to the moment that it goes.
 type cell struct {
-	name, typename []byte // as they came
+	name, typename string // as they came
 	value          []byte // what Get decodes: a view of the request, or own
 	present        bool
 	changed        bool
@@ -51,7 +56,7 @@ func (r *request) reset() {
 		r.cells[i] = cell{own: r.cells[i].own[:0]}
 	}
 	clear(r.invocations)
-	r.target, r.cells, r.invocations = wireAddress[[]byte]{}, r.cells[:0], r.invocations[:0]
+	r.target, r.cells, r.invocations = protocol.Address{}, r.cells[:0], r.invocations[:0]
 }
 
 // parse reads a ToFunction into an empty request.
@@ -77,6 +82,53 @@ func (r *request) parse(body []byte) error {
 		return fmt.Errorf("parse ToFunction: %w", err)
 	}
 	return nil
+}
+
+// take fills an empty request as parse does with the ToFunction of from. A function may keep and even overwrite the bytes of its
+// messages and states, so they are copied, into one allocation.
+func (r *request) take(from *protocol.Request) error {
+	size, isText := 0, allText(from.Target.Type.Namespace, from.Target.Type.Name, from.Target.ID)
+	for i := range from.States {
+		s := &from.States[i]
+		size, isText = size+len(s.Value), isText && allText(s.Name, s.Type)
+	}
+	if !isText { // the parser says what is wrong, in the words that a remote function has for it
+		return r.parse(protocol.AppendToFunction(nil, from.Target, from.States, from.Invocations))
+	}
+	for _, b := range from.Invocations {
+		size += len(b)
+	}
+	memory := make([]byte, size)
+	own := func(b []byte) (copied []byte) {
+		n := copy(memory, b)
+		copied, memory = memory[:n:n], memory[n:]
+		return copied
+	}
+	r.target = from.Target
+	for i := range from.States {
+		s, c := &from.States[i], r.nextCell()
+		if c.name, c.present = s.Name, s.Present; s.Present {
+			c.typename = s.Type
+		}
+		if s.Present && len(s.Value) > 0 {
+			c.value = own(s.Value)
+		}
+	}
+	for _, b := range from.Invocations {
+		if err := r.parseInvocation(own(b)); err != nil {
+			return fmt.Errorf("parse ToFunction: %w", err)
+		}
+	}
+	return nil
+}
+
+func allText(texts ...string) bool {
+	for _, s := range texts {
+		if !utf8.ValidString(s) {
+			return false
+		}
+	}
+	return true
 }
 
 // parseBatch reads an InvocationBatchRequest: 1 target, 2 state, 3 invocations.
@@ -107,6 +159,7 @@ func (r *request) parseBatch(b []byte) error {
 	if r.target, err = parseAddress(target); err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
+	r.target.ID = strings.Clone(r.target.ID)
 	return nil
 }
 
@@ -122,7 +175,7 @@ func (r *request) parseState(b []byte) error {
 		b = rest
 		switch {
 		case f.isBytes(1):
-			c.name, err = f.text()
+			c.name, err = f.view()
 		case f.isBytes(2):
 			value, err = merge(value, f.content)
 		}
@@ -136,7 +189,7 @@ func (r *request) parseState(b []byte) error {
 	}
 	c.present = present
 	if present {
-		c.typename, c.value = m.typename, m.value
+		c.typename, c.value = view(m.typename), m.value
 	}
 	return nil
 }
@@ -185,7 +238,7 @@ func (r *request) parseInvocation(b []byte) error {
 // cell finds a state by its name. Of two with one name the first counts.
 func (r *request) cell(name string) *cell {
 	for i := range r.cells {
-		if string(r.cells[i].name) == name {
+		if r.cells[i].name == name {
 			return &r.cells[i]
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 	"unicode"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // A State is a [ValueSpec] of any type: what a function declares in [Function.States].
@@ -21,24 +23,15 @@ type ValueSpec[T any] struct {
 
 // An Expiration says when a value is forgotten that is not used any more.
 type Expiration struct {
-	mode  expireMode
+	mode  protocol.ExpireMode
 	after time.Duration
 }
 
-// expireMode has the numbers of the protocol.
-type expireMode uint64
-
-const (
-	expireNone expireMode = iota
-	expireAfterWrite
-	expireAfterInvoke
-)
-
 // ExpireAfterWrite forgets a value that long after it was written last.
-func ExpireAfterWrite(d time.Duration) Expiration { return Expiration{expireAfterWrite, d} }
+func ExpireAfterWrite(d time.Duration) Expiration { return Expiration{protocol.ExpireAfterWrite, d} }
 
 // ExpireAfterInvoke forgets a value that long after its instance was called last.
-func ExpireAfterInvoke(d time.Duration) Expiration { return Expiration{expireAfterInvoke, d} }
+func ExpireAfterInvoke(d time.Duration) Expiration { return Expiration{protocol.ExpireAfterInvoke, d} }
 
 // Value describes a state of a type that every StateFun SDK knows: Value[int64]("visits"). At most one
 // expiration may be given; without it a value stays until it is removed.
@@ -141,7 +134,7 @@ func (s *stateSpec) check() error {
 	if s.expirations > 1 {
 		faults = append(faults, errors.New("there are several expirations"))
 	}
-	if e := s.expiration; e.mode != expireNone && e.after < time.Millisecond {
+	if e := s.expiration; e.mode != protocol.ExpireNone && e.after < time.Millisecond {
 		faults = append(faults, fmt.Errorf("it expires after %s, which is less than a millisecond", e.after))
 	}
 	if err := errors.Join(faults...); err != nil {

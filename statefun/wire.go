@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 var (
@@ -80,6 +82,12 @@ func (f field) text() ([]byte, error) {
 	return f.content, nil
 }
 
+// view is text as a string, without a copy.
+func (f field) view() (string, error) {
+	b, err := f.text()
+	return view(b), err
+}
+
 // merge joins the occurrences of a message field that is not repeated: two encodings one after the other are the
 // encoding of both merged, which protobuf asks for. Each must be whole by itself, or the end of one would
 // be read as the beginning of the next.
@@ -98,21 +106,8 @@ func merge(before, next []byte) ([]byte, error) {
 	return append(before, next...), nil // views have no spare capacity, so this copies
 }
 
-// wireAddress is an address as it lies in a message; the views of a request are []byte.
-type wireAddress[S string | []byte] struct{ namespace, name, id S }
-
-func (a wireAddress[S]) size() int {
-	return sizeText(1, a.namespace) + sizeText(2, a.name) + sizeText(3, a.id)
-}
-
-func appendAddress[S string | []byte](dst []byte, number protowire.Number, a wireAddress[S]) []byte {
-	dst = appendHead(dst, number, a.size())
-	dst = appendText(dst, 1, a.namespace)
-	dst = appendText(dst, 2, a.name)
-	return appendText(dst, 3, a.id)
-}
-
-func parseAddress(b []byte) (a wireAddress[[]byte], err error) {
+// parseAddress reads an Address, whose strings are views of b.
+func parseAddress(b []byte) (a protocol.Address, err error) {
 	for len(b) > 0 {
 		var f field
 		if f, b, err = nextField(b); err != nil {
@@ -120,11 +115,11 @@ func parseAddress(b []byte) (a wireAddress[[]byte], err error) {
 		}
 		switch {
 		case f.isBytes(1):
-			a.namespace, err = f.text()
+			a.Type.Namespace, err = f.view()
 		case f.isBytes(2):
-			a.name, err = f.text()
+			a.Type.Name, err = f.view()
 		case f.isBytes(3):
-			a.id, err = f.text()
+			a.ID, err = f.view()
 		}
 		if err != nil {
 			return a, err

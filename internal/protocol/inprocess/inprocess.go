@@ -1,0 +1,21 @@
+// Package inprocess lets a worker call the functions of its own process without a wire format. It stands between the packages statefun
+// and embedded, so that this way into the SDK is no part of the SDK's API.
+package inprocess
+
+import (
+	"context"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// A Function runs one call, and fills the empty answer with what ParseAnswer would read if the call had been remote.
+//
+// It neither changes nor keeps the request's lists and bytes. The lists of the answer stay the caller's. The bytes and strings that they
+// point to are new, and may be kept: see protocol.CopyAnswer.
+//
+// Its errors are those of the Handler's Invoke, and those of ParseAnswer, which have protocol.ErrAnswer in their chain. After an error the
+// answer is empty.
+type Function = func(ctx context.Context, r *protocol.Request, a *protocol.Answer) error
+
+// Of returns the Function of a *statefun.Handler. Package statefun sets it when the program starts.
+var Of func(handler any) Function

@@ -1,0 +1,30 @@
+package statefun
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
+)
+
+func init() {
+	inprocess.Of = func(handler any) inprocess.Function { return handler.(*Handler).invokeInProcess }
+}
+
+// invokeInProcess is Invoke for a worker in this process, as inprocess.Function describes it.
+func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
+	w := h.work()
+	defer h.release(w)
+	err := w.take(r)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", errRequest, err)
+	} else {
+		err = h.run(ctx, w)
+	}
+	if err != nil {
+		h.log(err)
+		return err
+	}
+	return protocol.CopyAnswer(a, &w.answer)
+}
