@@ -36,7 +36,7 @@ var breaches = []breach{
 	{"the console knows applications by control", "internal/admin/console/a.go",
 		"// Package console is.\npackage console\nimport _ \"" + modulePath + "/internal/task\"\n", "arrows", "internal/admin may import internal/control"},
 	{"the SDK brings nothing along", "statefun/a.go",
-		"// Package statefun is.\npackage statefun\nimport _ \"" + modulePath + "/internal/protocol\"\n", "arrows", "may import no other package"},
+		"// Package statefun is.\npackage statefun\nimport _ \"" + modulePath + "/internal/backoff\"\n", "arrows", "statefun may import internal/protocol"},
 	{"a new package must be entered", "cellar/a.go", "// Package cellar is.\npackage cellar\n", "arrows", "does not know"},
 	{"pebble stays in state", "changelog/a.go",
 		"// Package changelog is.\npackage changelog\nimport _ \"github.com/cockroachdb/pebble/v2\"\n", "outside", "state only"},
