@@ -174,3 +174,20 @@ func encode(m protocol.EgressMessage, format module.KeyFormat) (*kgo.Record, err
 	}
 	return r, nil
 }
+
+func TestAPlainRecordBecomesWhatItsEncodingDoes(t *testing.T) {
+	value := rapid.SampledFrom([][]byte{nil, {}, []byte("12"), []byte("v")})
+	rapid.Check(t, func(t *rapid.T) {
+		p := protocol.KafkaProducerRecord{Topic: rapid.SampledFrom([]string{"t", "t", "no topic"}).Draw(t, "topic"),
+			Key: rapid.SampledFrom([]string{"", "k"}).Draw(t, "key"), Value: value.Draw(t, "value")}
+		for _, key := range rapid.SliceOfN(rapid.SampledFrom([]string{"", "h", protocol.TimestampKey, protocol.IDKey}), 0, 3).Draw(t, "headers") {
+			p.Headers = append(p.Headers, protocol.KafkaHeader{Key: key, Value: value.Draw(t, "header")})
+		}
+		plain := protocol.KafkaEgress(protocol.TypeName{Namespace: "app", Name: "out"}, p)
+		var got, want kgo.Record
+		gotErr, wantErr := Encode(&got, plain, ""), Encode(&want, protocol.EgressMessage{Egress: plain.Egress, Argument: plain.Encoded()}, "")
+		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotErr, wantErr) {
+			t.Fatalf("got %+v, %v, want %+v, %v", got, gotErr, want, wantErr)
+		}
+	})
+}
