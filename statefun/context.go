@@ -167,14 +167,15 @@ func (ctx *Context) Egress(id TypeName, r EgressRecord) {
 }
 
 func (ctx *Context) egress(id TypeName, r EgressRecord) error {
-	namespace, name, err := id.Split()
+	e := &ctx.call.work.effects
+	egress, err := e.split(id, &e.lastEgress)
 	if err != nil {
 		return err
 	}
 	if r == nil {
 		return errNoRecord
 	}
-	return r.addTo(&ctx.call.work.effects, protocol.TypeName{Namespace: namespace, Name: name})
+	return r.addTo(e, egress)
 }
 
 // Failure is the first error of Set, Remove, Send, SendAfter, Cancel, Reply and Egress in this call. With one the call
@@ -222,7 +223,7 @@ func (ctx *Context) target(to Address, v *TypedValue) (protocol.Address, error) 
 	if err := v.check(); err != nil {
 		return protocol.Address{}, err
 	}
-	return to.wire()
+	return ctx.call.work.address(to)
 }
 
 // fail keeps the first error. What comes after the end can fail nothing any more, so it is logged.

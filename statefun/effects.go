@@ -2,6 +2,7 @@ package statefun
 
 import (
 	"time"
+	"unicode/utf8"
 	"unsafe"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -13,12 +14,22 @@ type effects struct {
 	answer  protocol.Answer
 	memory  []byte
 	headers []protocol.KafkaHeader // of all Kafka records
+
+	// The messages of a batch nearly always go to the same function type and the same egress, which are checked and copied once.
+	lastTarget, lastEgress checkedName
+}
+
+// A checkedName is a copy of a type name that is well formed, and its parts.
+type checkedName struct {
+	whole TypeName
+	parts protocol.TypeName
 }
 
 // reset empties the effects, and returns about how many bytes they keep.
 func (e *effects) reset() (kept int) {
 	a := &e.answer
 	a.Incomplete, e.memory = false, e.memory[:0]
+	e.lastTarget, e.lastEgress = checkedName{}, checkedName{}
 	return cap(e.memory) + empty(&e.headers) + empty(&a.Missing) + empty(&a.Mutations) + empty(&a.Messages) + empty(&a.Delayed) + empty(&a.Egresses)
 }
 
@@ -56,23 +67,42 @@ func (e *effects) text(s string) string { return view(append(e.room(len(s)), s..
 // view is b as a string that is valid for as long as nobody changes b.
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-func (e *effects) typeName(t protocol.TypeName) protocol.TypeName {
-	return protocol.TypeName{Namespace: e.text(t.Namespace), Name: e.text(t.Name)}
+// split checks and copies a type name, unless it is the same as the last one.
+func (e *effects) split(n TypeName, last *checkedName) (protocol.TypeName, error) {
+	if n == last.whole && n != "" {
+		return last.parts, nil
+	}
+	whole := TypeName(e.text(string(n)))
+	namespace, name, err := whole.Split()
+	if err != nil {
+		return protocol.TypeName{}, err
+	}
+	*last = checkedName{whole, protocol.TypeName{Namespace: namespace, Name: name}}
+	return last.parts, nil
 }
 
-func (e *effects) address(a protocol.Address) protocol.Address {
-	return protocol.Address{Type: e.typeName(a.Type), ID: e.text(a.ID)}
+// address checks and copies the target of a message.
+func (e *effects) address(a Address) (protocol.Address, error) {
+	t, err := e.split(a.Type, &e.lastTarget)
+	if err != nil {
+		return protocol.Address{}, err
+	}
+	if !utf8.ValidString(a.ID) {
+		return protocol.Address{}, errIDNotUTF8
+	}
+	return protocol.Address{Type: t, ID: e.text(a.ID)}, nil
 }
 
 func (e *effects) argument(v *TypedValue) []byte { return v.append(e.room(v.size())) }
 
+// send takes its target as it is, as sendAfter and egress do: it must be a copy already, or a view of the request.
 func (e *effects) send(to protocol.Address, v *TypedValue) {
-	e.answer.Messages = append(e.answer.Messages, protocol.Message{Target: e.address(to), Argument: e.argument(v)})
+	e.answer.Messages = append(e.answer.Messages, protocol.Message{Target: to, Argument: e.argument(v)})
 }
 
 func (e *effects) sendAfter(delay time.Duration, to protocol.Address, v *TypedValue, token string) {
 	e.answer.Delayed = append(e.answer.Delayed,
-		protocol.DelayedMessage{Delay: delay.Truncate(time.Millisecond), Target: e.address(to), Argument: e.argument(v), Token: e.text(token)})
+		protocol.DelayedMessage{Delay: delay.Truncate(time.Millisecond), Target: to, Argument: e.argument(v), Token: e.text(token)})
 }
 
 func (e *effects) cancel(token string) {
@@ -80,7 +110,7 @@ func (e *effects) cancel(token string) {
 }
 
 func (e *effects) egress(id protocol.TypeName, v *TypedValue) {
-	e.answer.Egresses = append(e.answer.Egresses, protocol.EgressMessage{Egress: e.typeName(id), Argument: e.argument(v)})
+	e.answer.Egresses = append(e.answer.Egresses, protocol.EgressMessage{Egress: id, Argument: e.argument(v)})
 }
 
 // complete ends the answer with the states that have changed. Of several changes of a state only the last counts.

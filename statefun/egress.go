@@ -60,7 +60,7 @@ func (r KafkaRecord) addTo(e *effects, egress protocol.TypeName) error {
 		e.headers = append(e.headers, protocol.KafkaHeader{Key: timestampHeader, Value: strconv.AppendInt(e.room(digits), r.Timestamp.UnixMilli(), 10)})
 	}
 	record := protocol.KafkaProducerRecord{Topic: e.text(r.Topic), Key: e.text(r.Key), Value: e.bytes(r.Value), Headers: e.headers[first:]}
-	e.answer.Egresses = append(e.answer.Egresses, protocol.KafkaEgress(e.typeName(egress), record))
+	e.answer.Egresses = append(e.answer.Egresses, protocol.KafkaEgress(egress, record))
 	return nil
 }
 

@@ -107,7 +107,8 @@ func (r *request) take(from *protocol.Request) error {
 	r.target = from.Target
 	for i := range from.States {
 		s, c := &from.States[i], r.nextCell()
-		if c.name, c.present = s.Name, s.Present; s.Present {
+		c.name, c.present = s.Name, s.Present
+		if s.Present {
 			c.typename = s.Type
 		}
 		if s.Present && len(s.Value) > 0 {

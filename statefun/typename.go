@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // A TypeName names a function type, an egress or the type of a value: "namespace/name". A constant of it makes
@@ -52,15 +50,3 @@ type Address struct {
 func (a Address) String() string { return string(a.Type) + "/" + a.ID }
 
 var errIDNotUTF8 = errors.New("the id is not UTF-8")
-
-// wire is an address as it lies in a message.
-func (a Address) wire() (protocol.Address, error) {
-	namespace, name, err := a.Type.Split()
-	if err != nil {
-		return protocol.Address{}, err
-	}
-	if !utf8.ValidString(a.ID) {
-		return protocol.Address{}, errIDNotUTF8
-	}
-	return protocol.Address{Type: protocol.TypeName{Namespace: namespace, Name: name}, ID: a.ID}, nil
-}

@@ -36,7 +36,8 @@ func CopyAnswer(dst, src *Answer) error {
 	dst.Delayed = append(dst.Delayed, src.Delayed...)
 	for i := range dst.Delayed {
 		m := &dst.Delayed[i]
-		if m.Token = strings.Clone(m.Token); !m.Cancel {
+		m.Token = strings.Clone(m.Token)
+		if !m.Cancel {
 			m.Target, m.Argument = copyAddress(&m.Target), c.bytes(m.Argument)
 		}
 	}
@@ -124,7 +125,8 @@ func (c *copier) egress(m *EgressMessage) {
 	r.Headers = append([]KafkaHeader(nil), r.Headers...)
 	for i := range r.Headers {
 		h := &r.Headers[i]
-		if h.Key = nameString(bytesOf(h.Key)); h.Value != nil {
+		h.Key = nameString(bytesOf(h.Key))
+		if h.Value != nil {
 			h.Value = c.bytes(h.Value)
 		}
 	}

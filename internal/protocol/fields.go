@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/bits"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -149,8 +148,14 @@ func sizeTag(num protowire.Number) int {
 	return 2
 }
 
-// sizeVarint is short enough to be inlined into sizeText and its callers.
-func sizeVarint(n uint64) int { return (9*bits.Len64(n) + 64) >> 6 }
+// sizeVarint is quickest for the small numbers that nearly all are.
+func sizeVarint(n uint64) int {
+	size := 1
+	for ; n >= 0x80; n >>= 7 {
+		size++
+	}
+	return size
+}
 
 // appendHead appends the tag and length of a message field whose content of that size follows.
 func appendHead(dst []byte, num protowire.Number, size int) []byte {
