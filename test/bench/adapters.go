@@ -22,10 +22,10 @@ func pythons(o options) []scenario {
 			return c.drain(ctx, l, s, key, records, flags)
 		}}
 	}
-	official := cell{python: true, each: 1, perSecond: 2000}
+	plainly := cell{python: true, each: 1, perSecond: 2000}
 	return []scenario{
-		measure(officialSDK, official),
-		measure(withAdapter, official, "--adapter", filepath.Join("adapters", "python", "src")),
+		measure(officialSDK, plainly),
+		measure(withAdapter, plainly, "--adapter", filepath.Join("adapters", "python", "src")),
 		measure(ownSDK, cell{python: true, own: true, each: 1, perSecond: 20_000}),
 	}
 }
@@ -33,7 +33,7 @@ func pythons(o options) []scenario {
 const (
 	officialSDK = "official Python SDK"
 	withAdapter = "official Python SDK with the adapter"
-	ownSDK      = "this project's Python SDK on Python " + ownPython
+	ownSDK      = "this project's Python SDK"
 )
 
 // drain measures how fast a worker gets records through the function of the cell.
@@ -67,7 +67,7 @@ func (c cell) drain(ctx context.Context, l *lab, s system, name string, records 
 		return res, err
 	}
 	r.reader.finish()
-	res.Problems = r.reader.problems()
+	res.SDK, res.Problems = c.sdk(), r.reader.problems()
 	res.FirstOutput = r.reader.first().Sub(r.started).Seconds()
 	res.FromStart = float64(records) / r.reader.last().Sub(r.started).Seconds()
 	res.FirstToLast = r.reader.rate()

@@ -1,6 +1,10 @@
 package main
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
 
 // goal is one thing that the worker is to reach, read from the results.
 type goal struct {
@@ -45,9 +49,9 @@ func perSecond(r *result) float64 { return r.PerSecond }
 func cpuMicros(r *result) float64 { return r.CPUMicros }
 
 // busy tells whether other programs had more of the processors than noise while the worker, with functions outside or
-// inside, or the bare loop that it is compared with, was measured on the scenario.
+// inside, or the bare loop or earlier worker that it is compared with, was measured on the scenario.
 func (t table) busy(scenario string) bool {
-	for _, name := range []string{plain, "worker", inProcess} {
+	for _, name := range []string{plain, "worker", official, inProcess, earlier, earlierOfficial, earlierInProcess} {
 		if r := t.find(scenario, name); r != nil && r.Others > noise {
 			return true
 		}
@@ -92,6 +96,8 @@ func (t table) goals() []goal {
 	}
 	t.inProcessGoals(add)
 	t.limitGoals(add)
+	t.earlierGoals(add)
+	t.restartGoals(add)
 	t.recordingGoals(add)
 	t.formatGoals(add)
 	t.webGoals(add)
@@ -141,6 +147,23 @@ func (t table) limitGoals(add func(scenario, name, unit string, want, got float6
 	add("drain", "drain, functions in process: records/s", "× limit", 0.45, t.ratioTo(limit, "drain", inProcess, perSecond), true)
 	add("drain", "drain: records/s", "× limit", 0.3, t.ratioTo(limit, "drain", "worker", perSecond), true)
 	add("distinct", "distinct, functions in process: records/s", "× limit", 0.2, t.ratioTo(limit, "distinct", inProcess, perSecond), true)
+}
+
+// earlierGoals hold the processor time for each record against that of commit 44280b3, which the earlier systems are meant to be. What has
+// no goal of its own must not have become dearer.
+func (t table) earlierGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
+	want := map[string]float64{"distinct, in process": 0.55, "distinct, own SDK": 0.6, "distinct-python-own, own Python SDK": 0.7, "drain, in process": 0.85}
+	before := map[string]string{"worker": earlier, official: earlierOfficial, inProcess: earlierInProcess}
+	for _, r := range t {
+		if r.Scenario != "drain" && r.Scenario != "hops" && r.Scenario != "distinct" && !strings.HasPrefix(r.Scenario, "distinct-python") {
+			continue
+		}
+		name := r.Scenario + ", in process"
+		if r.SDK != "" {
+			name = r.Scenario + ", " + r.SDK + " SDK"
+		}
+		add(r.Scenario, name+": processor time", "× earlier", cmp.Or(want[name], 1), t.ratioTo(before[r.System], r.Scenario, r.System, cpuMicros), false)
+	}
 }
 
 // recordingGoals hold a worker that records all calls against one that records none.

@@ -28,7 +28,8 @@ type lab struct {
 	keep            bool   // leave the folder and its logs
 	worker          string // path of the worker's binary
 	earlier         string // path of that of another commit
-	function        string
+	function        string // path of the functions on the official Go SDK
+	ownFunction     string // path of those on this project's
 	floor           string
 	limit           string
 	earlierEmbedded string // path of the next one, of another commit
@@ -90,18 +91,15 @@ func (l *lab) open(ctx context.Context, o options) error {
 // build makes the programs that the runs start; a program given by flag is taken as it is.
 func (l *lab) build(ctx context.Context, o options) error {
 	const module = "github.com/statefun-kafka/statefun-kafka/"
-	functions := "test/bench/function"
-	if o.SDK == "own" {
-		functions = "test/bench/own"
-	}
 	for _, p := range []struct {
 		path *string
 		from string
 		want bool
 	}{
-		{&l.worker, "cmd/statefun-kafka", o.wants("worker") || o.wants(recorded)},
+		{&l.worker, "cmd/statefun-kafka", o.wants("worker", official, recorded)},
 		{&l.limit, "test/bench/limit", o.wants(limit)},
-		{&l.function, functions, true},
+		{&l.function, "test/bench/function", true},
+		{&l.ownFunction, "test/bench/own", true},
 		{&l.floor, "test/bench/floor", true},
 		{&l.embedded, "test/bench/embedded", o.wants(inProcess)},
 	} {

@@ -30,6 +30,7 @@ type options struct {
 	EarlierEmbedded             string
 	Records, IDs, HopRecords    int
 	Delayed, Repeat             int
+	States, WarmUp              int
 	LatencyFor                  time.Duration
 	Strict, Keep                bool
 	ringOptions
@@ -72,7 +73,8 @@ func (o *fleetOptions) check() error {
 }
 
 // usualScenarios are those of make bench.
-const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python,promises-all"
+const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python,promises-all," +
+	distinctRestart
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
@@ -96,17 +98,19 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.EarlierEmbedded, earlierInProcess, "", "a binary of test/bench/embedded of another commit: the system "+earlierInProcess)
 	flag.StringVar(&o.Merge, "merge", "", "measure nothing, show these reports of --output json together")
 	flag.StringVar(&o.Embedded, "embedded", "", "the binary of the process with functions inside (default built from the repository)")
-	flag.StringVar(&o.SDK, "sdk", "official", "Go SDK of the functions: official, or own, which takes many calls in one request (start, drain, distinct, hops, latencies and web clients only)")
+	flag.StringVar(&o.SDK, "sdk", officialGo, "Go SDK of the functions: official, or own, which takes many calls in one request")
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
 	flag.StringVar(&o.Systems, "systems", "limit,floor,floor-10k,floor-100k,worker,embedded", "what to measure")
 	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate")
-	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask")
+	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask; NAME:SYSTEM+SYSTEM asks only some of the systems")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
 	flag.IntVar(&o.Records, "records", 300_000, "records of a drain")
 	flag.IntVar(&o.IDs, "ids", 10_000, "ids that they are spread over")
 	flag.IntVar(&o.HopRecords, "hop-records", 100_000, "records of the drain through three hops")
 	flag.IntVar(&o.Delayed, "delayed", 50_000, "delayed messages whose lateness is measured")
+	flag.IntVar(&o.States, "states", 8_000_000, "states that a system has before "+distinctRestart+" measures it")
+	flag.IntVar(&o.WarmUp, "warm-up", 20_000, "transactions that warm the broker up; 0 for a broker that is warm")
 	flag.IntVar(&o.Repeat, "repeat", 1, "runs of each; the middle one counts")
 	flag.DurationVar(&o.LatencyFor, "latency-for", 20*time.Second, "how long each latency is measured, after the warm-up")
 	flag.BoolVar(&o.Keep, "keep", false, "leave the temporary folder with all logs, and say where it is")
@@ -123,26 +127,27 @@ func parseFlags() (options, error) {
 	if o.Output != "text" && o.Output != "json" {
 		return o, fmt.Errorf("--output is %q, want text or json", o.Output)
 	}
-	if o.SDK != "official" && o.SDK != "own" {
+	if o.SDK != officialGo && o.SDK != ownGo {
 		return o, fmt.Errorf("--sdk is %q, want official or own", o.SDK)
 	}
 	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Delayed < 1 || o.Repeat < 1 {
 		return o, errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
 	}
+	if o.States < 1 || o.WarmUp < 0 {
+		return o, errors.New("--states must be at least 1, and --warm-up at least 0")
+	}
 	if o.IDs > min(o.Records, o.HopRecords) {
 		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)
 	}
-	for name, binary := range map[string]string{earlier: o.Earlier, earlierInProcess: o.EarlierEmbedded} {
-		if o.wants(name) != (binary != "") {
-			return o, fmt.Errorf("the system %s and the flag --%s go together", name, name)
-		}
+	if o.wants(earlier, earlierOfficial) != (o.Earlier != "") || o.wants(earlierInProcess) != (o.EarlierEmbedded != "") {
+		return o, fmt.Errorf("the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
 	}
 	return o, errors.Join(o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check())
 }
 
-// wants tells whether the system of this name is to be measured.
-func (o options) wants(name string) bool {
-	return slices.Contains(split(o.Systems), name) || slices.Contains(split(o.Peers), name)
+// wants tells whether one of the systems with these names is to be measured.
+func (o options) wants(names ...string) bool {
+	return slices.ContainsFunc(split(o.Systems+","+o.Peers), func(name string) bool { return slices.Contains(names, name) })
 }
 
 func split(list string) []string {
@@ -173,6 +178,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	// Ctrl-C also ends a program that reads the output through a pipe. Writing the report must not end this one before it has cleaned up.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	good, err := bench(ctx, o)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -182,15 +189,12 @@ func main() {
 	}
 }
 
-// bench measures everything asked for and prints it. It is false when an output was wrong, or with --strict a goal missed.
+// bench measures everything asked for and prints it. It is false when an output was wrong, when the run was interrupted, or with --strict
+// when a goal was missed.
 func bench(ctx context.Context, o options) (good bool, err error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	slog.SetDefault(log)
-	asked, err := choose(scenarios(o), func(s scenario) string { return s.Name }, "scenarios", families.Replace(o.Scenarios))
-	if err != nil {
-		return false, err
-	}
-	measured, err := choose(systems(), func(s system) string { return s.Name }, "systems", o.Systems, o.Peers)
+	questions, err := plan(o)
 	if err != nil {
 		return false, err
 	}
@@ -199,52 +203,49 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		return rep.good(o.Strict), rep.write(o, asked)
+		return rep.good(o.Strict), rep.write(o, questions)
 	}
 	l, err := openLab(ctx, o)
 	if err != nil {
-		return false, err
+		return false, errors.Join(context.Cause(ctx), err)
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
 	rep := report{Time: time.Now().UTC(), Machine: machine(), Kafka: l.version}
-	missing := buildPeers(ctx, log, measured)
-	if err := l.warm(ctx); err != nil {
+	missing := buildPeers(ctx, log, split(o.Peers+","+o.Systems))
+	if err := l.warm(ctx, o.WarmUp); err != nil && ctx.Err() == nil {
 		return false, err
 	}
-	for _, q := range asked {
-		results, err := ask(ctx, l, q, measured, missing, o.Repeat)
-		if err != nil { // What was measured before the interruption is still worth something.
-			return false, errors.Join(err, rep.write(o, asked))
+	for _, q := range questions {
+		rep.Results = append(rep.Results, ask(ctx, l, q, missing, o.Repeat)...)
+		if ctx.Err() != nil {
+			rep.Incomplete = "the run was interrupted before the end of the scenario " + q.Name
+			break
 		}
-		rep.Results = append(rep.Results, results...)
 	}
 	rep.Goals = rep.Results.goals()
-	if err := rep.write(o, asked); err != nil {
-		return false, err
-	}
-	return rep.good(o.Strict), nil
+	return rep.good(o.Strict), rep.write(o, questions)
 }
 
-// ask puts one question to all systems that can answer it, as often as repeat says, in turn, so that a busy hour of the
-// machine hits all alike.
-func ask(ctx context.Context, l *lab, q scenario, measured []system, missing map[string]string, repeat int) ([]result, error) {
-	measured = slices.DeleteFunc(slices.Clone(measured), func(s system) bool { return !s.runs(q) })
-	all := make([][]result, len(measured))
-	for range repeat {
-		for i, s := range measured {
-			res := measure(ctx, l, q, s, missing[s.Name])
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
-			slog.Info("measured", "scenario", q.Name, "system", s.Name, "outcome", verdict(res))
+// ask puts one question to its systems, as often as repeat says, in turn, so that a busy hour of the machine hits all alike. If ctx ends, ask
+// returns the results of the runs that were complete by then.
+func ask(ctx context.Context, l *lab, q question, missing map[string]string, repeat int) []result {
+	all := make([][]result, len(q.systems))
+	for turn := 0; turn < repeat*len(q.systems) && ctx.Err() == nil; turn++ {
+		i := turn % len(q.systems)
+		s, began := q.systems[i], time.Now()
+		res := measure(ctx, l, q.scenario, s, missing[s.Name])
+		if ctx.Err() == nil {
+			slog.Info("measured", "scenario", q.Name, "system", s.Name, "outcome", verdict(res), "took", time.Since(began).Round(time.Second))
 			all[i] = append(all[i], res)
 		}
 	}
 	var middle []result
 	for _, runs := range all {
-		middle = append(middle, median(runs))
+		if len(runs) > 0 {
+			middle = append(middle, median(runs))
+		}
 	}
-	return middle, nil
+	return middle
 }
 
 // measure asks one system one question. What goes wrong is in the result, so that the rest goes on.
@@ -257,11 +258,18 @@ func measure(ctx context.Context, l *lab, q scenario, s system, missing string) 
 	}
 	res.Scenario, res.System, res.Title = q.Name, s.Name, s.Title
 	res.Missing = cmp.Or(res.Missing, missing)
+	if s.Remote {
+		res.SDK = cmp.Or(res.SDK, s.sdk)
+	}
 	return res
 }
 
-func (r *report) write(o options, asked []scenario) error {
-	if o.Plots != "" {
+func (r *report) write(o options, questions []question) error {
+	var asked []scenario
+	for _, q := range questions {
+		asked = append(asked, q.scenario)
+	}
+	if o.Plots != "" && r.Incomplete == "" { // A part of a run must not replace the plots of a whole one.
 		if err := r.writePlots(o.Plots, asked); err != nil {
 			return err
 		}
@@ -272,12 +280,15 @@ func (r *report) write(o options, asked []scenario) error {
 	return r.writeText(os.Stdout, asked)
 }
 
-// good tells whether every output was right, and with strict whether every goal was met.
+// good tells whether the run came to its end and every output was right, and with strict whether every goal was met.
 func (r *report) good(strict bool) bool {
 	for _, res := range r.Results {
 		if len(res.Problems) > 0 {
 			return false
 		}
+	}
+	if r.Incomplete != "" {
+		return false
 	}
 	return !strict || !slices.ContainsFunc(r.Goals, func(g goal) bool { return !g.Met || g.Busy })
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -23,6 +24,7 @@ func merge(files []string) (report, error) {
 			all = one
 			continue
 		}
+		all.Incomplete = cmp.Or(all.Incomplete, one.Incomplete)
 		all.Results = append(all.Results, one.Results...)
 	}
 	all.Goals = all.Results.goals()

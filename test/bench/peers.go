@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -26,11 +27,11 @@ func peerScript(peer, script string) (string, error) {
 	return path, nil
 }
 
-// buildPeers builds the peers among the systems before anything is timed, and returns by name why one cannot run.
-func buildPeers(ctx context.Context, log *slog.Logger, all []system) map[string]string {
+// buildPeers builds the peers among the named systems before anything is timed, and returns by name why one cannot run.
+func buildPeers(ctx context.Context, log *slog.Logger, names []string) map[string]string {
 	missing := map[string]string{}
-	for _, s := range all {
-		if s.Peer == "" {
+	for _, s := range systems() {
+		if s.Peer == "" || !slices.Contains(names, s.Name) {
 			continue
 		}
 		log.Info("building peer", "system", s.Name)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
@@ -17,7 +18,7 @@ func (r *report) writePlots(dir string, asked []scenario) error {
 	}
 	files := map[string]string{}
 	if g := r.groups(asked, perSecond); len(g) > 0 {
-		files["throughput.svg"] = plot.Bars("Records a second from a backlog", r.where()+"; longer is better", g)
+		files[r.throughputPlot()] = plot.Bars("Records a second from a backlog", r.where()+"; longer is better", g)
 	}
 	if g := r.groups(asked, cpuMicros); len(g) > 0 {
 		files["cpu.svg"] = plot.Bars("Processor time per record in microseconds", r.where()+"; start-up and function left out; shorter is better", g)
@@ -46,19 +47,28 @@ func (r *report) writePlots(dir string, asked []scenario) error {
 	return nil
 }
 
+// throughputPlot names the plot of the drains. The manual shows the one with other systems, which a run without them must not replace.
+func (r *report) throughputPlot() string {
+	for _, s := range systems() {
+		if s.Peer != "" && r.Results.find("drain", s.Name) != nil {
+			return "peers-throughput.svg"
+		}
+	}
+	return "throughput.svg"
+}
+
 // where is the line under each title.
 func (r *report) where() string {
 	return fmt.Sprintf("%s; Kafka %s on the same machine", r.Machine, r.Kafka)
 }
 
-// color is the same number for a system in every plot.
+// color is the same number for a system in every plot. The palette has eight colours, which go to the systems whose curves share a plot.
 func color(name string) int {
-	for i, s := range systems() {
-		if s.Name == name {
-			return i
-		}
+	order := []string{"worker", plain, inProcess, "streams", official, "statefun", "restate", earlier, "floor-10k", "floor-100k", earlierInProcess}
+	if i := slices.Index(order, name); i >= 0 {
+		return i
 	}
-	return len(systems())
+	return len(order)
 }
 
 // groups are the bars of a figure, one group for each drain.
@@ -68,7 +78,7 @@ func (r *report) groups(asked []scenario, figure func(*result) float64) []plot.G
 		g := plot.Group{Name: s.Title}
 		for i := range r.Results {
 			row := &r.Results[i]
-			if row.Scenario != s.Name || !row.ok() || row.PerSecond == 0 || s.Fleet {
+			if row.Scenario != s.Name || !row.ok() || row.PerSecond == 0 || s.Fleet || s.Name == insideName {
 				continue
 			}
 			b := plot.Bar{Label: row.Title, Color: color(row.System), Value: figure(row)}

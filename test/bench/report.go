@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ type report struct {
 	Kafka   string    `json:"kafka"`
 	Results table     `json:"results"`
 	Goals   []goal    `json:"goals"`
+	// Incomplete says why the report lacks results that were asked for. It is empty after a whole run.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // noise is the share of the processors that others may use before the figures say little.
@@ -64,6 +67,9 @@ func (r *report) writeText(w io.Writer, all []scenario) error {
 	if others := r.Results.others(); others > noise {
 		fmt.Fprintf(w, "\nother programs used up to %.0f %% of the processors during a run: measure again on a quiet machine\n", others*100)
 	}
+	if r.Incomplete != "" {
+		defer fmt.Fprintf(w, "\nThis report is incomplete: %s.\n", r.Incomplete)
+	}
 	if len(r.Goals) == 0 {
 		return nil
 	}
@@ -88,9 +94,9 @@ func (r *report) writeScenario(w io.Writer, s scenario) error {
 	}
 	fmt.Fprintf(w, "\n%s: %s\n", s.Name, s.Title)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, s.view.head+"\t  system\t")
+	fmt.Fprintln(t, s.view.head+"\t  system\t  SDK\t")
 	for _, row := range rows {
-		fmt.Fprintln(t, s.view.line(r.Results, &row)+"\t  "+row.Title+"\t  "+verdict(row)+"\t")
+		fmt.Fprintln(t, s.view.line(r.Results, &row)+"\t  "+row.Title+"\t  "+cmp.Or(row.SDK, "–")+"\t  "+verdict(row)+"\t")
 	}
 	return t.Flush()
 }

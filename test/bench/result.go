@@ -12,6 +12,7 @@ type result struct {
 	Scenario string `json:"scenario"`
 	System   string `json:"system"`
 	Title    string `json:"title"`
+	SDK      string `json:"sdk,omitempty"` // of functions that are called over HTTP: official or own
 	Inputs   int    `json:"inputs"`
 	// Inputs a second up to the last committed output. FromStart counts from the start of the process, PerSecond from
 	// the end of its start-up as the start scenario measured it, FirstToLast from the first committed output: that
@@ -37,13 +38,14 @@ type result struct {
 	// Busy is the share of the processors that was in use by anybody: near 1 it decides how fast things go.
 	Busy float64 `json:"busyShare,omitempty"`
 	// Workers is how many shared the work, in the scenarios about that; the peak is then the highest of one.
-	Workers     int       `json:"workers,omitempty"`
-	Pauses      *pauses   `json:"pauses,omitempty"`
-	Timeline    *timeline `json:"timeline,omitempty"`
-	Ideal       float64   `json:"idealPerSecond,omitempty"` // what the sleep alone would allow
-	Seconds     float64   `json:"seconds,omitempty"`
-	PeakEachMiB []float64 `json:"peakEachMiB,omitempty"`
-	Pressure    *pressure `json:"pressure,omitempty"`
+	Workers     int           `json:"workers,omitempty"`
+	Pauses      *pauses       `json:"pauses,omitempty"`
+	Timeline    *timeline     `json:"timeline,omitempty"`
+	Ideal       float64       `json:"idealPerSecond,omitempty"` // what the sleep alone would allow
+	Seconds     float64       `json:"seconds,omitempty"`
+	PeakEachMiB []float64     `json:"peakEachMiB,omitempty"`
+	Pressure    *pressure     `json:"pressure,omitempty"`
+	Restart     *restartCosts `json:"restart,omitempty"`
 	// Problems is what the checker found, or why there is no figure; empty when all is right.
 	Problems []string `json:"problems,omitempty"`
 	// Missing says why the system was not measured at all, for example a toolchain that is not here.
@@ -107,6 +109,8 @@ func (r *result) mainFigure() float64 {
 	switch {
 	case r.Pauses != nil:
 		return r.Pauses.at(0.99, pause.all)
+	case r.Restart != nil:
+		return r.Restart.ratio()
 	case r.PerSecond > 0:
 		return r.PerSecond
 	case r.Latency != nil:

@@ -26,7 +26,7 @@ type job struct {
 	partitions int      // of the egress topic
 	documents  string   // of the module, behind those that every run has
 	flags      []string // of the process with the functions
-	program    []string // with the functions; empty: the one of test/bench/function
+	program    []string // with the functions; empty: the one on the system's Go SDK
 }
 
 // run is one system on one scenario: its topics, its folder, the function beside it.
@@ -71,6 +71,9 @@ func (r *run) startFunction() (err error) {
 	program := r.program
 	if len(program) == 0 {
 		program = []string{r.lab.function}
+		if r.system.sdk == ownGo {
+			program = []string{r.lab.ownFunction}
+		}
 	}
 	var address string
 	r.function, address, err = startServer(filepath.Join(r.dir, "function.log"), slices.Concat(program, []string{"--egress-topic", r.out}, r.flags))

@@ -39,13 +39,16 @@ func scenarios(o options) []scenario {
 	records, hops, ids := plot.Thousands(o.Records), plot.Thousands(o.HopRecords), plot.Thousands(o.IDs)
 	one := []scenario{
 		{"start", "start to first committed record", false, startView, measureStart},
-		{"drain", fmt.Sprintf("drain of %s records over %s ids", records, ids), false, drainView, drain("drain", "bench/counter", o.Records, o.IDs)},
-		{"distinct", fmt.Sprintf("drain of %s records, each with an id of its own", records), false, drainView, drain("distinct", "bench/counter", o.Records, o.Records)},
-		{"hops", fmt.Sprintf("drain of %s records over %s ids through three hops between functions", hops, ids), false, drainView, drain("hops", "bench/hop0", o.HopRecords, o.IDs)},
+		{"drain", fmt.Sprintf("drain of %s records over %s ids", records, ids), false, drainView, drain("drain", "bench/counter", o.Records, o.IDs, 1)},
+		{"distinct", fmt.Sprintf("drain of %s records, each with an id of its own", records), false, drainView, drain("distinct", "bench/counter", o.Records, o.Records, 1)},
+		{"hops", fmt.Sprintf("drain of %s records over %s ids through three hops between functions", hops, ids), false, drainView,
+			drain("hops", "bench/hop0", o.HopRecords, o.IDs, 4)},
 		{"latency-2000", "record in to committed record out at 2,000/s", false, latencyView, latency("latency-2000", 2000, o)},
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 	}
-	return slices.Concat(one, formats(o), webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)}, pressures(o), waitings(o), pythons(o), tens(o), promises(o))
+	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
+	return slices.Concat(one, formats(o), webs(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)},
+		pressures(o), waitings(o), pythons(o), tens(o), promises(o), []scenario{restartOnStates(o)})
 }
 
 // startUp is what a system costs before its first output.
@@ -111,8 +114,8 @@ func (l *lab) oneStart(ctx context.Context, s system, in string, w *workload) (u
 	return up, r.reader.problems(), nil
 }
 
-// drain measures how fast a system works off inputs that wait.
-func drain(name, target string, inputs, ids int) func(context.Context, *lab, system) (result, error) {
+// drain measures how fast a system works off inputs that wait. Each input makes so many function calls.
+func drain(name, target string, inputs, ids, callsEach int) func(context.Context, *lab, system) (result, error) {
 	return func(ctx context.Context, l *lab, s system) (res result, err error) {
 		up, _, err := l.startUp(ctx, s)
 		if err != nil {
@@ -120,7 +123,7 @@ func drain(name, target string, inputs, ids int) func(context.Context, *lab, sys
 		}
 		inputs := inputs
 		if s.most > 0 {
-			inputs = min(inputs, s.most)
+			inputs = min(inputs, s.most/callsEach)
 		}
 		return l.drain(ctx, s, up, name, target, newWorkload(inputs, ids))
 	}

@@ -21,11 +21,13 @@ type system struct {
 	Peer string
 	// Fleet: several of it share the work, so that it runs the scenarios about that.
 	Fleet bool
+	// sdk is the Go SDK of the functions that the system calls. Where systems leaves it empty, plan takes it from the flag.
+	sdk string
 	// skip names the scenarios that it cannot run or that would say nothing.
 	skip []string
 	// patience is how long a drain may take, see patientFor.
 	patience time.Duration
-	// most bounds the inputs of a drain for a system that would take minutes over the whole; 0: no bound.
+	// most bounds the function calls of a drain for a system that would take minutes over the whole; 0: no bound.
 	most    int
 	command func(*run) (*exec.Cmd, error)
 }
@@ -42,6 +44,21 @@ const earlier = "earlier"
 // earlierInProcess is the same for the program with the functions inside.
 const earlierInProcess = "earlier-embedded"
 
+// official and earlierOfficial are the two workers with functions on the official Go SDK, whatever --sdk says. So one run can have both SDKs.
+const (
+	official        = "official"
+	earlierOfficial = "earlier-official"
+)
+
+// The Go SDKs that the functions can be on.
+const (
+	officialGo = "official"
+	ownGo      = "own"
+)
+
+// oneCallEach bounds the drains of systems that make an HTTP request for each new id. They need up to a minute for that many.
+const oneCallEach = 400_000
+
 // limit is the loop that does no more than Kafka needs.
 const limit = "limit"
 
@@ -52,35 +69,43 @@ const recorded = "recording"
 func systems() []system {
 	const minutes = 3 * time.Minute
 	return []system{
-		{Name: plain, Title: "bare loop", Remote: true, patience: minutes, command: floorCommand(1, 1_000)},
+		{Name: plain, Title: "bare loop", Remote: true, patience: minutes, most: oneCallEach, command: floorCommand(1, 1_000)},
 		{Name: "floor-10k", Title: "bare loop, 10,000 read ahead", Remote: true, patience: minutes,
 			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 10_000)},
 		{Name: "floor-100k", Title: "bare loop, 100,000 read ahead", Remote: true, patience: minutes,
 			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 100_000)},
 		{Name: limit, Title: "Kafka's limit", patience: minutes, skip: []string{"hops", "latency-2000", "latency-200"}, command: limitCommand},
 		{Name: "worker", Title: "statefun-kafka", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
+		{Name: official, Title: "statefun-kafka, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes, most: oneCallEach, command: workerCommand},
 		{Name: inProcess, Title: "statefun-kafka, in process", patience: minutes, command: embeddedCommand},
 		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
-		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, command: peerCommand},
+		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, most: oneCallEach, command: peerCommand},
 		{Name: "streams", Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, skip: []string{"hops"}, command: peerCommand},
-		{Name: "restate", Title: "Restate 1.7", Peer: "restate", patience: minutes, most: 50_000, skip: []string{"distinct", "hops", "latency-2000"},
+		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, most: 50_000, skip: []string{"distinct", "hops", "latency-2000"},
 			command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
+		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes, most: oneCallEach, command: workerCommand},
 		{Name: earlierInProcess, Title: "in process, earlier", patience: minutes, command: embeddedCommand},
 	}
 }
 
 // binary is the worker's program.
 func (r *run) binary() string {
-	if r.system.Name == earlier {
+	if r.system.Name == earlier || r.system.Name == earlierOfficial {
 		return r.lab.earlier
 	}
 	return r.lab.worker
 }
 
 func (s system) runs(q scenario) bool {
-	if (q.Name == insideName || q.Name == timersName) && s.Name != inProcess && s.Name != earlierInProcess {
-		return false
+	embeds := s.Name == inProcess || s.Name == earlierInProcess
+	switch {
+	case q.Name == insideName || q.Name == timersName:
+		return embeds
+	case q.Name == distinctRestart:
+		return embeds || s.Name == "worker" || s.Name == earlier
+	case strings.Contains(q.Name, "python"): // The two systems with the official Go SDK would only repeat the others.
+		return s.Name == "worker" || s.Name == earlier
 	}
 	return !slices.Contains(s.skip, q.Name) && (s.Fleet || !q.Fleet)
 }

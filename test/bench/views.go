@@ -28,12 +28,12 @@ var startView = view{"first output s\tMiB", func(_ table, r *result) string {
 }}
 
 var drainView = view{
-	"records/s\tof bare\tof limit\tfirst to last\tfrom start\tlast/first third\tCPU µs\tof bare\tfunction µs\tbroker µs\tinputs/call\tMiB\tfirst output s\tothers %",
+	"records\trecords/s\tof bare\tof limit\tfirst to last\tfrom start\tlast/first third\tCPU µs\tof bare\tfunction µs\tbroker µs\tinputs/call\tMiB\tfirst output s\tothers %",
 	func(t table, r *result) string {
 		if r.PerSecond == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%.0f\t%s\t%s\t%.0f\t%.0f\t%s\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.0f\t%.2f\t%.0f", r.PerSecond,
+		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%.0f\t%.0f\t%s\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.0f\t%.2f\t%.0f", r.Inputs, r.PerSecond,
 			times(t.ratio(r.Scenario, r.System, perSecond)), times(t.ratioTo(limit, r.Scenario, r.System, perSecond)), r.FirstToLast, r.FromStart,
 			times(r.Kept), r.CPUMicros, times(t.ratio(r.Scenario, r.System, cpuMicros)), r.FunctionMicros, r.BrokerMicros, r.PerCall,
 			r.PeakRSSMiB, r.FirstOutput, r.Others*100)

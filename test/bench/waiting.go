@@ -113,18 +113,25 @@ var officialSDKSource []byte
 //go:embed function/own_sdk.py
 var ownSDKSource []byte
 
-// ownPython is the version of Python on which this project's SDK is measured. The official SDK does not run on it, and gets python3.
-const ownPython = "3.14"
+// sdk is the SDK of a function in Python. It is empty for one in Go, whose SDK the system decides.
+func (c cell) sdk() string {
+	switch {
+	case c.own:
+		return "own Python"
+	case c.python:
+		return "official Python"
+	}
+	return ""
+}
 
-// program is how the function of a cell is started; missing says why it cannot be.
+// program is how the function of a cell is started; missing says why it cannot be. Both Python SDKs run on the machine's python3.
 func (c cell) program(ctx context.Context, l *lab) (program []string, missing string, err error) {
 	if !c.python {
 		return nil, "", nil
 	}
 	interpreter, source := sdks.Python, officialSDKSource
 	if c.own {
-		source = ownSDKSource
-		interpreter = func(ctx context.Context) (string, error) { return sdks.PythonOf(ctx, ownPython) }
+		interpreter, source = sdks.PythonTools, ownSDKSource
 	}
 	python, err := interpreter(ctx)
 	if err != nil {
@@ -182,6 +189,7 @@ func (c cell) measure(ctx context.Context, l *lab, s system, o options) (res res
 		return res, err
 	}
 	res = monitor.finish(records)
+	res.SDK = c.sdk()
 	took, done := monitor.reader.last().Sub(monitor.began), monitor.reader.progress()
 	after.enter(&res, before, done, 0)
 	res.Workers, res.Seconds, res.PerSecond = 1, took.Seconds(), float64(done)/took.Seconds()

@@ -4,34 +4,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
-	// warmInputs go through the bare loop, which makes the smallest and so the most requests of all.
-	warmInputs = 100_000
-	// warmTransactions are enough for the JVM to have compiled that path too.
-	warmTransactions = 1500
-	// warmPatience bounds the warm-up's drain.
-	warmPatience = 2 * time.Minute
+	// warmInputs go through the bare loop for each transaction of the warm-up. That loop makes the smallest and so the most requests of all.
+	warmInputs = 5
+	// warmLoops run transactions side by side, so that the broker does not wait for a client.
+	warmLoops = 8
+	// warmRecords go round in each of these loops.
+	warmRecords = 20
+	// warmPatience bounds each of the two parts of the warm-up.
+	warmPatience = 5 * time.Minute
 )
 
-// warm puts the broker to work before anything counts. A JVM is several times slower in its first half minute, and
-// the bare loop, which everything is compared with, would be measured in it.
-func (l *lab) warm(ctx context.Context) error {
-	if err := l.warmPlain(ctx); err != nil {
+// warm puts the broker to work before anything counts. The JVM compiles a method fully only after 5,000 to 15,000 calls. A latency scenario
+// makes a few thousand transactions, so on a new broker it would measure the interpreter, and the compiler beside it.
+func (l *lab) warm(ctx context.Context, transactions int) error {
+	if transactions == 0 {
+		return nil
+	}
+	began := time.Now()
+	if err := l.warmPlain(ctx, warmInputs*transactions); err != nil {
 		return fmt.Errorf("warm up the broker: %w", err)
 	}
-	if err := l.warmTransactions(ctx); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, warmPatience)
+	defer cancel()
+	var loops sync.WaitGroup
+	failures := make([]error, warmLoops)
+	for i := range warmLoops {
+		loops.Go(func() {
+			failures[i] = l.warmTransactions(ctx, fmt.Sprint("bench-warm-", i), (transactions+i)/warmLoops)
+		})
+	}
+	loops.Wait()
+	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("warm up the broker's transactions: %w", err)
 	}
+	slog.Info("warmed the broker up", "transactions", transactions, "took", time.Since(began).Round(time.Second))
 	return nil
 }
 
-func (l *lab) warmPlain(ctx context.Context) (err error) {
-	w := newWorkload(warmInputs, warmInputs/10)
+func (l *lab) warmPlain(ctx context.Context, inputs int) (err error) {
+	w := newWorkload(inputs, 1+inputs/10)
 	in, err := l.backlog(ctx, "warm", w)
 	if err != nil {
 		return err
@@ -44,31 +63,35 @@ func (l *lab) warmPlain(ctx context.Context) (err error) {
 	if err := r.start(); err != nil {
 		return err
 	}
-	return r.await(ctx, warmInputs, warmPatience)
+	return r.await(ctx, inputs, warmPatience)
 }
 
-func (l *lab) warmTransactions(ctx context.Context) error {
-	w := newWorkload(warmTransactions, warmTransactions)
-	if err := l.createTopic(ctx, "bench-warm", partitions); err != nil {
+// warmTransactions sends records round a topic. Each round asks of the broker what a worker's commit does: records for several partitions,
+// the offsets of a group, the markers, and a fetch that waits for them.
+func (l *lab) warmTransactions(ctx context.Context, topic string, transactions int) error {
+	if err := l.createTopic(ctx, topic, partitions); err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.brokers), kgo.TransactionalID("bench-warm"), kgo.ProducerLinger(0))
+	if err := newWorkload(warmRecords, warmRecords).produceAll(ctx, l.client, topic, warmRecords); err != nil {
+		return err
+	}
+	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(l.brokers), kgo.TransactionalID(topic), kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ProducerLinger(0))
 	if err != nil {
 		return fmt.Errorf("open the client: %w", err)
 	}
-	defer cl.Close()
-	for range warmTransactions {
-		if err := cl.BeginTransaction(); err != nil {
+	defer session.Close()
+	for range transactions {
+		fetches := session.PollFetches(ctx)
+		if err := errors.Join(fetches.Err(), session.Begin()); err != nil {
 			return err
 		}
-		for seq := range w.ids[:20] {
-			cl.Produce(ctx, w.record("bench-warm", seq, time.Now()), nil)
-		}
-		if err := cl.Flush(ctx); err != nil {
-			return err
-		}
-		if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
-			return err
+		var first firstError
+		fetches.EachRecord(func(r *kgo.Record) {
+			session.Produce(ctx, &kgo.Record{Topic: topic, Key: r.Key, Value: r.Value}, first.promise)
+		})
+		if _, err := session.End(ctx, kgo.TryCommit); err != nil || first.get() != nil {
+			return errors.Join(err, first.get())
 		}
 	}
 	return nil

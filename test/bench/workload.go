@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -59,6 +60,19 @@ func newFilled(ids, more int) *workload {
 	return w
 }
 
+// newScattered gives each of n inputs an id of its own. Counted ids would reach a store in nearly sorted order, which spares it most of its
+// compactions, and each new one would lie outside the range of most files. These ids are spread as hashes are.
+func newScattered(n int) *workload {
+	w := &workload{ids: make([]uint32, n), rank: make([]int64, n)}
+	for seq := range w.ids {
+		// A product with an odd number can be undone, and so can the shift. Therefore no two inputs get the same id.
+		id := uint32(seq) * 0x9e3779b1
+		id ^= id >> 15
+		w.ids[seq], w.rank[seq] = id*0x9e3779b1, 1
+	}
+	return w
+}
+
 // record makes input number seq for topic, keyed by its id: Kafka's default partitioner puts it where the worker wants it.
 func (w *workload) record(topic string, seq int, sent time.Time) *kgo.Record {
 	if w.topics > 0 {
@@ -69,9 +83,14 @@ func (w *workload) record(topic string, seq int, sent time.Time) *kgo.Record {
 
 // produceAll writes the first n inputs as a backlog.
 func (w *workload) produceAll(ctx context.Context, cl *kgo.Client, topic string, n int) error {
+	return w.produce(ctx, cl, topic, 0, n)
+}
+
+// produce writes the inputs from..to as fast as the broker takes them.
+func (w *workload) produce(ctx context.Context, cl *kgo.Client, topic string, from, to int) error {
 	var first firstError
 	now := time.Now()
-	for seq := range n {
+	for seq := from; seq < to && ctx.Err() == nil; seq++ {
 		input := w.record(topic, seq, now)
 		if w.value != nil {
 			var err error
@@ -84,7 +103,7 @@ func (w *workload) produceAll(ctx context.Context, cl *kgo.Client, topic string,
 	if err := cl.Flush(ctx); err != nil {
 		return fmt.Errorf("write the backlog to %s: %w", topic, err)
 	}
-	if err := first.get(); err != nil {
+	if err := cmp.Or(first.get(), ctx.Err()); err != nil {
 		return fmt.Errorf("write the backlog to %s: %w", topic, err)
 	}
 	return nil

@@ -1,6 +1,6 @@
 // Command own serves the benchmark's functions on this project's Go SDK, which takes many calls in one request.
 //
-// bench/counter, bench/order, bench/web and bench/hop0 … bench/hop3 do what those of test/bench/function do.
+// It has the functions and the flags of test/bench/function, but for the function in trouble.
 package main
 
 import (
@@ -12,13 +12,18 @@ import (
 	"os"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
 
 // lastHop is the number of the hop that writes to the egress.
 const lastHop = 3
+
+// neighbours are the functions that have to be unmoved while another is in trouble.
+const neighbours = 9
 
 const egress statefun.TypeName = "bench/out"
 
@@ -56,18 +61,67 @@ func (m *meter) counting(read func([]byte) ([]byte, error), next func(*statefun.
 	}
 }
 
-// functions are all functions; the last of each chain writes to the topic.
-func functions(m *meter, topic string) []statefun.Function {
+// fanning returns the function that sends a message to each of its fanOut successors of the type next. A value's number tells which of its
+// level it is, so that the leaves have the numbers from 0 without a gap.
+func (m *meter) fanning(name, next statefun.TypeName, fanOut uint64) statefun.Function {
+	return statefun.Function{Type: name, Invoke: func(ctx *statefun.Context, message statefun.Message) error {
+		m.invocations.Add(1)
+		value, err := values.From(message)
+		if err != nil {
+			return err
+		}
+		p, err := record.Parse(value)
+		if err != nil {
+			return fmt.Errorf("read the storm's message: %w", err)
+		}
+		for n := p.Seq * fanOut; n < (p.Seq+1)*fanOut; n++ {
+			ctx.Send(next.At(record.ID(uint32(n))), values.Of(record.New(n, p.Sent)))
+		}
+		return nil
+	}}
+}
+
+// options are the command's flags but the address.
+type options struct {
+	topic  string // that the last of each chain writes to
+	sleep  time.Duration
+	fanOut uint64
+	work   servicetime.Profile
+}
+
+// spend spends the service time of an input.
+func (o options) spend(value []byte) ([]byte, error) {
+	p, err := record.Parse(value)
+	if err != nil {
+		return nil, fmt.Errorf("read the input: %w", err)
+	}
+	o.work.Spend(p.Seq)
+	return value, nil
+}
+
+// functions are all functions.
+func functions(m *meter, o options) []statefun.Function {
 	out := func(ctx *statefun.Context, value []byte) {
-		ctx.Egress(egress, statefun.KafkaRecord{Topic: topic, Key: ctx.Self().ID, Value: value})
+		ctx.Egress(egress, statefun.KafkaRecord{Topic: o.topic, Key: ctx.Self().ID, Value: value})
 	}
 	function := func(name string, next func(*statefun.Context, []byte)) statefun.Function {
 		asItIs := func(value []byte) ([]byte, error) { return value, nil }
 		return statefun.Function{Type: statefun.TypeName(name), States: []statefun.State{count}, Invoke: m.counting(asItIs, next)}
 	}
 	answer := func(ctx *statefun.Context, value []byte) { ctx.Reply(values.Of(value)) }
-	all := []statefun.Function{function("bench/counter", out), function("bench/web", answer), function(hopName(lastHop), out)}
-	all = append(all, statefun.Function{Type: "bench/order", States: []statefun.State{count}, Invoke: m.counting(record.OfOrder, out)})
+	sleepy := func(ctx *statefun.Context, value []byte) {
+		time.Sleep(o.sleep)
+		out(ctx, value)
+	}
+	all := []statefun.Function{
+		function("bench/counter", out), function("bench/web", answer), function("bench/sleeper", sleepy), function(hopName(lastHop), out),
+		{Type: "bench/order", States: []statefun.State{count}, Invoke: m.counting(record.OfOrder, out)},
+		{Type: "bench/work", States: []statefun.State{count}, Invoke: m.counting(o.spend, out)},
+		m.fanning("bench/storm0", "bench/storm1", o.fanOut), m.fanning("bench/storm1", "bench/storm2", o.fanOut), function("bench/storm2", out),
+	}
+	for n := range neighbours {
+		all = append(all, function("bench/neighbour"+strconv.Itoa(n), out))
+	}
 	for n := range lastHop {
 		next := statefun.TypeName(hopName(n + 1))
 		all = append(all, function(hopName(n), func(ctx *statefun.Context, value []byte) {
@@ -81,17 +135,24 @@ func hopName(n int) string { return "bench/hop" + strconv.Itoa(n) }
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:0", "address to serve on; the chosen one is the first line of the output")
-	topic := flag.String("egress-topic", "bench-out", "topic that the functions write to")
+	var o options
+	flag.StringVar(&o.topic, "egress-topic", "bench-out", "topic that the functions write to")
+	flag.DurationVar(&o.sleep, "sleep", 5*time.Millisecond, "how long bench/sleeper sleeps in each call")
+	flag.Uint64Var(&o.fanOut, "fan-out", 1000, "messages that each call of the storm sends")
+	flag.Func("work", "what bench/work does for each input: JSON of the package servicetime", func(text string) (err error) {
+		o.work, err = servicetime.Parse(text)
+		return err
+	})
 	flag.Parse()
-	if err := serve(*listen, *topic); err != nil {
+	if err := serve(*listen, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func serve(listen, topic string) error {
+func serve(listen string, o options) error {
 	m := &meter{}
-	handler, err := statefun.NewHandler(functions(m, topic)...)
+	handler, err := statefun.NewHandler(functions(m, o)...)
 	if err != nil {
 		return err
 	}
@@ -102,9 +163,11 @@ func serve(listen, topic string) error {
 	fmt.Println(l.Addr())
 	mux := http.NewServeMux()
 	mux.Handle("/meter", m)
-	mux.HandleFunc("/functions", func(w http.ResponseWriter, r *http.Request) {
+	metered := func(w http.ResponseWriter, r *http.Request) {
 		m.requests.Add(1)
 		handler.ServeHTTP(w, r)
-	})
+	}
+	mux.HandleFunc("/functions", metered)
+	mux.HandleFunc("/functions/", metered) // endpoints with a path of their own
 	return http.Serve(l, mux)
 }

@@ -9,7 +9,9 @@ for tool in npm go curl; do
 done
 [ "$(uname -sm)" = "Linux x86_64" ] || { echo "a package of the server for $(uname -sm) is not known"; exit 3; }
 mkdir -p "$cache"
-[ -x "$cache/node_modules/@restatedev/restate-server-linux-x64/bin/restate-server" ] ||
-  SCARF_ANALYTICS=false npm install --silent --ignore-scripts --prefix "$cache" @restatedev/restate-server@1.7.12
+version=1.8.1
+server=$cache/node_modules/@restatedev/restate-server-linux-x64/bin/restate-server
+[ "$("$server" --version 2>/dev/null)" = "restate-server $version" ] ||
+  SCARF_ANALYTICS=false npm install --silent --ignore-scripts --prefix "$cache" "@restatedev/restate-server@$version"
 cd "$here/service"
 go build -o "$cache/service" .

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// planned writes a plan as one line for each scenario, with each system's SDK.
+func planned(t *testing.T, o options) string {
+	t.Helper()
+	questions, err := plan(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	for _, q := range questions {
+		text.WriteString(q.Name)
+		for _, s := range q.systems {
+			text.WriteString(" " + s.Name + "/" + s.sdk)
+		}
+		text.WriteString("\n")
+	}
+	return text.String()
+}
+
+func TestOneRunHasBothSDKsAndScenariosForSomeSystems(t *testing.T) {
+	got := planned(t, options{SDK: ownGo, Systems: "floor,worker,official", Scenarios: "drain,hops:floor+official,rolling-all:worker,distinct-python-own"})
+	const want = `drain floor/own worker/own official/official
+hops floor/own official/official
+rolling worker/own
+rolling-standby worker/own
+distinct-python-own worker/own
+`
+	if got != want {
+		t.Fatalf("the plan is\n%swant\n%s", got, want)
+	}
+}
+
+func TestEachScenarioOfThePageHasASystem(t *testing.T) {
+	got := planned(t, options{SDK: ownGo, Systems: "floor,limit,worker,official,embedded,recording", Peers: "statefun,streams,restate", Scenarios: page})
+	if lines := strings.Count(got, "\n"); lines != len(split(families.Replace(pageScenarios))) {
+		t.Errorf("the plan has %d scenarios:\n%s", lines, got)
+	}
+	for line := range strings.Lines(got) {
+		if !strings.Contains(line, " ") {
+			t.Errorf("no system runs %s", line)
+		}
+	}
+}
+
+func TestWhatCannotBeMeasuredIsRefusedByName(t *testing.T) {
+	for scenarios, want := range map[string]string{
+		"drain,outage,promises-all": "--sdk own cannot run outage, hang, states, stop, stop-stalled:",
+		"drain:workr":               `nothing is called "workr"`,
+		"drian:worker":              `nothing is called "drian"`,
+	} {
+		if _, err := plan(options{SDK: ownGo, Systems: "worker", Scenarios: scenarios}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", scenarios, err, want)
+		}
+	}
+	if got := planned(t, options{SDK: ownGo, Systems: "worker,official", Scenarios: "outage:official"}); got != "outage official/official\n" {
+		t.Errorf("the plan is %q", got)
+	}
+}
