@@ -19,6 +19,9 @@ import (
 // partitions is the partition count of the topics of one worker.
 const partitions = 8
 
+// newTopicRetries is how often a producer asks for a topic that was just made. A busy broker needs longer than the client's default allows.
+const newTopicRetries = 100
+
 // lab is what all runs share: the broker, the programs, the folder.
 type lab struct {
 	broker          *realkafka.Broker // nil when the broker was given
@@ -78,6 +81,7 @@ func (l *lab) open(ctx context.Context, o options) error {
 	cl, err := kgo.NewClient(
 		kgo.SeedBrokers(l.brokers),
 		kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(newTopicRetries),
 		kgo.MaxBufferedRecords(100_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 	)

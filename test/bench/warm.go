@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,6 +19,8 @@ const (
 	warmLoops = 8
 	// warmRecords go round in each of these loops.
 	warmRecords = 20
+	// warmFor ends the transactions on a machine that is too slow for all of them.
+	warmFor = time.Minute
 	// warmPatience bounds each of the two parts of the warm-up.
 	warmPatience = 5 * time.Minute
 )
@@ -35,17 +38,20 @@ func (l *lab) warm(ctx context.Context, transactions int) error {
 	ctx, cancel := context.WithTimeout(ctx, warmPatience)
 	defer cancel()
 	var loops sync.WaitGroup
+	var made atomic.Int64
+	late := time.Now().Add(warmFor)
+	more := func() bool { return time.Now().Before(late) && made.Add(1) <= int64(transactions) }
 	failures := make([]error, warmLoops)
 	for i := range warmLoops {
 		loops.Go(func() {
-			failures[i] = l.warmTransactions(ctx, fmt.Sprint("bench-warm-", i), (transactions+i)/warmLoops)
+			failures[i] = l.warmTransactions(ctx, fmt.Sprint("bench-warm-", i), more)
 		})
 	}
 	loops.Wait()
 	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("warm up the broker's transactions: %w", err)
 	}
-	slog.Info("warmed the broker up", "transactions", transactions, "took", time.Since(began).Round(time.Second))
+	slog.Info("warmed the broker up", "transactions", min(made.Load(), int64(transactions)), "took", time.Since(began).Round(time.Second))
 	return nil
 }
 
@@ -68,7 +74,7 @@ func (l *lab) warmPlain(ctx context.Context, inputs int) (err error) {
 
 // warmTransactions sends records round a topic. Each round asks of the broker what a worker's commit does: records for several partitions,
 // the offsets of a group, the markers, and a fetch that waits for them.
-func (l *lab) warmTransactions(ctx context.Context, topic string, transactions int) error {
+func (l *lab) warmTransactions(ctx context.Context, topic string, more func() bool) error {
 	if err := l.createTopic(ctx, topic, partitions); err != nil {
 		return err
 	}
@@ -76,12 +82,13 @@ func (l *lab) warmTransactions(ctx context.Context, topic string, transactions i
 		return err
 	}
 	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(l.brokers), kgo.TransactionalID(topic), kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ProducerLinger(0))
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(newTopicRetries))
 	if err != nil {
 		return fmt.Errorf("open the client: %w", err)
 	}
 	defer session.Close()
-	for range transactions {
+	for more() {
 		fetches := session.PollFetches(ctx)
 		if err := errors.Join(fetches.Err(), session.Begin()); err != nil {
 			return err
