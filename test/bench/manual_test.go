@@ -8,14 +8,14 @@ import (
 )
 
 // benchCommand finds runs of this program in a page. The scenarios are missing from its match if they are the usual ones.
-var benchCommand = regexp.MustCompile("make bench[ `\n]|go run \\./test/bench [^`\n]*-scenarios ([a-z0-9,-]+)")
+var benchCommand = regexp.MustCompile("make bench[ `\n]|go run \\./test/bench [^`\n]*-scenarios ([a-z0-9,:+-]+)")
 
 // TestTheCommandsOfTheManualMeasureWhatItSays keeps pages from citing make bench for scenarios that it does not run.
 func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 	for page, claimed := range map[string]string{
 		"docs/benchmark.md":    "promises-all",
 		"docs/guarantees.md":   "ten-all,storm",
-		"test/bench/README.md": "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python",
+		"test/bench/README.md": "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python,distinct-restart",
 	} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {
@@ -27,10 +27,13 @@ func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 			if asked == "" {
 				asked = usualScenarios
 			}
-			if _, err := choose(scenarios(options{}), func(s scenario) string { return s.Name }, "scenarios", families.Replace(asked)); err != nil {
+			questions, err := plan(options{Scenarios: asked})
+			if err != nil {
 				t.Errorf("%s: %s: %v", page, command[0], err)
 			}
-			run = append(run, split(families.Replace(asked))...)
+			for _, q := range questions {
+				run = append(run, q.Name)
+			}
 		}
 		for _, name := range split(families.Replace(claimed)) {
 			if !slices.Contains(run, name) {

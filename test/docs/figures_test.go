@@ -44,7 +44,7 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 		roundedTo        float64
 	}{
 		{"Records/s", "docs/performance.md", "## Other systems", 1000},
-		{"Median latency", "test/bench/README.md", "## Latency in a later run", 1},
+		{"Median latency", "docs/performance.md", "## Latency in a later run", 1},
 	} {
 		_, measured, _ := strings.Cut(find(t, source.page).prose, "\n"+source.title+"\n")
 		for i, name := range tableRow(t, readme, "| "+loop)[1:] {
