@@ -69,7 +69,8 @@ func doSomethingOdd(r *rand.Rand, ctx *statefun.Context, m statefun.Message) err
 	case 5:
 		ctx.Egress("test/generic", v)
 	case 6: // not declared, so its type has not been checked
-		spec := statefun.ValueOf("extra", statefun.Bytes(rarely[statefun.TypeName](r, "test/raw", "", "test/raw/", "a/b/c", "a/\xff")), statefun.ExpireAfterWrite(math.MaxInt64))
+		spec := statefun.ValueOf("extra", statefun.Bytes(rarely[statefun.TypeName](r, "test/raw", "", "test/raw/", "a/b/c", "a/\xff")),
+			statefun.ExpireAfterWrite(math.MaxInt64))
 		spec.Set(ctx, value)
 	case 7:
 		caller, _ := ctx.Caller()
