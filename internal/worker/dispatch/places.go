@@ -15,6 +15,10 @@ import (
 // of those at work, and the endpoint shows how many of them it takes. Only addresses count for it that were not refused before:
 // what becomes of the others is known.
 //
+// Addresses that are limited often come together, as those of one tenant do, and a trial then finds only them. So trials do not pause or
+// shrink while the endpoint has no call at work: the number of calls cannot be the reason then. A rate limit looks the same, so this search
+// ends after searchedAtMost refusals.
+//
 // Two simpler rules fail when the endpoint refuses half of the addresses: a limit that falls with each refusal, as in TCP, falls to
 // one call, and so does a rate that follows the number of answers.
 type places struct {
@@ -32,6 +36,9 @@ type places struct {
 	// none where the number of calls is limited, more the fewer addresses are served.
 	worth, allowed float64
 
+	// searched is how far the refusals that a search may cost are used up: all are left when it lies trialsKept back, and none when it is now.
+	searched time.Time
+
 	random *rand.Rand // the source of jitter, which a test seeds; nil stands for the global source
 }
 
@@ -47,11 +54,17 @@ const (
 
 	// trialsKept is how long what trials have told is of use.
 	trialsKept = 10 * time.Second
+
+	// searchedAtMost is how many addresses may be refused in trialsKept before a search for others ends, and searchCost is the share of one
+	// of them in that time.
+	searchedAtMost = 256
+	searchCost     = trialsKept / searchedAtMost
 )
 
 // refused notes the refusal of an address that was not refused before, while flight calls of limit are at work.
 func (p *places) refused(started, now time.Time, flight, limit int) {
 	p.quick = max(p.quick-p.quick/8, now.Sub(started))
+	p.searched = now.Add(-max(min(now.Sub(p.searched), trialsKept)-searchCost, 0))
 	switch {
 	case p.isTrial(started):
 		p.lost++
@@ -115,6 +128,11 @@ func (p *places) postpone(now, to time.Time) {
 // shortest is a pause in which all refusals of a trial have come back.
 func (p *places) shortest() time.Duration { return min(2*p.quick, longestRefusal) + time.Millisecond }
 
+// searches reports whether the next trial is to begin at once and at full size, because no call is at work and no place is free.
+func (p *places) searches(now time.Time, flight, limit, ready int) bool {
+	return flight == 0 && p.resting >= limit && now.Sub(p.searched) >= time.Duration(min(ready, firstTrial))*searchCost
+}
+
 // rest gives how many places rest now. When the time has come for a trial it lets go of some, for ready addresses that are
 // called at once: fewest of them or more. The pause to the next trial is no longer than longest.
 func (p *places) rest(now time.Time, limit, ready, fewest int, longest time.Duration) int {
@@ -126,6 +144,9 @@ func (p *places) rest(now time.Time, limit, ready, fewest int, longest time.Dura
 		if taken := 1 - float64(p.lost)/float64(p.asked); taken > someTaken {
 			p.worth = 2 / taken
 		}
+	}
+	if p.worth > 2 { // a trial was taken in part, so a small one may be refused by chance and would keep the places resting
+		fewest = max(fewest, enoughTried)
 	}
 	p.vain = p.lost >= p.asked // which holds for the first one too
 	switch {

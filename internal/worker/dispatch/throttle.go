@@ -277,7 +277,12 @@ func (e *Endpoint) resting(now time.Time) int {
 		longest := min(max(probesLast*mostProbes/time.Duration(ready), firstRefusal), longestRefusal)
 		return t.places.rest(now, e.limit.now(), e.Ready(), min(max(ready/4, 1), mostProbes), longest)
 	}
-	return t.places.rest(now, e.limit.now(), e.Ready(), 1, min(max(4*t.took, firstRefusal), longestRefusal))
+	fewest := 1
+	if t.places.searches(now, e.flight, e.limit.now(), e.Ready()) {
+		t.places.wake(now)
+		fewest = firstTrial
+	}
+	return t.places.rest(now, e.limit.now(), e.Ready(), fewest, min(max(4*t.took, firstRefusal), longestRefusal))
 }
 
 // recall makes addresses ready whose time has come after a refusal. They come before those that have not waited yet.
