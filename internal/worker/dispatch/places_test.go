@@ -43,11 +43,10 @@ func TestServedAddressesWaitLessThanHalfASecondBeside200RefusedOnes(t *testing.T
 			return byChance
 		},
 	} {
-		for _, retryAfter := range []time.Duration{0, time.Second} {
-			for seed := range uint64(30) {
-				if longest := besideRefused(seed, retryAfter, first); longest > 500*time.Millisecond {
-					t.Errorf("%s, Retry-After %v, seed %d: a message waited for %v", name, retryAfter, seed, longest)
-				}
+		for seed := range uint64(60) {
+			retryAfter := time.Duration(seed%2) * time.Second
+			if longest := besideRefused(seed, retryAfter, first); longest > 500*time.Millisecond {
+				t.Errorf("%s, Retry-After %v, seed %d: a message waited for %v", name, retryAfter, seed, longest)
 			}
 		}
 	}
