@@ -74,6 +74,7 @@ func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	if h.leaving && transaction == nil {
 		h.leaving = h.leave()
 	}
+	h.readers.ReleaseAhead(now)
 	if now.Sub(h.ranAt) < housekeepEvery {
 		return nil
 	}

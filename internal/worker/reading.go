@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
@@ -73,6 +74,20 @@ func (l *readingAdapter) Runs(t *task.Task) bool { return l.w.partitions.runs(t)
 func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
 	e := l.w.dispatcher.Endpoint(fn)
 	return e != nil && e.Lacks(l.w.now, quietAfter)
+}
+
+// Ready counts the ready addresses of the function's endpoint. It counts none while the endpoint is in trouble or held back.
+func (l *readingAdapter) Ready(fn protocol.TypeName) int {
+	e := l.w.dispatcher.Endpoint(fn)
+	if e == nil {
+		return 0
+	}
+	switch e.Obstacle() {
+	case dispatch.CircuitOpen, dispatch.Throttled, dispatch.Paused, dispatch.RequestsWait:
+		return 0
+	default:
+		return e.Unsuspected()
+	}
 }
 
 // Down reports whether the function's endpoint is down, and whether the endpoint has ready addresses that have not failed yet.

@@ -250,6 +250,8 @@ func (ws *Waits) blameForTopic(f *reading.Feed, reason string) (c culprit, probl
 		c.refused = e.Refused()
 	}
 	switch reason {
+	case reading.FarEnough.String():
+		return c, false
 	case reading.WindowFull.String(), reading.BudgetUsed.String():
 		return c, c.slow(ws.now) || ws.refuses(name)
 	case reading.SchemaMissing.String():

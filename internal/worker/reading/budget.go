@@ -70,6 +70,9 @@ func (v *Valve) Set(part float64) {
 	}
 }
 
+// Shut stops the reader whatever is used, until the next Set.
+func (v *Valve) Shut() { v.level.Store(math.MinInt64) }
+
 // Wait returns when the valve is open or ctx is done.
 func (v *Valve) Wait(ctx context.Context) {
 	if !v.shut() {

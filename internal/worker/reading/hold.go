@@ -21,11 +21,12 @@ const (
 	DiskFull                    // too many messages of its partition wait on disk
 	FunctionDown                // all functions that it feeds are down, and enough waits for them
 	SchemaMissing               // its next record needs a schema that the registry has not given yet
+	FarEnough                   // its functions have enough to do, and more records would make no batches; this is no limit
 )
 
 // String is the reason as metrics and logs name it.
 func (r Reason) String() string {
-	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema"}[r]
+	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema", "read-ahead"}[r]
 }
 
 const (
@@ -44,6 +45,7 @@ const (
 
 // Hold stops the fetching of a source that has reached a limit. The loop calls it after each batch of the source.
 func (rs *Readers) Hold(b *Batch) {
+	defer rs.holdAhead(b) // last, because a limit may set the source aside
 	f := b.Feed
 	f.brought += b.Bytes
 	rs.HoldForSchema(b)
@@ -78,7 +80,7 @@ func (rs *Readers) Release(now time.Time) {
 		}
 		rs.regulate(r)
 	}
-	rs.busy = rs.copying() > 0 || rs.Waiting() > 0
+	rs.busy = rs.copying() > 0 || rs.Waiting() > 0 || slices.ContainsFunc(rs.now, func(r *reader) bool { return r.ahead != nil })
 }
 
 // stillWaits is why a source waits on. Now and then it is read although its functions refuse every call.
@@ -123,6 +125,10 @@ func (rs *Readers) holdFor(f *Feed, why Reason, mixed bool) {
 
 // regulate lets a reader wait, or go on, that reads for the same functions only.
 func (rs *Readers) regulate(r *reader) {
+	if r.ahead != nil {
+		r.valve.Shut()
+		return
+	}
 	part := 0.0
 	for f := range r.active() {
 		if f.waits == BudgetUsed && !f.paused {

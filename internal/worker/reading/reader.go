@@ -55,7 +55,8 @@ type reader struct {
 
 	// The loop's.
 	replaced bool
-	aside    *reader // of sources that were read here, until their functions had too much; nil: none
+	aside    *reader    // of sources that were read here, until their functions had too much; nil: none
+	ahead    *readAhead // for which the reader waits; nil: it does not wait for one
 
 	// The reader's goroutine's.
 	failed     bool  // a record was read that must fail the worker

@@ -14,6 +14,7 @@
 //	a topic that brings much               is read by a client of its own, because topics with few records would wait for its fetches (aside.go)
 //	a topic whose targets are computed     may feed any function. It waits when the whole budget is used, or a function uses up limits.pending
 //	all topics feed the same functions     they wait together, when the whole budget is used
+//	a quick function whose ids are new     needs no share: its topics wait as soon as it has enough ready addresses (ahead.go)
 //	a record whose schema is not known     stops its partition, and no other (schemas.go)
 package reading
 
@@ -79,6 +80,8 @@ type InLoop interface {
 
 	// Idle reports whether the endpoint of a function could take more calls than there are addresses for.
 	Idle(fn protocol.TypeName) bool
+	// Ready counts the addresses that wait only for their turn at the endpoint of a function.
+	Ready(fn protocol.TypeName) int
 	// Down reports whether the endpoint of a function serves nobody. Untried says that it has addresses that did not fail yet.
 	Down(fn protocol.TypeName) (down, untried bool)
 	// RefusesAll reports whether the endpoint of a function serves nobody because it refuses every call.
@@ -114,14 +117,15 @@ type Readers struct {
 	advised sync.Map // of advice
 
 	shares *Shares
-	now    []*reader // that read now
-	busy   bool      // sources wait, or messages are to be copied
+	aheads map[string]*readAhead // by the targets of their sources
+	now    []*reader             // that read now
+	busy   bool                  // sources wait, or messages are to be copied
 }
 
 // New reads nothing yet. All readers end with ctx.
 func New(ctx context.Context, c Config) *Readers {
 	b := NewBudget(c.Module.Application.Limits.ReadBudgetBytes)
-	return &Readers{Config: c, Budget: b, ctx: ctx, batches: make(chan *Batch, 2), shares: NewShares(b, c.Idle)}
+	return &Readers{Config: c, Budget: b, ctx: ctx, batches: make(chan *Batch, 2), shares: NewShares(b, c.Idle), aheads: map[string]*readAhead{}}
 }
 
 // Batches gives what was read.
@@ -210,6 +214,7 @@ type Feed struct {
 	routed  bool             // by the program
 	invalid module.InvalidHandling
 	targets []protocol.TypeName // that each record goes to, or to some of them; nil: the records say so
+	ahead   *readAhead          // nil: it is read as far as the limits allow
 	waits   Reason              // none: it is fetched
 	paused  bool                // the client was told so
 	held    atomic.Bool         // paused, for the reader's goroutine
@@ -229,7 +234,12 @@ type Feed struct {
 func (f *Feed) IsMailbox() bool { return f.decoder == nil }
 
 // Waits is why the source is not fetched now.
-func (f *Feed) Waits() Reason { return f.waits }
+func (f *Feed) Waits() Reason {
+	if f.waits == NoReason && f.reader.ahead != nil {
+		return FarEnough
+	}
+	return f.waits
+}
 
 // begin is where the client begins to read the source: where its task wants, in the leader epoch that the task knows of. The
 // client compares that epoch with the log before it reads, so a log that was cut off meanwhile is found out. The loop calls
@@ -258,6 +268,7 @@ func (rs *Readers) ingressFeed(t *task.Task, s *task.Source) *Feed {
 
 func (rs *Readers) feedOf(t *task.Task, s *task.Source, in *module.Ingress, topic *module.IngressTopic) *Feed {
 	f := &Feed{Task: t, Source: s, decoder: rs.decoder(in, topic), routed: in.Routed, targets: targets(in, topic), invalid: topic.Invalid}
+	f.ahead = rs.readAheadOf(f.targets)
 	if client := rs.Registries[topic.Registry]; client != nil && !in.Routed {
 		f.schemas = &schemaFinder{client: client}
 		f.decoder.UseSchemas(f.schemas)
