@@ -164,6 +164,8 @@ const (
 func (t *Task) remove(q *Queue) {
 	f := q.function
 	delete(f.queues, q.ID)
+	t.spareHeads.keep(q.head)
+	q.head = nil // lists may still have the queue
 	t.countID(f, -idBytes(q.ID))
 	switch {
 	case len(f.queues) > 0:

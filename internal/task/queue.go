@@ -164,9 +164,10 @@ func (q *Queue) firstOf(s *Source) *message {
 const headKept = 64
 
 // drop removes the first n messages of head, which are done. What is left moves to the front if it is no more than they
-// were: so the memory is used again, and moving a message costs no more than bringing it did.
+// were: so the memory is used again, and moving a message costs no more than bringing it did. A few messages always move, because the
+// short end of a long head would pass for spare memory and keep the whole head alive.
 func (q *Queue) drop(n int) {
-	if left := len(q.head) - n; left <= n {
+	if left := len(q.head) - n; left <= max(n, largestSpare) {
 		copy(q.head, q.head[n:])
 		clear(q.head[left:])
 		q.head = q.head[:left]
@@ -215,7 +216,7 @@ func (q *Queue) evict(keep int) (freed int64) {
 		n++
 	}
 	q.stored += int32(n)
-	if left := len(tail) - n; left > n { // a long queue goes to disk in portions, and is not moved for each of them
+	if left := len(tail) - n; left > max(n, largestSpare) { // a long queue goes to disk in portions, and is not moved for each of them
 		clear(tail[:n])
 		q.setBehind(tail[n:])
 	} else {

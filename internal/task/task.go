@@ -51,6 +51,8 @@ type Task struct {
 	touched   bool   // something was decided since the last cut that needs one
 	cutAt     time.Time
 
+	spareHeads spareHeads
+
 	born                    []*Queue // queues with messages that were born inside and have no row
 	spills                  []*Queue // queues whose messages become rows at the next cuts
 	copying                 copying  // of their messages
@@ -220,6 +222,9 @@ func (t *Task) Deliver(e protocol.Envelope, nowMillis int64) {
 
 func (t *Task) push(q *Queue, m message) {
 	had := q.memory() > 0
+	if q.stored == 0 {
+		q.head = t.spareHeads.grow(q.head)
+	}
 	q.push(m)
 	q.backlog++
 	q.hold(m.cost())
