@@ -54,7 +54,8 @@ type Config struct {
 type Committer struct {
 	Config
 	*Senders
-	slot int // the index of the sender that was used last
+	slot  int          // the index of the sender that was used last
+	spare []kgo.Record // empty memory for the records of rows, to which no client refers
 }
 
 // New returns a Committer that uses the open senders.

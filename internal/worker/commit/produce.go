@@ -31,7 +31,8 @@ func (c *Committer) produce(ctx context.Context, s *transaction.Sender, tx *Tran
 		return err
 	}
 	began := time.Now()
-	if err := c.send(ctx, s, tx); err != nil {
+	rows := c.recordsOfRows(tx, began)
+	if err := c.send(ctx, s, tx, rows, began); err != nil {
 		return err
 	}
 	if r, alongside, err := results.Failed(); err != nil {
@@ -43,16 +44,38 @@ func (c *Committer) produce(ctx context.Context, s *transaction.Sender, tx *Tran
 	for i := range tx.Parts {
 		tx.Parts[i].lastOffset = results.Last(tx.Parts[i].Partition)
 	}
+	if cap(rows) <= mostSpareRecords { // only here is the client sure to be done with the records: after a failure it may still hold them
+		clear(rows)
+		c.spare = rows[:0]
+	}
 	return nil
 }
 
-func (c *Committer) send(ctx context.Context, s *transaction.Sender, tx *Transaction) error {
+// mostSpareRecords bounds the records whose memory is kept for the next transaction.
+const mostSpareRecords = 32 << 10
+
+// recordsOfRows returns the changelog records of tx. It takes the spare memory away from the committer.
+func (c *Committer) recordsOfRows(tx *Transaction, now time.Time) (records []kgo.Record) {
+	records, c.spare = c.spare, nil
+	rows := 0
 	for i := range tx.Parts {
-		records := changelog.EncodeAll(c.topics.Changelog, tx.Parts[i].Partition, tx.Parts[i].Rows)
-		for j := range records {
-			if err := s.Send(ctx, &records[j]); err != nil {
-				return err
-			}
+		rows += len(tx.Parts[i].Rows)
+	}
+	records = slices.Grow(records, rows)
+	for i := range tx.Parts {
+		for _, row := range tx.Parts[i].Rows {
+			records = append(records, *changelog.Encode(c.topics.Changelog, tx.Parts[i].Partition, row))
+			records[len(records)-1].Timestamp = now
+		}
+	}
+	return records
+}
+
+// send produces the rows and the other records of tx. Records without a timestamp get now, or the client would read the clock for each.
+func (c *Committer) send(ctx context.Context, s *transaction.Sender, tx *Transaction, rows []kgo.Record, now time.Time) error {
+	for i := range rows {
+		if err := s.Send(ctx, &rows[i]); err != nil {
+			return err
 		}
 	}
 	records := tx.Records
@@ -60,6 +83,9 @@ func (c *Committer) send(ctx context.Context, s *transaction.Sender, tx *Transac
 		records = slices.SortedStableFunc(slices.Values(records), func(a, b *kgo.Record) int { return strings.Compare(a.Topic, b.Topic) })
 	}
 	for _, r := range records {
+		if r.Timestamp.IsZero() {
+			r.Timestamp = now
+		}
 		if c.topics.isEgress(r.Topic) || r.Topic == c.topics.DeadLetter {
 			s.Compress(r, egress.SmallCodec(r))
 		}
@@ -132,7 +158,7 @@ func (c *Committer) refused(ctx context.Context, tx *Transaction, r *kgo.Record,
 	return fault
 }
 
-// withoutSendTime returns the record as its function gave it, which is how the catalog will see it when the answer comes again. The producer stamps a record
+// withoutSendTime returns the record as its function gave it, which is how the catalog will see it when the answer comes again. Committer.send stamps a record
 // that has no timestamp with the time of sending.
 func withoutSendTime(r *kgo.Record, began time.Time) *kgo.Record {
 	if r.Timestamp.Before(began.Truncate(time.Millisecond)) || r.Timestamp.After(time.Now()) {
