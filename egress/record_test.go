@@ -185,7 +185,7 @@ func TestAPlainRecordBecomesWhatItsEncodingDoes(t *testing.T) {
 		}
 		plain := protocol.KafkaEgress(protocol.TypeName{Namespace: "app", Name: "out"}, p)
 		var got, want kgo.Record
-		gotErr, wantErr := Encode(&got, plain, ""), Encode(&want, protocol.EgressMessage{Egress: plain.Egress, Argument: plain.Encoded()}, "")
+		gotErr, wantErr := Encode(&got, plain, ""), Encode(&want, protocol.EgressMessage{Egress: plain.Egress, Argument: protocol.ArgumentOf(&plain)}, "")
 		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotErr, wantErr) {
 			t.Fatalf("got %+v, %v, want %+v, %v", got, gotErr, want, wantErr)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -179,13 +180,14 @@ func invoke(functions []statefun.Function, traced bool) (invoker.Function, error
 	if err != nil {
 		return nil, fmt.Errorf("make the functions: %w", err)
 	}
-	return func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+	call := inprocess.Of(h)
+	return func(ctx context.Context, request *protocol.Request, answer *protocol.Answer) error {
 		if traced {
 			ctx = withTrace(ctx)
 		}
-		answer, err := h.Invoke(ctx, request)
+		err := call(ctx, request, answer)
 		if err == nil {
-			return answer, nil
+			return nil
 		}
 		if p, ok := errors.AsType[*statefun.PanicError](err); ok { // the worker counts it as one, and logs its stack
 			err = &invoker.Panic{Err: err, Stack: p.Stack}
@@ -196,6 +198,6 @@ func invoke(functions []statefun.Function, traced bool) (invoker.Function, error
 		if busy, ok := errors.AsType[*statefun.BusyError](err); ok {
 			err = &invoker.Busy{Err: err, After: busy.After}
 		}
-		return answer, err
+		return err
 	}, nil
 }

@@ -29,14 +29,8 @@ const (
 
 var errStale = errors.New("the connection ended while it was idle")
 
-// attempt sends a request once, together with others or on to wherever it is redirected.
+// attempt sends a request once, and on to wherever it is redirected.
 func (c *Caller) attempt(ctx context.Context, t *target, request []byte, now, deadline time.Time) ([]byte, *Error) {
-	if t.bundling.takes(ctx, request) {
-		if body, failure, made := c.bundled(ctx, t, request, now, deadline); made {
-			return body, failure
-		}
-		now = time.Now()
-	}
 	for hops := 0; ; hops++ {
 		body, failure, location := c.send(ctx, t, request, now, deadline)
 		if failure == nil {
@@ -80,40 +74,52 @@ func (c *Caller) redirected(from *target, location string) (*target, error) {
 	return c.newTarget(u, d), nil
 }
 
-// send sends a request once. A connection used before that ends before one byte of an answer came is
-// replaced by a new one at once: servers close idle connections when they like, which is no failure.
+// send sends a request once. location is where a redirect leads that is to be followed.
 func (c *Caller) send(ctx context.Context, t *target, request []byte, now, deadline time.Time) (body []byte, failure *Error, location string) {
+	failure = c.withConnection(ctx, t, now, deadline, func(cn *conn, now time.Time) (failure *Error) {
+		body, failure = c.roundTrip(ctx, cn, t, request, now, deadline)
+		switch {
+		case failure == nil:
+		case failure.Kind == KindClosed && !cn.got && !c.answered.Load():
+			failure.Err = fmt.Errorf("%w: %w", failure.Err, errSilent)
+		case failure.Status/100 != 3 || len(cn.answer.location) == 0:
+		case c.redirects(failure.Status):
+			location = string(cn.answer.location)
+		default:
+			failure.Err = c.leadsTo(failure.Err, t, cn.answer.location)
+		}
+		return failure
+	})
+	return body, failure, location
+}
+
+// An exchange sends a request on a connection and reads the answer.
+type exchange func(cn *conn, now time.Time) *Error
+
+// withConnection makes an exchange on a connection of the target. A connection used before that ends before one byte of an answer came is
+// replaced by a new one at once: servers close idle connections when they like, which is no failure.
+func (c *Caller) withConnection(ctx context.Context, t *target, now, deadline time.Time, do exchange) (failure *Error) {
 	var cn *conn
 	if t.pool != nil {
 		var err error
 		if cn, err = t.pool.take(ctx, now, earlier(now.Add(c.rules.connect), deadline)); err != nil {
-			return nil, &Error{Kind: KindConnectTimeout, Err: err}, ""
+			return &Error{Kind: KindConnectTimeout, Err: err}
 		}
 	}
 	for {
 		if cn == nil {
 			cn, failure = c.open(ctx, t, deadline)
 			if failure != nil {
-				return nil, failure, ""
+				return failure
 			}
 			now = time.Now()
 		}
-		body, failure = c.exchange(ctx, cn, t, request, now, deadline)
+		failure = c.watched(ctx, cn, now, do)
 		if failure == nil || !cn.reused || cn.got || failure.Kind != KindClosed || t.rehearsal && !errors.Is(failure.Err, errStale) {
 			break
 		}
 		cn.close()
 		cn = nil
-	}
-	if failure != nil && failure.Kind == KindClosed && !cn.got && !c.answered.Load() {
-		failure.Err = fmt.Errorf("%w: %w", failure.Err, errSilent)
-	}
-	if failure != nil && failure.Status/100 == 3 && len(cn.answer.location) > 0 {
-		if c.redirects(failure.Status) {
-			location = string(cn.answer.location)
-		} else {
-			failure.Err = c.leadsTo(failure.Err, t, cn.answer.location)
-		}
 	}
 	switch {
 	case t.pool == nil:
@@ -123,7 +129,7 @@ func (c *Caller) send(ctx context.Context, t *target, request []byte, now, deadl
 	default:
 		t.pool.drop(cn)
 	}
-	return body, failure, location
+	return failure
 }
 
 // open makes a connection, for which the pool has given leave.
@@ -146,29 +152,26 @@ func (c *Caller) open(ctx context.Context, t *target, deadline time.Time) (*conn
 	return nil, failure
 }
 
-// exchange sends a request on a connection and reads the answer, unless ctx ends it before.
-func (c *Caller) exchange(ctx context.Context, cn *conn, t *target, request []byte, now, deadline time.Time) ([]byte, *Error) {
+// watched makes an exchange, unless ctx ends it before.
+func (c *Caller) watched(ctx context.Context, cn *conn, now time.Time, do exchange) *Error {
 	cn.keep = false
 	if !c.watches.add(ctx, cn) {
-		return nil, &Error{Kind: KindCancelled, Err: ctx.Err()}
+		return &Error{Kind: KindCancelled, Err: ctx.Err()}
 	}
-	body, failure := c.roundTrip(ctx, cn, t, request, now, deadline)
+	failure := do(cn, now)
 	if c.watches.remove(cn) {
 		cn.keep = false
 		if failure != nil {
-			return nil, &Error{Kind: KindCancelled, Err: ctx.Err()}
+			return &Error{Kind: KindCancelled, Err: ctx.Err()}
 		}
 	}
 	cn.reused = cn.reused || cn.keep
-	return body, failure
+	return failure
 }
 
 func (c *Caller) roundTrip(ctx context.Context, cn *conn, t *target, request []byte, now, deadline time.Time) ([]byte, *Error) {
-	if err := cn.begin(&c.rules, now, deadline); err != nil {
-		return nil, failed(writing, err, deadline)
-	}
-	if cn.reused && !cn.idle.ok() {
-		return nil, &Error{Kind: KindClosed, Err: errStale}
+	if failure := cn.begin(&c.rules, now, deadline); failure != nil {
+		return nil, failure
 	}
 	if err := cn.send(t.head, traced(ctx).Header(), request); err != nil {
 		return nil, c.unsent(cn, err, deadline)

@@ -18,12 +18,12 @@ func TestAServerThatIsRolledBackGetsPlainCallsUntilItOffersBundlesAgain(t *testi
 		t.Run(name, func(t *testing.T) {
 			s := &bundleServer{answer: echoes, closes: after.closes}
 			c := offered(t, answerWith(t, s.ServeHTTP).URL, async(), Shared{})
-			want(t, together(t, c, nil, "a", "b"), "to a", "to b")
+			want(t, together(t, c, "a", "b"), "to a", "to b")
 			tg, _ := c.target(greeter)
 			told := []takers{}
 			tg.bundling.changed = func(who takers) { told = append(told, who) }
 			s.old.Store(true)
-			want(t, together(t, c, nil, "a", "b"), "to a", "to b")
+			want(t, together(t, c, "a", "b"), "to a", "to b")
 			for range 3 {
 				call(t, c, "to request")
 			}
@@ -33,7 +33,7 @@ func TestAServerThatIsRolledBackGetsPlainCallsUntilItOffersBundlesAgain(t *testi
 			}
 			s.old.Store(false)
 			call(t, c, "to request")
-			want(t, together(t, c, nil, "a", "b"), "to a", "to b")
+			want(t, together(t, c, "a", "b"), "to a", "to b")
 			if n := s.bundles.Load() - 1; n != tried+1 {
 				t.Errorf("%d bundles, want one more", n)
 			}
@@ -59,7 +59,7 @@ func TestCallsOfARequestThatAGatewayRefusesWait(t *testing.T) {
 	}).URL, async(), Shared{})
 	full.Store(true)
 	before := requests.Load()
-	for _, got := range together(t, c, nil, "a", "b", "c") {
+	for _, got := range together(t, c, "a", "b", "c") {
 		if got.err == nil || !got.err.TooMany || got.err.RetryAfter != 3*time.Second || !strings.Contains(got.err.Error(), "10 a second") {
 			t.Errorf("%q, %v", got.body, got.err)
 		}
@@ -69,7 +69,7 @@ func TestCallsOfARequestThatAGatewayRefusesWait(t *testing.T) {
 	}
 	full.Store(false)
 	call(t, c, "to request") // it may be that only requests of many calls are refused
-	want(t, together(t, c, nil, "a", "b"), "to a", "to b")
+	want(t, together(t, c, "a", "b"), "to a", "to b")
 	if s.bundles.Load() != 1 {
 		t.Error("the calls that follow do not share a request")
 	}

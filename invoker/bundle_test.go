@@ -1,7 +1,6 @@
 package invoker
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -12,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -88,50 +86,40 @@ type result struct {
 	err  *Error
 }
 
-// gather lets the next bundle wait for so many calls.
-func gather(t *testing.T, c *Caller, calls int) {
-	t.Helper()
-	tg, err := c.target(greeter)
-	if err != nil {
-		t.Fatal(err)
-	}
-	joined := func() int {
-		tg.bundling.mu.Lock()
-		defer tg.bundling.mu.Unlock()
-		return len(tg.bundling.open.members)
-	}
-	c.gather = func() {
-		for joined() < calls {
-			runtime.Gosched()
+// together makes calls as the worker does: they share a request, and each one without an answer goes on by itself.
+func together(t *testing.T, c *Caller, requests ...string) []result {
+	return togetherIn(t.Context(), t, c, func(string) {}, requests...)
+}
+
+// togetherIn is together in a context. It tells ended of each call that has ended.
+func togetherIn(ctx context.Context, t *testing.T, c *Caller, ended func(request string), requests ...string) []result {
+	b, results := c.NewBundle(greeter), make([]result, len(requests))
+	for _, r := range requests {
+		if b == nil || !b.Add(writes(r)) {
+			t.Errorf("no bundle takes %.20q", r)
+			return results
 		}
 	}
-}
-
-// together makes calls that share a request if the server takes bundles. ctx may be nil.
-func together(t *testing.T, c *Caller, ctx func(request string) context.Context, requests ...string) []result {
-	t.Helper()
-	gather(t, c, len(requests))
-	outcomes := make([]result, len(requests))
 	var all sync.WaitGroup
-	for i, r := range requests {
-		all.Go(func() {
-			parent := t.Context()
-			if ctx != nil {
-				parent = ctx(r)
-			}
-			outcomes[i] = resultOf(c, parent, r)
-		})
-	}
+	b.Send(ctx, func(outcomes []Outcome) {
+		for _, o := range outcomes {
+			all.Go(func() {
+				body, err := o.Body, error(nil)
+				if !o.Answered {
+					body, err = c.Resume(ctx, anybody, []byte(requests[o.Number]), nil, o.First)
+				}
+				results[o.Number].body = string(body)
+				errors.As(err, &results[o.Number].err)
+				ended(requests[o.Number])
+			})
+		}
+	})
 	all.Wait()
-	c.gather = runtime.Gosched
-	return outcomes
+	return results
 }
 
-func resultOf(c *Caller, ctx context.Context, request string) (o result) {
-	body, err := c.Call(ctx, anybody, []byte(request), nil)
-	errors.As(err, &o.err)
-	o.body = string(body)
-	return o
+func writes(request string) func([]byte) ([]byte, error) {
+	return func(dst []byte) ([]byte, error) { return append(dst, request...), nil }
 }
 
 // offered is a caller whose calls fail with their first attempt, and which knows that the server takes bundles.
@@ -207,8 +195,8 @@ func TestCallsThatBeginTogetherShareARequest(t *testing.T) {
 					close(after["b"])
 					close(after["a"])
 				}()
-				want(t, together(t, c, nil, "a", "b", "c"), "to a", "to b", "to c")
-				want(t, together(t, c, nil, "d", "e"), "to d", "to e")
+				want(t, together(t, c, "a", "b", "c"), "to a", "to b", "to c")
+				want(t, together(t, c, "d", "e"), "to d", "to e")
 				if p, b := s.plain.Load(), s.bundles.Load(); p != 1 || b != 2 {
 					t.Errorf("%d plain calls and %d bundles", p, b)
 				}
@@ -216,7 +204,7 @@ func TestCallsThatBeginTogetherShareARequest(t *testing.T) {
 				if b, n := counted(t, metrics.bundles.WithLabelValues(name)), counted(t, metrics.bundled.WithLabelValues(name)); b != 2 || n != 5 {
 					t.Errorf("the metrics have %v bundles with %v calls", b, n)
 				}
-				if opened := counted(t, metrics.opened.WithLabelValues(name)); opened > 2 { // the end of a bundle may come after its answers
+				if opened := counted(t, metrics.opened.WithLabelValues(name)); opened != 1 {
 					t.Errorf("%v connections were opened for calls one after the other", opened)
 				}
 			})
@@ -228,7 +216,7 @@ func TestACallAloneIsPlain(t *testing.T) {
 	s := &bundleServer{answer: echoes}
 	c := offered(t, answerWith(t, s.ServeHTTP).URL, async(), Shared{})
 	for range 3 {
-		call(t, c, "to request")
+		want(t, together(t, c, "a"), "to a")
 	}
 	if s.bundles.Load() != 0 {
 		t.Error("a call alone went as a bundle")
@@ -277,20 +265,17 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 				if request != "bad" {
 					return echoes(r, request)
 				}
-				if tt.cancel {
-					cancel()
-				}
 				defer func() { ended <- struct{}{} }()
 				return tt.bad(r)
 			}}
 			server := memnet.NewServer(s)
 			t.Cleanup(server.Close)
 			c := offered(t, server.URL, tt.tr, Shared{Bodies: NewBodies(1 << 20), Dial: memnet.Dial})
-			got := together(t, c, func(request string) context.Context {
-				if request == "bad" {
-					return ctx
+			var good atomic.Int32
+			got := togetherIn(ctx, t, c, func(string) {
+				if good.Add(1) == 2 && tt.cancel {
+					cancel()
 				}
-				return t.Context()
 			}, "a", "bad", "b")
 			want(t, []result{got[0], got[2]}, "to a", "to b")
 			e := got[1].err
@@ -301,7 +286,7 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 			if s.bundles.Load() != 1 {
 				t.Errorf("%d bundles", s.bundles.Load())
 			}
-			want(t, together(t, c, nil, "c", "d"), "to c", "to d")
+			want(t, together(t, c, "c", "d"), "to c", "to d")
 		}))
 	}
 }
@@ -315,56 +300,90 @@ func TestASlowCallOfABundleKeepsNobodyWaiting(t *testing.T) {
 		return echoes(r, request)
 	}}
 	c := offered(t, answerWith(t, s.ServeHTTP).URL, async(), Shared{})
-	gather(t, c, 3)
-	slow := make(chan result, 1)
-	go func() { slow <- resultOf(c, t.Context(), "slow") }()
-	var quick sync.WaitGroup
-	for _, r := range []string{"a", "b"} {
-		quick.Go(func() { want(t, []result{resultOf(c, t.Context(), r)}, "to "+r) })
-	}
-	until(t, "the end of the quick calls", quick.Wait)
-	close(leave)
-	want(t, []result{<-slow}, "to slow")
+	var quick atomic.Int32
+	until(t, "the end of the quick calls", func() {
+		want(t, togetherIn(t.Context(), t, c, func(string) {
+			if quick.Add(1) == 2 {
+				close(leave)
+			}
+		}, "slow", "a", "b"), "to slow", "to a", "to b")
+	})
 	if s.bundles.Load() != 1 {
 		t.Errorf("%d bundles", s.bundles.Load())
 	}
 }
 
 func TestBundlesKeepTheirLimits(t *testing.T) {
-	var large atomic.Int64
-	s := &bundleServer{answer: func(_ *http.Request, request string) (int, string) { return 200, request[:1] }}
-	server := answerWith(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength > bundleBytes {
-			large.Add(1)
+	c := offered(t, answerWith(t, (&bundleServer{answer: echoes}).ServeHTTP).URL, async(), Shared{})
+	for size, calls := range map[int]int{1: bundleCalls, 1000: bundleCalls, 4000: 123, BundledBytes: 15, BundledBytes + 1: 0} {
+		b := c.NewBundle(greeter)
+		for b.Add(writes(strings.Repeat("x", size))) {
 		}
-		s.ServeHTTP(w, r)
-	})
-	c := offered(t, server.URL, async(), Shared{})
-	tg, err := c.target(greeter)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, size := range []int{1, 1000, bundledBytes} {
-		s.bundles.Store(0)
-		tg.bundling.mu.Lock() // until all have begun
-		var all sync.WaitGroup
-		for range 600 {
-			all.Go(func() {
-				if body, err := c.Call(t.Context(), anybody, bytes.Repeat([]byte("x"), size), nil); err != nil || string(body) != "x" {
-					t.Errorf("%q, %v", body, err)
-				}
-			})
+		if b.calls != calls || b.Full() != (calls > 0) || len(*b.request) != len(bundleStart)+calls*(callHead+size) || len(*b.request) > bundleBytes {
+			t.Errorf("a bundle has %d calls of %d bytes, want %d; it has %d bytes", b.calls, size, calls, len(*b.request))
 		}
-		tg.bundling.mu.Unlock()
-		all.Wait()
 	}
-	if large.Load() > 0 {
-		t.Errorf("%d bundles are too large", large.Load())
+}
+
+// A bundle that came back in parts would be followed by as many smaller ones.
+func TestAnswersThatAreWrittenTogetherAreDeliveredTogether(t *testing.T) {
+	var frames [][]byte
+	for i := range 100 {
+		frames = append(frames, frame(uint32(i), 200, strings.Repeat("x", 288)))
 	}
-	s.bundles.Store(0)
-	if _, err := c.Call(t.Context(), anybody, bytes.Repeat([]byte("x"), bundledBytes+1), nil); err != nil || s.bundles.Load() > 0 {
-		t.Errorf("a large call went as a bundle; %v", err)
+	c := offered(t, scripted(t, bundleOK(30_000, frames...)).url(), async(), Shared{})
+	b := c.NewBundle(greeter)
+	for range frames {
+		b.Add(writes("a"))
 	}
+	var parts []int
+	b.Send(t.Context(), func(outcomes []Outcome) { parts = append(parts, len(outcomes)) })
+	if !slices.Equal(parts, []int{100}) {
+		t.Errorf("the answers are delivered in parts of %v", parts)
+	}
+}
+
+// The attempt in the bundle is the first of the call.
+func TestACallThatFailsInABundleIsTriedAgainByItself(t *testing.T) {
+	s := &bundleServer{answer: func(r *http.Request, request string) (int, string) {
+		if request == "bad" {
+			return 500, "no"
+		}
+		return echoes(r, request)
+	}}
+	c := offered(t, answerWith(t, s.ServeHTTP).URL, async(), Shared{})
+	c.endpoint.MaxAttempts = 3
+	got := together(t, c, "a", "bad")
+	want(t, got[:1], "to a")
+	if e := got[1].err; e == nil || e.Attempts != 3 || s.bundles.Load() != 1 || s.plain.Load() != 1+2 {
+		t.Errorf("%v, after %d bundles and %d plain calls", e, s.bundles.Load(), s.plain.Load())
+	}
+}
+
+func TestAllCallsOfABundleThatIsNotAnsweredInTimeHaveFailed(t *testing.T) {
+	onVirtualClock(func(t *testing.T) {
+		s := &bundleServer{answer: func(r *http.Request, request string) (int, string) {
+			if request != "first" {
+				<-r.Context().Done()
+			}
+			return echoes(r, request)
+		}}
+		server := memnet.NewServer(s)
+		t.Cleanup(server.Close)
+		tr := okhttp()
+		c, began := offered(t, server.URL, tr, Shared{Dial: memnet.Dial}), time.Now()
+		for _, got := range together(t, c, "a", "b", "c") {
+			if got.err == nil || got.err.Kind != KindReadTimeout {
+				t.Errorf("%q, %v", got.body, got.err)
+			}
+		}
+		if took := time.Since(began); took != tr.Read || s.plain.Load() != 1 {
+			t.Errorf("%d plain calls, after %v", s.plain.Load(), took)
+		}
+		if c.NewBundle(greeter) != nil {
+			t.Error("bundles go on, although a proxy may hold their answers back")
+		}
+	})(t)
 }
 
 func TestBundlesKeepTheLimitOfThePool(t *testing.T) {
@@ -388,9 +407,7 @@ func TestBundlesKeepTheLimitOfThePool(t *testing.T) {
 	for i := range 50 {
 		all.Go(func() {
 			for range 20 {
-				if body, err := c.Call(t.Context(), anybody, fmt.Append(nil, i), nil); err != nil || string(body) != fmt.Sprint("to ", i) {
-					t.Errorf("%q, %v", body, err)
-				}
+				want(t, together(t, c, fmt.Sprint(i), "b"), fmt.Sprint("to ", i), "to b")
 			}
 		})
 	}
@@ -402,23 +419,15 @@ func TestBundlesKeepTheLimitOfThePool(t *testing.T) {
 
 // As with plain calls, an endpoint is not taken for down because one connection could not be made.
 func TestOneFailedConnectionIsOneFailure(t *testing.T) {
-	b := &bundle{members: make([]*member, 5)}
-	for i := range b.members {
-		b.members[i] = &member{done: make(chan struct{}, 1)}
-	}
-	all := slices.Clone(b.members)
-	b.waiting.Store(int32(len(all)))
+	b := &Bundle{calls: 5, unsettled: 5}
 	b.settleRest(&Error{Kind: KindConnect})
 	failed := 0
-	for _, m := range all {
-		if m.failure != nil {
+	for _, o := range b.outcomes {
+		if o.First.failure != nil {
 			failed++
 		}
-		if m.plain == (m.failure != nil) {
-			t.Errorf("failure %v, sent by itself: %v", m.failure, m.plain)
-		}
 	}
-	if failed != 1 || b.waiting.Load() != 0 {
-		t.Errorf("%d calls failed, %d still wait", failed, b.waiting.Load())
+	if failed != 1 || len(b.outcomes) != 5 {
+		t.Errorf("%d of %d calls failed, want 1 of 5", failed, len(b.outcomes))
 	}
 }

@@ -40,6 +40,7 @@ type conn struct {
 	got         bool          // a byte of the answer came
 	readTimeout time.Duration // for each read; 0: only the deadline
 	deadline    time.Time
+	beforeRead  func() // is called before a read that may wait; may be nil
 
 	watched    *watch // under the lock of watches
 	prev, next *conn
@@ -80,6 +81,9 @@ func (e *handshakeError) Unwrap() error { return e.err }
 
 // Read reads for the connection's own bufio.Reader, with the time-out of one read.
 func (c *conn) Read(p []byte) (int, error) {
+	if c.beforeRead != nil {
+		c.beforeRead()
+	}
 	if c.readTimeout > 0 {
 		if err := c.wire.SetReadDeadline(earlier(time.Now().Add(c.readTimeout), c.deadline)); err != nil {
 			return 0, err
@@ -92,16 +96,22 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin sets the deadlines of an attempt.
-func (c *conn) begin(r *rules, now, deadline time.Time) error {
+// begin sets the deadlines of an attempt, and checks that the server has not closed the connection while it was idle.
+func (c *conn) begin(r *rules, now, deadline time.Time) *Error {
 	c.got = false
 	c.deadline = deadline
 	c.readTimeout = r.read
+	until := deadline
 	if r.write > 0 {
-		// The read deadline too: an old one would make the idle check fail.
-		return c.wire.SetDeadline(earlier(now.Add(r.write), deadline))
+		until = earlier(now.Add(r.write), deadline)
 	}
-	return c.wire.SetDeadline(deadline)
+	if err := c.wire.SetDeadline(until); err != nil { // the read deadline too: an old one would make the idle check fail
+		return failed(writing, err, deadline)
+	}
+	if c.reused && !c.idle.ok() {
+		return &Error{Kind: KindClosed, Err: errStale}
+	}
+	return nil
 }
 
 // hurry leaves the rest of an answer that is no use any more only little time.

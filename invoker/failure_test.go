@@ -447,9 +447,9 @@ func TestEachFailedAttemptIsToldWithTheTimeOfTheNext(t *testing.T) {
 	fails(t, caller, KindStatus) // which is not the address' own trouble
 
 	local := &module.Endpoint{Functions: module.Pattern{Namespace: "example", Name: "*"}, Transport: module.DefaultTransport(module.TransportInProcess), MaxAttempts: 2}
-	inside := NewInProcess(local, func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return nil, errors.New("no") }, Shared{Failed: note})
+	inside := NewInProcess(local, func(context.Context, *protocol.Request, *protocol.Answer) error { return errors.New("no") }, Shared{Failed: note})
 	defer inside.Close()
-	if _, err := inside.Call(t.Context(), anybody, nil, nil); err == nil {
+	if _, err := ask(t.Context(), inside, anybody); err == nil {
 		t.Error("the function in process did not fail")
 	}
 	want := []string{

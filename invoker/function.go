@@ -10,11 +10,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// A Function answers for functions in this process. It takes the bytes of a ToFunction and returns those of a
-// FromFunction, as a remote one does. It may keep the request, and does not change it. The answer is the
-// caller's from then on. It is called from many goroutines at once, for one address from one
-// at a time; unless a call was given up that goes on regardless of its context, beside which the next one begins.
-type Function func(ctx context.Context, fn protocol.TypeName, request []byte) ([]byte, error)
+// A Function answers for functions in this process: it fills the empty answer as ParseAnswer would. It neither changes nor keeps the request, the
+// request's bytes, or the answer's lists. The bytes of the answer are the caller's from then on.
+//
+// It is called from many goroutines at once, for one address from one at a time; unless a call was given up that goes on regardless of its
+// context, beside which the next one begins.
+type Function func(ctx context.Context, request *protocol.Request, answer *protocol.Answer) error
 
 // Panic is an error by which a Function tells that its code has panicked, where it recovers by itself.
 type Panic struct {
@@ -54,17 +55,16 @@ func (i *Invalid) Unwrap() error { return i.Err }
 
 // call calls the function. A panic in it becomes a failure, so that like a remote function that dies it holds up its own
 // address and nothing else.
-func (f Function) call(ctx context.Context, fn protocol.TypeName, request []byte) (answer []byte, failure *Error) {
+func (f Function) call(ctx context.Context, request *protocol.Request, answer *protocol.Answer) (failure *Error) {
 	defer func() {
 		if r := recover(); r != nil {
-			answer, failure = nil, &Error{Kind: KindPanic, Err: asError(r), stack: debug.Stack()}
+			failure = &Error{Kind: KindPanic, Err: asError(r), stack: debug.Stack()}
 		}
 	}()
-	answer, err := f(ctx, fn, request)
-	if err == nil {
-		return answer, nil
+	if err := f(ctx, request, answer); err != nil {
+		return failureOfFunction(ctx, err)
 	}
-	return nil, failureOfFunction(ctx, err)
+	return nil
 }
 
 func failureOfFunction(ctx context.Context, err error) *Error {

@@ -1,7 +1,9 @@
 package invoker
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -30,7 +32,6 @@ type InProcess struct {
 // NewInProcess returns a caller of f for the endpoint.
 func NewInProcess(e *module.Endpoint, f Function, s Shared) *InProcess {
 	p := &InProcess{calls: newCalls(e, inProcessRules(e), s), function: f}
-	p.once = p.attempt
 	p.targets.Store(&map[protocol.TypeName]*target{})
 	p.begin()
 	return p
@@ -39,34 +40,47 @@ func NewInProcess(e *module.Endpoint, f Function, s Shared) *InProcess {
 // Separate returns another caller for the endpoint, as Caller.Separate does.
 func (p *InProcess) Separate() *InProcess {
 	s := &InProcess{calls: p.separate(), function: p.function}
-	s.once = s.attempt
 	s.targets.Store(&map[protocol.TypeName]*target{})
 	s.begin()
 	return s
 }
 
-// Call sends one request to the function of an address and returns its answer, as Caller.Call does.
-func (p *InProcess) Call(ctx context.Context, address protocol.Address, request []byte, q Inquiry) ([]byte, error) {
-	return p.call(ctx, address, p.target(address.Type), request, q, time.Now())
+// Call calls the function of a request, by the rules of Caller.Call. The call has begun at begin. Call fills the answer, which is empty after a
+// failure, and returns the size that the answer would have over HTTP: so many bytes have room in Shared.Bodies until they are applied.
+// An error is an *Error, or else a protocol.ErrAnswer, with which ParseAnswer would refuse the answer.
+func (p *InProcess) Call(ctx context.Context, request *protocol.Request, answer *protocol.Answer, begin time.Time) (size int, err error) {
+	var refused error
+	try := func(_ int, _, deadline time.Time) (failure *Error) {
+		if size, failure = p.attempt(ctx, request, answer, deadline); failure == nil {
+			return nil
+		}
+		protocol.ResetAnswer(answer)
+		if failure.Kind == KindFunction && errors.Is(failure.Err, protocol.ErrAnswer) { // over HTTP that attempt would have had an answer
+			refused, failure = failure.Err, nil
+		}
+		return failure
+	}
+	err = p.call(ctx, request.Target, p.target(request.Target.Type), begin, try, func(time.Time) bool { return false })
+	return size, cmp.Or(err, refused)
 }
 
 // Close ends all further attempts. A function that is at work is ended by its context alone.
 func (p *InProcess) Close() { p.end.Do(func() { close(p.closed) }) }
 
-func (p *InProcess) attempt(ctx context.Context, t *target, request []byte, _, deadline time.Time) ([]byte, *Error) {
+func (p *InProcess) attempt(ctx context.Context, request *protocol.Request, answer *protocol.Answer, deadline time.Time) (size int, failure *Error) {
 	bounded := &budgeted{Context: ctx}
 	if p.endpoint.Transport.Call > 0 {
 		bounded.end = deadline
 	}
 	defer bounded.close()
-	answer, failure := p.function.call(bounded, t.name, request)
-	if failure == nil && int64(len(answer)) > p.rules.answerBytes {
-		return nil, &Error{Kind: KindAnswerTooLarge, Err: fmt.Errorf("%w of %d bytes, it has %d bytes", errAnswerTooLarge, p.rules.answerBytes, len(answer))}
+	if failure := p.function.call(bounded, request, answer); failure != nil {
+		return 0, failure
 	}
-	if failure == nil {
-		p.bodies.read(len(answer))
+	if size = protocol.SizeAnswer(answer); int64(size) > p.rules.answerBytes {
+		return 0, &Error{Kind: KindAnswerTooLarge, Err: fmt.Errorf("%w of %d bytes, it has %d bytes", errAnswerTooLarge, p.rules.answerBytes, size)}
 	}
-	return answer, failure
+	p.bodies.read(size)
+	return size, nil
 }
 
 // target returns what is kept ready for calls of a function type.
@@ -80,7 +94,7 @@ func (p *InProcess) target(fn protocol.TypeName) *target {
 	if t, ok := known[fn]; ok {
 		return t
 	}
-	t := &target{name: fn, url: "in-process:" + fn.String()}
+	t := &target{url: "in-process:" + fn.String()}
 	own := len(known) < maxTargets
 	if p.measure(t, fn, own); !own {
 		return t

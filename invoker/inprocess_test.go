@@ -24,14 +24,31 @@ func here() *module.Endpoint {
 	return &module.Endpoint{Functions: module.Pattern{Namespace: "example", Name: "*"}, Transport: module.Transport{Kind: module.TransportInProcess, Call: time.Minute}}
 }
 
-// failsFor fails that many times, and then answers with the request.
+// tellsTarget answers with a message whose argument is the target of the request.
+func tellsTarget(_ context.Context, r *protocol.Request, a *protocol.Answer) error {
+	a.Messages = append(a.Messages, protocol.Message{Target: r.Target, Argument: []byte(r.Target.String())})
+	return nil
+}
+
+// failsFor answers as tellsTarget does, but fails afterwards that many times.
 func failsFor(times int64, called *atomic.Int64) Function {
-	return func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+	return func(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
+		err := tellsTarget(ctx, r, a)
 		if called.Add(1) <= times {
-			return nil, errors.New("not yet")
+			return errors.New("not yet")
 		}
-		return request, nil
+		return err
 	}
+}
+
+// ask calls an address, and returns the arguments of the answer's messages.
+func ask(ctx context.Context, p *InProcess, to protocol.Address) (arguments string, err error) {
+	var a protocol.Answer
+	_, err = p.Call(ctx, &protocol.Request{Target: to}, &a, time.Now())
+	for _, m := range a.Messages {
+		arguments += string(m.Argument)
+	}
+	return arguments, err
 }
 
 // children is how many label values a metric has.
@@ -56,12 +73,27 @@ func failureOf(t *testing.T, err error) *Error {
 	return e
 }
 
-func TestAFunctionInProcessGetsItsTypeAndItsRequest(t *testing.T) {
-	p := NewInProcess(here(), func(_ context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
-		return append([]byte(fn.String()+" "), request...), nil
-	}, Shared{})
-	if got, err := p.Call(t.Context(), anybody, []byte("request"), nil); err != nil || string(got) != anybody.Type.String()+" request" {
-		t.Errorf("%q, %v", got, err)
+func TestAnAnswerInProcessTakesTheRoomOfItsBytes(t *testing.T) {
+	bodies := NewBodies(1 << 20)
+	var a protocol.Answer
+	size, err := NewInProcess(here(), tellsTarget, Shared{Bodies: bodies}).Call(t.Context(), &protocol.Request{Target: anybody}, &a, time.Now())
+	if err != nil || len(a.Messages) != 1 || a.Messages[0].Target != anybody {
+		t.Fatalf("%+v, %v", a, err)
+	}
+	if want := len(protocol.AppendAnswer(nil, &a)); size != want || bodies.Held() != int64(want) {
+		t.Errorf("the size is %d, and %d bytes are held; want %d", size, bodies.Held(), want)
+	}
+}
+
+// Over HTTP the attempt would have had an answer, which the worker refuses.
+func TestAnAnswerInProcessThatBreaksTheProtocolIsNotTriedAgain(t *testing.T) {
+	attempts := 0
+	_, err := ask(t.Context(), NewInProcess(here(), func(context.Context, *protocol.Request, *protocol.Answer) error {
+		attempts++
+		return fmt.Errorf("%w: a delay is too long", protocol.ErrAnswer)
+	}, Shared{}), anybody)
+	if !errors.Is(err, protocol.ErrAnswer) || errors.As(err, new(*Error)) || attempts != 1 {
+		t.Errorf("%d attempts: %v", attempts, err)
 	}
 }
 
@@ -70,7 +102,7 @@ func TestAFailedFunctionInProcessIsTriedAgainWithGrowingPauses(t *testing.T) {
 		var called atomic.Int64
 		p := NewInProcess(here(), failsFor(3, &called), Shared{})
 		began := time.Now()
-		if got, err := p.Call(t.Context(), anybody, []byte("r"), nil); err != nil || string(got) != "r" {
+		if got, err := ask(t.Context(), p, anybody); err != nil || got != anybody.String() {
 			t.Fatalf("%q, %v", got, err)
 		}
 		if took := time.Since(began); called.Load() != 4 || took < 14*time.Millisecond || took > 42*time.Millisecond {
@@ -103,7 +135,7 @@ func TestAttemptsInProcessHaveTheirLimits(t *testing.T) {
 				e := here()
 				e.MaxAttempts, e.Transport.Call, e.OnFailure = tt.attempts, tt.budget, tt.onFailure
 				began := time.Now()
-				_, err := NewInProcess(e, failsFor(1000, &called), Shared{}).Call(t.Context(), anybody, nil, nil)
+				_, err := ask(t.Context(), NewInProcess(e, failsFor(1000, &called), Shared{}), anybody)
 				took := time.Since(began)
 				if f := failureOf(t, err); f.Kind != KindFunction || int64(f.Attempts) != called.Load() || took > tt.ends || took < tt.ends/2 && tt.attempts == 0 {
 					t.Errorf("it ends after %v with %v", took, err)
@@ -119,25 +151,25 @@ func TestAttemptsInProcessHaveTheirLimits(t *testing.T) {
 func TestTheBudgetIsTheDeadlineOfTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var left time.Duration
-		p := NewInProcess(here(), func(ctx context.Context, _ protocol.TypeName, _ []byte) ([]byte, error) {
+		p := NewInProcess(here(), func(ctx context.Context, _ *protocol.Request, _ *protocol.Answer) error {
 			at, _ := ctx.Deadline()
 			left = time.Until(at)
 			<-ctx.Done()
-			return nil, ctx.Err()
+			return ctx.Err()
 		}, Shared{})
-		_, err := p.Call(t.Context(), anybody, nil, nil)
+		_, err := ask(t.Context(), p, anybody)
 		if f := failureOf(t, err); f.Kind != KindCallTimeout || left != time.Minute || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v, with %v at first", err, left)
 		}
 		e := here()
 		e.Transport.Call = 0
-		p = NewInProcess(e, func(ctx context.Context, _ protocol.TypeName, _ []byte) ([]byte, error) {
+		p = NewInProcess(e, func(ctx context.Context, _ *protocol.Request, _ *protocol.Answer) error {
 			if at, bounded := ctx.Deadline(); bounded {
 				t.Errorf("a call without a budget ends at %v", at)
 			}
-			return nil, nil
+			return nil
 		}, Shared{})
-		if _, err := p.Call(t.Context(), anybody, nil, nil); err != nil {
+		if _, err := ask(t.Context(), p, anybody); err != nil {
 			t.Error(err)
 		}
 	})
@@ -146,12 +178,12 @@ func TestTheBudgetIsTheDeadlineOfTheContext(t *testing.T) {
 // A function that fails because its caller goes away says nothing of itself.
 func TestAnAbandonedCallInProcessIsNoFailure(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	p := NewInProcess(here(), func(ctx context.Context, _ protocol.TypeName, _ []byte) ([]byte, error) {
+	p := NewInProcess(here(), func(ctx context.Context, _ *protocol.Request, _ *protocol.Answer) error {
 		cancel()
 		<-ctx.Done()
-		return nil, ctx.Err()
+		return ctx.Err()
 	}, Shared{})
-	_, err := p.Call(ctx, anybody, nil, nil)
+	_, err := ask(ctx, p, anybody)
 	if f := failureOf(t, err); f.Kind != KindCancelled || f.Attempts != 1 {
 		t.Errorf("%v", err)
 	}
@@ -160,7 +192,7 @@ func TestAnAbandonedCallInProcessIsNoFailure(t *testing.T) {
 	}
 	p.Close()
 	p.Close()
-	if _, err := p.Call(t.Context(), anybody, nil, nil); !errors.Is(err, ErrClosed) {
+	if _, err := ask(t.Context(), p, anybody); !errors.Is(err, ErrClosed) {
 		t.Errorf("a call after the end: %v", err)
 	}
 }
@@ -168,9 +200,9 @@ func TestAnAbandonedCallInProcessIsNoFailure(t *testing.T) {
 func TestAPanicIsAFailureWhoseStackIsLoggedOnceACall(t *testing.T) {
 	cause := errors.New("the cause")
 	for name, f := range map[string]Function{
-		"not recovered": func(context.Context, protocol.TypeName, []byte) ([]byte, error) { panic(cause) },
-		"told": func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
-			return nil, fmt.Errorf("call the function: %w", &Panic{Err: cause, Stack: debug.Stack()})
+		"not recovered": func(context.Context, *protocol.Request, *protocol.Answer) error { panic(cause) },
+		"told": func(context.Context, *protocol.Request, *protocol.Answer) error {
+			return fmt.Errorf("call the function: %w", &Panic{Err: cause, Stack: debug.Stack()})
 		},
 	} {
 		t.Run(name, func(t *testing.T) { showPanic(t, f, cause) })
@@ -184,7 +216,7 @@ func showPanic(t *testing.T, f Function, cause error) {
 	e.MaxAttempts = 3
 	p := NewInProcess(e, f, Shared{Log: slog.New(slog.NewTextHandler(&said, nil))})
 	for call := 1; call <= 2; call++ {
-		_, err := p.Call(t.Context(), anybody, nil, nil)
+		_, err := ask(t.Context(), p, anybody)
 		if f := failureOf(t, err); f.Kind != KindPanic || f.Attempts != 3 || !errors.Is(err, cause) {
 			t.Errorf("%v", err)
 		}
@@ -200,8 +232,10 @@ func showPanic(t *testing.T, f Function, cause error) {
 func TestAnAnswerInProcessHasALimit(t *testing.T) {
 	e := here()
 	e.MaxAttempts, e.Transport.PayloadMaxBytes = 1, 10
-	_, err := NewInProcess(e, func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return make([]byte, 11), nil }, Shared{}).Call(t.Context(), anybody, nil, nil)
-	if f := failureOf(t, err); f.Kind != KindAnswerTooLarge || !strings.Contains(err.Error(), "11 bytes") {
+	var whole protocol.Answer
+	_ = tellsTarget(t.Context(), &protocol.Request{Target: anybody}, &whole)
+	got, err := ask(t.Context(), NewInProcess(e, tellsTarget, Shared{}), anybody)
+	if f := failureOf(t, err); f.Kind != KindAnswerTooLarge || !strings.Contains(err.Error(), fmt.Sprint(protocol.SizeAnswer(&whole), " bytes")) || got != "" {
 		t.Errorf("%v", err)
 	}
 }
@@ -210,20 +244,20 @@ func TestAnAnswerInProcessHasALimit(t *testing.T) {
 func TestNoFailureInProcessOpensTheCircuit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, f := range map[string]Function{
-			"error": func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
-				return nil, errors.New("no database")
+			"error": func(context.Context, *protocol.Request, *protocol.Answer) error {
+				return errors.New("no database")
 			},
-			"panic": func(context.Context, protocol.TypeName, []byte) ([]byte, error) { panic("no database") },
-			"time": func(ctx context.Context, _ protocol.TypeName, _ []byte) ([]byte, error) {
+			"panic": func(context.Context, *protocol.Request, *protocol.Answer) error { panic("no database") },
+			"time": func(ctx context.Context, _ *protocol.Request, _ *protocol.Answer) error {
 				<-ctx.Done()
-				return nil, ctx.Err()
+				return ctx.Err()
 			},
 		} {
 			e := here()
 			e.MaxAttempts = 2
 			p := NewInProcess(e, f, Shared{})
 			for i := range 3 * failingToOpen {
-				_, err := p.Call(t.Context(), protocol.Address{Type: anybody.Type, ID: fmt.Sprint(i)}, nil, nil)
+				_, err := ask(t.Context(), p, protocol.Address{Type: anybody.Type, ID: fmt.Sprint(i)})
 				if f := failureOf(t, err); f.Down || p.Circuit().Open() || !p.Circuit().Allows(time.Now(), 100) {
 					t.Fatalf("%s: address %d: %v", name, i, err)
 				}
@@ -233,10 +267,10 @@ func TestNoFailureInProcessOpensTheCircuit(t *testing.T) {
 }
 
 func TestTypesBeyondTheLimitAreMeasuredTogetherInProcess(t *testing.T) {
-	p := NewInProcess(here(), func(_ context.Context, fn protocol.TypeName, _ []byte) ([]byte, error) { return []byte(fn.Name), nil }, Shared{})
+	p := NewInProcess(here(), tellsTarget, Shared{})
 	for i := range maxTargets + 10 {
 		name := fmt.Sprint("f", i)
-		if got, err := p.Call(t.Context(), protocol.Address{Type: protocol.TypeName{Namespace: "example", Name: name}}, nil, nil); err != nil || string(got) != name {
+		if got, err := ask(t.Context(), p, protocol.Address{Type: protocol.TypeName{Namespace: "example", Name: name}}); err != nil || got != "example/"+name+"/" {
 			t.Fatalf("%q, %v", got, err)
 		}
 	}
@@ -249,11 +283,11 @@ func TestACallInProcessAllocatesItsContextOnly(t *testing.T) {
 	for _, budget := range []time.Duration{0, time.Minute} {
 		e := here()
 		e.Transport.Call = budget
-		p := NewInProcess(e, func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) { return request, nil }, Shared{})
-		request := make([]byte, 200)
+		p := NewInProcess(e, func(context.Context, *protocol.Request, *protocol.Answer) error { return nil }, Shared{})
+		request, answer := &protocol.Request{Target: anybody}, new(protocol.Answer)
 		ctx := t.Context()
 		if n := testing.AllocsPerRun(1000, func() {
-			if _, err := p.Call(ctx, anybody, request, nil); err != nil {
+			if _, err := p.Call(ctx, request, answer, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 		}); n > 1 {

@@ -18,12 +18,15 @@ type Inquiry interface {
 const inquiryTime = 5 * time.Second
 
 // inquire sends an inquiry once, and returns the answer if it explains the failure.
-func (c *calls) inquire(ctx context.Context, t *target, q Inquiry, deadline time.Time) (answer []byte, explains bool) {
+func (c *Caller) inquire(ctx context.Context, t *target, q Inquiry, deadline time.Time) (answer []byte, explains bool) {
+	if q == nil {
+		return nil, false
+	}
 	request, now := q.Inquiry(), time.Now()
 	if request == nil {
 		return nil, false
 	}
-	answer, failure := c.once(ctx, t, request, now, earlier(now.Add(inquiryTime), deadline))
+	answer, failure := c.attempt(ctx, t, request, now, earlier(now.Add(inquiryTime), deadline))
 	if failure != nil {
 		return nil, false
 	}

@@ -12,27 +12,28 @@ import (
 // call makes a call that began at begin. An attempt that fails, with status 500 for example, is followed by another one after
 // a pause, until one is answered, another one cannot help, or the time of the call is up. What becomes of the messages then is
 // decided in internal/worker/call_failed.go.
-func (c *calls) call(ctx context.Context, address protocol.Address, t *target, request []byte, q Inquiry, begin time.Time) ([]byte, error) {
+//
+// try makes an attempt, and keeps its answer. explain makes an Inquiry after an attempt that the function has answered with a failure.
+func (c *calls) call(ctx context.Context, address protocol.Address, t *target, begin time.Time,
+	try func(attempt int, begin, deadline time.Time) *Error, explain func(deadline time.Time) bool) error {
 	if err := c.stopped(ctx); err != nil {
 		c.circuit.Abandoned(begin, time.Now())
-		return nil, c.give(t, err, 0)
+		return c.give(t, err, 0)
 	}
 	deadline, last := begin.Add(c.rules.call), begin.Add(c.rules.lasts())
 	pause, panicked := c.rules.retrySchedule(), false
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
-		body, failure, end := c.try(ctx, t, request, attempt, begin, deadline)
+		failure := try(attempt, begin, deadline)
+		end := time.Now()
 		t.latency.Observe(end.Sub(begin).Seconds())
 		if failure == nil {
 			c.circuit.alive(begin, end)
-			return body, nil
+			return nil
 		}
 		if err := c.stopped(ctx); err != nil {
 			c.circuit.Abandoned(begin, end)
-			return nil, c.give(t, err, attempt)
-		}
-		if failure.Kind == KindRequestTooLarge {
-			failure.Err = tooLargeFor(request)
+			return c.give(t, err, attempt)
 		}
 		c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
 		failure.function = t.function
@@ -40,19 +41,17 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, r
 			panicked = true // once a call: the attempts that follow mostly end in the same place
 			c.log.Error("function panicked", "address", address.String(), "panic", failure.Err, "stack", string(failure.stack))
 		}
-		if q != nil && failure.answered() { // before the circuit opens over it, or the call fails for good
-			if body, explains := c.inquire(ctx, t, q, deadline); explains {
-				c.circuit.alive(begin, time.Now())
-				return body, nil
-			}
+		if failure.answered() && explain(deadline) { // before the circuit opens over it, or the call fails for good
+			c.circuit.alive(begin, time.Now())
+			return nil
 		}
 		failure.Down = c.blame(address, failure, begin, end)
 		if failure.Down || failure.Kind == KindInvalidMessage { // only the worker knows whether the address of an invalid message has to wait
-			return nil, c.give(t, failure, attempt)
+			return c.give(t, failure, attempt)
 		}
 		if failure.TooMany { // when to call again is for whoever knows the other calls
 			c.metrics.refused.WithLabelValues(c.endpoint.Functions.String()).Inc()
-			return nil, c.give(t, failure, attempt)
+			return c.give(t, failure, attempt)
 		}
 		if before != nil && failure.Kind == KindCallTimeout && end.Sub(begin) <= pause.reserve {
 			failure = before // this attempt had only the rest of the budget, or less after a long pause: it says nothing
@@ -64,7 +63,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, r
 		failure = c.give(t, failure, attempt)
 		c.tell(address, failure, end, wait)
 		if !again {
-			return nil, failure
+			return failure
 		}
 		if attempt == 1 {
 			c.circuit.trouble()
@@ -73,10 +72,10 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, r
 		c.logRetry(t, address, wait, failure)
 		failure.Down = c.sleep(ctx, wait)
 		if failure.Down {
-			return nil, c.give(t, failure, attempt)
+			return c.give(t, failure, attempt)
 		}
 		if err := c.stopped(ctx); err != nil {
-			return nil, c.give(t, err, attempt)
+			return c.give(t, err, attempt)
 		}
 		begin, before = time.Now(), failure
 	}

@@ -30,11 +30,10 @@ type target struct {
 	public   *url.URL // at, without what may be a secret
 	url      string   // for errors
 	to       destination
-	head     []byte            // of the request, up to and including "content-length: "
-	pool     *pool             // nil: each attempt makes a connection of its own
-	bundling *bundling         // nil: each call is sent by itself
-	name     protocol.TypeName // in process
-	function string            // as the metrics name it
+	head     []byte    // of the request, up to and including "content-length: "
+	pool     *pool     // nil: each attempt makes a connection of its own
+	bundling *bundling // nil: each call is sent by itself
+	function string    // as the metrics name it
 	latency  prometheus.Observer
 	warned   *lograte.Limiter // limits the warnings about failures of the function
 }

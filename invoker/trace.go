@@ -39,19 +39,16 @@ func traced(ctx context.Context) *traces.Call {
 }
 
 // try makes an attempt, which is a part of the call's trace if it has one.
-func (c *calls) try(ctx context.Context, t *target, request []byte, attempt int, begin, deadline time.Time) (body []byte, failure *Error, end time.Time) {
+func (c *Caller) try(ctx context.Context, t *target, request []byte, attempt int, begin, deadline time.Time) (body []byte, failure *Error) {
 	trace := traced(ctx)
-	if trace == nil || t.at == nil { // an attempt in process is the call itself
-		body, failure = c.once(ctx, t, request, begin, deadline)
-		return body, failure, time.Now()
+	if trace == nil {
+		return c.attempt(ctx, t, request, begin, deadline)
 	}
 	trace.Attempt(t.public, attempt, begin)
-	body, failure = c.once(ctx, t, request, begin, deadline)
-	end = time.Now()
-	if failure != nil {
-		trace.Attempted(end, failure.Status, &traces.Failure{Kind: failure.Kind, Cause: failure.Err})
+	if body, failure = c.attempt(ctx, t, request, begin, deadline); failure != nil {
+		trace.Attempted(time.Now(), failure.Status, &traces.Failure{Kind: failure.Kind, Cause: failure.Err})
 	} else {
-		trace.Attempted(end, http.StatusOK, nil)
+		trace.Attempted(time.Now(), http.StatusOK, nil)
 	}
-	return body, failure, end
+	return body, failure
 }

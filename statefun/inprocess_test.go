@@ -132,7 +132,7 @@ func asParsed(a *protocol.Answer) protocol.Answer {
 		Mutations: append([]protocol.Mutation(nil), a.Mutations...), Messages: append([]protocol.Message(nil), a.Messages...),
 		Delayed: append([]protocol.DelayedMessage(nil), a.Delayed...)}
 	for i := range a.Egresses {
-		parsed.Egresses = append(parsed.Egresses, protocol.EgressMessage{Egress: a.Egresses[i].Egress, Argument: a.Egresses[i].Encoded()})
+		parsed.Egresses = append(parsed.Egresses, protocol.EgressMessage{Egress: a.Egresses[i].Egress, Argument: protocol.ArgumentOf(&a.Egresses[i])})
 	}
 	return parsed
 }
@@ -156,8 +156,8 @@ func callBothWays(t *testing.T, h *statefun.Handler, request *protocol.Request, 
 		t.Fatalf("the answers differ\nin process: %+v\nelse: %+v\nrequest %x", asParsed(got), want, before)
 	}
 	written := protocol.AppendAnswer(nil, got)
-	if again, err := protocol.ParseAnswer(written); err != nil || !reflect.DeepEqual(again, want) || got.Size() != len(written) {
-		t.Fatalf("an answer of size %d is written as %d bytes, and read as %+v, %v\nrequest %x", got.Size(), len(written), again, err, before)
+	if again, err := protocol.ParseAnswer(written); err != nil || !reflect.DeepEqual(again, want) || protocol.SizeAnswer(got) != len(written) {
+		t.Fatalf("an answer of size %d is written as %d bytes, and read as %+v, %v\nrequest %x", protocol.SizeAnswer(got), len(written), again, err, before)
 	}
 	respelled := slices.ContainsFunc(want.Mutations, func(m protocol.Mutation) bool { return m.Name == "extra" })
 	if err == nil && !respelled && !bytes.Equal(written, encoded) {
@@ -175,7 +175,7 @@ func TestACallInProcessEndsAsThroughTheWireFormat(t *testing.T) {
 	r, states, seen := seed.Random(t), map[string]protocol.StateValue{}, map[string]int{}
 	var got, earlier, earlierWant protocol.Answer
 	for range 4000 {
-		got.Reset()
+		protocol.ResetAnswer(&got)
 		want, err := callBothWays(t, h, randomRequest(r, states), &got)
 		if !reflect.DeepEqual(asParsed(&earlier), earlierWant) {
 			t.Fatalf("a call has changed the answer before it to %+v", earlier)
@@ -312,7 +312,7 @@ func BenchmarkCounter(b *testing.B) {
 			var a protocol.Answer
 			began := processorTime(b)
 			for b.Loop() {
-				a.Reset()
+				protocol.ResetAnswer(&a)
 				if err := call(context.Background(), request, &a); err != nil {
 					b.Fatal(err)
 				}

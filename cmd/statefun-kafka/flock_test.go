@@ -28,6 +28,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // rescaledModule is for N = %d partitions.
@@ -245,9 +246,9 @@ func (f *flock) newWorker(n int, stateDir, id string, log *slog.Logger) *worker.
 	f.t.Helper()
 	w, err := worker.New(worker.Config{
 		Module: f.inProcess(n), Brokers: []string{f.addr}, StateDir: stateDir, WorkerID: id, Logger: log, ClientOptions: virtual.ClientOptions(),
-		Functions: func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		Functions: wire.InProcess(func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			return f.invoke(ctx, request)
-		},
+		}),
 	})
 	if err != nil {
 		f.t.Fatal(err)

@@ -17,8 +17,8 @@ type Answer struct {
 // keptElements bounds the lists that an Answer keeps for its next use: there may be thousands of answers, and most are short.
 const keptElements = 64
 
-// Reset empties the answer and lets go of all that it points to. It keeps the memory of its lists, unless they are long.
-func (a *Answer) Reset() {
+// ResetAnswer empties an answer and lets go of all that it points to. It keeps the memory of its lists, unless they are long.
+func ResetAnswer(a *Answer) {
 	a.Incomplete = false
 	empty(&a.Missing)
 	empty(&a.Mutations)
@@ -93,7 +93,7 @@ type DelayedMessage struct {
 }
 
 // An EgressMessage leaves the application. Argument is the encoded TypedValue, a view of the answer's body.
-// A function in the process hands over a Kafka record as it is: then Argument is nil, and Encoded makes it.
+// A function in the process hands over a Kafka record as it is: then Argument is nil, and ArgumentOf makes it.
 type EgressMessage struct {
 	Egress   TypeName
 	Argument []byte
@@ -113,8 +113,8 @@ func RecordOf(m *EgressMessage) *KafkaProducerRecord {
 	return &m.record
 }
 
-// Encoded returns the TypedValue of the message, however it is carried.
-func (m *EgressMessage) Encoded() []byte {
+// ArgumentOf returns the TypedValue of a message, however it is carried.
+func ArgumentOf(m *EgressMessage) []byte {
 	if RecordOf(m) == nil {
 		return m.Argument
 	}

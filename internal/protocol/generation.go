@@ -58,7 +58,7 @@ func ParseAnswerInto(a *Answer, g Generation, body []byte) error {
 	if err == nil {
 		return nil
 	}
-	a.Reset()
+	ResetAnswer(a)
 	if inner, is := unbase64(body); is && g.parseAnswer(&Answer{}, inner) == nil {
 		err = errBase64
 	}

@@ -33,8 +33,8 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	return dst
 }
 
-// Size is the number of bytes that the answer has as a FromFunction of 3.x.
-func (a *Answer) Size() int { return sizeMessage(a.member()) }
+// SizeAnswer is the number of bytes that an answer has as a FromFunction of 3.x.
+func SizeAnswer(a *Answer) int { return sizeMessage(a.member()) }
 
 // member returns the field of FromFunction that holds the answer, and the size of its content.
 func (a *Answer) member() (num protowire.Number, size int) {

@@ -28,7 +28,8 @@ type Delayed struct {
 
 // Check finds what in an answer the task would have to refuse: a mutation of a state that is not registered or
 // of another type, a cancellation token that is in use. Nothing is changed, so a refused answer has no effect.
-func (t *Task) Check(c *Call, e *Effects) error {
+func (c *Call) Check(e *Effects) error {
+	t := c.Task
 	for i := range e.Mutations {
 		m := &e.Mutations[i]
 		spec := t.registryOf(c).find(c.Target.Type, m.Name)
@@ -71,8 +72,8 @@ func (t *Task) checkTokens(c *Call, delayed []Delayed) error {
 
 // Apply takes the effects of a checked answer as one step: state, delayed messages, and the messages of the call
 // are done. Current says whether the call is still the one of its address; Apply must not be called otherwise.
-func (t *Task) Apply(c *Call, e *Effects, now time.Time) error {
-	q := c.Queue
+func (c *Call) Apply(e *Effects, now time.Time) error {
+	t, q := c.Task, c.Queue
 	for i := range e.Delayed {
 		if err := t.delay(c, &e.Delayed[i], now); err != nil {
 			return err
@@ -126,7 +127,7 @@ func (t *Task) goOn(q *Queue) {
 }
 
 // Current tells whether a call that came back is still in flight here, and not abandoned.
-func (t *Task) Current(c *Call) bool { return c.Queue.flight == c }
+func (c *Call) Current() bool { return c.Queue.flight == c }
 
 func (t *Task) mutate(c *Call, mutations []protocol.Mutation, now time.Time) {
 	for i := range mutations {
@@ -172,8 +173,8 @@ func (t *Task) restamp(c *Call, mutations []protocol.Mutation, now time.Time) {
 
 // Failed lets the address of a call that failed wait until retryAt; its messages become pending rows, so that they hold
 // nobody's position, and keep their order.
-func (t *Task) Failed(c *Call, retryAt time.Time) {
-	q := c.Queue
+func (c *Call) Failed(retryAt time.Time) {
+	t, q := c.Task, c.Queue
 	q.flight, q.alone = nil, q.taken() == 1
 	if q.attempts == 0 {
 		t.failing++
@@ -185,11 +186,11 @@ func (t *Task) Failed(c *Call, retryAt time.Time) {
 
 // Halve answers a failure that may be the fault of the batch's size or of one message in it: the next call, at once,
 // carries half as many messages. It reports false when the call had one message only.
-func (t *Task) Halve(c *Call) bool {
+func (c *Call) Halve() bool {
 	if !c.Narrow() {
 		return false
 	}
-	t.giveBack(c.Queue)
+	c.Task.giveBack(c.Queue)
 	return true
 }
 
@@ -212,8 +213,8 @@ type Dropped struct {
 }
 
 // Drop ends the messages of a call that failed for good, by the endpoint's policy, and returns them.
-func (t *Task) Drop(c *Call) []Dropped {
-	q := c.Queue
+func (c *Call) Drop() []Dropped {
+	t, q := c.Task, c.Queue
 	taken := q.taken()
 	dropped := make([]Dropped, taken)
 	for i := range taken {

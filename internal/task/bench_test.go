@@ -63,15 +63,15 @@ func (s *bench) record() {
 func (s *bench) call(b *testing.B, answer func(c *Call) Effects) {
 	q := s.ready[0]
 	s.ready = s.ready[1:]
-	c, err := s.Take(q, 1000, 1<<20, s.now)
+	c, err := s.Take(new(Call), q, 1000, 1<<20, s.now)
 	if err != nil {
 		b.Fatal(err)
 	}
 	e := answer(c)
-	if err := s.Check(c, &e); err != nil {
+	if err := c.Check(&e); err != nil {
 		b.Fatal(err)
 	}
-	if err := s.Apply(c, &e, s.now); err != nil {
+	if err := c.Apply(&e, s.now); err != nil {
 		b.Fatal(err)
 	}
 	for _, m := range e.Messages {

@@ -3,6 +3,7 @@ package task
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -11,8 +12,9 @@ import (
 )
 
 // Call is one invocation of a function with the first messages of an address. The loop makes it and takes it back;
-// in between it belongs to the goroutine that carries it.
+// in between it belongs to the goroutine that carries it, which may use of Task only what never changes.
 type Call struct {
+	Task    *Task
 	Queue   *Queue
 	Target  protocol.Address
 	Started time.Time
@@ -52,25 +54,28 @@ func (c *Call) FromTopic() bool { return c.Queue.head[0].source != nil }
 // Invocations are the messages, each with the trace that it belongs to. They are as the function gets them once Request was called.
 func (c *Call) Invocations() [][]byte { return c.messages }
 
-// Take makes the next call of a queue, with at most maxMessages messages of at most maxBytes together, but one in
-// any case. It returns nil when nothing waits.
-func (t *Task) Take(q *Queue, maxMessages int, maxBytes int, now time.Time) (*Call, error) {
+// Take makes c, which is empty, the next call of a queue, with at most maxMessages messages of at most maxBytes together, but one in
+// any case. It returns c, or nil when nothing waits.
+func (t *Task) Take(c *Call, q *Queue, maxMessages int, maxBytes int, now time.Time) (*Call, error) {
 	q.turn, q.returned = noTurn, false
 	if q.flight != nil || q.retryAt > 0 || q.paused || q.Waiting() == 0 { // after a delayed message an address may have two turns
 		t.release(q)
 		return nil, nil
 	}
-	return t.take(q, maxMessages, maxBytes, now)
+	if err := t.take(c, q, maxMessages, maxBytes, now); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
-// take makes a call of a queue that has messages and no call.
-func (t *Task) take(q *Queue, maxMessages int, maxBytes int, now time.Time) (*Call, error) {
+// take makes c a call of a queue that has messages and no call.
+func (t *Task) take(c *Call, q *Queue, maxMessages int, maxBytes int, now time.Time) error {
 	if q.batchLimit > 0 {
 		maxMessages = min(maxMessages, int(q.batchLimit))
 	}
 	if len(q.head) == 0 {
 		if err := t.load(q, maxMessages, maxBytes); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	n, bytes := 0, 0
@@ -78,28 +83,43 @@ func (t *Task) take(q *Queue, maxMessages int, maxBytes int, now time.Time) (*Ca
 		bytes += len(q.head[n].invocation)
 		n++
 	}
-	c := &Call{Queue: q, Target: q.Address(), Started: now, Bytes: bytes, messages: make([][]byte, n)}
+	c.Task, c.Queue, c.Target, c.Started, c.Bytes = t, q, q.Address(), now, bytes
+	c.messages = slices.Grow(c.messages, n)[:n]
 	for i := range n {
 		c.messages[i] = q.head[i].invocation
 	}
 	c.Waited = now.Sub(time.UnixMilli(q.head[0].arrived))
 	q.flight = c
 	t.attach(c)
-	return c, nil
+	return nil
+}
+
+// keptInCall bounds the messages and the states for which an empty call keeps memory.
+const keptInCall = 64
+
+// Reset empties a call that is no longer Current, so that Take can use its memory again.
+func (c *Call) Reset() { *c = Call{messages: emptied(c.messages), states: emptied(c.states)} }
+
+func emptied[T any](list []T) []T {
+	if cap(list) > keptInCall {
+		return nil
+	}
+	clear(list)
+	return list[:0]
 }
 
 // Again prepares the same call once more, after its answer has registered states.
-func (t *Task) Again(c *Call) {
+func (c *Call) Again() {
 	c.Rounds++
 	c.doubt = nil
-	t.attach(c)
+	c.Task.attach(c)
 }
 
 // attach notes what the overlay knows of the registered states. What it does not know is in the store and stays
 // as it is while the call is in flight: only the answers of this address change it.
 func (t *Task) attach(c *Call) {
 	specs := t.registryOf(c).States(c.Target.Type)
-	c.states, c.read = make([]known, len(specs)), false
+	c.states, c.read = slices.Grow(emptied(c.states), len(specs))[:len(specs)], false
 	stamped := len(specs) > 0 && t.hasStamps(c.Target.Type)
 	for i := range specs {
 		k := &c.states[i]
@@ -208,15 +228,28 @@ func (c *Call) Since() int64 { return c.Queue.head[0].since() }
 // Request appends the call's ToFunction message to dst, as a function of that generation reads it.
 func (c *Call) Request(dst []byte, g protocol.Generation) ([]byte, error) {
 	states := make([]protocol.StateValue, 0, 4) // so many stay on the stack
+	return g.AppendRequest(dst, c.Target, c.AppendStates(states), c.Plain())
+}
+
+// AppendStates appends the states as the function gets them. Their values are the task's own, and must not be changed.
+func (c *Call) AppendStates(states []protocol.StateValue) []protocol.StateValue {
 	for i := range c.states {
 		k := &c.states[i]
 		states = append(states, protocol.StateValue{Name: k.spec.Name, Type: k.value.Type, Value: k.value.Bytes, Present: k.present})
 	}
-	return g.AppendRequest(dst, c.Target, states, c.plain())
+	return states
 }
 
-// plain are the messages as the function gets them.
-func (c *Call) plain() [][]byte {
+// StateBytes is the size of the values that Complete has found.
+func (c *Call) StateBytes() (n int) {
+	for i := range c.states {
+		n += len(c.states[i].value.Bytes)
+	}
+	return n
+}
+
+// Plain returns the messages as the function gets them, without their traces.
+func (c *Call) Plain() [][]byte {
 	for i, message := range c.messages {
 		c.messages[i] = protocol.WithoutTrace(message)
 	}

@@ -5,9 +5,9 @@ package task
 
 // UseRegistry gives a call that was just taken the states of another registry than the task's. Its answer is checked and applied by
 // that registry too.
-func (t *Task) UseRegistry(c *Call, r *Registry) {
+func (c *Call) UseRegistry(r *Registry) {
 	c.registry = r
-	t.attach(c)
+	c.Task.attach(c)
 }
 
 // registryOf is the registry of the version that a call goes to.
@@ -19,4 +19,4 @@ func (t *Task) registryOf(c *Call) *Registry {
 }
 
 // Undo gives the messages of a call back as if it had not been made.
-func (t *Task) Undo(c *Call) { t.giveBack(c.Queue) }
+func (c *Call) Undo() { c.Task.giveBack(c.Queue) }

@@ -9,19 +9,19 @@ import (
 )
 
 func (w *world) fail(args []string) error {
-	w.task.Failed(w.call(args[0]), w.now.Add(must(time.ParseDuration(args[1]))))
+	w.call(args[0]).Failed(w.now.Add(must(time.ParseDuration(args[1]))))
 	return nil
 }
 
 func (w *world) drop(args []string) error {
-	for _, e := range w.task.Drop(w.call(args[0])) {
+	for _, e := range w.call(args[0]).Drop() {
 		w.printf("dropped %s", textOf(e.Invocation))
 	}
 	return nil
 }
 
 func (w *world) giveBack(args []string) error {
-	w.task.Return(w.call(args[0]))
+	w.call(args[0]).Return()
 	return nil
 }
 
@@ -42,7 +42,7 @@ func (w *world) again(args []string) error {
 }
 
 func (w *world) toolarge(args []string) error {
-	if !w.task.Halve(w.call(args[0])) {
+	if !w.call(args[0]).Halve() {
 		w.printf("cannot be halved")
 	}
 	return nil

@@ -146,7 +146,7 @@ func (w *world) take(args []string) error {
 	}
 	w.ready = slices.Delete(w.ready, i, i+1)
 	q := w.task.find(address(name))
-	c, err := w.task.Take(q, number(values["messages"], 100), number(values["bytes"], 1<<20), w.now)
+	c, err := w.task.Take(new(Call), q, number(values["messages"], 100), number(values["bytes"], 1<<20), w.now)
 	if err != nil || c == nil {
 		return errors.Join(err, errors.New("nothing waits"))
 	}
@@ -184,7 +184,7 @@ func (w *world) missing(args []string) error {
 		return err
 	}
 	w.printf("%d new", n)
-	w.task.Again(c)
+	c.Again()
 	return w.request(c)
 }
 
@@ -228,10 +228,10 @@ func effectsOf(sender protocol.Address, text string) (e Effects) {
 func (w *world) answer(args []string) error {
 	c := w.call(args[0])
 	e := effectsOf(c.Target, strings.Join(args[1:], " "))
-	if err := w.task.Check(c, &e); err != nil {
+	if err := c.Check(&e); err != nil {
 		return err
 	}
-	if err := w.task.Apply(c, &e, w.now); err != nil {
+	if err := c.Apply(&e, w.now); err != nil {
 		return err
 	}
 	for _, m := range e.Messages {

@@ -135,9 +135,9 @@ func (t *Task) toDisk(q *Queue) {
 
 // Return gives the messages of a call back that failed because its endpoint is down for everybody: they are the next
 // that the address is called with, and the failure is not held against it.
-func (t *Task) Return(c *Call) {
+func (c *Call) Return() {
 	c.Queue.returned = true
-	t.giveBack(c.Queue)
+	c.Task.giveBack(c.Queue)
 }
 
 // giveBack makes a queue ready whose call came to nothing.
@@ -151,11 +151,11 @@ func (t *Task) giveBack(q *Queue) {
 
 // Rest gives the messages of a call back that was refused because there were too many. The address is ready, and its caller
 // has to remember it: Ready is not told.
-func (t *Task) Rest(c *Call) {
+func (c *Call) Rest() {
 	q := c.Queue
 	q.flight, q.turn = nil, hasTurn
 	if q.attempts > 0 || q.paused { // neither holds anybody's window
-		t.spill(q)
+		c.Task.spill(q)
 	}
 }
 

@@ -16,11 +16,11 @@ func parkMany(tb testing.TB, count int) (*world, [2]protocol.TypeName) {
 	for i := range count {
 		a := protocol.Address{Type: functions[i%2], ID: strconv.Itoa(i)}
 		w.task.Deliver(protocol.Envelope{Target: a, Invocation: protocol.AppendIngressInvocation(nil, "t/v", []byte("x"))}, 1000)
-		c, err := w.task.Take(w.task.find(a), 1, 1000, w.now)
+		c, err := w.task.Take(new(Call), w.task.find(a), 1, 1000, w.now)
 		if err != nil || c == nil {
 			tb.Fatal(c, err)
 		}
-		w.task.Failed(c, w.now.Add(time.Hour))
+		c.Failed(w.now.Add(time.Hour))
 	}
 	w.ready = nil
 	return w, functions

@@ -34,7 +34,7 @@ func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
 	}
 	var flying []*Call
 	for _, q := range ready {
-		c, err := w.Take(q, 10, 1000, time.UnixMilli(1000))
+		c, err := w.Take(new(Call), q, 10, 1000, time.UnixMilli(1000))
 		if err == nil {
 			err = c.Complete(w.Store.Get, time.UnixMilli(1000))
 		}
@@ -47,7 +47,7 @@ func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
 		t.Errorf("%d calls with %d bytes of ids take %d bytes", calls, calls*size, taken)
 	}
 	for _, c := range flying {
-		if err := w.Apply(c, &Effects{}, time.UnixMilli(1000)); err != nil {
+		if err := c.Apply(&Effects{}, time.UnixMilli(1000)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestALongIDHasItsStoredStates(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Deliver(newMessage(a, nil, "m"), 1000)
-		c, err := w.Take(ready, 10, 1000, time.UnixMilli(1000))
+		c, err := w.Take(new(Call), ready, 10, 1000, time.UnixMilli(1000))
 		if err == nil {
 			err = c.Complete(store.Get, time.UnixMilli(1000))
 		}

@@ -93,11 +93,11 @@ func (t *Task) Skip(a protocol.Address, now time.Time) ([]Dropped, error) {
 	}
 	t.forgetRetry(q)
 	q.single = false
-	c, err := t.take(q, 1, 1, now)
-	if err != nil {
+	var c Call
+	if err := t.take(&c, q, 1, 1, now); err != nil {
 		return nil, err
 	}
-	return t.Drop(c), nil
+	return c.Drop(), nil
 }
 
 // Suspect reports whether the first message of an address is the one that its failing call fails over: a call with several messages

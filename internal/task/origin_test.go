@@ -49,11 +49,11 @@ func TestTheOriginOfAnInputOutlivesItsSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("after a restart")
-	c := must(w.task.Take(w.task.find(target), 1, 1000, w.now))
+	c := must(w.task.Take(new(Call), w.task.find(target), 1, 1000, w.now))
 	if !bytes.Equal(c.messages[0], sent.Invocation) {
 		t.Errorf("the function is sent %x, want %x", c.messages[0], sent.Invocation)
 	}
-	if dropped := w.task.Drop(c); len(dropped) != 1 || *dropped[0].Origin != want || !reflect.DeepEqual(dropped[0].Envelope, sent) {
+	if dropped := c.Drop(); len(dropped) != 1 || *dropped[0].Origin != want || !reflect.DeepEqual(dropped[0].Envelope, sent) {
 		t.Errorf("%+v", dropped)
 	}
 	if err := invariants(w.task, w.disk, w.held); err != nil {

@@ -112,12 +112,12 @@ func TestTheInputsOfAPausedAddressBecomeRowsAfterARefusal(t *testing.T) {
 	w.task.Begin(s)
 	a := protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "cart"}, ID: "K"}
 	w.task.Arrive(s, 0, []protocol.Envelope{{Target: a, Invocation: protocol.AppendIngressInvocation(nil, "t/v", []byte("x"))}}, 1000)
-	c, err := w.task.Take(w.task.find(a), 1, 1000, w.now)
+	c, err := w.task.Take(new(Call), w.task.find(a), 1, 1000, w.now)
 	if err != nil || c == nil {
 		t.Fatal(c, err)
 	}
 	w.task.Pause(a, "ann")
-	w.task.Rest(c)
+	c.Rest()
 	isPending := func(r state.Row) bool { return r.Key[0] == state.KindPending }
 	if rows := w.task.Cut("w/1", time.UnixMilli(2000)).Rows; !slices.ContainsFunc(rows, isPending) {
 		t.Errorf("its message has no row: %q", rows)

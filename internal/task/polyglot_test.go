@@ -27,7 +27,7 @@ func polyglotWorld(t *testing.T) (*Task, *disk, protocol.Address) {
 func sent(t *testing.T, k *Task, d *disk, at protocol.Address, now time.Time) (*Call, []byte) {
 	t.Helper()
 	k.Deliver(protocol.Envelope{Target: at, Invocation: protocol.AppendIngressInvocation(nil, "x/y", []byte("in"))}, now.UnixMilli())
-	c, err := k.Take(k.find(at), 10, 1<<20, now)
+	c, err := k.Take(new(Call), k.find(at), 10, 1<<20, now)
 	if err != nil || c == nil {
 		t.Fatalf("%v, %v", c, err)
 	}
@@ -60,7 +60,7 @@ func TestA2xFunctionHasTheStatesOfItsModuleAndNoOthers(t *testing.T) {
 		t.Errorf("request %x has not %x", request, want(nil, nil))
 	}
 	for _, m := range []protocol.Mutation{{Name: "c", Type: protocol.OpaqueType, Value: []byte("1")}, {Name: "c", Delete: true}} {
-		err := k.Check(c, &Effects{Mutations: []protocol.Mutation{m}})
+		err := c.Check(&Effects{Mutations: []protocol.Mutation{m}})
 		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("state %q of %s is not registered", "c", at.Type)) {
 			t.Errorf("%+v: %v", m, err)
 		}
@@ -68,10 +68,10 @@ func TestA2xFunctionHasTheStatesOfItsModuleAndNoOthers(t *testing.T) {
 	writes := Effects{Mutations: []protocol.Mutation{
 		{Name: "a", Type: "type.googleapis.com/p.M", Value: []byte("m")}, {Name: "b", Type: protocol.OpaqueType, Value: []byte("plain")},
 	}}
-	if err := k.Check(c, &writes); err != nil {
+	if err := c.Check(&writes); err != nil {
 		t.Fatal(err)
 	}
-	if err := k.Apply(c, &writes, now); err != nil {
+	if err := c.Apply(&writes, now); err != nil {
 		t.Fatal(err)
 	}
 	packed := append([]byte("\x0a\x17type.googleapis.com/p.M"), "\x12\x01m"...)
@@ -89,7 +89,7 @@ func TestTheStateOfA2xFunctionExpiresAsDeclared(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	c, _ := sent(t, k, d, at, now)
 	writes := Effects{Mutations: []protocol.Mutation{{Name: "a", Type: protocol.OpaqueType, Value: []byte("aaa")}, {Name: "b", Type: protocol.OpaqueType, Value: []byte("bbb")}}}
-	if err := k.Apply(c, &writes, now); err != nil {
+	if err := c.Apply(&writes, now); err != nil {
 		t.Fatal(err)
 	}
 	_, request := sent(t, k, d, at, now.Add(time.Second))
@@ -103,7 +103,7 @@ func TestAStateOf3xThatIsNoProtobufMessageIsNotGivenToA2xFunction(t *testing.T) 
 	d.rows[string(valueKey(at, "b"))] = state.AppendValue(nil, state.Value{Type: "io.statefun.types/int", Bytes: []byte{1}})
 	now := time.UnixMilli(1_000_000)
 	k.Deliver(protocol.Envelope{Target: at, Invocation: protocol.AppendIngressInvocation(nil, "x/y", nil)}, now.UnixMilli())
-	c, err := k.Take(k.find(at), 1, 1<<20, now)
+	c, err := k.Take(new(Call), k.find(at), 1, 1<<20, now)
 	if err != nil {
 		t.Fatal(err)
 	}

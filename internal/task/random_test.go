@@ -244,7 +244,7 @@ func (s *schedule) take(t *rapid.T) {
 	s.ready = slices.DeleteFunc(s.ready, func(r string) bool { return r == name })
 	messages, bytes := rapid.IntRange(1, 4).Draw(t, "messages"), rapid.SampledFrom([]int{1, 60, 1000}).Draw(t, "bytes")
 	q := s.task.find(address(name))
-	c, err := s.task.Take(q, messages, bytes, s.now)
+	c, err := s.task.Take(new(Call), q, messages, bytes, s.now)
 	if err == nil && c == nil && (s.model.paused[name] || len(s.model.queues[name]) == 0) { // it was paused, or skipped, while it was ready
 		return
 	}
@@ -315,7 +315,7 @@ func (s *schedule) request(t *rapid.T) {
 		if _, err := s.registry.Renew(c.Target.Type, rapid.Permutation(all).Draw(t, "order")); err != nil {
 			t.Fatal(err)
 		}
-		s.task.Again(c.Call)
+		c.Again()
 		c.specs = s.registry.States(c.Target.Type)
 		return
 	}
@@ -327,7 +327,7 @@ func (s *schedule) request(t *rapid.T) {
 	if _, err := s.registry.Register(c.Target.Type, all[from:]); err != nil {
 		t.Fatal(err)
 	}
-	s.task.Again(c.Call)
+	c.Again()
 	c.specs = s.registry.States(c.Target.Type)
 }
 
@@ -367,17 +367,17 @@ func (s *schedule) answer(t *rapid.T) {
 
 func (s *schedule) apply(t *rapid.T, c *invoked, e Effects) {
 	name := addressText(c.Target)
-	refusal := s.task.Check(c.Call, &e)
+	refusal := c.Check(&e)
 	taken := s.model.delay(c.Target.ID, e.Delayed, s.millis())
 	if (refusal == nil) != taken {
 		t.Fatalf("delayed messages %+v of %s with %+v are refused: %v", e.Delayed, name, s.model.delays, refusal)
 	}
 	delete(s.inFlight, name)
 	if refusal != nil {
-		s.task.Failed(c.Call, s.now.Add(time.Millisecond))
+		c.Failed(s.now.Add(time.Millisecond))
 		return
 	}
-	if err := s.task.Apply(c.Call, &e, s.now); err != nil {
+	if err := c.Apply(&e, s.now); err != nil {
 		t.Fatal(err)
 	}
 	s.model.finish(name, c.count)
@@ -397,18 +397,18 @@ func (s *schedule) fail(t *rapid.T) {
 	name := addressText(c.Target)
 	switch rapid.SampledFrom([]string{"failed", "returned", "too large", "dropped"}).Draw(t, "how") {
 	case "failed":
-		s.task.Failed(c.Call, s.now.Add(time.Duration(rapid.IntRange(0, 30).Draw(t, "pause"))*time.Millisecond))
+		c.Failed(s.now.Add(time.Duration(rapid.IntRange(0, 30).Draw(t, "pause")) * time.Millisecond))
 	case "returned": // its endpoint is down
-		s.task.Return(c.Call)
+		c.Return()
 	case "too large":
-		if halved := s.task.Halve(c.Call); halved != (c.count > 1) {
+		if halved := c.Halve(); halved != (c.count > 1) {
 			t.Fatalf("a call of %d messages can be halved: %v", c.count, halved)
 		} else if !halved {
 			return
 		}
 	case "dropped":
 		var has, want []string
-		for _, e := range s.task.Drop(c.Call) {
+		for _, e := range c.Drop() {
 			has = append(has, addressText(e.Target)+":"+textOf(e.Invocation))
 		}
 		for _, in := range s.model.queues[name][:c.count] {

@@ -34,7 +34,7 @@ func (c *Call) MayRenew() bool { return len(c.states) > 0 && c.renewed < mostRen
 
 // Ask appends a request with the messages of the call and without its states. A function that has states answers it with what it declares.
 func (c *Call) Ask(dst []byte, g protocol.Generation) ([]byte, error) {
-	return g.AppendRequest(dst, c.Target, nil, c.plain())
+	return g.AppendRequest(dst, c.Target, nil, c.Plain())
 }
 
 // Renews reports whether what a function declares now is other than what the call has: another type of a state, or no longer the

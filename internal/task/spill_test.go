@@ -100,7 +100,7 @@ func TestInputsThatAreTooOldAreFound(t *testing.T) {
 				if !rapid.Bool().Draw(t, "done") {
 					continue
 				}
-				if err := w.task.Apply(must(w.task.Take(w.task.find(address(done)), 1, 100, w.now)), &Effects{}, w.now); err != nil {
+				if err := must(w.task.Take(new(Call), w.task.find(address(done)), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
 					t.Fatal(err)
 				}
 				delete(arrived, done)
@@ -131,7 +131,7 @@ func TestAnInputIsTooOldAlsoAfterTheClockWasSetBack(t *testing.T) {
 	}
 	s := w.task.sources[0]
 	w.task.Arrive(s, 0, []protocol.Envelope{newMessage(address("f/a"), nil, "m")}, 3_600_000)
-	if err := w.task.Apply(must(w.task.Take(w.task.find(address("f/a")), 1, 100, w.now)), &Effects{}, w.now); err != nil {
+	if err := must(w.task.Take(new(Call), w.task.find(address("f/a")), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.task.Arrive(s, 1, []protocol.Envelope{newMessage(address("f/b"), nil, "m")}, 60_000)

@@ -26,7 +26,7 @@ func TestTheTraceOfAnInputOutlivesARestart(t *testing.T) {
 	if err := w.start(); err != nil {
 		t.Fatal(err)
 	}
-	c := must(w.task.Take(w.task.find(target), 1, 1000, w.now))
+	c := must(w.task.Take(new(Call), w.task.find(target), 1, 1000, w.now))
 	if got, ok := protocol.TraceOf(c.Invocations()[0]); !ok || got != trace {
 		t.Errorf("the call has %+v, %v; want %+v", got, ok, trace)
 	}
@@ -34,7 +34,7 @@ func TestTheTraceOfAnInputOutlivesARestart(t *testing.T) {
 	if want := protocol.AppendToFunction(nil, target, nil, [][]byte{sent.Invocation}); !bytes.Equal(request, want) {
 		t.Errorf("the function is sent %x, want %x", request, want)
 	}
-	if dropped := w.task.Drop(c); dropped[0].Origin == nil || *dropped[0].Origin != (Origin{"in", 3, 41}) {
+	if dropped := c.Drop(); dropped[0].Origin == nil || *dropped[0].Origin != (Origin{"in", 3, 41}) {
 		t.Errorf("%+v", dropped)
 	}
 }

@@ -131,8 +131,8 @@ func TestAStormThatIsOverLeavesNoMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	k, ready := waitingAddresses(addresses, false)
 	for i, q := range ready {
-		c := must(k.Take(q, 1, 100, time.UnixMilli(1000)))
-		if err := k.Apply(c, &Effects{}, time.UnixMilli(1000)); err != nil {
+		c := must(k.Take(new(Call), q, 1, 100, time.UnixMilli(1000)))
+		if err := c.Apply(&Effects{}, time.UnixMilli(1000)); err != nil {
 			t.Fatal(err)
 		}
 		if ready[i] = nil; i%1000 == 0 {
@@ -158,8 +158,8 @@ func TestFunctionsThatAreNamedOnceLeaveNoMemory(t *testing.T) {
 	for i := range 4 * typesKept {
 		to := protocol.Address{Type: protocol.TypeName{Namespace: "ns", Name: fmt.Sprint("f", i)}, ID: "a"}
 		w.task.Deliver(newMessage(to, nil, "m"), w.millis())
-		c := must(w.task.Take(w.task.find(to), 1, 100, w.now))
-		if err := w.task.Apply(c, &Effects{}, w.now); err != nil {
+		c := must(w.task.Take(new(Call), w.task.find(to), 1, 100, w.now))
+		if err := c.Apply(&Effects{}, w.now); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -212,8 +212,8 @@ func TestAddressesBeyondTheirLimitWeighInTheReadBudgetThoughTheirInputsAreOnDisk
 	}
 	for i, want := range []int64{EntryCost, 0, 0, 0} {
 		name := []string{"f/a", "g/c", "f/d", "f/b"}[i]
-		c := must(w.task.Take(w.task.find(address(name)), 10, 1000, w.now))
-		if err := w.task.Apply(c, &Effects{}, w.now); err != nil {
+		c := must(w.task.Take(new(Call), w.task.find(address(name)), 10, 1000, w.now))
+		if err := c.Apply(&Effects{}, w.now); err != nil {
 			t.Fatal(err)
 		}
 		if w.held != want {
@@ -254,12 +254,12 @@ func TestASecondTurnLeavesTheNextQueueAlone(t *testing.T) {
 	w.task.Deliver(newMessage(to, nil, "1"), w.millis())
 	w.task.Deliver(newMessage(to, nil, "delayed"), w.millis())
 	first := w.task.Hasten(to)
-	if err := w.task.Apply(must(w.task.Take(first, 10, 1000, w.now)), &Effects{}, w.now); err != nil {
+	if err := must(w.task.Take(new(Call), first, 10, 1000, w.now)).Apply(&Effects{}, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.task.Deliver(newMessage(to, nil, "2"), w.millis())
 	next := w.task.find(to)
-	if c, err := w.task.Take(first, 10, 1000, w.now); c != nil || err != nil {
+	if c, err := w.task.Take(new(Call), first, 10, 1000, w.now); c != nil || err != nil {
 		t.Errorf("the second turn has the call %v, %v", c, err)
 	}
 	w.task.Deliver(newMessage(to, nil, "3"), w.millis())

@@ -194,7 +194,7 @@ func TestAReplayedMessageInAPendingRowOpensItsWebRequestAgain(t *testing.T) {
 		w.disk.put(pendingKey(account, 0), pendingRow(account, skipped[0].Invocation, nil, w.now.UnixMilli()))
 		w.limits.restored = restored
 		w.restart()
-		if call, err := w.task.Take(w.task.queue(account), 1, 1<<20, w.now); call == nil || err != nil {
+		if call, err := w.task.Take(new(Call), w.task.queue(account), 1, 1<<20, w.now); call == nil || err != nil {
 			t.Fatal(call, err)
 		}
 		w.is("r", WebOpen, "")

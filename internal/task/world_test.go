@@ -101,7 +101,7 @@ func (w *world) call(name string) *Call {
 	if c == nil {
 		panic("no call of " + name)
 	}
-	if !w.task.Current(c) {
+	if !c.Current() {
 		panic("the call of " + name + " is not the current one")
 	}
 	return c

@@ -112,23 +112,39 @@ func (w *runningWorker) addressReady(m *task.Queue) {
 
 // dispatch calls ready addresses until none is left or a limit is reached.
 func (w *runningWorker) dispatch() {
+	defer w.calls.Flush() // also calls that are sent once more
 	if w.shutdown.stopping() {
 		return
 	}
-	if err := w.dispatcher.NextCalls(w.epoch.ctx, w.now, w.makeCall); err != nil {
-		w.shutdown.fail(err)
-	}
+	w.dispatcher.HandOut(w.now, func(e *dispatch.Endpoint, m *task.Queue) {
+		c := w.calls.Spare()
+		begun, err := w.dispatcher.Begin(w.epoch.ctx, &c.Call, e, m, w.now)
+		switch {
+		case begun:
+			w.makeCall(c)
+		case err != nil:
+			w.shutdown.fail(err)
+		default:
+			w.calls.Release(c)
+		}
+	})
 }
 
-// makeCall starts a call. The answer arrives on w.calls.Answers.
-func (w *runningWorker) makeCall(c *dispatch.Call) {
-	w.metrics.called(c)
+// makeCall starts a call, at the end of this step's dispatch at the latest. The call comes back on w.calls.Answers.
+func (w *runningWorker) makeCall(c *calls.Call) {
+	w.metrics.called(&c.Call)
 	w.calls.Make(c)
+}
+
+// callAgain sends the messages of a call that has ended once more.
+func (w *runningWorker) callAgain(c *calls.Call) {
+	w.dispatcher.Resend(w.epoch.ctx, &c.Call, w.now)
+	w.makeCall(c)
 }
 
 const (
 	// answersAtOnce bounds the answers that the loop applies before it turns to its other work.
-	answersAtOnce = 64
+	answersAtOnce = calls.BundleCalls
 
 	// maxRoundsWithoutNewStates is how often a function may ask for states that it was sent already.
 	maxRoundsWithoutNewStates = 3
@@ -143,96 +159,98 @@ func (w *runningWorker) applyAnswers(in *calls.Inbox) {
 		if a == nil {
 			return
 		}
-		w.now = time.Now() // The delay of a delayed message counts from here.
+		if len(a.Effects.Delayed) > 0 || a.Ended.After(w.now) { // The delay of a delayed message counts from here.
+			w.now = time.Now()
+		}
 		w.answered(a)
 	}
 }
 
 // answered handles the result of a call. If the call's task no longer runs, or the call was abandoned, the answer is dropped with all its
 // effects: another call with the same messages has been or will be made.
-func (w *runningWorker) answered(a *calls.Answer) {
-	c := a.Call
-	if w.calls.CheckLarge(a) {
+func (w *runningWorker) answered(c *calls.Call) {
+	if w.calls.CheckLarge(c) {
 		return // The answer returns to the loop once its compressed size is known.
 	}
-	w.dispatcher.End(c, w.now)
-	w.dispatcher.Answers.Applied(a.Size)
-	w.metrics.answered(a)
-	if !w.partitions.runs(c.Task) || !c.Task.Current(c.Call) || w.shutdown.stopping() {
+	w.dispatcher.End(&c.Call, w.now)
+	w.dispatcher.Answers.Applied(c.Size)
+	w.metrics.answered(c)
+	if !w.partitions.runs(c.Task) || !c.Current() || w.shutdown.stopping() {
 		w.dispatcher.Idle(c.Endpoint(), c.Queue)
-		w.forgetLateFailure(c)
-		traceFailed(a, errDropped, w.now)
+		w.forgetLateFailure(&c.Call)
+		traceFailed(c, errDropped, w.now)
 		return
 	}
-	if trial := c.Endpoint().Trial(); trial != nil && w.trialAnswered(a, trial) {
+	if trial := c.Endpoint().Trial(); trial != nil && w.trialAnswered(c, trial) {
 		return
 	}
-	switch invalid := asInvalid(a.Err); {
-	case invalid != nil && a.Context.Err() == nil:
-		w.invalidMessage(a, invalid)
-	case errors.Is(a.Err, calls.ErrState): // The disk has failed, not the function, so onFailure must not drop the message.
-		w.shutdown.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, a.Err))
-	case a.Err != nil:
-		w.failures.failed(a, a.Err, w.now)
-	case a.Asks:
-		w.resend(a)
+	switch invalid := asInvalid(c.Err); {
+	case invalid != nil && c.Context.Err() == nil:
+		w.invalidMessage(c, invalid)
+	case errors.Is(c.Err, calls.ErrState): // The disk has failed, not the function, so onFailure must not drop the message.
+		w.shutdown.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, c.Err))
+	case c.Err != nil:
+		w.failures.failed(c, c.Err, w.now)
+	case c.Asks():
+		w.resend(c)
 	default:
-		w.dispatcher.Answered(c, w.now) // The call has occupied its slot until now.
-		w.apply(w.partitions[c.Task.Partition], a)
+		w.dispatcher.Answered(&c.Call, w.now) // The call has occupied its slot until now.
+		w.apply(w.partitions[c.Task.Partition], c)
 	}
 }
 
-// apply checks the effects of an answer and adds them to the next transaction, all in one step of the loop.
-func (w *runningWorker) apply(p *partition, a *calls.Answer) {
-	c := a.Call
-	if err := c.Task.Check(c.Call, &a.Effects); err != nil {
+// apply checks the effects of an answer and adds them to the next transaction, all in one step of the loop. The call must not be
+// used afterwards.
+func (w *runningWorker) apply(p *partition, c *calls.Call) {
+	if err := c.Check(&c.Effects); err != nil {
 		err = fmt.Errorf("%w: %w", calls.ErrRefused, err)
 		if calls.Doubt(c, err) {
-			w.makeCall(w.dispatcher.Resend(w.epoch.ctx, c, w.now))
+			w.callAgain(c)
 			return
 		}
-		w.failures.failed(a, err, w.now)
+		w.failures.failed(c, err, w.now)
 		return
 	}
-	if a.Bulky {
-		w.next.bulk.bytes += a.Size
+	if c.Bulky {
+		w.next.bulk.bytes += c.Size
 	}
-	if a.BeginsChains {
-		w.next.begun += len(a.Effects.Messages)
+	if c.BeginsChains {
+		w.next.begun += len(c.Effects.Messages)
 	}
 	if w.recorder.Wants(c.Target, recording.Answered) {
-		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: a.Ended.Sub(c.Started)}
-		w.recorder.Add(c.Task, c.Call, head, a.Body)
+		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: c.Ended.Sub(c.Started)}
+		w.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 	since := c.Since()
-	w.accepted(c.Call)
-	if err := c.Task.Apply(c.Call, &a.Effects, w.now); err != nil {
+	w.accepted(&c.Call.Call)
+	if err := c.Apply(&c.Effects, w.now); err != nil {
 		w.shutdown.fail(err)
 		return
 	}
-	w.traceApplied(a)
-	w.failingEnded(control.EventRecovered, w.book.Ended(a.Target))
-	w.failures.progress.Answered(a.Target.Type, w.now.Sub(c.Started), w.now)
-	w.metrics.flows.answered(a)
-	sender := w.metrics.function(a.Target.Type)
+	w.traceApplied(c)
+	w.failingEnded(control.EventRecovered, w.book.Ended(c.Target))
+	w.failures.progress.Answered(c.Target.Type, w.now.Sub(c.Started), w.now)
+	w.metrics.flows.answered(c)
+	sender := w.metrics.function(c.Target.Type)
 	w.next.latencies = append(w.next.latencies, latency{sender.latency, since})
-	for _, e := range a.Effects.Messages {
+	for _, e := range c.Effects.Messages {
 		if w.messages.Send(p.id, e, w.now) {
 			sender.sentThroughMailbox.Inc()
 		} else {
 			sender.sentLocal.Inc()
 		}
 	}
-	sender.egress.Add(float64(len(a.Records) + len(a.Outbox)))
-	for _, r := range a.Records {
+	sender.egress.Add(float64(len(c.Records) + len(c.Outbox)))
+	for _, r := range c.Records {
 		w.next.addRecord(r)
 	}
-	for _, entry := range a.Outbox {
-		p.outbox.Put(w.now, a.Target.ID, entry.Target, entry.Payload)
+	for _, entry := range c.Outbox {
+		p.outbox.Put(w.now, c.Target.ID, entry.Target, entry.Payload)
 	}
-	for _, m := range a.Mismatches {
-		w.failures.mismatched(a, m, w.now)
+	for _, m := range c.Mismatches {
+		w.failures.mismatched(c, m, w.now)
 	}
+	w.calls.Release(c)
 }
 
 var errKeepsAsking = errors.New("the function keeps asking for states that it was sent")
@@ -243,43 +261,42 @@ func keepsAsking(asked, news int) bool {
 }
 
 // resend registers the states that a function asks for and sends the same messages once more.
-func (w *runningWorker) resend(a *calls.Answer) {
-	c := a.Call
+func (w *runningWorker) resend(c *calls.Call) {
 	register := w.states.Register
-	if a.Renews {
+	if c.Renews {
 		register = w.states.Renew
 	}
-	news, err := register(c.Target.Type, a.Missing)
+	news, err := register(c.Target.Type, c.Answer.Missing)
 	if keepsAsking(c.Rounds, news) {
 		err = errKeepsAsking
 	}
 	if err != nil {
-		w.failures.failed(a, fmt.Errorf("%w: %w", calls.ErrRefused, err), w.now)
+		w.failures.failed(c, fmt.Errorf("%w: %w", calls.ErrRefused, err), w.now)
 		return
 	}
-	c.Task.Again(c.Call)
-	w.makeCall(w.dispatcher.Resend(w.epoch.ctx, c, w.now))
+	c.Again()
+	w.callAgain(c)
 }
 
 // errDropped ends the trace of a call whose answer is no longer wanted.
 var errDropped = errors.New("the answer came after the partition had moved, or after an abort: its messages are sent to the function again")
 
 // traceFailed ends the span of a failed call, if the call is traced.
-func traceFailed(a *calls.Answer, err error, now time.Time) {
+func traceFailed(c *calls.Call, err error, now time.Time) {
 	switch {
-	case a.Trace == nil:
+	case c.Trace == nil:
 	case errors.Is(err, errDropped):
-		a.Trace.End(now, &traces.Failure{Kind: "dropped", Cause: err})
+		c.Trace.End(now, &traces.Failure{Kind: "dropped", Cause: err})
 	default:
-		a.Trace.End(now, &traces.Failure{Kind: reason(err), Cause: err})
+		c.Trace.End(now, &traces.Failure{Kind: reason(err), Cause: err})
 	}
 }
 
 // traceApplied ends the span of an applied call, and keeps it for the transaction's span to link to.
-func (w *runningWorker) traceApplied(a *calls.Answer) {
-	if a.Trace != nil {
-		w.next.traced.Add(a.Trace.Recorded())
-		a.Trace.End(w.now, nil)
+func (w *runningWorker) traceApplied(c *calls.Call) {
+	if c.Trace != nil {
+		w.next.traced.Add(c.Trace.Recorded())
+		c.Trace.End(w.now, nil)
 	}
 }
 

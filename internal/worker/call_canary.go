@@ -35,10 +35,10 @@ func newCanaryMetrics(f factory) canaryMetrics {
 	}
 }
 
-func (m *canaryMetrics) succeeded(a *calls.Answer, version string) {
-	name := a.Endpoint().Name()
+func (m *canaryMetrics) succeeded(c *calls.Call, version string) {
+	name := c.Endpoint().Name()
 	m.answered.WithLabelValues(name, version).Inc()
-	m.duration.WithLabelValues(name, version).Observe(a.Ended.Sub(a.Started).Seconds())
+	m.duration.WithLabelValues(name, version).Observe(c.Ended.Sub(c.Started).Seconds())
 }
 
 // openWithCanary is openCaller for an endpoint with a canary, and begins the canary's trial. A failure of the canary does not count as a failure
@@ -78,20 +78,20 @@ func (w *Worker) canaryCircuitChanged(endpoint module.Pattern, to invoker.Circui
 
 // trialAnswered handles an answer from either version of an endpoint that has a canary, and reports whether nothing is left to do. Otherwise the
 // caller handles the answer like any other; an answer of the canary has then passed all checks and will be applied.
-func (w *runningWorker) trialAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
-	if errors.Is(a.Err, calls.ErrState) || a.Err != nil && a.Context.Err() != nil { // A disk error or a cancellation is no version's fault.
+func (w *runningWorker) trialAnswered(c *calls.Call, trial *canary.Trial) (settled bool) {
+	if errors.Is(c.Err, calls.ErrState) || c.Err != nil && c.Context.Err() != nil { // A disk error or a cancellation is no version's fault.
 		return false
 	}
 	before := trial.Ended()
 	switch {
-	case a.ToCanary():
-		settled = w.canaryAnswered(a, trial)
+	case c.ToCanary():
+		settled = w.canaryAnswered(c, trial)
 	case before == nil:
-		settled = w.oldAnswered(a, trial)
+		settled = w.oldAnswered(c, trial)
 	}
-	if end := trial.Ended(); end != before && w.isCurrent(trial, a.Target.Type) {
+	if end := trial.Ended(); end != before && w.isCurrent(trial, c.Target.Type) {
 		w.log.Error("canary has ended, because it is clearly worse: all ids go to the old version until the endpoint changes in the module",
-			"endpoint", a.Endpoint().Name(), "url", a.Spec.CanaryEndpoint().Shown(), "why", end.Why)
+			"endpoint", c.Endpoint().Name(), "url", c.Spec.CanaryEndpoint().Shown(), "why", end.Why)
 	}
 	return settled
 }
@@ -103,24 +103,24 @@ func (w *runningWorker) isCurrent(trial *canary.Trial, fn protocol.TypeName) boo
 }
 
 // oldAnswered counts an answer of the old version in the trial, and compares the states that it declares with the canary's.
-func (w *runningWorker) oldAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
-	c, fn := a.Call, a.Target.Type
+func (w *runningWorker) oldAnswered(c *calls.Call, trial *canary.Trial) (settled bool) {
+	fn := c.Target.Type
 	var call *invoker.Error
 	switch {
-	case errors.As(a.Err, &call) && !call.TooMany && call.Kind != invoker.KindInvalidMessage: // The invoker has reported each attempt already.
-	case a.Asks:
-		if err := trial.States.Contradicts(fn, a.Missing); err != nil {
+	case errors.As(c.Err, &call) && !call.TooMany && call.Kind != invoker.KindInvalidMessage: // The invoker has reported each attempt already.
+	case c.Asks():
+		if err := trial.States.Contradicts(fn, c.Answer.Missing); err != nil {
 			trial.End(err.Error(), w.now)
 		}
-		return c.Early() && w.passOn(a)
-	case a.Err != nil || c.Task.Check(c.Call, &a.Effects) != nil:
+		return c.Early() && w.passOn(c)
+	case c.Err != nil || c.Check(&c.Effects) != nil:
 		if c.Queue.Attempts() == 0 {
 			trial.OldFailed(fn)
 		}
 	default:
 		w.states.Heard(fn)
-		trial.OldAnswered(fn, a.Ended.Sub(a.Started))
-		w.metrics.canaries.succeeded(a, "old")
+		trial.OldAnswered(fn, c.Ended.Sub(c.Started))
+		w.metrics.canaries.succeeded(c, "old")
 	}
 	return false
 }
@@ -129,12 +129,12 @@ func (w *runningWorker) oldAnswered(a *calls.Answer, trial *canary.Trial) (settl
 var errPassedOn = errors.New("the old version has declared its states: the messages go to the canary")
 
 // passOn registers the states of the old version, which was called only to declare them, and gives the messages back so that the canary gets them.
-func (w *runningWorker) passOn(a *calls.Answer) (passed bool) {
-	if _, err := w.states.Register(a.Target.Type, a.Missing); err != nil || !w.states.Declared(a.Target.Type) {
+func (w *runningWorker) passOn(c *calls.Call) (passed bool) {
+	if _, err := w.states.Register(c.Target.Type, c.Answer.Missing); err != nil || !w.states.Declared(c.Target.Type) {
 		return false
 	}
-	traceFailed(a, errPassedOn, w.now)
-	a.Task.Undo(a.Call.Call)
+	traceFailed(c, errPassedOn, w.now)
+	c.Undo()
 	return true
 }
 
@@ -142,43 +142,43 @@ func (w *runningWorker) passOn(a *calls.Answer) (passed bool) {
 var errCanaryEnded = errors.New("the canary has ended: the messages go to the old version")
 
 // canaryAnswered lets a good answer of the canary pass, and repeats a call that asks for states. After a failure the old version gets the messages.
-func (w *runningWorker) canaryAnswered(a *calls.Answer, trial *canary.Trial) (settled bool) {
-	c, err := a.Call, a.Err
+func (w *runningWorker) canaryAnswered(c *calls.Call, trial *canary.Trial) (settled bool) {
+	err := c.Err
 	switch {
 	case trial.Ended() != nil:
 		err = errCanaryEnded
 	case err != nil:
-	case a.Asks:
-		if err = w.canaryAsks(a, trial); err == nil {
-			c.Task.Again(c.Call)
-			w.makeCall(w.dispatcher.Resend(w.epoch.ctx, c, w.now))
+	case c.Asks():
+		if err = w.canaryAsks(c, trial); err == nil {
+			c.Again()
+			w.callAgain(c)
 			return true
 		}
 	default:
-		if err = w.checkCanary(a, trial); err == nil {
-			trial.Answered(a.Target.Type, a.Ended.Sub(a.Started), w.now)
-			w.metrics.canaries.succeeded(a, "canary")
-			w.metrics.function(a.Target.Type).succeeded(a)
+		if err = w.checkCanary(c, trial); err == nil {
+			trial.Answered(c.Target.Type, c.Ended.Sub(c.Started), w.now)
+			w.metrics.canaries.succeeded(c, "canary")
+			w.metrics.function(c.Target.Type).succeeded(c)
 			return false
 		}
 	}
-	w.canaryFailed(a, trial, err)
-	traceFailed(a, err, w.now)
-	c.Task.Return(c.Call)
+	w.canaryFailed(c, trial, err)
+	traceFailed(c, err, w.now)
+	c.Return()
 	return true
 }
 
 // canaryAsks registers the states that the canary declares. Another type for a known state ends the trial, before a value of that type is stored.
-func (w *runningWorker) canaryAsks(a *calls.Answer, trial *canary.Trial) error {
-	fn, news := a.Target.Type, 0
-	err := w.states.Contradicts(fn, a.Missing)
+func (w *runningWorker) canaryAsks(c *calls.Call, trial *canary.Trial) error {
+	fn, news := c.Target.Type, 0
+	err := w.states.Contradicts(fn, c.Answer.Missing)
 	if err == nil {
-		news, err = trial.States.Register(fn, a.Missing)
+		news, err = trial.States.Register(fn, c.Answer.Missing)
 	}
 	switch {
 	case err != nil:
 		trial.End(err.Error(), w.now)
-	case keepsAsking(a.Rounds, news):
+	case keepsAsking(c.Rounds, news):
 		err = errKeepsAsking
 	default:
 		return nil
@@ -187,13 +187,13 @@ func (w *runningWorker) canaryAsks(a *calls.Answer, trial *canary.Trial) error {
 }
 
 // checkCanary returns an error if the task would refuse the answer, or if one of its records would become a dead letter.
-func (w *runningWorker) checkCanary(a *calls.Answer, trial *canary.Trial) error {
-	err := a.Task.Check(a.Call.Call, &a.Effects)
+func (w *runningWorker) checkCanary(c *calls.Call, trial *canary.Trial) error {
+	err := c.Check(&c.Effects)
 	if retyped := (*task.Retyped)(nil); errors.As(err, &retyped) {
 		trial.End(err.Error(), w.now)
 	}
-	if err == nil && len(a.Mismatches) > 0 {
-		err = a.Mismatches[0].Why
+	if err == nil && len(c.Mismatches) > 0 {
+		err = c.Mismatches[0].Why
 	}
 	if err != nil {
 		err = fmt.Errorf("%w: %w", calls.ErrRefused, err)
@@ -202,14 +202,14 @@ func (w *runningWorker) checkCanary(a *calls.Answer, trial *canary.Trial) error 
 }
 
 // canaryFailed counts and logs a failure. The trial does not count it while the old version is down too: the cause is probably a shared dependency.
-func (w *runningWorker) canaryFailed(a *calls.Answer, trial *canary.Trial, err error) {
+func (w *runningWorker) canaryFailed(c *calls.Call, trial *canary.Trial, err error) {
 	if errors.Is(err, errCanaryEnded) {
 		return
 	}
-	fn := a.Target.Type
-	w.metrics.canaries.failures.WithLabelValues(a.Endpoint().Name(), reason(err)).Inc()
-	if level, suppressed := w.canaryLines.level(fn, err, w.now); w.log.Enabled(a.Context, level) {
-		w.log.Log(a.Context, level, "call failed at the canary, its inputs go to the old version", "address", a.Target.String(), "inputs", a.Messages(),
+	fn := c.Target.Type
+	w.metrics.canaries.failures.WithLabelValues(c.Endpoint().Name(), reason(err)).Inc()
+	if level, suppressed := w.canaryLines.level(fn, err, w.now); w.log.Enabled(c.Context, level) {
+		w.log.Log(c.Context, level, "call failed at the canary, its inputs go to the old version", "address", c.Target.String(), "inputs", c.Messages(),
 			"error", err, "hidden_before", suppressed)
 	}
 	if old := w.dispatcher.Endpoint(fn); old != nil && old.Circuit() != invoker.CircuitOpen && !errors.Is(err, invoker.ErrNoRoom) {

@@ -51,45 +51,43 @@ type callFailures struct {
 }
 
 // failed handles a failed call: it halves the batch, gives the messages back, parks the address, or gives the messages up if onFailure says so.
-func (f *callFailures) failed(a *calls.Answer, err error, now time.Time) {
-	c := a.Call
-	traceFailed(a, err, now)
+func (f *callFailures) failed(c *calls.Call, err error, now time.Time) {
+	traceFailed(c, err, now)
 	if c.Context.Err() != nil {
 		return // The call was cancelled, for example because its epoch has ended.
 	}
 	if refused, is := isTooMany(err); is {
-		f.tooMany(a, refused, now)
+		f.tooMany(c, refused, now)
 		return
 	}
-	f.dispatcher.Admitted(c)
+	f.dispatcher.Admitted(&c.Call)
 	if isTooLarge(err) || isAnswerTooLarge(err) {
-		f.dispatcher.TooLarge(c, now)
-		if c.Task.Halve(c.Call) { // Retry at once, whatever the policy: the same batch would fail again.
+		f.dispatcher.TooLarge(&c.Call, now)
+		if c.Halve() { // Retry at once, whatever the policy: the same batch would fail again.
 			f.log.Debug("request or answer too large, batch halved", "address", c.Target.String(), "inputs", c.Messages(), "error", err)
 			return
 		}
 	}
 	if isDown(err) {
 		f.book.Ended(c.Target) // The endpoint is at fault, not the address, and its circuit reports that.
-		c.Task.Return(c.Call)
+		c.Return()
 		return
 	}
 	policy := c.Spec.OnFailure
 	if policy != module.FailureRetry && !errors.Is(err, invoker.ErrNoRoom) { // The call has used up its time or its attempts.
-		if mayBeOneMessage(err) && c.Task.Halve(c.Call) {
+		if mayBeOneMessage(err) && c.Halve() {
 			f.log.Warn("call failed; retrying its messages in smaller batches to find the one at fault",
 				"address", c.Target.String(), "inputs", c.Messages(), "error", err)
 			return
 		}
-		f.giveUp(a, policy, err, now)
+		f.giveUp(c, policy, err, now)
 		return
 	}
-	f.park(a, err, now)
+	f.park(c, err, now)
 }
 
 // park makes the address of a failed call wait for a retry, with a backoff.
-func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
-	c := a.Call
+func (f *callFailures) park(c *calls.Call, err error, now time.Time) {
 	attempts := c.Queue.Attempts() + 1
 	wait := backoff.Jitter(backoffFor(attempts, c.Task.FailingAddresses(), err), 1, 1.25)
 	var call *invoker.Error
@@ -107,9 +105,9 @@ func (f *callFailures) park(a *calls.Answer, err error, now time.Time) {
 		c.Narrow() // A batch that is too much for any call must not block its address for ever.
 	}
 	if attempts == 1 {
-		f.recordFailure(a, recording.Failed, err, now)
+		f.recordFailure(c, recording.Failed, err, now)
 	}
-	c.Task.Failed(c.Call, now.Add(wait))
+	c.Failed(now.Add(wait))
 }
 
 // attemptFailed enters a failed attempt in the book at once, because the loop learns of a failure only when the call has used up its attempts,
@@ -147,21 +145,20 @@ func isTooMany(err error) (refused *invoker.Error, is bool) {
 
 // tooMany gives the messages of a refused call back to their address, without counting a failed attempt. onFailure applies only if the address
 // was refused for a whole call time-out while others were served: if all addresses are refused, no message is at fault.
-func (f *callFailures) tooMany(a *calls.Answer, err *invoker.Error, now time.Time) {
-	c := a.Call
+func (f *callFailures) tooMany(c *calls.Call, err *invoker.Error, now time.Time) {
 	if f.dispatcher.Endpoint(c.Target.Type) != c.Endpoint() { // A reload has replaced the endpoint, so nothing would wake an address there.
-		c.Task.Return(c.Call)
+		c.Return()
 		return
 	}
-	singledOut := f.dispatcher.Refused(c, now)
-	f.logRefusals(c, err, now)
+	singledOut := f.dispatcher.Refused(&c.Call, now)
+	f.logRefusals(&c.Call, err, now)
 	if c.Spec.OnFailure != module.FailureRetry && singledOut >= c.Spec.Transport.Call {
-		f.dispatcher.Admitted(c)
-		f.giveUp(a, c.Spec.OnFailure, err, now)
+		f.dispatcher.Admitted(&c.Call)
+		f.giveUp(c, c.Spec.OnFailure, err, now)
 		return
 	}
-	c.Task.Rest(c.Call)
-	f.dispatcher.Postpone(c, now, err.RetryAfter)
+	c.Rest()
+	f.dispatcher.Postpone(&c.Call, now, err.RetryAfter)
 }
 
 const (
@@ -243,30 +240,29 @@ func smallerBatchMayHelp(err error) bool {
 }
 
 // mismatched dead-letters an egress record that does not fit its schema, in the same transaction as the rest of the answer.
-func (f *callFailures) mismatched(a *calls.Answer, m calls.Mismatch, now time.Time) {
-	if level, suppressed := f.lines.level(a.Target.Type, m.Why, now); f.log.Enabled(a.Context, level) {
-		f.log.Log(a.Context, level, "output record does not fit its schema and is dead-lettered", "address", a.Target.String(), "egress", m.Egress,
+func (f *callFailures) mismatched(c *calls.Call, m calls.Mismatch, now time.Time) {
+	if level, suppressed := f.lines.level(c.Target.Type, m.Why, now); f.log.Enabled(c.Context, level) {
+		f.log.Log(c.Context, level, "output record does not fit its schema and is dead-lettered", "address", c.Target.String(), "egress", m.Egress,
 			"error", m.Why, "hidden_before", suppressed)
 	}
-	f.deadLetters.addMessage(a.Task.Partition, a.Target.Type, f.deadLetters.OfMismatch(a.Target, m.Egress, m.Record, m.Why))
+	f.deadLetters.addMessage(c.Task.Partition, c.Target.Type, f.deadLetters.OfMismatch(c.Target, m.Egress, m.Record, m.Why))
 }
 
 // giveUp skips or dead-letters the messages of a failed call, as the policy says.
-func (f *callFailures) giveUp(a *calls.Answer, policy string, err error, now time.Time) {
-	f.log.Error("call failed for good", "address", a.Target.String(), "inputs", a.Messages(), "policy", policy, "error", err)
+func (f *callFailures) giveUp(c *calls.Call, policy string, err error, now time.Time) {
+	f.log.Error("call failed for good", "address", c.Target.String(), "inputs", c.Messages(), "policy", policy, "error", err)
 	if policy == module.FailureSkip {
-		f.progress.Skipped(a.Target.Type, a.Messages(), now)
+		f.progress.Skipped(c.Target.Type, c.Messages(), now)
 	}
-	f.drop(a, policy != module.FailureSkip, err, now)
+	f.drop(c, policy != module.FailureSkip, err, now)
 }
 
 // drop removes the messages of a failed call from their address, with or without dead letters.
-func (f *callFailures) drop(a *calls.Answer, deadLetter bool, err error, now time.Time) {
-	c := a.Call
+func (f *callFailures) drop(c *calls.Call, deadLetter bool, err error, now time.Time) {
 	was := f.book.Ended(c.Target)
 	f.ended(control.EventGivenUp, was)
-	f.recordFailure(a, recording.GivenUp, err, now)
-	for _, d := range c.Task.Drop(c.Call) {
+	f.recordFailure(c, recording.GivenUp, err, now)
+	for _, d := range c.Drop() {
 		c.Task.GiveUpWeb(&d.Envelope, now)
 		if deadLetter {
 			f.deadLetters.addMessage(c.Task.Partition, d.Target.Type, f.deadLetters.OfFailed(d, was, reason(err), err))
@@ -287,15 +283,14 @@ func asInvalid(err error) *invoker.Error {
 }
 
 // invalidMessage halves the batch until the invalid message is alone, and then handles that message according to its sender.
-func (w *runningWorker) invalidMessage(a *calls.Answer, err *invoker.Error) {
-	c := a.Call
-	traceFailed(a, err, w.now)
-	w.dispatcher.Admitted(c)
-	if c.Task.Halve(c.Call) { // The answer does not say which message is invalid.
+func (w *runningWorker) invalidMessage(c *calls.Call, err *invoker.Error) {
+	traceFailed(c, err, w.now)
+	w.dispatcher.Admitted(&c.Call)
+	if c.Halve() { // The answer does not say which message is invalid.
 		return
 	}
 	if origin := c.Origin(0); origin.Topic != "" {
-		w.invalidRecord(a, origin, err)
+		w.invalidRecord(c, origin, err)
 		return
 	}
 	policy := c.Spec.OnFailure
@@ -308,52 +303,52 @@ func (w *runningWorker) invalidMessage(a *calls.Answer, err *invoker.Error) {
 				policy = module.FailureSkip
 			}
 			w.log.Debug("invalid message of a web client", "address", c.Target.String(), "error", err)
-			w.failures.drop(a, policy != module.FailureSkip, err, w.now)
+			w.failures.drop(c, policy != module.FailureSkip, err, w.now)
 			return
 		}
 	}
 	switch stream := (failures.Stream{Function: c.Target.Type}); {
 	case policy == module.FailureRetry:
-		w.parkInvalid(a, err)
+		w.parkInvalid(c, err)
 	case w.book.MayGiveUp(stream):
-		w.failures.giveUp(a, policy, err, w.now)
+		w.failures.giveUp(c, policy, err, w.now)
 	default:
-		w.holdInvalid(a, err, stream)
+		w.holdInvalid(c, err, stream)
 	}
 }
 
 // invalidRecord handles an invalid message that came from an ingress record, as the topic's invalidRecordHandling says.
-func (w *runningWorker) invalidRecord(a *calls.Answer, origin task.Origin, err *invoker.Error) {
+func (w *runningWorker) invalidRecord(c *calls.Call, origin task.Origin, err *invoker.Error) {
 	handling, evenIfMost := w.sources.InvalidHandling(origin.Topic)
-	stream := failures.Stream{Function: a.Target.Type, Topic: origin.Topic}
+	stream := failures.Stream{Function: c.Target.Type, Topic: origin.Topic}
 	if handling.Type != module.InvalidFail && !evenIfMost && !w.book.MayGiveUp(stream) {
-		w.holdInvalid(a, err, stream)
+		w.holdInvalid(c, err, stream)
 		return
 	}
 	w.metrics.invalid.WithLabelValues(origin.Topic, err.Kind, handling.Type).Inc()
-	w.log.Log(a.Context, handling.LogLevel, "invalid record", "topic", origin.Topic, "partition", origin.Partition, "offset", origin.Offset,
-		"address", a.Target.String(), "reason", err.Kind, "error", err.Reason, "handling", handling.Type)
+	w.log.Log(c.Context, handling.LogLevel, "invalid record", "topic", origin.Topic, "partition", origin.Partition, "offset", origin.Offset,
+		"address", c.Target.String(), "reason", err.Kind, "error", err.Reason, "handling", handling.Type)
 	if handling.Type != module.InvalidFail {
-		w.failures.drop(a, handling.Type == module.InvalidDeadLetter, err, w.now)
+		w.failures.drop(c, handling.Type == module.InvalidDeadLetter, err, w.now)
 		return
 	}
-	a.Task.Return(a.Call.Call)
+	c.Return()
 	w.shutdown.fail(fmt.Errorf("record %s partition %d offset %d is invalid for function %s: %s: "+
 		"fix the producer or the function, or set invalidRecordHandling to skip or dead-letter",
-		origin.Topic, origin.Partition, origin.Offset, a.Target.Type, err.Reason))
+		origin.Topic, origin.Partition, origin.Offset, c.Target.Type, err.Reason))
 }
 
 // parkInvalid parks the address of an invalid message and enters the attempt in the book. The invoker does not report such attempts, because
 // most invalid messages are dropped at once, and their addresses never count as failing.
-func (w *runningWorker) parkInvalid(a *calls.Answer, err *invoker.Error) {
-	w.book.Failed(a.Target, a.Task.Partition, attempt(err, w.now, time.Time{}))
-	w.failures.park(a, err, w.now)
+func (w *runningWorker) parkInvalid(c *calls.Call, err *invoker.Error) {
+	w.book.Failed(c.Target, c.Task.Partition, attempt(err, w.now, time.Time{}))
+	w.failures.park(c, err, w.now)
 }
 
 // holdInvalid parks an invalid message whose stream has no budget left to give it up. It warns once, when the stream begins to wait.
-func (w *runningWorker) holdInvalid(a *calls.Answer, err *invoker.Error, stream failures.Stream) {
-	w.parkInvalid(a, err)
-	if w.book.Hold(a.Target, stream) {
+func (w *runningWorker) holdInvalid(c *calls.Call, err *invoker.Error, stream failures.Stream) {
+	w.parkInvalid(c, err)
+	if w.book.Hold(c.Target, stream) {
 		what, advice := whyHeld(stream)
 		w.log.Warn("most messages are invalid, so they wait", "what", what, "advice", advice)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // sendRaw sends an argument as it came, metadata and all.
@@ -92,7 +93,7 @@ func testHeadersTravelWhereTheirMessageGoes(t *testing.T) {
 	var waiting sync.Map
 	l := newLab(t, setting{module: replaced("      targets: [test/f]", "      targets: [test/f]\n      forwardHeaders: true")}, nil)
 	l.change = func(c *Config) {
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			target, arguments, err := rawArguments(request)
 			if err != nil {
 				return nil, err
@@ -113,7 +114,7 @@ func testHeadersTravelWhereTheirMessageGoes(t *testing.T) {
 				}
 			}
 			return r.bytes(), nil
-		}
+		})
 	}
 	l.up()
 	produced := &kgo.Record{Topic: "in", Key: []byte("first"), Value: []byte("v"), Timestamp: time.UnixMilli(1_790_000_000_123), Headers: []kgo.RecordHeader{
@@ -159,7 +160,7 @@ func testAMessageTellsWhereItsRecordLies(t *testing.T) {
 	origins := make(chan []protocol.KafkaHeader, 1)
 	l := newLab(t, setting{module: replaced("      targets: [test/f]", "      targets: [test/f]\n      forwardHeaders: true")}, nil)
 	l.change = func(c *Config) {
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			target, arguments, err := rawArguments(request)
 			if err != nil || target.ID != "one" {
 				return nil, err
@@ -175,7 +176,7 @@ func testAMessageTellsWhereItsRecordLies(t *testing.T) {
 			}
 			err = r.egressRaw("out", target.ID, arguments[0])
 			return r.bytes(), err
-		}
+		})
 	}
 	for range 3 {
 		l.put("in", 1, "before", "v")
@@ -211,10 +212,10 @@ func testWithoutForwardHeadersARequestHasNoTraceOfHeaders(t *testing.T) {
 	requests := make(chan []byte, 2)
 	l := newLab(t, setting{partitions: 1}, nil)
 	l.change = func(c *Config) {
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			requests <- append([]byte(nil), request...)
 			return nil, nil
-		}
+		})
 	}
 	l.up()
 	for _, headers := range [][]kgo.RecordHeader{nil, {{Key: "a", Value: []byte("b")}}} {

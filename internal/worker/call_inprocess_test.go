@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // endpointWith is moduleText with keys added to its endpoint.
@@ -292,7 +293,7 @@ func testFunctionsInProcessAndRemoteOnesSendToEachOther(t *testing.T) {
 	})
 	var mistaken atomic.Int64
 	r.change = func(c *Config) {
-		c.Functions = func(_ context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
 			if fn != here {
 				mistaken.Add(1)
 			}
@@ -305,7 +306,7 @@ func testFunctionsInProcessAndRemoteOnesSendToEachOther(t *testing.T) {
 				out.send(functionAt(call.target.ID), "back "+string(a))
 			}
 			return out.bytes(), nil
-		}
+		})
 	}
 	r.up()
 	r.put("in", 0, "k", "r0")
@@ -322,7 +323,7 @@ func TestAModuleWithFunctionsInProcessNeedsThem(t *testing.T) {
 func testAModuleWithFunctionsInProcessNeedsThem(t *testing.T) {
 	w := newWorldAt(t, moduleText, "localhost:1")
 	c := w.config(t.TempDir())
-	c.Functions = counter
+	c.Functions = wire.InProcess(counter)
 	c = inProcess(c)
 	c.Functions = nil
 	if _, err := New(c); err == nil || !strings.Contains(err.Error(), "test/*") || !strings.Contains(err.Error(), "Config.Functions") {

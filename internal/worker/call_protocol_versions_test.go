@@ -3,6 +3,8 @@ package worker
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +22,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // polyglotModule has the function test/f of 2.x, which reads the topic, and takes any other file beside it.
@@ -149,9 +152,9 @@ func testStateOfA2xFunctionIsReadByA3xFunctionWhereItsBytesMeanTheSame(t *testin
 	w, dir := polyglotWorld(t), t.TempDir()
 	s := &seen{more: make(chan struct{})}
 	c := w.config(dir)
-	c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+	serveOverHTTP(t, &c, func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 		return s.polyglotF(request, false)
-	}
+	})
 	_, stop := w.run(c)
 	w.send("x", "one")
 	w.collect("out", 1)
@@ -166,9 +169,9 @@ func testStateOfA2xFunctionIsReadByA3xFunctionWhereItsBytesMeanTheSame(t *testin
 	} {
 		w.module = loadModule(t, moduleText)
 		c = w.config(dir)
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		serveOverHTTP(t, &c, func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			return s.asking(request, move.state, move.typename)
-		}
+		})
 		_, stop = w.run(c)
 		w.send("x", "two")
 		s.wait(t, move.sees)
@@ -186,9 +189,9 @@ func testStateWhoseBytesMeanSomethingElseIsRefusedByNameAfterAMove(t *testing.T)
 	w, dir := polyglotWorld(t), t.TempDir()
 	s := &seen{more: make(chan struct{})}
 	c := w.config(dir)
-	c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+	serveOverHTTP(t, &c, func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 		return s.polyglotF(request, false)
-	}
+	})
 	_, stop := w.run(c)
 	w.send("x", "one")
 	w.collect("out", 1)
@@ -198,9 +201,9 @@ func testStateWhoseBytesMeanSomethingElseIsRefusedByNameAfterAMove(t *testing.T)
 	for state, stored := range map[string]string{"packed": "type.googleapis.com/a.B", "raw": protocol.OpaqueType} {
 		w.module = loadModule(t, strings.Replace(moduleText, "functions: test/*", "functions: test/*\n  onFailure: dead-letter", 1))
 		c = w.config(dir)
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		serveOverHTTP(t, &c, func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			return s.asking(request, state, "io.statefun.types/int")
-		}
+		})
 		_, stop = w.run(c)
 		w.send("x", "two of "+state)
 		want := fmt.Sprintf(`state %q of test/f/x: stored with type %s, the function now declares io.statefun.types/int: declare it as %s or give the state a new name`, state, stored, stored)
@@ -239,7 +242,7 @@ func testFunctionsOfBothGenerationsSendToEachOther(t *testing.T) {
 	}
 	s := &seen{more: make(chan struct{})}
 	c := w.config(dir)
-	c.Functions = func(_ context.Context, to protocol.TypeName, request []byte) ([]byte, error) {
+	serveOverHTTP(t, &c, func(_ context.Context, to protocol.TypeName, request []byte) ([]byte, error) {
 		if to.Name == "f" {
 			return s.polyglotF(request, strings.Contains(string(request), "test.Command")) // of the ingress
 		}
@@ -252,10 +255,34 @@ func testFunctionsOfBothGenerationsSendToEachOther(t *testing.T) {
 		a.send(protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "f"}, ID: "y"}, "back")
 		a.egress("test/out", "out", "g", "done")
 		return a.bytes(), nil
-	}
+	})
 	w.run(c)
 	w.send("x", "one")
 	s.wait(t, `g ["hello"] from [test/f/x]`)
 	s.wait(t, `: "\n\ftest/command\x12\x04back"`)
 	w.collect("out", 3)
+}
+
+// serveOverHTTP puts a function behind all endpoints of a configuration, because only remote functions speak the protocol of 2.x. An address
+// whose function fails is parked at once.
+func serveOverHTTP(t *testing.T, c *Config, f wire.Function) {
+	server := memnet.NewServer(http.HandlerFunc(func(out http.ResponseWriter, in *http.Request) {
+		body, err := io.ReadAll(in.Body)
+		if err == nil {
+			body, err = f(in.Context(), protocol.TypeName{Namespace: "test", Name: in.URL.Path[1:]}, body)
+		}
+		if err != nil {
+			http.Error(out, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		out.Header().Set("Content-Type", "application/octet-stream")
+		_, _ = out.Write(body)
+	}))
+	t.Cleanup(server.Close)
+	m := *c.Module
+	m.Endpoints = slices.Clone(m.Endpoints)
+	for i := range m.Endpoints {
+		m.Endpoints[i].URLPathTemplate, m.Endpoints[i].MaxAttempts = server.URL+"/{function.name}", 1
+	}
+	c.Module, c.Functions = &m, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/crashfs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // patience is how long a test waits for what has to come.
@@ -209,7 +210,7 @@ func (l *lab) start() {
 	l.t.Helper()
 	l.network, l.wake, l.metrics = &network{}, func() {}, prometheus.NewRegistry()
 	c := l.config("/state")
-	c.Functions, c.FileSystem, c.Registerer = l.invoke, l.disk, l.metrics
+	c.Functions, c.FileSystem, c.Registerer = wire.InProcess(l.invoke), l.disk, l.metrics
 	c.SessionTimeout, c.TransactionTimeout = 4*time.Second, 4*time.Second
 	c.Logger = slog.New(slog.NewTextHandler(l.said, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	c.ClientOptions = virtual.ClientOptions(

@@ -37,9 +37,11 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 			batches = nil
 		}
 		select {
-		case a := <-w.calls.Answers():
+		case b := <-w.calls.Answers():
 			w.now = time.Now()
-			in.Add(a)
+			if err := in.Add(b); err != nil {
+				return err
+			}
 		case b := <-batches:
 			w.now = time.Now()
 			w.arrive(b)
@@ -60,7 +62,9 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 			return nil
 		}
 		w.waits.Look(w.now)
-		in.Gather(w.calls.Answers())
+		if err := in.Gather(w.calls.Answers()); err != nil {
+			return err
+		}
 		w.applyAnswers(&in)
 		again := w.step()
 		if w.shutdown.stopping() && !w.shutdown.draining && w.committing == nil && !w.next.any() {

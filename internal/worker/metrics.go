@@ -213,7 +213,7 @@ func (m *metrics) forget(partition string) {
 
 func (m *metrics) called(c *dispatch.Call) { m.function(c.Target.Type).flight.Inc() }
 
-func (m *metrics) answered(a *calls.Answer) {
+func (m *metrics) answered(a *calls.Call) {
 	f := m.function(a.Target.Type)
 	f.flight.Dec()
 	switch {
@@ -227,9 +227,9 @@ func (m *metrics) answered(a *calls.Answer) {
 	}
 }
 
-func (f *functionMetrics) succeeded(a *calls.Answer) {
+func (f *functionMetrics) succeeded(a *calls.Call) {
 	f.invocations.Inc()
-	if !a.Asks { // After a request for states the same messages are sent again.
+	if !a.Asks() { // After a request for states the same messages are sent again.
 		f.messages.Add(float64(a.Messages()))
 	}
 	f.duration.Observe(a.Ended.Sub(a.Started).Seconds())
@@ -248,7 +248,7 @@ func (m *metrics) backlogs(partitions partitions, d *dispatch.Dispatcher, now ti
 		})
 	}
 	for c := range d.Calls() {
-		if d.Runs(c.Task) && c.Task.Current(c.Call) {
+		if d.Runs(c.Task) && c.Current() {
 			waiting[c.Target.Type] -= c.Messages()
 		}
 	}
@@ -398,7 +398,7 @@ func (f *flows) arrived(source string, messages []protocol.Envelope) {
 }
 
 // answered counts the messages and records that a function has sent, except delayed messages.
-func (f *flows) answered(a *calls.Answer) {
+func (f *flows) answered(a *calls.Call) {
 	from := a.Target.Type
 	for i := range a.Effects.Messages {
 		to := &a.Effects.Messages[i].Target

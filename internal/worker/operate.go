@@ -151,7 +151,7 @@ func (o adminAdapter) Functions() iter.Seq[protocol.TypeName] {
 // AbandonCall cancels the call in flight for an address, if there is one. An answer that still arrives is dropped.
 func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
 	for call := range o.w.dispatcher.Calls() {
-		if call.Target == a && t.Current(call.Call) {
+		if call.Target == a && call.Current() {
 			call.Abandon()
 		}
 	}
@@ -200,7 +200,7 @@ func (o adminAdapter) Skipped(t *task.Task, message task.Dropped, was failures.A
 func (w *runningWorker) retryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
 	var waiting []*dispatch.Call
 	for call := range w.dispatcher.Calls() {
-		if _, failing := w.book.Of(call.Target); failing && call.Target.Type == fn && call.Task.Current(call.Call) {
+		if _, failing := w.book.Of(call.Target); failing && call.Target.Type == fn && call.Current() {
 			waiting = append(waiting, call)
 		}
 	}

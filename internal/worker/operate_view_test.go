@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // view is the view of an address, which is to be there.
@@ -82,7 +83,7 @@ func TestAViewWithoutARunningWorkerIsAnError(t *testing.T) {
 
 func testAViewWithoutARunningWorkerIsAnError(t *testing.T) {
 	l := newLab(t, setting{}, echo)
-	worker, err := New(inProcess(func() Config { c := l.config(t.TempDir()); c.Functions = l.invoke; return c }()))
+	worker, err := New(inProcess(func() Config { c := l.config(t.TempDir()); c.Functions = wire.InProcess(l.invoke); return c }()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +142,7 @@ func testAViewLeavesOutWhatHasExpired(t *testing.T) {
 	const lasts = 50 * time.Millisecond
 	l := newLab(t, setting{partitions: 1}, nil)
 	l.change = func(c *Config) {
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			call, err := parseCall(request)
 			if err != nil {
 				return nil, err
@@ -155,7 +156,7 @@ func testAViewLeavesOutWhatHasExpired(t *testing.T) {
 			r.set("long", "o")
 			r.set("lasting", "l")
 			return r.bytes(), nil
-		}
+		})
 	}
 	l.up()
 	l.put("in", 0, "K", "r0")

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // pair is two workers, w1 and w2, that own one partition of two each. first owns partition 0.
@@ -327,7 +328,7 @@ func testWorkersShareThePartitionsUnderTheConsumerProtocol(t *testing.T) {
 	w := newWorld(t, 4)
 	w.module = loadModule(t, strings.Replace(moduleText, "  id: app", "  id: app\n  groupProtocol: consumer", 1))
 	first := w.config(t.TempDir())
-	first.Functions, first.Registerer = counter, prometheus.NewRegistry()
+	first.Functions, first.Registerer = wire.InProcess(counter), prometheus.NewRegistry()
 	one, _ := w.run(first)
 	const keys = 40
 	round := 0
@@ -348,7 +349,7 @@ func testWorkersShareThePartitionsUnderTheConsumerProtocol(t *testing.T) {
 	count()
 
 	second := w.config(t.TempDir())
-	second.WorkerID, second.Functions, second.Registerer = "w2", counter, prometheus.NewRegistry()
+	second.WorkerID, second.Functions, second.Registerer = "w2", wire.InProcess(counter), prometheus.NewRegistry()
 	two, stop := w.run(second)
 	waits{t, func() string { return owned(first) + " and " + owned(second) }}.until("each owns two", func() bool {
 		return one.Ready() == nil && two.Ready() == nil && owned(first) == "2" && owned(second) == "2"

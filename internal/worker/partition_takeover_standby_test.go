@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // A standby follows what the owner commits. When the owner leaves, it takes over with the tail alone to replay.
@@ -23,14 +24,14 @@ func testAStandbyTakesOverWithoutReplayingTheLog(t *testing.T) {
 	w := newWorld(t, 4)
 	w.module = loadModule(t, strings.Replace(moduleText, "  id: app", "  id: app\n  standbyReplicas: 1", 1))
 	first := w.config(t.TempDir())
-	first.Functions = counter
+	first.Functions = wire.InProcess(counter)
 	_, stop := w.run(first)
 	const keys, rounds = 50, 40
 	w.sendRounds(keys, rounds/2)
 	w.collect("out", keys*rounds/2)
 
 	second := w.config(t.TempDir())
-	second.WorkerID, second.Functions, second.Registerer = "w2", counter, prometheus.NewRegistry()
+	second.WorkerID, second.Functions, second.Registerer = "w2", wire.InProcess(counter), prometheus.NewRegistry()
 	other, _ := w.run(second)
 	standing := waits{t, func() string { return total(t, second.Registerer, "statefun_worker_partitions", "stage", "standby") }}
 	standing.until("the second worker owns two partitions and follows two", func() bool {

@@ -106,10 +106,10 @@ func (w *runningWorker) cutRecorded(tx *cutTransaction) {
 }
 
 // recordFailure records a failed call. Call it BEFORE the task is told of the failure, while the messages still have their origins.
-func (f *callFailures) recordFailure(a *calls.Answer, outcome recording.Outcome, err error, now time.Time) {
-	if c := a.Call; f.recorder.Wants(c.Target, outcome) {
+func (f *callFailures) recordFailure(c *calls.Call, outcome recording.Outcome, err error, now time.Time) {
+	if f.recorder.Wants(c.Target, outcome) {
 		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Started), Note: err.Error()}
-		f.recorder.Add(c.Task, c.Call, head, a.Body)
+		f.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 const recordedTopic = "app-recorded-calls"
@@ -354,7 +355,7 @@ func testReloadBeginsChangesAndEndsARecording(t *testing.T) {
 	text := moduleText
 	l.change = func(c *Config) {
 		c.Reload = func() (*module.Module, error) {
-			return inProcess(Config{Module: loadModule(t, text), Functions: l.invoke}).Module, nil
+			return inProcess(Config{Module: loadModule(t, text), Functions: wire.InProcess(l.invoke)}).Module, nil
 		}
 	}
 	change := func(to string) error {

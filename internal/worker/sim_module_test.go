@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // moduleFiles are those of the application, which change while workers are killed, stalled and moved. Each worker reads them again when
@@ -50,7 +51,7 @@ func (f *moduleFiles) write(s *sim) {
 	if f.apart {
 		text += endpointApart
 	}
-	f.now = inProcess(Config{Module: loadModule(s.t.T, text), Functions: s.function}).Module
+	f.now = inProcess(Config{Module: loadModule(s.t.T, text), Functions: wire.InProcess(s.function)}).Module
 	for i := range f.now.Endpoints {
 		f.now.Endpoints[i].Transport.Call = f.call
 	}

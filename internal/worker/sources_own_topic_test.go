@@ -16,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // fill is an ingress that the program itself fills, in the topic filled.
@@ -323,7 +324,7 @@ func TestRoutesAndRoutedIngressesBelongTogether(t *testing.T) {
 func testRoutesAndRoutedIngressesBelongTogether(t *testing.T) {
 	brokers := []string{"localhost:1"}
 	config := func(routes map[protocol.TypeName]ingress.Route, m *module.Module) error {
-		_, err := New(Config{Module: m, Brokers: brokers, StateDir: t.TempDir(), Routes: routes, Functions: func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return nil, nil }})
+		_, err := New(Config{Module: m, Brokers: brokers, StateDir: t.TempDir(), Routes: routes, Functions: wire.InProcess(func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return nil, nil })})
 		return err
 	}
 	m := ofProgram(t, 1, brokers)

@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -34,7 +36,10 @@ func clock(t *testing.T, lines ...string) (w *runningWorker, at func(time.Durati
 
 // fly adds a call that began at a moment.
 func (w *runningWorker) fly(at time.Time) {
-	w.dispatcher.Begin(context.Background(), w.dispatcher.Endpoints()[0], nil, &task.Call{Started: at})
+	var ready *task.Queue
+	of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+	of.Deliver(protocol.Envelope{Target: functionAt("ada"), Invocation: []byte("m")}, 1)
+	_, _ = w.dispatcher.Begin(context.Background(), new(dispatch.Call), w.dispatcher.Endpoints()[0], ready, at) // no message is on disk
 }
 
 // An idle line commits at once; young calls in flight delay a cut by max(4 ms, 2 × the last commit); old ones, which

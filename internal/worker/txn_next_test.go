@@ -145,11 +145,11 @@ func chained(t *testing.T, begun, waiting, done int) *nextTransaction {
 		of.Deliver(protocol.Envelope{Target: functionAt("a"), Invocation: protocol.AppendIngressInvocation(nil, "test/v", nil)}, 1)
 	}
 	if done > 0 {
-		call, err := of.Take(ready, done, 1<<30, time.Now())
+		call, err := of.Take(new(task.Call), ready, done, 1<<30, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := of.Apply(call, &task.Effects{}, time.Now()); err != nil {
+		if err := call.Apply(&task.Effects{}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}

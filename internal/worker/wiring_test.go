@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // No member is set later, so that no method can be called too early.
@@ -20,7 +21,7 @@ func TestAWorkerIsMadeInOneGo(t *testing.T) { virtual.Test(t, testAWorkerIsMadeI
 func testAWorkerIsMadeInOneGo(t *testing.T) {
 	l := newLab(t, setting{}, echo)
 	c := l.config(t.TempDir())
-	c.Functions = l.invoke
+	c.Functions = wire.InProcess(l.invoke)
 	checked, err := New(inProcess(c))
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // The tests of this file hold the worker to its promises about time, by their causes. On the virtual clock work takes no time, so what is late
@@ -75,7 +76,7 @@ func testAStateLastsUntilItExpiresAndNoLonger(t *testing.T) {
 	var called calledAt
 	l := newLab(t, setting{partitions: 1}, nil)
 	l.change = func(c *Config) {
-		c.Functions = func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+		c.Functions = wire.InProcess(func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			call, err := parseCall(request)
 			if err != nil || !call.knows("brief") {
 				return missingFor("brief", lasts), err
@@ -88,7 +89,7 @@ func testAStateLastsUntilItExpiresAndNoLonger(t *testing.T) {
 				r.egress("test/out", "out", "K", fmt.Sprintf("%s:%s", call.arguments[0], call.states["brief"]))
 			}
 			return r.bytes(), nil
-		}
+		})
 	}
 	l.up()
 	l.put("in", 0, "K", "write")

@@ -3,49 +3,33 @@ package calls
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 )
-
-// An Answer is what came of a call: effects that were checked as far as the call's goroutine can, states that the function
-// asks for, or why there is neither.
-type Answer struct {
-	*dispatch.Call
-	Effects task.Effects
-	Records []*kgo.Record // for egresses, in the transaction
-	Outbox  []OutboxEntry // for sinks and egresses on other clusters; delivered after the commit
-	Asks    bool          // the function asks for states that it was not sent
-	Missing []protocol.StateSpec
-	Renews  bool // Missing is what the function declares now, in place of all that was known
-	Err     error
-	Ended   time.Time
-	Body    []byte // as the function sent it
-	Size    int    // bytes of the answer's body, which its effects share, and those that schemas add
-
-	Mismatches []Mismatch // for the dead-letter topic, in the transaction
-
-	Bulky        bool // the function writes much while others write little, see Inbox
-	BeginsChains bool // it answers records with messages for other functions, see Inbox
-
-	measured bool      // see CheckLarge
-	grown    int       // bytes of Size that schemas have added
-	checked  time.Time // when its records were held against their topics: the clock costs as much as the check
-	written  time.Time // when the first record was written with a schema
-}
 
 // ErrRefused marks an answer that was refused as a whole.
 var ErrRefused = errors.New("answer refused")
 
+// accept ends a call on its goroutine: it checks the answer, if there is one with effects.
+func (c *Calls) accept(call *Call) {
+	call.Ended = time.Now()
+	if call.Err != nil || call.Answer.Incomplete {
+		return
+	}
+	if err := c.check(call); err != nil {
+		call.Err = fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+}
+
 // check builds the effects of an answer and finds what must be refused, so that nothing of a refused answer is ever
 // in a transaction: half of its effects would be committed. The part that needs the task is left to it.
-func (c *Calls) check(a *Answer, parsed *protocol.Answer) error {
+func (c *Calls) check(a *Call) error {
+	parsed := &a.Answer
 	a.Effects.Mutations = parsed.Mutations
 	for i := range parsed.Mutations {
 		m := &parsed.Mutations[i]
@@ -54,17 +38,15 @@ func (c *Calls) check(a *Answer, parsed *protocol.Answer) error {
 		}
 	}
 	var memory slab
-	if n := len(parsed.Messages); n > 0 {
-		a.Effects.Messages = make([]protocol.Envelope, n)
-	}
-	ids := c.identity(a, parsed)
+	a.Effects.Messages = slices.Grow(a.Effects.Messages, len(parsed.Messages))
+	ids := c.identity(a)
 	for i := range parsed.Messages {
 		m := &parsed.Messages[i]
 		e, err := c.envelope(a, m.Target, sent{ids: ids, argument: m.Argument}, &memory)
 		if err != nil {
 			return err
 		}
-		a.Effects.Messages[i] = e
+		a.Effects.Messages = append(a.Effects.Messages, e)
 	}
 	if err := c.checkDelayed(a, parsed.Delayed, ids, &memory); err != nil {
 		return err
@@ -81,7 +63,7 @@ type sent struct {
 }
 
 // envelope makes a message that fits a pending row, whose key repeats the address, and a mailbox record.
-func (c *Calls) envelope(a *Answer, target protocol.Address, m sent, memory *slab) (e protocol.Envelope, err error) {
+func (c *Calls) envelope(a *Call, target protocol.Address, m sent, memory *slab) (e protocol.Envelope, err error) {
 	if _, served := c.Serves(target.Type); !served && !task.IsWebRequest(&target) {
 		return e, fmt.Errorf("message to %s: no endpoint of the module serves this function", target)
 	}
@@ -102,7 +84,7 @@ func (c *Calls) envelope(a *Answer, target protocol.Address, m sent, memory *sla
 	return e, nil
 }
 
-func (c *Calls) checkDelayed(a *Answer, delayed []protocol.DelayedMessage, ids *identity, memory *slab) error {
+func (c *Calls) checkDelayed(a *Call, delayed []protocol.DelayedMessage, ids *identity, memory *slab) error {
 	for i := range delayed {
 		d := &delayed[i]
 		out := task.Delayed{Delay: d.Delay, Token: d.Token, Cancel: d.Cancel}

@@ -20,6 +20,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
 )
 
 // field appends a field to a message.
@@ -75,26 +77,73 @@ func newCalls(m *module.Module, done <-chan struct{}) *Calls {
 	}, done)
 }
 
-// callOf is a call of a function with one message.
-func callOf(t *testing.T, m *module.Module, registry *task.Registry, f invoker.Function) *dispatch.Call {
-	var ready *task.Queue
-	of := task.New(task.Config{Registry: registry, Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
-	of.Deliver(protocol.Envelope{Target: functionAt("ada"), Invocation: protocol.AppendIngressInvocation(nil, "test/v", []byte("v"))}, 1)
-	made, err := of.Take(ready, 1, 1<<20, time.Now())
-	if err != nil {
-		t.Fatal(err)
+// A bench stands for the loop of a worker with one endpoint and one partition.
+type bench struct {
+	*Calls
+	t          *testing.T
+	dispatcher *dispatch.Dispatcher
+	task       *task.Task
+	ready      *task.Queue
+	back       []*Call // have come back, and were not asked for
+}
+
+func newBench(t *testing.T, m *module.Module, caller dispatch.Caller) *bench {
+	b := &bench{Calls: newCalls(m, t.Context().Done()), t: t}
+	b.dispatcher = dispatch.New(dispatch.Config{Limits: module.Limits{InFlight: 1024, BatchBytes: 1 << 20, ReadBudgetBytes: 1 << 30}, Serves: b.Serves})
+	b.dispatcher.Add(&m.Endpoints[0], caller, nil)
+	b.task = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { b.ready = q }, Held: func(int64) {}})
+	t.Cleanup(func() {
+		caller.Close()
+		b.Wait(time.Now().Add(time.Minute))
+	})
+	return b
+}
+
+// inProcess is a bench for a function in process.
+func inProcess(t *testing.T, m *module.Module, f wire.Function) *bench {
+	return newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], wire.InProcess(f), invoker.Shared{}))
+}
+
+// begin begins a call of an id with some messages, or else with one.
+func (b *bench) begin(id string, invocations ...[]byte) *Call {
+	if len(invocations) == 0 {
+		invocations = [][]byte{protocol.AppendIngressInvocation(nil, "test/v", []byte("v"))}
 	}
-	caller := invoker.NewInProcess(&m.Endpoints[0], f, invoker.Shared{})
-	t.Cleanup(caller.Close)
-	return &dispatch.Call{Call: made, Task: of, Spec: &m.Endpoints[0], Caller: caller, Context: t.Context()}
+	for _, invocation := range invocations {
+		b.task.Deliver(protocol.Envelope{Target: functionAt(id), Invocation: invocation}, 1)
+	}
+	call := b.Spare()
+	if begun, err := b.dispatcher.Begin(b.t.Context(), &call.Call, b.dispatcher.Endpoints()[0], b.ready, time.Now()); !begun {
+		b.t.Fatalf("no call of %s: %v", id, err)
+	}
+	return call
+}
+
+// call makes calls in one step of the loop.
+func (b *bench) call(calls ...*Call) {
+	for _, call := range calls {
+		b.Make(call)
+	}
+	b.Flush()
+}
+
+// next waits for the next call that comes back.
+func (b *bench) next() *Call {
+	if len(b.back) == 0 {
+		var in Inbox
+		if err := in.Add(<-b.Answers()); err != nil {
+			b.t.Fatal(err)
+		}
+		b.back = in.others
+	}
+	return pop(&b.back)
 }
 
 // answered makes a call of a function that answers with these bytes.
-func answered(t *testing.T, body []byte) *Answer {
-	m := testModule()
-	c := newCalls(m, t.Context().Done())
-	c.Make(callOf(t, m, task.NewRegistry(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return body, nil }))
-	return <-c.Answers()
+func answered(t *testing.T, body []byte) *Call {
+	b := inProcess(t, testModule(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return body, nil })
+	b.call(b.begin("ada"))
+	return b.next()
 }
 
 // Nothing of a refused answer may be in a transaction, so it is refused as a whole, before the loop gets it.
@@ -121,8 +170,8 @@ func TestAnAnswerBringsItsEffects(t *testing.T) {
 	effects := func(body []byte) string {
 		a := answered(t, body)
 		text := fmt.Sprintf("%d states, %d messages, %d records, %d outbox entries", len(a.Effects.Mutations), len(a.Effects.Messages), len(a.Records), len(a.Outbox))
-		if a.Asks {
-			text = "asks for " + a.Missing[0].Name
+		if a.Asks() {
+			text = "asks for " + a.Answer.Missing[0].Name
 		}
 		if a.Err != nil {
 			text = a.Err.Error()
@@ -144,46 +193,50 @@ func TestAnAnswerBringsItsEffects(t *testing.T) {
 
 // The fault of this machine must not be taken for the function's, whose policy may drop the message.
 func TestAStateThatCannotBeReadIsNotTheFunctionsFault(t *testing.T) {
-	m, registry := testModule(), task.NewRegistry()
-	registry.Declare(functionAt("").Type, []protocol.StateSpec{{Name: "count", Type: "test/int"}})
-	c := newCalls(m, t.Context().Done())
-	c.State = func(int32, []byte) ([]byte, error) { return nil, errors.New("the disk is gone") }
 	called := false
-	c.Make(callOf(t, m, registry, func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
+	b := inProcess(t, testModule(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
 		called = true
 		return nil, nil
-	}))
-	if a := <-c.Answers(); !errors.Is(a.Err, ErrState) || errors.Is(a.Err, ErrRefused) || called {
+	})
+	b.task.Registry.Declare(functionAt("").Type, []protocol.StateSpec{{Name: "count", Type: "test/int"}})
+	b.State = func(int32, []byte) ([]byte, error) { return nil, errors.New("the disk is gone") }
+	b.call(b.begin("ada"))
+	if a := b.next(); !errors.Is(a.Err, ErrState) || errors.Is(a.Err, ErrRefused) || called {
 		t.Errorf("%v, and the function was called: %v", a.Err, called)
 	}
 }
 
 // Else its address would wait for ever, and say nothing.
 func TestAFunctionThatEndsItsGoroutineHasFailed(t *testing.T) {
-	m := testModule()
-	c := newCalls(m, t.Context().Done())
-	c.Make(callOf(t, m, task.NewRegistry(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
-		runtime.Goexit()
-		return nil, nil
-	}))
-	var failure *invoker.Error
-	if a := <-c.Answers(); !errors.As(a.Err, &failure) || failure.Kind != invoker.KindPanic {
-		t.Errorf("%v", a.Err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		b := inProcess(t, testModule(), func(_ context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
+			if strings.Contains(string(request), "ends") {
+				runtime.Goexit()
+			}
+			return field(nil, 100, nil), nil
+		})
+		began := time.Now()
+		b.call(b.begin("before"), b.begin("ends"), b.begin("after"), b.begin("ends too"))
+		for range 4 {
+			a := b.next()
+			failure, failed := errors.AsType[*invoker.Error](a.Err)
+			if failed != strings.HasPrefix(a.Target.ID, "ends") || failed && failure.Kind != invoker.KindPanic || !a.Ended.Equal(began) {
+				t.Errorf("%s, after %v: %v", a.Target.ID, a.Ended.Sub(began), a.Err)
+			}
+		}
+	})
 }
 
 // The worker ends. A function in process that goes on regardless keeps it no longer than it wants to wait.
 func TestNobodyWaitsForAFunctionForLong(t *testing.T) {
-	m, done := testModule(), make(chan struct{})
-	c := newCalls(m, done)
 	called, release := make(chan struct{}), make(chan struct{})
-	c.Make(callOf(t, m, task.NewRegistry(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
+	c := inProcess(t, testModule(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) {
 		close(called)
 		<-release
 		return nil, nil
-	}))
+	})
+	c.call(c.begin("ada"))
 	<-called
-	close(done)
 	if c.Wait(time.Now()) {
 		t.Error("a call has ended whose function goes on")
 	}

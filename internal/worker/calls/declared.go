@@ -5,8 +5,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
-	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // A function may be deployed again with another type of a state, while the worker goes on sending what the function declared before.
@@ -15,44 +13,42 @@ import (
 
 // mayDeclareAnew reports whether the function of a call may declare other states than it has. The states of a 2.x function are the
 // module's, and a function in process changes with the worker.
-func mayDeclareAnew(call *dispatch.Call) bool {
-	return call.Spec.Generation != protocol.Generation2 && call.Spec.Transport.Kind != module.TransportInProcess && call.MayRenew()
+func mayDeclareAnew(call *Call) bool {
+	return call.Spec.Generation != protocol.Generation2 && !call.inProcess() && call.MayRenew()
 }
 
 // Doubt reports whether a call whose answer was refused has to be sent again, because the function may have been deployed anew with
 // other states. If it was not, the call fails with the error.
-func Doubt(call *dispatch.Call, err error) bool {
+func Doubt(call *Call, err error) bool {
 	var retyped *task.Retyped
 	return errors.As(err, &retyped) && mayDeclareAnew(call) && call.Doubt(err)
 }
 
 // declareAnew asks the function what it declares after a failure over a state. The error stays if that is nothing new.
-func (c *Calls) declareAnew(a *Answer, state string, failure error) (protocol.Answer, error) {
-	request, err := a.Ask(nil, a.Spec.Generation)
+func declareAnew(call *Call, state string, failure error) error {
+	request, err := call.Ask(nil, call.Spec.Generation)
 	if err != nil {
-		return protocol.Answer{}, err
+		return err
 	}
-	body, err := a.Caller.Call(attempts(a.Call), a.Target, request, nil)
-	if err != nil {
-		return protocol.Answer{}, err
+	if call.body, err = call.remote().Call(attempts(call), call.Target, request, nil); err != nil {
+		return err
 	}
-	parsed, err := a.parse(body)
-	if err == nil && parsed.Incomplete {
-		a.Renews = a.Call.Renews(parsed.Missing, state)
-		if !a.Renews {
-			err = failure
-		}
+	if err := call.parse(); err != nil || !call.Answer.Incomplete {
+		return err
 	}
-	return parsed, err
+	if call.Renews = call.Call.Renews(call.Answer.Missing, state); !call.Renews {
+		return failure
+	}
+	return nil
 }
 
 // An inquiry asks the same between the attempts of a call that the function answers with a failure, such as status 500: so the
 // official SDKs for Python and JavaScript refuse a value of another type.
-type inquiry Answer
+type inquiry Call
 
 // Inquiry is invoker.Inquiry's.
 func (q *inquiry) Inquiry() []byte {
-	if !mayDeclareAnew(q.Call) {
+	if !mayDeclareAnew((*Call)(q)) {
 		return nil
 	}
 	request, err := q.Ask(nil, q.Spec.Generation)

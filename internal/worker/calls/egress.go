@@ -75,16 +75,16 @@ type OutboxEntry struct {
 const outboxOverhead = 4096
 
 // outboxEntrySize bounds the size of the record that holds an entry.
-func (a *Answer) outboxEntrySize(p OutboxEntry) int {
+func (a *Call) outboxEntrySize(p OutboxEntry) int {
 	return len(p.Payload) + 2*len(a.Target.ID) + outboxOverhead
 }
 
-func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error {
+func (c *Calls) checkEgress(a *Call, messages []protocol.EgressMessage) error {
 	if len(messages) == 0 {
 		return nil
 	}
 	records := make([]kgo.Record, len(messages)) // one piece of memory: they end together
-	a.Records, a.checked = make([]*kgo.Record, 0, len(messages)), time.Now()
+	a.Records, a.checked = slices.Grow(a.Records, len(messages)), a.Ended
 	var to *target
 	for i := range messages {
 		m := &messages[i]
@@ -112,7 +112,7 @@ func (c *Calls) checkEgress(a *Answer, messages []protocol.EgressMessage) error 
 }
 
 // packRecord makes r the record of a message to a Kafka egress.
-func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage, r *kgo.Record) error {
+func (c *Calls) packRecord(a *Call, to *target, m *protocol.EgressMessage, r *kgo.Record) error {
 	if err := egress.Encode(r, *m, to.keys); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (c *Calls) packRecord(a *Answer, to *target, m *protocol.EgressMessage, r *
 }
 
 // pack puts an egress record into an answer: for the transaction, or as an outbox entry when its egress is on another cluster.
-func (c *Calls) pack(a *Answer, to *target, r *kgo.Record) error {
+func (c *Calls) pack(a *Call, to *target, r *kgo.Record) error {
 	r.Context = to.terms
 	given := r.Headers
 	traced := a.Trace != nil && a.traceRecord(r)
@@ -156,7 +156,7 @@ func (c *Calls) pack(a *Answer, to *target, r *kgo.Record) error {
 }
 
 // addToOutbox adds an entry to an answer. The entry goes through the changelog, so it must fit a record there; what names the entry in the error.
-func (c *Calls) addToOutbox(a *Answer, p OutboxEntry, what string) error {
+func (c *Calls) addToOutbox(a *Call, p OutboxEntry, what string) error {
 	size, largest := a.outboxEntrySize(p), c.Sizes.Largest()
 	if size > largest {
 		return fmt.Errorf("%s has %d bytes on its way through topic %s, which takes %d: raise its max.message.bytes and restart, or send less",
@@ -167,12 +167,13 @@ func (c *Calls) addToOutbox(a *Answer, p OutboxEntry, what string) error {
 }
 
 // packSink turns a message to a sink into an outbox entry: a record without a topic, whose key is the type of the value.
-func (c *Calls) packSink(a *Answer, to *target, m *protocol.EgressMessage) error {
-	typename, _, value, err := protocol.ParseTypedValue(m.Argument)
+func (c *Calls) packSink(a *Call, to *target, m *protocol.EgressMessage) error {
+	argument := protocol.ArgumentOf(m)
+	typename, _, value, err := protocol.ParseTypedValue(argument)
 	if err != nil {
 		return fmt.Errorf("sink %s: %w", to.name, err)
 	}
-	metadata, err := protocol.Metadata(m.Argument)
+	metadata, err := protocol.Metadata(argument)
 	if err != nil {
 		return fmt.Errorf("sink %s: %w", to.name, err)
 	}
@@ -188,7 +189,7 @@ const learnAgain = 500 * time.Millisecond
 
 // place gives an egress record its partition, once the catalog knows that the topic takes it. Only this call waits
 // for what is not known yet.
-func (c *Calls) place(a *Answer, r *kgo.Record) error {
+func (c *Calls) place(a *Call, r *kgo.Record) error {
 	for ctx := a.Context; ; a.checked = time.Now() {
 		verdict := c.Catalog.Check(r, a.checked)
 		switch verdict.Outcome {

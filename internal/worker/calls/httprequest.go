@@ -12,8 +12,8 @@ import (
 )
 
 // packRequest turns a request to a service into an outbox entry. It is checked here: a function learns only from a refused answer what is wrong with it.
-func (c *Calls) packRequest(a *Answer, to *target, m *protocol.EgressMessage) error {
-	value, err := requestIn(m.Argument)
+func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) error {
+	value, err := requestIn(protocol.ArgumentOf(m))
 	if err == nil {
 		err = httpout.CheckRequest(value, to.http)
 	}

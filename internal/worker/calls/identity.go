@@ -14,13 +14,12 @@ import (
 //
 // An SDK that knows which message a function was handling gives better ones, and they stay.
 type identity struct {
-	call   *Answer
-	parsed *protocol.Answer
-	id     string
-	at     time.Time // zero: the first message has none
-	sent   int
-	came   map[string]bool // ids of the call's messages, once they are asked for
-	given  map[string]bool // ids that the function has sent, once they are asked for
+	call  *Call
+	id    string
+	at    time.Time // zero: the first message has none
+	sent  int
+	came  map[string]bool // ids of the call's messages, once they are asked for
+	given map[string]bool // ids that the function has sent, once they are asked for
 }
 
 // identifies reports whether messages of a module's application have ids: if the headers of records reach functions, or web clients do.
@@ -36,14 +35,14 @@ func identifies(m *module.Module) bool {
 }
 
 // identity is nil if the messages of an answer get no ids.
-func (c *Calls) identity(a *Answer, parsed *protocol.Answer) *identity {
-	if !c.identified.Load() || len(parsed.Messages)+len(parsed.Delayed) == 0 {
+func (c *Calls) identity(a *Call) *identity {
+	if !c.identified.Load() || len(a.Answer.Messages)+len(a.Answer.Delayed) == 0 {
 		return nil
 	}
 	for _, invocation := range a.Invocations() {
 		metadata := metadataOf(invocation)
 		if id := protocol.MessageID(a.Target.Type, metadata); id != "" {
-			return &identity{call: a, parsed: parsed, id: id, at: timeOf(metadata)}
+			return &identity{call: a, id: id, at: timeOf(metadata)}
 		}
 	}
 	return nil
@@ -81,11 +80,11 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 func (i *identity) next() string {
 	if i.given == nil {
 		i.given = map[string]bool{}
-		for j := range i.parsed.Messages {
-			i.note(i.parsed.Messages[j].Argument)
+		for j := range i.call.Answer.Messages {
+			i.note(i.call.Answer.Messages[j].Argument)
 		}
-		for j := range i.parsed.Delayed {
-			i.note(i.parsed.Delayed[j].Argument)
+		for j := range i.call.Answer.Delayed {
+			i.note(i.call.Answer.Delayed[j].Argument)
 		}
 	}
 	for {

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -40,19 +39,13 @@ func sentForBatch(t *testing.T, forwards bool, batch [][]protocol.KafkaHeader, a
 		later := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), 500)
 		body = field(body, 3, field(field(later, 2, to), 3, argument))
 	}
-	c := newCalls(m, t.Context().Done())
-	call := callOf(t, m, task.NewRegistry(), func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return field(nil, 100, body), nil })
-	var ready *task.Queue
-	call.Task = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+	b := inProcess(t, m, func(context.Context, protocol.TypeName, []byte) ([]byte, error) { return field(nil, 100, body), nil })
+	var invocations [][]byte
 	for _, metadata := range batch {
-		call.Task.Deliver(protocol.Envelope{Target: call.Target, Invocation: protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...)}, 1)
+		invocations = append(invocations, protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...))
 	}
-	var err error
-	if call.Call, err = call.Task.Take(ready, len(batch), 1<<20, time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	c.Make(call)
-	a := <-c.Answers()
+	b.call(b.begin("ada", invocations...))
+	a := b.next()
 	if a.Err != nil {
 		t.Fatal(a.Err)
 	}

@@ -1,5 +1,7 @@
 package calls
 
+import "errors"
+
 // inboxShare gives every fourth turn to the other answers while there are answers to delayed messages: too many of these
 // must not keep the others waiting for ever.
 const inboxShare = 4
@@ -15,28 +17,48 @@ type Inbox struct {
 	// FullOfChains reports whether so many messages between functions are under way that no further chain is to begin.
 	FullOfChains func() bool
 
-	due, others []*Answer // due: answers to delayed messages
-	bulk        []*Answer // of functions that write much, while others write little
-	held        []*Answer // that begin chains, and whose turn came when there were enough
+	due, others []*Call // due: answers to delayed messages
+	bulk        []*Call // of functions that write much, while others write little
+	held        []*Call // that begin chains, and whose turn came when there were enough
 	turns       int
 	volumes     volumes
 }
 
 // Gather takes all answers that wait for the loop.
-func (in *Inbox) Gather(from <-chan *Answer) {
+func (in *Inbox) Gather(from <-chan Bundle) error {
 	for {
 		select {
-		case a := <-from:
-			in.Add(a)
+		case b := <-from:
+			if err := in.Add(b); err != nil {
+				return err
+			}
 		default:
-			return
+			return nil
 		}
 	}
 }
 
-// Add takes one answer.
-func (in *Inbox) Add(a *Answer) {
-	current := a.Task.Current(a.Call.Call)
+// errStale stops the worker: a call that is applied in place of another one would lose or repeat messages.
+var errStale = errors.New("a call has come back to the loop after it had ended, which is a bug of the worker: nothing of it is committed, start the worker again")
+
+// Add takes the answers of a bundle.
+func (in *Inbox) Add(b Bundle) error {
+	for _, t := range b {
+		if t.generation != t.Generation() {
+			return errStale
+		}
+		in.add(t.Call)
+	}
+	return nil
+}
+
+func (in *Inbox) add(a *Call) {
+	if e := a.Endpoint(); a.slow {
+		e.Unbundled = quickAgain
+	} else if e.Unbundled > 0 {
+		e.Unbundled--
+	}
+	current := a.Current()
 	if current && a.CarriesDelayed() {
 		in.due = append(in.due, a)
 		return
@@ -51,7 +73,7 @@ func (in *Inbox) Add(a *Answer) {
 }
 
 // Next takes the answer that is applied next; nil when there is none for which there is room.
-func (in *Inbox) Next() *Answer {
+func (in *Inbox) Next() *Call {
 	if len(in.due)+len(in.others)+len(in.held)+len(in.bulk) == 0 {
 		return nil
 	}
@@ -80,7 +102,7 @@ func (in *Inbox) Next() *Answer {
 func (in *Inbox) hasPlain() bool { return len(in.others) > 0 || len(in.held) > 0 && !in.FullOfChains() }
 
 // nextPlain takes the first of them that need not be held.
-func (in *Inbox) nextPlain() *Answer {
+func (in *Inbox) nextPlain() *Call {
 	if len(in.held) > 0 && !in.FullOfChains() {
 		return pop(&in.held)
 	}
@@ -99,7 +121,7 @@ func (in *Inbox) Ready() bool {
 	return len(in.due) > 0 && !in.FullForDue() || in.hasPlain() && !in.Full() || len(in.bulk) > 0 && !in.Full() && !in.FullOfBulk()
 }
 
-func pop(queue *[]*Answer) *Answer {
+func pop(queue *[]*Call) *Call {
 	a := (*queue)[0]
 	(*queue)[0] = nil
 	if len(*queue) == 1 { // the rest of its memory is used again

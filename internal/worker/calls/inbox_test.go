@@ -37,14 +37,14 @@ func TestWhoWritesMuchBesideOthersIsBulky(t *testing.T) {
 }
 
 func TestAnswersThatBeginChainsLetOthersPassWhileThereAreEnough(t *testing.T) {
-	first, second, other, due := &Answer{BeginsChains: true}, &Answer{BeginsChains: true}, &Answer{}, &Answer{}
+	first, second, other, due := &Call{Result: Result{BeginsChains: true}}, &Call{Result: Result{BeginsChains: true}}, &Call{}, &Call{}
 	enough, no := true, func() bool { return false }
 	in := Inbox{Full: no, FullForDue: no, FullOfBulk: no, FullOfChains: func() bool { return enough }}
-	in.others = []*Answer{first, other, second}
+	in.others = []*Call{first, other, second}
 	if in.Next() != other {
 		t.Error("an answer that begins no chain does not pass one that does")
 	}
-	in.due, in.turns = []*Answer{due}, inboxShare-1
+	in.due, in.turns = []*Call{due}, inboxShare-1
 	if in.Next() != due {
 		t.Error("an answer to a delayed message waits for the turn of one that is held")
 	}
@@ -55,17 +55,17 @@ func TestAnswersThatBeginChainsLetOthersPassWhileThereAreEnough(t *testing.T) {
 	if !in.Ready() {
 		t.Error("nothing is ready when there is room again")
 	}
-	in.others = []*Answer{other}
+	in.others = []*Call{other}
 	if in.Next() != first || in.Next() != second || in.Next() != other {
 		t.Error("the answers that were held do not come first, in their order")
 	}
 }
 
 func TestBulkyAnswersHaveAPartOfTheTransaction(t *testing.T) {
-	bulky, other := &Answer{Bulky: true}, &Answer{}
+	bulky, other := &Call{Result: Result{Bulky: true}}, &Call{}
 	full, part := false, true
 	in := Inbox{Full: func() bool { return full }, FullForDue: func() bool { return full }, FullOfBulk: func() bool { return part }}
-	in.bulk, in.others = []*Answer{bulky}, []*Answer{other}
+	in.bulk, in.others = []*Call{bulky}, []*Call{other}
 	if got := in.Next(); got != other {
 		t.Error("a bulky answer goes first although their part is taken")
 	}
@@ -76,8 +76,8 @@ func TestBulkyAnswersHaveAPartOfTheTransaction(t *testing.T) {
 	if !in.Ready() || in.Next() != bulky {
 		t.Error("a bulky answer does not come when there is room")
 	}
-	due := &Answer{}
-	in.bulk, in.due = []*Answer{bulky}, []*Answer{due, due, due, due, due}
+	due := &Call{}
+	in.bulk, in.due = []*Call{bulky}, []*Call{due, due, due, due, due}
 	for range inboxShare {
 		if in.Next() == bulky {
 			bulky = nil
@@ -86,7 +86,7 @@ func TestBulkyAnswersHaveAPartOfTheTransaction(t *testing.T) {
 	if bulky != nil {
 		t.Error("a bulky answer gets no turn while there are answers to delayed messages")
 	}
-	in.bulk, in.due, full = []*Answer{{}}, nil, true
+	in.bulk, in.due, full = []*Call{{}}, nil, true
 	if in.Ready() || in.Next() != nil {
 		t.Error("a bulky answer comes into a full transaction")
 	}

@@ -6,12 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +17,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
@@ -104,28 +103,23 @@ func (k *kitCase) byWorker(t *testing.T, f statefun.Function) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, catalog, registry := k.module(), egress.NewCatalog(egress.Options{}), task.NewRegistry()
-	catalog.Learn(cmp.Or(k.Topic, "out"), egress.Facts{ID: [16]byte{1}, Partitions: 1}, time.Now())
-	registry.Declare(functionAt("").Type, []protocol.StateSpec{{Name: "s", Type: "test/v"}})
+	m := k.module()
+	b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], inprocess.Of(handler), invoker.Shared{}))
+	b.Catalog.Learn(cmp.Or(k.Topic, "out"), egress.Facts{ID: [16]byte{1}, Partitions: 1}, time.Now())
+	b.task.Registry.Declare(functionAt("").Type, []protocol.StateSpec{{Name: "s", Type: "test/v"}})
 	patterns := []string{"test/f"}
 	for _, name := range k.Deployment.Functions {
 		patterns = append(patterns, string(name))
 	}
-	c := New(Config{
-		State: func(int32, []byte) ([]byte, error) { return nil, nil }, Module: m, Catalog: catalog, Salt: new(atomic.Uint32), Log: slog.New(slog.DiscardHandler),
-		Sizes: recordsize.New(recordsize.Config{RecordBytes: cmp.Or(k.Deployment.RecordBytes, 1_048_588+topics.EnvelopeBytes),
-			Describe: func(context.Context, ...string) (map[string]map[string]string, error) { return nil, nil }}),
-		Serves: func(fn protocol.TypeName) (*module.Endpoint, bool) {
-			return &m.Endpoints[0], k.Deployment.Functions == nil || protocol.MatchesAny(patterns, fn.String())
-		},
-	}, t.Context().Done())
-	defer c.Wait(time.Now().Add(time.Minute))
-	c.Make(callOf(t, m, registry, func(ctx context.Context, _ protocol.TypeName, body []byte) ([]byte, error) {
-		return handler.Invoke(ctx, body)
-	}))
-	a := <-c.Answers()
-	if c.CheckLarge(a) {
-		a = <-c.Answers()
+	b.Sizes = recordsize.New(recordsize.Config{RecordBytes: cmp.Or(k.Deployment.RecordBytes, 1_048_588+topics.EnvelopeBytes),
+		Describe: func(context.Context, ...string) (map[string]map[string]string, error) { return nil, nil }})
+	b.Serves = func(fn protocol.TypeName) (*module.Endpoint, bool) {
+		return &m.Endpoints[0], k.Deployment.Functions == nil || protocol.MatchesAny(patterns, fn.String())
+	}
+	b.call(b.begin("ada"))
+	a := b.next()
+	if b.CheckLarge(a) {
+		a = b.next()
 	}
 	return a.Err
 }

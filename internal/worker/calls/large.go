@@ -16,7 +16,7 @@ type payload struct {
 }
 
 // payloads visits those of an answer until there is an error.
-func (a *Answer) payloads(visit func(payload) error) (err error) {
+func (a *Call) payloads(visit func(payload) error) (err error) {
 	caller := len(a.Target.ID) + recordsize.RowOverhead
 	for i := 0; i < len(a.Effects.Mutations) && err == nil; i++ {
 		m := &a.Effects.Mutations[i]
@@ -41,20 +41,21 @@ var errLarge = errors.New("large")
 
 // CheckLarge reports whether an answer has effects that fit mailbox and changelog only compressed, if at all. Whether they do
 // is found out beside the loop, which gets the answer once more then.
-func (c *Calls) CheckLarge(a *Answer) (later bool) {
+func (c *Calls) CheckLarge(a *Call) (later bool) {
 	if a.Err != nil || a.measured || !c.isLarge(a) {
 		return false
 	}
 	a.measured = true
-	c.remote.group.Go(func() {
+	back := Bundle{{a, a.Generation()}}
+	c.remote.run(func() {
 		a.Err = c.measure(a)
-		c.hand(a)
+		c.hand(back)
 	})
 	return true
 }
 
 // isLarge tells an answer with an effect that fits mailbox and changelog only compressed, or not at all.
-func (c *Calls) isLarge(a *Answer) bool {
+func (c *Calls) isLarge(a *Call) bool {
 	most := c.Sizes.RecordBytes()
 	if 2*(a.Size+3*len(a.Target.ID)+outboxOverhead) <= most { // nothing in it comes near
 		return false
@@ -68,7 +69,7 @@ func (c *Calls) isLarge(a *Answer) bool {
 }
 
 // measure refuses an answer with an effect that does not fit even compressed.
-func (c *Calls) measure(a *Answer) error {
+func (c *Calls) measure(a *Call) error {
 	return a.payloads(func(p payload) error {
 		if err := c.Sizes.Anew(a.Context, func() error { return c.Sizes.Check(p.bytes, p.overhead) }); err != nil {
 			return fmt.Errorf("%w: %s %.100q: %w: raise max.message.bytes of the application's topics or send less", ErrRefused, p.what, p.name, err)

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
@@ -36,24 +34,14 @@ func testAProbeThatIsNeverSentIsFollowedAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer caller.Close()
 	for i := 0; !caller.Circuit().Open(); i++ {
 		if _, err := caller.Call(t.Context(), functionAt(fmt.Sprint(i)), nil, nil); err == nil || i > 100 {
 			t.Fatalf("call %d of nobody: %v", i, err)
 		}
 	}
-	var ready *task.Queue
-	messages := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(m *task.Queue) { ready = m }, Held: func(int64) {}})
-	messages.Deliver(protocol.Envelope{Target: functionAt("probe"), Invocation: []byte{0xff}}, 1)
-	began := time.Now()
-	made, err := messages.Take(ready, 1, 1, began)
-	if err != nil {
-		t.Fatal(err)
-	}
-	caller.Circuit().Began(began)
-	c := &dispatch.Call{Call: made, Task: messages, Spec: &spec, Caller: caller, Context: t.Context()}
-	var sent *invoker.Error
-	if _, err := new(Calls).send(&Answer{Call: c}); err == nil || errors.As(err, &sent) {
+	b := newBench(t, &module.Module{Endpoints: []module.Endpoint{spec}}, caller)
+	b.call(b.begin("probe", []byte{0xff}))
+	if err := b.next().Err; err == nil || errors.As(err, new(*invoker.Error)) {
 		t.Fatalf("the call was sent: %v", err)
 	}
 	if !caller.Circuit().Allows(time.Now(), 0) {

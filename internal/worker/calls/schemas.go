@@ -22,7 +22,7 @@ type Mismatch struct {
 
 // writeSchemas writes a record of an egress that has a schema registry, and reports whether it is to be sent. Only this call waits for a
 // schema that is not known yet, until it is abandoned.
-func (c *Calls) writeSchemas(a *Answer, to *target, r *kgo.Record) (send bool, err error) {
+func (c *Calls) writeSchemas(a *Call, to *target, r *kgo.Record) (send bool, err error) {
 	client := c.Registries[to.schemas.Registry]
 	if client == nil {
 		return false, fmt.Errorf("egress %s: the worker was started without registry %s", to.name, to.schemas.Registry)
@@ -67,7 +67,7 @@ func writeRecord(ctx context.Context, r *kgo.Record, e *module.Egress, w registr
 const maxGrowth = 32 << 20
 
 // grow counts the bytes that a record has gained as part of its answer.
-func (c *Calls) grow(a *Answer, to *target, bytes int) error {
+func (c *Calls) grow(a *Call, to *target, bytes int) error {
 	if bytes <= 0 {
 		return nil
 	}

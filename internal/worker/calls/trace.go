@@ -6,12 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
 // attempts is the context of a call's attempts, with its trace if it has one.
-func attempts(call *dispatch.Call) context.Context {
+func attempts(call *Call) context.Context {
 	if call.Trace == nil {
 		return call.Attempts()
 	}
@@ -20,7 +19,7 @@ func attempts(call *dispatch.Call) context.Context {
 
 // traceOf is the trace that a message of so many bytes takes along, nil if there is none. A large one has none: it might fit no row
 // with it.
-func (c *Calls) traceOf(a *Answer, size int) *protocol.Trace {
+func (c *Calls) traceOf(a *Call, size int) *protocol.Trace {
 	if a.Trace == nil || size > c.Sizes.RecordBytes()/2 {
 		return nil
 	}
@@ -28,7 +27,7 @@ func (c *Calls) traceOf(a *Answer, size int) *protocol.Trace {
 }
 
 // traceRecord adds the trace of a call to the headers of an egress record, unless the function has set one. It reports whether it did.
-func (a *Answer) traceRecord(r *kgo.Record) (added bool) {
+func (a *Call) traceRecord(r *kgo.Record) (added bool) {
 	t := a.Trace.Output()
 	if t == nil {
 		return false

@@ -30,18 +30,18 @@ func newSized(t *throttle, id string, room int) *sized {
 // send makes the next call and tells how many messages it had, and whether they fitted.
 func (s *sized) send(t *testing.T) (messages int, fits bool) {
 	t.Helper()
-	made, err := s.task.Take(s.queue, s.throttle.fits.limit(s.queue.Address(), 1000, s.now), 1<<20, s.now)
+	c := new(Call)
+	made, err := s.task.Take(&c.Call, s.queue, s.throttle.fits.limit(s.queue.Address(), 1000, s.now), 1<<20, s.now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Call{Call: made, Task: s.task}
 	if messages = c.Messages(); messages > s.room {
 		s.throttle.fits.tooLarge(c, s.now)
-		s.task.Halve(made)
+		made.Halve()
 		return messages, false
 	}
 	s.throttle.fits.answered(c)
-	if err := s.task.Apply(made, &task.Effects{}, s.now); err != nil {
+	if err := made.Apply(&task.Effects{}, s.now); err != nil {
 		t.Fatal(err)
 	}
 	return messages, true
@@ -123,9 +123,10 @@ func callWith(t *testing.T, id string, messages int, now time.Time) *Call {
 	for range messages {
 		k.Deliver(protocol.Envelope{Target: functionAt(id)}, 0)
 	}
-	made, err := k.Take(m, messages, 1<<20, now)
+	c := new(Call)
+	_, err := k.Take(&c.Call, m, messages, 1<<20, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Call{Call: made, Task: k}
+	return c
 }

@@ -102,7 +102,7 @@ func (e *Endpoint) handBack() bool {
 // trialCall prepares a new call to either version of an endpoint with a canary.
 func (c *Call) trialCall() {
 	if e := c.endpoint; e.isCanary() {
-		c.Task.UseRegistry(c.Call, e.trial.States)
+		c.UseRegistry(e.trial.States)
 	} else {
 		c.early = !c.Task.Registry.Declared(c.Target.Type) && e.selects(c.Queue)
 	}

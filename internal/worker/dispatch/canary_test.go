@@ -40,7 +40,7 @@ func TestAnAddressDoesNotGoBackAndForthBetweenTheVersionsAfterAReload(t *testing
 	serves = own
 	d.Replace([]Declared{{Spec: all, Before: all}, {Spec: own, Caller: &noCalls{}}})
 	calls := 0
-	d.handOut(time.Now(), func(*Endpoint, *task.Queue) { calls++ })
+	d.HandOut(time.Now(), func(*Endpoint, *task.Queue) { calls++ })
 	if calls != 1 {
 		t.Errorf("the address has had %d turns and %d calls", turns, calls)
 	}

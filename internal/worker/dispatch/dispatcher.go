@@ -1,7 +1,7 @@
 // Package dispatch decides which address is called next and how many calls an endpoint gets.
 //
 // It makes no call and knows no Kafka. The worker's loop tells it which addresses are ready (Ready), gets the next calls from it
-// (NextCalls), and reports each call that has ended (End, with Answered or Refused).
+// (HandOut, Begin), and reports each call that has ended (End, with Answered or Refused).
 //
 //	dispatcher.go  all endpoints; obstacle.go: what keeps an endpoint from its next call
 //	functions.go   which functions of one endpoint of the module get queues, limits and calls of their own
@@ -58,9 +58,8 @@ func New(c Config) *Dispatcher {
 	return d
 }
 
-// Caller calls the functions of an endpoint. Any goroutine may use it.
+// Caller calls the functions of an endpoint: it is an *invoker.Caller or an *invoker.InProcess. Any goroutine may use it.
 type Caller interface {
-	Call(ctx context.Context, target protocol.Address, request []byte, q invoker.Inquiry) ([]byte, error)
 	Circuit() *invoker.Circuit
 	Close()
 }
@@ -123,26 +122,9 @@ func (d *Dispatcher) Hurry(m *task.Queue) {
 	}
 }
 
-// NextCalls gives send the calls that can be made now, with the messages that they take from their tasks. An error is one of the disk.
-func (d *Dispatcher) NextCalls(ctx context.Context, now time.Time, send func(*Call)) (err error) {
-	d.handOut(now, func(e *Endpoint, m *task.Queue) {
-		messages, bytes := d.batch(e, m, now)
-		made, failure := m.Task.Take(m, messages, bytes, now)
-		switch {
-		case failure != nil:
-			err = failure
-		case made != nil:
-			send(d.Begin(ctx, e, m.Task, made))
-		case !m.Task.Busy(m.Address()): // else it was queued twice
-			d.Idle(e, m)
-		}
-	})
-	return err
-}
-
-// handOut hands out addresses to call, one endpoint after the other, for as long as there are any and nothing stands in
-// their way. The function call must report each call that it makes with Begin.
-func (d *Dispatcher) handOut(now time.Time, call func(*Endpoint, *task.Queue)) {
+// HandOut hands out addresses to call, one endpoint after the other, for as long as there are any and nothing stands in
+// their way. The function call must give each of them to Begin.
+func (d *Dispatcher) HandOut(now time.Time, call func(*Endpoint, *task.Queue)) {
 	d.flight.age(now)
 	for _, e := range d.endpoints {
 		e.limit.grow(now, d.Answers.Held() > 0)
@@ -172,25 +154,37 @@ func (d *Dispatcher) handOut(now time.Time, call func(*Endpoint, *task.Queue)) {
 	}
 }
 
-// Begin notes a new call to an endpoint.
-func (d *Dispatcher) Begin(ctx context.Context, e *Endpoint, t *task.Task, made *task.Call) *Call {
-	e.circuit.Began(made.Started)
-	e.called = made.Started
-	c := &Call{Call: made, Task: t, Spec: e.spec, Caller: e.caller, Context: ctx, endpoint: e}
+// Begin makes c, which is empty, the next call of an address that was handed out. It returns false if no message of the address waits. An
+// error is one of the disk.
+func (d *Dispatcher) Begin(ctx context.Context, c *Call, e *Endpoint, m *task.Queue, now time.Time) (begun bool, err error) {
+	messages, bytes := d.batch(e, m, now)
+	taken, err := m.Task.Take(&c.Call, m, messages, bytes, now)
+	if taken == nil {
+		if err == nil && !m.Task.Busy(m.Address()) { // else it was queued twice
+			d.Idle(e, m)
+		}
+		return false, err
+	}
+	d.begin(ctx, c, e)
+	return true, nil
+}
+
+// begin notes a new call to an endpoint.
+func (d *Dispatcher) begin(ctx context.Context, c *Call, e *Endpoint) {
+	e.circuit.Began(c.Started)
+	e.called = c.Started
+	c.Spec, c.Caller, c.Context, c.endpoint, c.early = e.spec, e.caller, ctx, e, false
 	if e.trial != nil {
 		c.trialCall()
 	}
 	d.flight.add(c)
 	d.slots.took(e)
-	return c
 }
 
 // Resend notes that the messages of a call that has ended are sent once more, with other states.
-func (d *Dispatcher) Resend(ctx context.Context, ended *Call, now time.Time) *Call {
-	c := &Call{Call: ended.Call, Task: ended.Task, Spec: ended.Spec, Caller: ended.Caller, Context: ctx, endpoint: ended.endpoint}
-	c.Started = now
+func (d *Dispatcher) Resend(ctx context.Context, c *Call, now time.Time) {
+	c.Context, c.Started, c.early = ctx, now, false
 	d.flight.add(c)
-	return c
 }
 
 // End takes a call out of those in flight.

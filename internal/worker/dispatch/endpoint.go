@@ -36,6 +36,8 @@ type Endpoint struct {
 
 	// Refusals is what the log has to say of calls that were refused.
 	Refusals Refusals
+	// Unbundled is how many quick calls in a row a function in process has to answer before its calls share a goroutine again.
+	Unbundled int
 }
 
 // queue is first come first served.

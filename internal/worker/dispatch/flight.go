@@ -10,15 +10,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// A Call is one call in flight. The goroutine that makes it may use the exported fields, but of Task only what never
-// changes; the rest belongs to the loop.
+// A Call is one call in flight. The goroutine that makes it may use the exported fields; the rest belongs to the loop.
 type Call struct {
-	*task.Call
-	Task    *task.Task
+	task.Call
 	Spec    *module.Endpoint
 	Caller  Caller
-	Context context.Context // ends when the call is abandoned
+	Context context.Context // ends when the worker gives up all its calls
 
+	generation atomic.Uint32
 	abandoned  atomic.Bool
 	endpoint   *Endpoint
 	messages   int   // when it was made
@@ -27,26 +26,41 @@ type Call struct {
 	prev, next *Call // in flight
 }
 
+// Generation changes each time the call ends. Its memory is used again for other calls, so whoever holds a call outside the loop keeps this
+// number beside the pointer. Any goroutine may use it.
+func (c *Call) Generation() uint32 { return c.generation.Load() }
+
+// Reset empties a call that has ended and is no longer Current.
+func (c *Call) Reset() {
+	c.Call.Reset()
+	c.Spec, c.Caller, c.Context, c.endpoint = nil, nil, nil, nil
+}
+
 // Abandon lets the call make no further attempt. One that is under way goes on: the function may be working on it.
 func (c *Call) Abandon() { c.abandoned.Store(true) }
 
-// attempts is the context of a call's attempts: Context, which is over for them when the call is abandoned.
+// Abandoned reports whether Abandon was called. Any goroutine may use it.
+func (c *Call) Abandoned() bool { return c.abandoned.Load() }
+
+// attempts is the context of a call's attempts: Context, which is over for them when the call is abandoned or has ended. A function in process
+// may keep it.
 type attempts struct {
 	context.Context
-	call *Call
+	call       *Call
+	generation uint32
 }
 
 // Err is context.Context's. After Abandon it returns an error before Done is closed: whoever looks at it between two attempts ends,
 // and nobody who waits is disturbed.
-func (a attempts) Err() error {
-	if a.call.abandoned.Load() {
+func (a *attempts) Err() error {
+	if a.call.Abandoned() || a.call.Generation() != a.generation {
 		return context.Canceled
 	}
 	return a.Context.Err()
 }
 
 // Attempts is the context for the attempts of the call.
-func (c *Call) Attempts() context.Context { return attempts{c.Context, c} }
+func (c *Call) Attempts() context.Context { return &attempts{c.Context, c, c.Generation()} }
 
 // flight is the calls in flight of the worker, in the order they were made.
 type flight struct {
@@ -113,7 +127,9 @@ func (f *flight) remove(c *Call) {
 	} else {
 		f.last = c.prev
 	}
-	c.prev, c.next = nil, nil
+	c.prev, c.next, c.stalled = nil, nil, false
+	c.generation.Add(1)
+	c.abandoned.Store(false)
 }
 
 // Flight is the number of calls in flight.

@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -197,9 +196,6 @@ func TestAnyFunctionCanBePausedAlone(t *testing.T) {
 // noCalls is a caller that is not called.
 type noCalls struct{ circuit invoker.Circuit }
 
-func (*noCalls) Call(context.Context, protocol.Address, []byte, invoker.Inquiry) ([]byte, error) {
-	return nil, nil
-}
 func (c *noCalls) Circuit() *invoker.Circuit { return &c.circuit }
 func (*noCalls) Close()                      {}
 

@@ -340,14 +340,14 @@ func TestASecondTurnDoesNotBreakRetryAfter(t *testing.T) {
 	e := &Endpoint{limit: newLimit(FewestCalls), circuit: &invoker.Circuit{}}
 	d := running(m.Task, e)
 	d.Limits, d.Answers = module.Limits{InFlight: 64, ReadBudgetBytes: 1 << 20}, invoker.NewBodies(1<<20)
-	c, err := m.Task.Take(m, 1, 1, now)
+	c, err := m.Task.Take(new(task.Call), m, 1, 1, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Task.Rest(c)
+	c.Rest()
 	e.throttle.postpone(e.throttle.refuse(m, now, now, 0, 64), now, time.Minute)
 	e.queues[fresh].push(m)
-	d.handOut(now.Add(time.Second), func(*Endpoint, *task.Queue) { t.Error("the address is called before its time has come") })
+	d.HandOut(now.Add(time.Second), func(*Endpoint, *task.Queue) { t.Error("the address is called before its time has come") })
 	if e.Ready() != 0 {
 		t.Error("the address was not looked at")
 	}
@@ -396,7 +396,7 @@ func TestInputsOfARefusedAddressStayInMemoryWhereNobodyIsFoundBehindThem(t *test
 	d.Limits.TransactionEffects = 100
 	e.throttle.took, e.throttle.answered = time.Second, now
 	e.throttle.refused = map[*task.Queue]*refusal{m: {queue: m, times: 1}}
-	d.Postpone(&Call{Call: &task.Call{Queue: m}, endpoint: e}, now, time.Minute)
+	d.Postpone(&Call{Call: task.Call{Queue: m}, endpoint: e}, now, time.Minute)
 	others := true
 	mayFind := func(protocol.TypeName) bool { return others }
 	d.HoldOutages(now, mayFind)
@@ -447,13 +447,13 @@ func TestInputsOfAllRefusedAddressesGoToDiskInAnOutage(t *testing.T) {
 	e := &Endpoint{limit: newLimit(FewestCalls), circuit: &invoker.Circuit{}}
 	d := running(m.Task, e)
 	d.Limits.TransactionEffects = 100
-	c, err := m.Task.Take(m, 1, 1, now)
+	call := &Call{endpoint: e}
+	c, err := m.Task.Take(&call.Call, m, 1, 1, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	call := &Call{Call: c, endpoint: e}
 	d.Refused(call, now)
-	m.Task.Rest(c)
+	c.Rest()
 	d.Postpone(call, now, 0)
 	d.HoldOutages(now.Add(time.Minute), func(protocol.TypeName) bool { return true })
 	if !e.Down() || m.Task.Hold(m) != 0 {
@@ -469,13 +469,13 @@ func TestAnEndpointThatFailsOtherwiseNoLongerRefusesCalls(t *testing.T) {
 	e := &Endpoint{limit: newLimit(FewestCalls), circuit: &invoker.Circuit{}}
 	d := running(m.Task, e)
 	d.Limits.TransactionEffects = 100
-	c, err := m.Task.Take(m, 1, 1, now)
+	call := &Call{endpoint: e}
+	c, err := m.Task.Take(&call.Call, m, 1, 1, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	call := &Call{Call: c, endpoint: e}
 	d.Refused(call, now)
-	m.Task.Rest(c)
+	c.Rest()
 	d.Postpone(call, now, time.Minute)
 	now = now.Add(time.Minute)
 	d.HoldOutages(now, func(protocol.TypeName) bool { return true })

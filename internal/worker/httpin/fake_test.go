@@ -168,7 +168,7 @@ func (w *fake) step() {
 	for w.task != nil && len(w.ready) > 0 && w.function != nil {
 		q := w.ready[0]
 		w.ready = w.ready[1:]
-		c, err := w.task.Take(q, 100, 1<<20, w.Now())
+		c, err := w.task.Take(new(task.Call), q, 100, 1<<20, w.Now())
 		if err != nil || c == nil {
 			continue
 		}
@@ -177,8 +177,8 @@ func (w *fake) step() {
 			typename, _, value, _ := protocol.ParseTypedValue(argument)
 			w.function(w, message{caller, typename, string(value)})
 		}
-		if w.task.Current(c) {
-			_ = w.task.Apply(c, &task.Effects{}, w.Now())
+		if c.Current() {
+			_ = c.Apply(&task.Effects{}, w.Now())
 		}
 	}
 	if !w.held {

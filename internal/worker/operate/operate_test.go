@@ -92,7 +92,7 @@ var seven = control.Change{Action: control.ActionSetState, State: "count", Type:
 // call puts the address into a call.
 func (s *still) call(t *testing.T, a protocol.Address) *task.Call {
 	s.task.Deliver(protocol.Envelope{Target: a, Invocation: protocol.AppendIngressInvocation(nil, "test/v", []byte("v"))}, time.Now().UnixMilli())
-	made, err := s.task.Take(s.ready, 1, 1<<20, time.Now())
+	made, err := s.task.Take(new(task.Call), s.ready, 1, 1<<20, time.Now())
 	if err != nil || made == nil {
 		t.Fatal(made, err)
 	}
@@ -197,7 +197,7 @@ func testAChangeWaitsForTheCallInFlight(t *testing.T) {
 		_ = s.Ask(t.Context(), func() { waiting = len(c.requests.waiting) })
 	}
 	_ = s.Ask(t.Context(), func() {
-		if err := s.task.Apply(call, &task.Effects{}, time.Now()); err != nil {
+		if err := call.Apply(&task.Effects{}, time.Now()); err != nil {
 			t.Error(err)
 		}
 		c.Proceed()

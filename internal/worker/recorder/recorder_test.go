@@ -202,7 +202,7 @@ func TestTheErrorOfACallWithoutStatesIsMaskedByItsMessages(t *testing.T) {
 		var ready *task.Queue
 		of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
 		of.Deliver(protocol.Envelope{Target: protocol.Address{Type: cart, ID: "a"}, Invocation: protocol.AppendIngressInvocation(nil, "shop/Payment", []byte("4111"))}, 1)
-		c, err := of.Take(ready, 1, 1<<20, start)
+		c, err := of.Take(new(task.Call), ready, 1, 1<<20, start)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -87,7 +87,7 @@ func (p *partitions) send(id string) {
 // call sends a message and puts it into a call.
 func (p *partitions) call(id string) *task.Call {
 	p.send(id)
-	c, err := p.of(id).Take(p.ready, 1, 1<<20, time.Now())
+	c, err := p.of(id).Take(new(task.Call), p.ready, 1, 1<<20, time.Now())
 	if err != nil || c == nil {
 		p.t.Fatal(c, err)
 	}
@@ -139,7 +139,7 @@ func TestEachStatusHasItsList(t *testing.T) {
 	p.send("new")
 	p.calls = append(p.calls, p.call("busy").Target)
 	failed := p.call("failing")
-	p.of("failing").Failed(failed, time.Now().Add(time.Hour))
+	failed.Failed(time.Now().Add(time.Hour))
 	book.Failed(failed.Target, p.of("failing").Partition, failures.Attempt{At: time.Now(), Error: "away"})
 	for status, want := range map[control.Status][]string{
 		control.StatusWaiting: {"known", "new", "stored"}, control.StatusCalling: {"busy"}, control.StatusFailing: {"failing"},

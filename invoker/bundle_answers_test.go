@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -56,7 +57,7 @@ func TestABrokenConnectionFailsOneCallOfABundle(t *testing.T) {
 			s := scripted(t, answer)
 			c := offered(t, s.url(), async(), Shared{Bodies: NewBodies(64 << 20)})
 			failed, answered, alone, held := 0, 0, 0, len("plain first")
-			for _, o := range together(t, c, nil, "a", "b", "c") {
+			for _, o := range together(t, c, "a", "b", "c") {
 				held += len(o.body)
 				switch {
 				case o.err == nil && o.body == "one":
@@ -97,7 +98,7 @@ func TestCallsGoOnAloneWhenABundleIsNotAnswered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := scripted(t, answer)
 			c := offered(t, s.url(), async(), Shared{})
-			for i, o := range together(t, c, nil, "a", "b", "c") {
+			for i, o := range together(t, c, "a", "b", "c") {
 				if request := string(rune('a' + i)); o.err != nil || o.body != "plain "+request && o.body != "" {
 					t.Errorf("call %s: %q, %v", request, o.body, o.err)
 				}
@@ -122,7 +123,7 @@ func TestAnAnswerWithoutRoomHoldsUpNobody(t *testing.T) {
 	c := offered(t, answerWith(t, s.ServeHTTP).URL, async(), Shared{Bodies: bodies})
 	bodies.read(1 << 20) // answers that wait to be applied
 	done := make(chan []result)
-	go func() { done <- together(t, c, nil, "a", "large", "b") }()
+	go func() { done <- together(t, c, "a", "large", "b") }()
 	wait.Until(t, "the large call by itself", func() bool { return s.plain.Load() >= 2 })
 	bodies.Applied(1 << 20)
 	want(t, <-done, "to a", large, "to b")
@@ -148,22 +149,18 @@ func FuzzBundleAnswer(f *testing.F) {
 		cn := &conn{raw: near, wire: near}
 		cn.answer.keepAlive = true
 		cn.answer.body = body{r: bufio.NewReader(bytes.NewReader(content)), left: int64(len(content)), ended: len(content) == 0}
-		b := &bundle{}
-		var all []*member
-		for range 3 {
-			m := &member{done: make(chan struct{}, 1)}
-			b.members, all = append(b.members, m), append(all, m)
-			b.waiting.Add(1)
-		}
-		err := c.readBundle(cn, tg, b)
-		for i, m := range all {
-			switch answered := len(m.done) == 1; {
-			case answered != (b.members[i] == nil):
-				t.Errorf("call %d is answered: %v, and its place is empty: %v", i, answered, b.members[i] == nil)
-			case !answered && err == nil:
-				t.Errorf("call %d has no answer, and no error says why", i)
-			case answered:
-				c.bodies.Applied(len(m.body))
+		var times [3]int
+		b := &Bundle{caller: c, target: tg, calls: 3, unsettled: 3, deliver: func(outcomes []Outcome) {
+			for _, o := range outcomes {
+				times[o.Number]++
+				c.bodies.Applied(len(o.Body))
+			}
+		}}
+		err := b.readAnswers(cn, time.Time{})
+		b.flush()
+		for i, n := range times {
+			if n > 1 || n == 0 && err == nil {
+				t.Errorf("call %d has %d answers, with the error %v", i, n, err)
 			}
 		}
 		if held := c.bodies.Held(); held != 0 {

@@ -1,0 +1,67 @@
+package calls
+
+import "github.com/statefun-kafka/statefun-kafka/invoker"
+
+// send sends remote calls whose states are read. They share HTTP requests if the server takes that. Each request has a goroutine, and the last
+// one has this goroutine.
+func (c *Calls) send(b Bundle) {
+	for len(b) > 1 {
+		first := b[0]
+		var request *invoker.Bundle
+		if first.mayShare() {
+			request = first.remote().NewBundle(first.Target.Type)
+		}
+		if request == nil {
+			c.remote.run(func() { c.sendAlone(first, invoker.Attempt{}) })
+			b = b[1:]
+			continue
+		}
+		sent := b[:0]
+		for ; len(b) > 0 && !request.Full(); b = b[1:] {
+			if t := b[0]; t.mayShare() && request.Add(t.appendRequest) {
+				sent = append(sent, t)
+			} else {
+				c.remote.run(func() { c.sendAlone(t, invoker.Attempt{}) })
+			}
+		}
+		if len(b) == 0 {
+			c.sendShared(request, sent)
+			return
+		}
+		c.remote.run(func() { c.sendShared(request, sent) })
+	}
+	c.sendAlone(b[0], invoker.Attempt{})
+}
+
+// mayShare reports whether a call may be in a request with others. One of a recorded trace is not, so that the server's tracing sees it.
+func (c *Call) mayShare() bool {
+	return c.Err == nil && !c.Abandoned() && c.Trace.Recorded() == nil && c.Bytes+c.StateBytes() <= invoker.BundledBytes
+}
+
+// sendShared sends a request with the calls of a bundle. Other goroutines check the answers, because a check may wait. A call without an answer
+// goes on by itself.
+func (c *Calls) sendShared(request *invoker.Bundle, sent Bundle) {
+	if len(sent) == 0 {
+		return
+	}
+	request.Send(sent[0].Context, func(outcomes []invoker.Outcome) {
+		answered := make(Bundle, 0, len(outcomes))
+		for _, o := range outcomes {
+			t := sent[o.Number]
+			if o.Answered {
+				t.body = o.Body
+				answered = append(answered, t)
+			} else {
+				c.remote.run(func() { c.sendAlone(t, o.First) })
+			}
+		}
+		if len(answered) > 0 {
+			c.remote.each(answered, c.acceptBody, c.hand)
+		}
+	})
+}
+
+func (c *Calls) acceptBody(call *Call) {
+	call.Err = call.parse()
+	c.accept(call)
+}
