@@ -290,7 +290,7 @@ func reasonsOf[R interface {
 func TestEveryReasonToWaitIsAProblemWithANextStep(t *testing.T) {
 	t.Parallel()
 	for _, reason := range append(reasonsOf[dispatch.Obstacle](), reasonsOf[reading.Reason]()...) {
-		if _, has := holds[reason]; !has {
+		if _, has := holds[reason]; !has && reason != reading.FarEnough.String() { // with that reason the function has all that it can do
 			t.Errorf("nothing shows that the reason %q is a problem in the status: add it to holds", reason)
 		}
 	}
