@@ -12,7 +12,7 @@ const page = "page"
 
 // pageScenarios are those of make bench-peers, from which docs/performance.md is written. To keep the run short, each scenario names only
 // the systems that the page shows for it.
-const pageScenarios = "start,drain,distinct,hops:floor+worker+official+embedded+statefun,drain-json:worker,drain-avro:worker,inside," +
+const pageScenarios = "start,drain,distinct,hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
 	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker,restart:worker," +
 	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,distinct-restart:worker"

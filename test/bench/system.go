@@ -57,7 +57,7 @@ const (
 )
 
 // oneCallEach bounds the drains of systems that make an HTTP request for each new id. They need up to a minute for that many.
-const oneCallEach = 400_000
+const oneCallEach = 300_000
 
 // limit is the loop that does no more than Kafka needs.
 const limit = "limit"
