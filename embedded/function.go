@@ -107,8 +107,8 @@ func Generation2(states ...string) CallOption {
 // context is done, holds its own instance and one call in flight; at its end Run leaves it behind after some seconds, and
 // what it answers then is dropped.
 //
-// Calls share goroutines. Profiler labels that a function sets are removed after the call, but it must undo runtime.LockOSThread
-// itself.
+// Calls share goroutines, and quick ones run one after the other. A call that waits leaves its goroutine's other calls to new ones within two
+// milliseconds. Profiler labels that a function sets are removed after the call, but it must undo runtime.LockOSThread itself.
 func (a *App) Function(f statefun.Function, options ...CallOption) {
 	a.declare(func(d *draft, at module.Position) {
 		if _, err := statefun.NewHandler(f); err != nil {

@@ -11,16 +11,20 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // A bundleServer answers plain calls and bundles. What a call gets is up to answer, by its request.
@@ -358,6 +362,51 @@ func TestACallThatFailsInABundleIsTriedAgainByItself(t *testing.T) {
 	if e := got[1].err; e == nil || e.Attempts != 3 || s.bundles.Load() != 1 || s.plain.Load() != 1+2 {
 		t.Errorf("%v, after %d bundles and %d plain calls", e, s.bundles.Load(), s.plain.Load())
 	}
+}
+
+func TestFailuresBesideAnswersDoNotOpenTheCircuit(t *testing.T) {
+	for answers, open := range map[int]bool{0: true, 1: false} {
+		var frames [][]byte
+		for i := range answers + 2*failingToOpen {
+			frames = append(frames, frame(uint32(i), map[bool]int{true: 200, false: 503}[i < answers], ""))
+		}
+		c := offered(t, scripted(t, bundleOK(answerHead*len(frames), frames...)).url(), async(), Shared{})
+		b := c.NewBundle(greeter)
+		for range frames {
+			b.Add(writes("a"))
+		}
+		var all []Outcome
+		b.Send(t.Context(), func(outcomes []Outcome) { all = append(all, outcomes...) })
+		for _, o := range all[answers:] {
+			_, _ = c.Resume(t.Context(), protocol.Address{Type: greeter, ID: fmt.Sprint(o.Number)}, nil, nil, o.First)
+		}
+		if c.Circuit().Open() != open {
+			t.Errorf("beside %d answers the circuit is %s", answers, c.Circuit().State())
+		}
+	}
+}
+
+func TestACallThatHangsKeepsNoAnswerOfItsBundle(t *testing.T) {
+	leave := make(chan struct{})
+	c := offered(t, answerWith(t, (&bundleServer{answer: func(_ *http.Request, request string) (int, string) {
+		if request == "hangs" {
+			<-leave
+		}
+		return 200, strings.Repeat("x", 1000)
+	}}).ServeHTTP).URL, async(), Shared{})
+	b := c.NewBundle(greeter)
+	b.Add(writes("quick"))
+	b.Add(writes("hangs"))
+	bodies := make(chan weak.Pointer[byte], 2)
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer close(leave)
+	sending.Go(func() { b.Send(t.Context(), func(o []Outcome) { bodies <- weak.Make(&o[0].Body[0]) }) })
+	quick := <-bodies
+	wait.Until(t, "the quick answer is collected", func() bool {
+		runtime.GC()
+		return quick.Value() == nil
+	})
 }
 
 func TestAllCallsOfABundleThatIsNotAnsweredInTimeHaveFailed(t *testing.T) {

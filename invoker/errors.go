@@ -63,6 +63,9 @@ type Error struct {
 	Down     bool
 	function string // that was called
 	stack    []byte // of a panic
+	// besideAnswers says that other calls of its bundle were answered at the same time. The circuit learns of such failures one after the
+	// other, but they have not come in a row.
+	besideAnswers bool
 }
 
 // Busy tells a status by which a server, or a proxy before it, says that it cannot serve now, whatever the request is.

@@ -92,7 +92,7 @@ var starts = map[string]int{
 	"internal/kafka/broker":       1, // the retention timer
 	"internal/kafka/devregistry":  1, // the HTTP server, which Close waits for
 	"internal/control/events":     1, // the timer that sums up events that are alike
-	"invoker":                     4, // the pool; one for each address of a name, until a connection is made; sendBundle, which answers the calls of its bundle
+	"invoker":                     3, // the pool; one for each address of a name, until a connection is made
 	"internal/state":              2, // the background flush, and the refill of a filter; Close waits for both
 	"internal/worker/outbox":      2, // a callback, which its lane does not wait for beyond its context; the timer that says that a target is silent
 	"internal/worker/httpout":     2, // what decides, and an attempt of a request; Service.Close waits for both
@@ -105,7 +105,7 @@ var starts = map[string]int{
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
 	"internal/kafka/cluster":      1, // the looks at the partitions of a changelog, which CheckLayout waits for
-	"internal/worker/calls":       3, // the goroutine pools, what compresses large answers, and the wait for functions in process; Calls.Wait waits for the former
+	"internal/worker/calls":       3, // the goroutines of calls, which Calls.Wait waits for; the timer of a bundle; the wait for functions in process
 	"statefun":                    2, // the HTTP server, which Serve waits for; the calls of a bundle, which its request waits for
 	"internal/transfer/statefile": 1, // lines that are read ahead, until their context is done
 	"internal/doctor":             1, // questions that are asked beside each other and waited for together

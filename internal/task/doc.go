@@ -7,7 +7,7 @@
 //	Arrive, Deliver           a message joins the queue of its address
 //	TakeDelayed               gives the delayed messages whose time has come, which are delivered then
 //	Take                      an address that is ready gives a Call: its first messages and what is known of its state
-//	Complete, Request         on the call's own goroutine: the rest of the state, the request's bytes
+//	Complete, Request         on the goroutine that carries the call: the rest of the state, the request's bytes
 //	Check, Apply              the answer, whole or not at all: state, delayed messages, messages finished
 //	Cut                       what was collected becomes changelog rows, with one progress row a source
 //	Committed                 the rows are in the store; what was copied may leave memory

@@ -144,7 +144,7 @@ func (w *runningWorker) callAgain(c *calls.Call) {
 
 const (
 	// answersAtOnce bounds the answers that the loop applies before it turns to its other work.
-	answersAtOnce = calls.BundleCalls
+	answersAtOnce = calls.MostInBundle
 
 	// maxRoundsWithoutNewStates is how often a function may ask for states that it was sent already.
 	maxRoundsWithoutNewStates = 3

@@ -6,7 +6,7 @@
 // messages that come back into memory. Other goroutines do the waiting, and post their results to the loop (type background):
 //
 //	reader     polls a client, decodes records, gives batches to the loop: one for the ingresses of each cluster, one for the mailbox
-//	call       completes, sends and checks one call at a time, gives the answer to the loop; as many as calls are in flight
+//	call       completes, sends and checks a bundle of calls, gives the answers to the loop; a slow call gets one of its own
 //	commit     writes one transaction to Kafka, then to the store; at most one runs
 //	takeover   fences, fetches offsets, waits for barriers and replays the partitions of one assignment
 //	discovery  finds where new partitions of an ingress topic begin
@@ -18,8 +18,8 @@
 //
 // A record takes this path:
 //
-//	reader → loop: task.Arrive → dispatch: task.Take → call: task.Complete, invoker, protocol.ParseAnswer
-//	→ loop: task.Check, task.Apply, messages sent, records collected → cut: rows, positions
+//	reader → loop: task.Arrive → dispatch: task.Take → call: Call.Complete, invoker, protocol.ParseAnswer
+//	→ loop: Call.Check, Call.Apply, messages sent, records collected → cut: rows, positions
 //	→ commit: produce, flush, TxnOffsetCommit, EndTxn, store.Apply → loop: task.Committed
 //
 // A cut closes the next transaction, which has everything that was applied since the previous cut. A cut lies between two steps of the loop, so all effects of an

@@ -15,7 +15,7 @@ import (
 // buildSharing makes the program, in which a call that is alone goes in a shared request too. Most cases have one call at a time, so with
 // the usual program nearly all calls would be plain. Servers that do not take shared requests see no difference.
 func buildSharing(path string) error {
-	const usual, sharing = "if t.bundling.close(b, true) {", "if false {"
+	const usual, sharing = "FewestBundled = 2", "FewestBundled = 1"
 	source, err := filepath.Abs("../../invoker/bundle.go")
 	if err != nil {
 		return fmt.Errorf("find the source of shared requests: %w", err)

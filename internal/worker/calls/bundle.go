@@ -1,13 +1,6 @@
 package calls
 
-import (
-	"errors"
-	"sync"
-	"time"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/invoker"
-)
+import "time"
 
 // A Bundle is calls of one function that travel together. They have the same endpoint and the same context.
 type Bundle []ticket
@@ -19,17 +12,28 @@ type ticket struct {
 }
 
 const (
-	// BundleCalls and bundleBytes bound the calls of a bundle and the bytes of their messages.
-	BundleCalls = 128
-	bundleBytes = 256 << 10
+	// MostInBundle and mostBytesInBundle bound the calls of a bundle and the bytes of their messages.
+	MostInBundle      = 128
+	mostBytesInBundle = 256 << 10
 
 	// quickCall is how long a call may take for others to wait behind it. A goroutine of its own costs a call a few microseconds.
 	quickCall = 100 * time.Microsecond
-	// patience is how often a bundle is looked at. A slow call delays the others by twice as much at most.
+	// patience is how often a bundle is looked at. A call that hangs delays the others by twice as much at most.
 	patience = time.Millisecond
-	// quickAgain is how many quick calls in a row end the time in which each call of a slow function in process is a bundle by itself.
-	quickAgain = 16
+	// A slow call of a function in process adds slowWeight to the Slowness of its endpoint, up to mostSlowness, and a quick one takes 1 away.
+	// Above slowWeight each call is a bundle by itself. One slow call is not enough: the garbage collector or the scheduler may have held it up.
+	slowWeight   = 8
+	mostSlowness = 4 * slowWeight
 )
+
+// notePace learns from a call that has come back whether the calls of its function may wait for each other.
+func (c *Call) notePace() {
+	if e := c.Endpoint(); c.slow {
+		e.Slowness = min(e.Slowness+slowWeight, mostSlowness)
+	} else {
+		e.Slowness = max(e.Slowness-1, 0)
+	}
+}
 
 // An openBundle takes further calls.
 type openBundle struct {
@@ -43,13 +47,13 @@ func (c *Calls) Make(call *Call) {
 		call.Result.reset()
 	}
 	t := ticket{call, call.Generation()}
-	if call.Endpoint().Unbundled > 0 {
+	if call.Endpoint().Slowness > slowWeight {
 		c.start(Bundle{t})
 		return
 	}
 	open := c.openFor(call)
 	open.calls, open.bytes = append(open.calls, t), open.bytes+call.Bytes
-	if len(open.calls) == BundleCalls || open.bytes >= bundleBytes {
+	if len(open.calls) == MostInBundle || open.bytes >= mostBytesInBundle {
 		c.start(open.take())
 	}
 }
@@ -96,129 +100,8 @@ const mostOpenKept = 8
 // start sends a bundle on its way.
 func (c *Calls) start(b Bundle) {
 	if b[0].inProcess() {
-		c.local.each(b, c.callInProcess, c.hand)
+		c.local.forEach(b, c.callInProcess, c.hand)
 	} else {
-		c.remote.each(b, c.readStates, c.send)
-	}
-}
-
-// each does a step for each call of a bundle, and passes the calls on to then. It returns at once.
-//
-// The step mostly takes microseconds, and may take for ever: a function, a disk or a schema registry can hang. One goroutine does it for one
-// call after the other, and one timer watches that goroutine. The timer passes on the calls that are done. If they are few, it also gives each of
-// the remaining calls a goroutine. So then may get the bundle in parts, at the same time.
-func (g *goroutines) each(b Bundle, step func(*Call), then func(Bundle)) {
-	p := &pass{on: g, step: step, then: then, calls: b, waiting: b, left: len(b)}
-	g.run(p.work)
-}
-
-// A pass is a bundle on its way through a step.
-type pass struct {
-	on   *goroutines
-	step func(*Call)
-	then func(Bundle)
-
-	mu      sync.Mutex
-	waiting Bundle // have not begun the step
-	calls   Bundle // the memory of the bundle, which takes those that are done, in place of those that have begun
-	done    int    // of calls: have ended the step, and are not passed on yet
-	left    int    // have not ended the step
-	timer   *time.Timer
-	watched bool // the timer runs
-}
-
-// errGoexit is the failure of a function that ended the goroutine on which it was called.
-var errGoexit = &invoker.Error{Kind: invoker.KindPanic, URL: "in-process", Attempts: 1,
-	Err: errors.New("the function ended its goroutine (runtime.Goexit, which the FailNow of a test calls too)")}
-
-// work does the step for one call after the other.
-func (p *pass) work() {
-	for t := p.next(); t.Call != nil; t = p.next() {
-		p.workOn(t)
-	}
-}
-
-// workOn does the step for one call.
-func (p *pass) workOn(t ticket) {
-	returned := false
-	defer func() {
-		if !returned { // else the call's address would wait for ever, and say nothing
-			protocol.ResetAnswer(&t.Answer)
-			t.Err, t.Ended = errGoexit, time.Now()
-			p.finish(t)
-			p.on.run(p.work)
-		}
-	}()
-	p.step(t.Call)
-	returned = true
-	p.finish(t)
-}
-
-// next takes a call that has not begun the step, or returns an empty ticket.
-func (p *pass) next() (t ticket) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.waiting) == 0 {
-		return t
-	}
-	t, p.waiting = p.waiting[0], p.waiting[1:]
-	if len(p.waiting) > 0 && p.timer == nil {
-		p.watch()
-	}
-	return t
-}
-
-// finish notes that a call has ended the step. The last one passes on all that are done.
-func (p *pass) finish(t ticket) {
-	p.mu.Lock()
-	p.calls[p.done] = t
-	p.done++
-	if p.left--; p.left > 0 {
-		p.watch()
-		p.mu.Unlock()
-		return
-	}
-	if p.watched {
-		p.timer.Stop()
-	}
-	done := p.takeDone()
-	p.mu.Unlock()
-	p.then(done)
-}
-
-func (p *pass) takeDone() (done Bundle) {
-	done, p.calls, p.done = p.calls[:p.done:p.done], p.calls[p.done:], 0
-	return done
-}
-
-// watch lets the timer run.
-func (p *pass) watch() {
-	switch {
-	case p.timer == nil:
-		p.timer = time.AfterFunc(patience, p.look)
-	case !p.watched:
-		p.timer.Reset(patience)
-	}
-	p.watched = true
-}
-
-// look is the timer's job. It starts others under the lock, while a call is left whose goroutine keeps goroutines.wait from returning.
-func (p *pass) look() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.watched = false
-	if p.left == 0 {
-		return
-	}
-	if p.done >= int(patience/quickCall) {
-		p.watch()
-	} else {
-		for _, t := range p.waiting {
-			p.on.run(func() { p.workOn(t) })
-		}
-		p.waiting = nil
-	}
-	if done := p.takeDone(); len(done) > 0 {
-		p.on.run(func() { p.then(done) })
+		c.remote.forEach(b, c.readStates, c.send)
 	}
 }

@@ -67,8 +67,8 @@ func sleeps(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, e
 func TestQuickCallsComeBackTogether(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		b := inProcess(t, testModule(), sleeps)
-		b.call(b.beginMany("a", BundleCalls+5)...)
-		if got := b.parts(BundleCalls + 5); !slices.Equal(slices.Sorted(slices.Values(got)), []int{5, BundleCalls}) {
+		b.call(b.beginMany("a", MostInBundle+5)...)
+		if got := b.parts(MostInBundle + 5); !slices.Equal(slices.Sorted(slices.Values(got)), []int{5, MostInBundle}) {
 			t.Errorf("bundles of %v", got)
 		}
 		b.call(b.beginMany("busy", 90)...) // those that are done come back each millisecond
@@ -98,14 +98,20 @@ func TestCallsOfASlowFunctionDoNotWaitForEachOther(t *testing.T) {
 		b := inProcess(t, testModule(), sleeps)
 		b.call(b.begin("slow"))
 		b.parts(1)
+		b.call(b.beginMany("a", 3)...)
+		if got := b.parts(3); len(got) != 1 {
+			t.Errorf("after one slow call, bundles of %v", got)
+		}
+		b.call(b.begin("slow"))
+		b.parts(1)
 		began := time.Now()
 		b.call(b.beginMany("slow", 10)...)
 		if b.parts(10); time.Since(began) != time.Minute {
 			t.Errorf("ten calls of a minute take %v", time.Since(began))
 		}
-		for _, want := range []int{quickAgain, 1} {
-			b.call(b.beginMany("a", quickAgain)...)
-			if got := b.parts(quickAgain); len(got) != want {
+		for _, want := range []int{mostSlowness, 1} {
+			b.call(b.beginMany("a", mostSlowness)...)
+			if got := b.parts(mostSlowness); len(got) != want {
 				t.Errorf("bundles of %v, want %d of them", got, want)
 			}
 		}
@@ -122,6 +128,9 @@ func TestNothingOfACallIsLeftWhenItIsUsedAgain(t *testing.T) {
 	first := b.begin("ada")
 	b.call(first)
 	stale, attempts := <-b.Answers(), first.Attempts()
+	if err := new(Inbox).Add(stale); err != nil {
+		t.Fatal(err)
+	}
 	if len(first.Effects.Messages) != 1 || len(first.Records) != 1 || len(first.Outbox) != 1 {
 		t.Fatalf("the first call has %+v", first.Result)
 	}
@@ -133,7 +142,7 @@ func TestNothingOfACallIsLeftWhenItIsUsedAgain(t *testing.T) {
 	if kept.Err() == nil || attempts.Err() == nil || second.Attempts().Err() != nil {
 		t.Error("a context of the first call has become that of the second")
 	}
-	if err := new(Inbox).Add(stale); !errors.Is(err, errStale) {
+	if err := new(Inbox).Add(stale); !errors.Is(err, errBackTwice) {
 		t.Errorf("whoever held the first call can end the second: %v", err)
 	}
 	answer = field(nil, 100, nil)

@@ -69,7 +69,7 @@ func (c *Calls) Spare() *Call {
 		return new(Call)
 	}
 	call := c.spare[n-1]
-	c.spare = c.spare[:n-1]
+	c.spare[n-1], c.spare = nil, c.spare[:n-1] // a call that fails is not released, and must not keep its task in memory
 	return call
 }
 

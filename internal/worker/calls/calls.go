@@ -7,7 +7,7 @@
 // request if the server takes that, and they come back in one piece. A single call is the smallest bundle.
 //
 //	call.go       the one object of a call, and its reuse
-//	bundle.go     which calls travel together, and how a slow one is left behind; goroutines.go: the goroutines that carry them
+//	bundle.go     which calls travel together; pass.go: how a slow one is left behind; goroutines.go: the goroutines that carry them
 //	request.go    states, request, and the call itself; shared.go: calls that share an HTTP request
 //	declared.go   a function that declares other states than before
 //	answer.go     the effects of an answer, and what is refused; egress.go: those for egresses; large.go: those that fit only compressed

@@ -38,14 +38,14 @@ func (in *Inbox) Gather(from <-chan Bundle) error {
 	}
 }
 
-// errStale stops the worker: a call that is applied in place of another one would lose or repeat messages.
-var errStale = errors.New("a call has come back to the loop after it had ended, which is a bug of the worker: nothing of it is committed, start the worker again")
+// errBackTwice stops the worker: a call that is applied in place of another one would lose or repeat messages.
+var errBackTwice = errors.New("a call has come back to the loop after it had ended, which is a bug of the worker: nothing of it is committed, start the worker again")
 
 // Add takes the answers of a bundle.
 func (in *Inbox) Add(b Bundle) error {
 	for _, t := range b {
-		if t.generation != t.Generation() {
-			return errStale
+		if !t.CameBack(t.generation) {
+			return errBackTwice
 		}
 		in.add(t.Call)
 	}
@@ -53,11 +53,7 @@ func (in *Inbox) Add(b Bundle) error {
 }
 
 func (in *Inbox) add(a *Call) {
-	if e := a.Endpoint(); a.slow {
-		e.Unbundled = quickAgain
-	} else if e.Unbundled > 0 {
-		e.Unbundled--
-	}
+	a.notePace()
 	current := a.Current()
 	if current && a.CarriesDelayed() {
 		in.due = append(in.due, a)

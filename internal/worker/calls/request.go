@@ -32,7 +32,7 @@ func (c *Calls) callInProcess(call *Call) {
 	if c.readStatesAt(call, began); call.Err == nil {
 		r := &call.request
 		r.Target, r.States, r.Invocations = call.Target, call.AppendStates(r.States[:0]), call.Plain()
-		call.Size, call.Err = call.Caller.(*invoker.InProcess).Call(attempts(call), r, &call.Answer, began)
+		call.Size, call.Err = call.Caller.(*invoker.InProcess).Call(attempts(call), r, &call.Answer, time.Now())
 		pprof.SetGoroutineLabels(call.Context) // those of the worker: the next call on this goroutine may be another function's
 		if call.Err != nil && !errors.As(call.Err, new(*invoker.Error)) {
 			call.Err = fmt.Errorf("%w: %w", ErrRefused, call.Err)

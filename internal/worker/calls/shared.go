@@ -5,7 +5,7 @@ import "github.com/statefun-kafka/statefun-kafka/invoker"
 // send sends remote calls whose states are read. They share HTTP requests if the server takes that. Each request has a goroutine, and the last
 // one has this goroutine.
 func (c *Calls) send(b Bundle) {
-	for len(b) > 1 {
+	for len(b) >= invoker.FewestBundled {
 		first := b[0]
 		var request *invoker.Bundle
 		if first.mayShare() {
@@ -30,7 +30,9 @@ func (c *Calls) send(b Bundle) {
 		}
 		c.remote.run(func() { c.sendShared(request, sent) })
 	}
-	c.sendAlone(b[0], invoker.Attempt{})
+	for _, last := range b {
+		c.sendAlone(last, invoker.Attempt{})
+	}
 }
 
 // mayShare reports whether a call may be in a request with others. One of a recorded trace is not, so that the server's tracing sees it.
@@ -56,7 +58,7 @@ func (c *Calls) sendShared(request *invoker.Bundle, sent Bundle) {
 			}
 		}
 		if len(answered) > 0 {
-			c.remote.each(answered, c.acceptBody, c.hand)
+			c.remote.forEach(answered, c.acceptBody, c.hand)
 		}
 	})
 }

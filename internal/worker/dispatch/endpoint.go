@@ -36,8 +36,8 @@ type Endpoint struct {
 
 	// Refusals is what the log has to say of calls that were refused.
 	Refusals Refusals
-	// Unbundled is how many quick calls in a row a function in process has to answer before its calls share a goroutine again.
-	Unbundled int
+	// Slowness grows with each slow call of a function in process, and falls with each quick one. Package calls keeps it.
+	Slowness int
 }
 
 // queue is first come first served.

@@ -26,9 +26,14 @@ type Call struct {
 	prev, next *Call // in flight
 }
 
-// Generation changes each time the call ends. Its memory is used again for other calls, so whoever holds a call outside the loop keeps this
-// number beside the pointer. Any goroutine may use it.
+// Generation changes each time the call comes back to the loop. Its memory is used again for other calls, so whoever holds a call outside the
+// loop keeps this number beside the pointer. Any goroutine may use it.
 func (c *Call) Generation() uint32 { return c.generation.Load() }
+
+// CameBack notes that the call is with the loop again. It returns false if the call of that generation has come back before.
+func (c *Call) CameBack(generation uint32) bool {
+	return c.generation.CompareAndSwap(generation, generation+1)
+}
 
 // Reset empties a call that has ended and is no longer Current.
 func (c *Call) Reset() {
@@ -128,7 +133,6 @@ func (f *flight) remove(c *Call) {
 		f.last = c.prev
 	}
 	c.prev, c.next, c.stalled = nil, nil, false
-	c.generation.Add(1)
 	c.abandoned.Store(false)
 }
 
