@@ -45,6 +45,7 @@ func (w *runningWorker) runLoop(ctx context.Context) error {
 		case b := <-batches:
 			w.now = time.Now()
 			w.arrive(b)
+			b.Release()
 		case f := <-w.background.posts:
 			w.now = time.Now()
 			f()

@@ -12,7 +12,7 @@ import (
 
 // Reading ahead makes batches where records join addresses that wait already. Where each record has an address of its own, it only fills the
 // memory. Then the reader waits at its valve while its functions have enough ready addresses. The client keeps what it has fetched, so that
-// wait costs no request. No partition is ever paused for it.
+// wait costs no request. A reader that also has sources of other functions cannot wait, so the backlog first moves to the reader that is set aside.
 
 const (
 	// EnoughReady is how many ready addresses keep the quickest function busy for the time of several fetches.
@@ -26,13 +26,13 @@ const (
 	// sampleOneIn is the part of the ids that is remembered, chosen by their hash.
 	sampleOneIn = 64
 
-	// Each sampled id that comes again earns repeatCredit, and each sampled id costs one. So the credit grows if more than one id in 16 repeats,
-	// and it lasts through the first round of the next partition. Below leastCredit the repeats may be chance.
+	// Each sampled id that comes again earns repeatCredit, and each sampled id costs one. So the credit grows if more than one id in 16 repeats.
+	// Credit that is left covers the next partition until its ids begin to repeat. Below leastCredit the repeats may be chance.
 	repeatCredit = 16
 	leastCredit  = 8 * repeatCredit
 )
 
-// readAhead decides how far the sources are read that feed the same functions. It outlives their readers. Only the loop uses it.
+// readAhead decides how far the sources are read that feed the same functions. Only the loop uses it.
 type readAhead struct {
 	targets []protocol.TypeName
 	enough  int // ready addresses of each function at which the reader waits
@@ -110,7 +110,7 @@ func (rs *Readers) holdAhead(b *Batch) {
 	case !r.mixed():
 		r.ahead, a.lookedAt, a.ready, rs.busy = a, time.Now(), ready, true
 		rs.regulate(r)
-	case r.kind == ofIngresses && r.aside == nil: // beside other sources that were set aside, it could not wait either
+	case r.kind == ofIngresses && r.aside == nil: // there is one such reader, which could not wait if it had other sources too
 		rs.setAside(f)
 	}
 }

@@ -1,6 +1,8 @@
 package reading
 
 import (
+	"sync"
+
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +22,16 @@ type Batch struct {
 	highWatermark int64       // of the source, as the fetch has told it
 	wait          *schemaWait // the schema for which the batch ends before a record; nil: there is none
 	full          bool        // it ends before a record because of its weight
+}
+
+var spareBatches = sync.Pool{New: func() any { return new(Batch) }}
+
+// Release lets a later batch use the memory of the lists. The loop calls it when it has taken the batch in.
+func (b *Batch) Release() {
+	clear(b.Records)
+	clear(b.Envelopes)
+	*b = Batch{Records: b.Records[:0], Envelopes: b.Envelopes[:0]}
+	spareBatches.Put(b)
 }
 
 // weight is about what the batch will take of the read budget.

@@ -49,8 +49,11 @@ type Valve struct {
 	opened chan struct{}
 }
 
-// open is the level of a valve that stops nobody.
-const open = math.MaxInt64
+// The levels of a valve that stops nobody, and of one that stops its reader whatever is used.
+const (
+	open   = math.MaxInt64
+	closed = math.MinInt64
+)
 
 // Valve is a new one, which is open.
 func (b *Budget) Valve() *Valve {
@@ -66,26 +69,38 @@ func (v *Valve) Set(part float64) {
 		level = int64(part * float64(v.budget.limit))
 	}
 	if v.level.Swap(level) < level {
-		v.budget.wake()
+		v.signal()
 	}
 }
 
 // Shut stops the reader whatever is used, until the next Set.
-func (v *Valve) Shut() { v.level.Store(math.MinInt64) }
+func (v *Valve) Shut() { v.level.Store(closed) }
 
 // Wait returns when the valve is open or ctx is done.
 func (v *Valve) Wait(ctx context.Context) {
-	if !v.shut() {
-		return
+	for v.shut() && ctx.Err() == nil {
+		v.await(ctx)
 	}
-	v.budget.note(v, true)
-	defer v.budget.note(v, false)
-	for v.shut() {
+}
+
+// await waits until the valve may have opened. Only Set opens a closed valve, so the budget need not look at it for each message that ends.
+func (v *Valve) await(ctx context.Context) {
+	if v.level.Load() != closed {
+		v.budget.note(v, true)
+		defer v.budget.note(v, false)
+	}
+	if v.shut() {
 		select {
 		case <-v.opened:
 		case <-ctx.Done():
-			return
 		}
+	}
+}
+
+func (v *Valve) signal() {
+	select {
+	case v.opened <- struct{}{}:
+	default:
 	}
 }
 
@@ -97,10 +112,7 @@ func (b *Budget) wake() {
 	defer b.mu.Unlock()
 	for v := range b.waiting {
 		if !v.shut() {
-			select {
-			case v.opened <- struct{}{}:
-			default:
-			}
+			v.signal()
 		}
 	}
 }

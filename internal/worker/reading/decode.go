@@ -3,6 +3,7 @@ package reading
 import (
 	"context"
 	"errors"
+	"slices"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,10 +23,9 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 	if !r.enter(ctx, f, p.Records) {
 		return nil
 	}
-	b := &Batch{
-		Feed: f, End: p.Records[len(p.Records)-1].Offset + 1, highWatermark: p.HighWatermark,
-		Records: make([]Record, 0, len(p.Records)), Envelopes: make([]protocol.Envelope, 0, len(p.Records)),
-	}
+	b := spareBatches.Get().(*Batch)
+	b.Feed, b.End, b.highWatermark = f, p.Records[len(p.Records)-1].Offset+1, p.HighWatermark
+	b.Records, b.Envelopes = slices.Grow(b.Records, len(p.Records)), slices.Grow(b.Envelopes, len(p.Records))
 	for rest := p.Records; len(rest) > 0; {
 		var left bool
 		rest, left = r.decodeRecords(ctx, b, rest)
@@ -144,7 +144,7 @@ func (r *reader) accept(b *Batch, record *kgo.Record, before int, err error) boo
 		}
 	}
 	if err != nil {
-		b.Envelopes = b.Envelopes[:before]
+		b.Envelopes = slices.Delete(b.Envelopes, before, len(b.Envelopes))
 		taken.DeadLetter = r.invalid(f, record, err)
 		if f.invalid.Type == module.InvalidFail {
 			// Nothing of this record or behind it may be decided: a cut could come before the failure.

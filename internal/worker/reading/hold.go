@@ -72,6 +72,9 @@ func (rs *Readers) Hold(b *Batch) {
 func (rs *Readers) Release(now time.Time) {
 	for _, r := range rs.now {
 		mixed := r.mixed()
+		if mixed { // a source of another function has joined the reader, and must not wait for this backlog
+			r.ahead = nil
+		}
 		for f := range r.active() {
 			f.brought = 0
 			if f.waits != NoReason {

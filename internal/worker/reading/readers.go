@@ -138,6 +138,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 		r.cancel()
 	}
 	rs.now = nil
+	clear(rs.aheads) // records that are read again would pass for ids that repeat
 	mailboxes, ingresses := map[module.TopicPartition]*Feed{}, map[*Cluster]map[module.TopicPartition]*Feed{}
 	for t, s := range sources {
 		tp := module.TopicPartition{Topic: s.Topic, Partition: s.Partition}
