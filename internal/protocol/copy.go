@@ -42,8 +42,10 @@ func CopyAnswer(dst, src *Answer) error {
 		}
 	}
 	dst.Egresses = append(dst.Egresses, src.Egresses...)
+	last := &EgressMessage{}
 	for i := range dst.Egresses {
-		c.egress(&dst.Egresses[i])
+		c.egress(&dst.Egresses[i], last)
+		last = &dst.Egresses[i]
 	}
 	return nil
 }
@@ -112,16 +114,20 @@ func (c *copier) bytes(b []byte) []byte {
 	return copied
 }
 
-// egress replaces all that a message points to by copies.
-func (c *copier) egress(m *EgressMessage) {
-	m.Egress = copyTypeName(m.Egress)
+// egress replaces all that a message points to by copies. It mostly has the names of the last one, which was copied before.
+func (c *copier) egress(m, last *EgressMessage) {
+	if m.Egress == last.Egress && m.record.Topic == last.record.Topic {
+		m.Egress, m.record.Topic = last.Egress, last.record.Topic
+	} else {
+		m.Egress, m.record.Topic = copyTypeName(m.Egress), nameString(bytesOf(m.record.Topic))
+	}
 	r := RecordOf(m)
 	if r == nil {
 		m.Argument = c.bytes(m.Argument)
 		return
 	}
 	key := c.bytes(bytesOf(r.Key))
-	r.Key, r.Topic, r.Value = unsafe.String(unsafe.SliceData(key), len(key)), nameString(bytesOf(r.Topic)), c.bytes(r.Value)
+	r.Key, r.Value = unsafe.String(unsafe.SliceData(key), len(key)), c.bytes(r.Value)
 	r.Headers = append([]KafkaHeader(nil), r.Headers...)
 	for i := range r.Headers {
 		h := &r.Headers[i]

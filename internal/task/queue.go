@@ -164,8 +164,8 @@ func (q *Queue) firstOf(s *Source) *message {
 const headKept = 64
 
 // drop removes the first n messages of head, which are done. What is left moves to the front if it is no more than they
-// were: so the memory is used again, and moving a message costs no more than bringing it did. A few messages always move, because the
-// short end of a long head would pass for spare memory and keep the whole head alive.
+// were: so the memory is used again, and moving a message costs no more than bringing it did. A few messages always move: spareHeads
+// judges by capacity, and would keep the short end of a long head, and with it the whole head.
 func (q *Queue) drop(n int) {
 	if left := len(q.head) - n; left <= max(n, largestSpare) {
 		copy(q.head, q.head[n:])

@@ -159,7 +159,7 @@ func (c *Committer) refused(ctx context.Context, tx *Transaction, r *kgo.Record,
 }
 
 // withoutSendTime returns the record as its function gave it, which is how the catalog will see it when the answer comes again. Committer.send stamps a record
-// that has no timestamp with the time of sending.
+// that has no timestamp with the time at which its transaction began.
 func withoutSendTime(r *kgo.Record, began time.Time) *kgo.Record {
 	if r.Timestamp.Before(began.Truncate(time.Millisecond)) || r.Timestamp.After(time.Now()) {
 		return r

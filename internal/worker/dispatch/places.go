@@ -16,7 +16,7 @@ import (
 // what becomes of the others is known.
 //
 // Addresses that are limited often come together, as those of one tenant do, and a trial then finds only them. So trials do not pause or
-// shrink while the endpoint has no call at work: the number of calls cannot be the reason then. A rate limit looks the same, so this search
+// become small while the endpoint has no call at work: the number of calls cannot be the reason then. A rate limit looks the same, so this search
 // ends after searchedAtMost refusals.
 //
 // Two simpler rules fail when the endpoint refuses half of the addresses: a limit that falls with each refusal, as in TCP, falls to
@@ -36,7 +36,7 @@ type places struct {
 	// none where the number of calls is limited, more the fewer addresses are served.
 	worth, allowed float64
 
-	// searched is how far the refusals that a search may cost are used up: all are left when it lies trialsKept back, and none when it is now.
+	// searched is a token bucket of refusals, stored as the time at which it was empty. It is full again after trialsKept.
 	searched time.Time
 
 	random *rand.Rand // the source of jitter, which a test seeds; nil stands for the global source
@@ -55,8 +55,8 @@ const (
 	// trialsKept is how long what trials have told is of use.
 	trialsKept = 10 * time.Second
 
-	// searchedAtMost is how many addresses may be refused in trialsKept before a search for others ends, and searchCost is the share of one
-	// of them in that time.
+	// searchedAtMost is how many addresses in a row may be refused before a search for others ends. One more is allowed after each
+	// searchCost.
 	searchedAtMost = 256
 	searchCost     = trialsKept / searchedAtMost
 )
