@@ -25,7 +25,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
 		failure := try(attempt, begin, deadline)
-		end := time.Now()
+		end := begin.Add(time.Since(begin)) // reads one clock, where Now reads two
 		t.latency.Observe(end.Sub(begin).Seconds())
 		if failure == nil {
 			c.circuit.alive(begin, end)

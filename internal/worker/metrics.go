@@ -45,7 +45,9 @@ type metrics struct {
 	canaries  canaryMetrics
 	measured  map[int32]bool                         // partitions that have gauges; touched by the loop only
 	functions map[protocol.TypeName]*functionMetrics // touched by the loop only
-	others    *functionMetrics                       // shared by the functions beyond mostFunctions; nil while there are none
+	last      *functionMetrics                       // that was asked for
+	lastName  protocol.TypeName
+	others    *functionMetrics // shared by the functions beyond mostFunctions; nil while there are none
 }
 
 // invocationBuckets range from a call on the same machine to the longest time-outs that endpoints are given.
@@ -170,6 +172,13 @@ func (f factory) histograms(name, help string, buckets []float64, labels ...stri
 }
 
 func (m *metrics) function(fn protocol.TypeName) *functionMetrics {
+	if m.last == nil || fn != m.lastName { // the calls of a bundle ask for the same function, three times each
+		m.last, m.lastName = m.lookUp(fn), fn
+	}
+	return m.last
+}
+
+func (m *metrics) lookUp(fn protocol.TypeName) *functionMetrics {
 	if f := m.functions[fn]; f != nil {
 		return f
 	}

@@ -32,7 +32,8 @@ func (c *Calls) callInProcess(call *Call) {
 	if c.readStatesAt(call, began); call.Err == nil {
 		r := &call.request
 		r.Target, r.States, r.Invocations = call.Target, call.AppendStates(r.States[:0]), call.Plain()
-		call.Size, call.Err = call.Caller.(*invoker.InProcess).Call(attempts(call), r, &call.Answer, time.Now())
+		// The time of the disk is not the function's. Since reads one clock, and Now reads two.
+		call.Size, call.Err = call.Caller.(*invoker.InProcess).Call(attempts(call), r, &call.Answer, began.Add(time.Since(began)))
 		pprof.SetGoroutineLabels(call.Context) // those of the worker: the next call on this goroutine may be another function's
 		if call.Err != nil && !errors.As(call.Err, new(*invoker.Error)) {
 			call.Err = fmt.Errorf("%w: %w", ErrRefused, call.Err)

@@ -1,6 +1,7 @@
 package reading
 
 import (
+	"iter"
 	"testing"
 	"time"
 
@@ -9,9 +10,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
+type noTasks struct{ Loop }
+
+func (noTasks) Tasks() iter.Seq[*task.Task] { return func(func(*task.Task) bool) {} }
+
 func TestAReaderThatIsFarEnoughAheadGoesOnForASourceOfAnotherFunction(t *testing.T) {
 	rs := &Readers{Budget: NewBudget(1 << 20)}
-	rs.Tasks = func(func(*task.Task) bool) {}
+	rs.Loop = noTasks{}
 	r := &reader{valve: rs.Budget.Valve(), ahead: &readAhead{}, feeds: map[module.TopicPartition]*Feed{}}
 	rs.now = []*reader{r}
 	waitsWith := func(topic, function string) bool {
