@@ -8,7 +8,7 @@ import (
 func TestAQueueThatIsGoneSharesNoMemoryWithItsSuccessor(t *testing.T) {
 	k, ready := waitingAddresses(1, false)
 	gone, memory := ready[0], &ready[0].head[0]
-	if err := k.Apply(must(k.Take(gone, 1, 100, time.UnixMilli(1000))), &Effects{}, time.UnixMilli(1000)); err != nil {
+	if err := must(k.Take(new(Call), gone, 1, 100, time.UnixMilli(1000))).Apply(&Effects{}, time.UnixMilli(1000)); err != nil {
 		t.Fatal(err)
 	}
 	next := k.queue(gone.Address())
