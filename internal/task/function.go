@@ -165,7 +165,7 @@ func (t *Task) remove(q *Queue) {
 	f := q.function
 	delete(f.queues, q.ID)
 	t.spareHeads.keep(q.head)
-	q.head, q.removed = nil, true // the dispatcher may still point to the queue, whose memory now goes to another one
+	q.head = nil // the dispatcher may still point to the queue, whose memory now goes to another one
 	t.countID(f, -idBytes(q.ID))
 	switch {
 	case len(f.queues) > 0:

@@ -66,7 +66,6 @@ type Queue struct {
 	spill       bool // its messages become rows at the next cuts and leave memory after that
 	paused      bool // by an operator: its messages wait on disk, and it is not called
 	evictAll    bool // all messages leave memory, though the address can be called; it stays set until the spill is committed
-	removed     bool // its function no longer has it, and may have another queue for the address
 }
 
 // turn is what the caller of functions knows of an address.
