@@ -14,8 +14,8 @@ import (
 // This file decides when to cut the next transaction, and starts its commit.
 
 const (
-	// youngCall is the age up to which a cut waits for a call in flight. The call's effects may still get into the transaction, and a message that is done before
-	// the cut needs no row.
+	// youngCall is the age up to which a cut waits for a call in flight, if the wait saves work. A message between functions that is done before the cut needs
+	// no row, and a backlog is done sooner in large transactions.
 	youngCall = 5 * time.Millisecond
 
 	// shortestWait is the lower bound of the time that a cut allows for young calls. A shorter time only makes transactions smaller.
@@ -75,6 +75,8 @@ func (w *runningWorker) cutTime() time.Time {
 	case next.fullOfChains(): // the chains are stalled, and only a cut lets new ones begin
 		return next.since.Add(chainStall)
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
+		return interval
+	case next.chains().waiting == 0 && !w.dispatcher.Backlog(): // a wait would spare no row, and no backlog needs large transactions
 		return interval
 	}
 	at := next.since.Add(max(shortestWait, 2*next.lastCommit))

@@ -42,7 +42,50 @@ func (w *runningWorker) fly(at time.Time) {
 	_, _ = w.dispatcher.Begin(context.Background(), new(dispatch.Call), w.dispatcher.Endpoints()[0], ready, at) // no message is on disk
 }
 
-// An idle line commits at once; young calls in flight delay a cut by max(4 ms, 2 × the last commit); old ones, which
+// taskWithMessage returns a task that has a message of another function, and the queue of that message.
+func taskWithMessage() (k *task.Task, q *task.Queue) {
+	k = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(ready *task.Queue) { q = ready }, Held: func(int64) {}})
+	k.Deliver(protocol.Envelope{Target: functionAt("a")}, 0)
+	return k, q
+}
+
+// beginChain adds a message between functions, which the next cut would make a row of.
+func (w *runningWorker) beginChain() {
+	k, _ := taskWithMessage()
+	w.next.replaceTask(nil, k)
+}
+
+// beginBacklog adds an address that waits for its turn.
+func (w *runningWorker) beginBacklog() {
+	_, q := taskWithMessage()
+	w.dispatcher.Ready(q)
+}
+
+func TestAYoungCallDelaysACommitOnlyIfThatSavesWork(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		begin      func(*runningWorker)
+		lastCut    time.Duration // before the effect; the interval is 100 ms
+		wantsAfter time.Duration
+	}{
+		"nothing else is under way":                {func(*runningWorker) {}, time.Second, 0},
+		"the interval is still a lower bound":      {func(*runningWorker) {}, 99 * time.Millisecond, time.Millisecond},
+		"a message between functions is under way": {(*runningWorker).beginChain, time.Second, shortestWait},
+		"an address waits for its turn":            {(*runningWorker).beginBacklog, time.Second, shortestWait},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			w, at := clock(t, "  id: app", "  id: app\n  commitInterval: 100ms")
+			w.next.lastCut = at(-c.lastCut)
+			w.fly(at(0))
+			c.begin(w)
+			if got := max(w.cutTime().Sub(at(0)), 0); got != c.wantsAfter {
+				t.Errorf("cut after %v, want %v", got, c.wantsAfter)
+			}
+		})
+	}
+}
+
+// A chain is under way. Without calls in flight the cut comes at once; young calls in flight delay it by max(4 ms, 2 × the last commit); old ones, which
 // may hang, do not delay it; commitInterval is a lower bound.
 func TestACommitWaitsForYoungCallsAndTheInterval(t *testing.T) {
 	t.Parallel()
@@ -70,6 +113,7 @@ func TestACommitWaitsForYoungCallsAndTheInterval(t *testing.T) {
 			}
 			w, at := clock(t, lines...)
 			w.next.lastCommit, w.next.lastCut = c.lastCommit, at(-c.lastCut)
+			w.beginChain()
 			for _, before := range c.inFlight {
 				w.fly(at(-before))
 			}
@@ -89,6 +133,7 @@ func TestACallThatHasGrownOldDelaysNoCommit(t *testing.T) {
 func testACallThatHasGrownOldDelaysNoCommit(t *testing.T) {
 	w, at := clock(t)
 	w.next.lastCommit = 30 * time.Millisecond
+	w.beginChain()
 	w.fly(at(-time.Millisecond))
 	if got := w.cutTime().Sub(at(0)); got > youngCall {
 		t.Errorf("cut after %v, the call in flight is old after %v", got, youngCall-time.Millisecond)

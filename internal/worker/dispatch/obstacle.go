@@ -1,6 +1,9 @@
 package dispatch
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Obstacle is why the ready addresses of an endpoint are not called now.
 type Obstacle uint8
@@ -25,6 +28,11 @@ func (o Obstacle) String() string {
 
 // Obstacle is what kept the endpoint from its next call when it was looked at last.
 func (e *Endpoint) Obstacle() Obstacle { return e.obstacle }
+
+// Backlog reports whether addresses wait for their turn at any endpoint.
+func (d *Dispatcher) Backlog() bool {
+	return slices.ContainsFunc(d.endpoints, func(e *Endpoint) bool { return e.Ready() > 0 })
+}
 
 // findObstacle finds what keeps an endpoint from its next call.
 func (d *Dispatcher) findObstacle(e *Endpoint, now time.Time) Obstacle {
