@@ -81,7 +81,7 @@ func systems() []system {
 		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
 		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, most: oneCallEach, command: peerCommand},
 		{Name: "streams", Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, skip: []string{"hops"}, command: peerCommand},
-		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, most: 50_000, skip: []string{"distinct", "hops", "latency-2000"},
+		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, most: 20_000, skip: []string{"distinct", "hops", "latency-2000"},
 			command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
 		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes, most: oneCallEach, command: workerCommand},

@@ -20,7 +20,7 @@ const (
 	// warmRecords go round in each of these loops.
 	warmRecords = 20
 	// warmFor ends the transactions on a machine that is too slow for all of them.
-	warmFor = time.Minute
+	warmFor = 4 * time.Minute
 	// warmPatience bounds each of the two parts of the warm-up.
 	warmPatience = 5 * time.Minute
 )

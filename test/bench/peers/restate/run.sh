@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs Restate's server, the counter service and a subscription to BENCH_IN until SIGTERM.
-# Settings: PARTITIONS (24, the server's own), CONCURRENCY (20 invocations at once for each partition).
+# Settings: PARTITIONS (24, the server's own), CONCURRENCY (480 invocations at once: since 1.8 the limit is for the whole server).
 set -u
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/statefun-kafka-bench/restate
 free_port() { # A port that nobody has: bind one of the range that is not handed out to clients.
@@ -20,7 +20,7 @@ default-num-partitions = ${PARTITIONS:-24}
 disable-telemetry = true
 log-filter = "warn"
 log-disable-ansi-codes = true
-worker.invoker.concurrent-invocations-limit = ${CONCURRENCY:-20}
+worker.invoker.concurrent-invocations-limit = ${CONCURRENCY:-480}
 
 [admin]
 bind-address = "127.0.0.1:$admin"
