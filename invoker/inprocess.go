@@ -51,7 +51,8 @@ func (p *InProcess) Separate() *InProcess {
 func (p *InProcess) Call(ctx context.Context, request *protocol.Request, answer *protocol.Answer, begin time.Time) (size int, err error) {
 	var refused error
 	try := func(_ int, _, deadline time.Time) (failure *Error) {
-		if size, failure = p.attempt(ctx, request, answer, deadline); failure == nil {
+		size, failure = p.attempt(ctx, request, answer, deadline)
+		if failure == nil {
 			return nil
 		}
 		protocol.ResetAnswer(answer)
@@ -76,7 +77,8 @@ func (p *InProcess) attempt(ctx context.Context, request *protocol.Request, answ
 	if failure := p.function.call(bounded, request, answer); failure != nil {
 		return 0, failure
 	}
-	if size = protocol.SizeAnswer(answer); int64(size) > p.rules.answerBytes {
+	size = protocol.SizeAnswer(answer)
+	if int64(size) > p.rules.answerBytes {
 		return 0, &Error{Kind: KindAnswerTooLarge, Err: fmt.Errorf("%w of %d bytes, it has %d bytes", errAnswerTooLarge, p.rules.answerBytes, size)}
 	}
 	p.bodies.read(size)

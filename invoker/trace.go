@@ -45,7 +45,8 @@ func (c *Caller) try(ctx context.Context, t *target, request []byte, attempt int
 		return c.attempt(ctx, t, request, begin, deadline)
 	}
 	trace.Attempt(t.public, attempt, begin)
-	if body, failure = c.attempt(ctx, t, request, begin, deadline); failure != nil {
+	body, failure = c.attempt(ctx, t, request, begin, deadline)
+	if failure != nil {
 		trace.Attempted(time.Now(), failure.Status, &traces.Failure{Kind: failure.Kind, Cause: failure.Err})
 	} else {
 		trace.Attempted(time.Now(), http.StatusOK, nil)

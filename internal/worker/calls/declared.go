@@ -36,7 +36,8 @@ func declareAnew(call *Call, state string, failure error) error {
 	if err := call.parse(); err != nil || !call.Answer.Incomplete {
 		return err
 	}
-	if call.Renews = call.Call.Renews(call.Answer.Missing, state); !call.Renews {
+	call.Renews = call.Call.Renews(call.Answer.Missing, state)
+	if !call.Renews {
 		return failure
 	}
 	return nil

@@ -80,7 +80,8 @@ func (p *pass) finish(t ticket) {
 	p.mu.Lock()
 	p.calls[p.done] = t
 	p.done++
-	if p.left--; p.left > 0 {
+	p.left--
+	if p.left > 0 {
 		p.watch()
 		p.mu.Unlock()
 		return

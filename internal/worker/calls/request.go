@@ -92,14 +92,18 @@ func (c *Calls) sendAlone(t ticket, first invoker.Attempt) {
 // exchange sends the request of a call, and parses the answer.
 func (c *Call) exchange(first invoker.Attempt) {
 	buffer := requests.Get().(*[]byte)
+	defer requests.Put(buffer)
 	request, err := c.appendRequest((*buffer)[:0])
 	if err != nil {
 		c.notSent(err)
-	} else if c.body, c.Err = c.remote().Resume(attempts(c), c.Target, request, (*inquiry)(c), first); c.Err == nil {
-		c.Err = c.parse()
+		return
 	}
-	if *buffer = request; cap(request) <= requestKept {
-		requests.Put(buffer)
+	if cap(request) <= requestKept {
+		*buffer = request
+	}
+	c.body, c.Err = c.remote().Resume(attempts(c), c.Target, request, (*inquiry)(c), first)
+	if c.Err == nil {
+		c.Err = c.parse()
 	}
 }
 
