@@ -1,9 +1,8 @@
 package reading
 
 import (
-	"sync"
-
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
