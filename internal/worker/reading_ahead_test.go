@@ -87,9 +87,10 @@ func testNewIDsOfAQuickFunctionAreReadJustAhead(t *testing.T) {
 	l := newAheadLab(t, 500*time.Microsecond)
 	l.backlog("in", records, records)
 	var furthest, setBack atomic.Int64
+	in := l.cluster.TopicInfo("in").TopicID // the worker also fetches its changelog and its mailbox
 	l.cluster.ControlKey(int16(kmsg.Fetch), func(request kmsg.Request) (kmsg.Response, error, bool) {
 		for _, topic := range request.(*kmsg.FetchRequest).Topics {
-			if at := topic.Partitions[0].FetchOffset; at > 0 && at < furthest.Swap(at) {
+			if at := topic.Partitions[0].FetchOffset; topic.TopicID == in && at < furthest.Swap(at) {
 				setBack.Add(1)
 			}
 		}
@@ -109,7 +110,7 @@ func testNewIDsOfAQuickFunctionAreReadJustAhead(t *testing.T) {
 			t.Errorf("%d sources count as paused, and the hindrances are %v", n, w.waits.Hindrances())
 		}
 	})
-	if most > mostAhead || setBack.Load() > 0 || l.heldAhead("in") < health.LongWait.Seconds() {
+	if most > mostAhead || setBack.Load() > 0 || furthest.Load() == 0 || l.heldAhead("in") < health.LongWait.Seconds() {
 		t.Errorf("%d addresses were in memory, %d fetches went back, and the metric has a wait of %v s", most, setBack.Load(), l.heldAhead("in"))
 	}
 	if l.said.has("reading of a topic is paused") {
