@@ -17,7 +17,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 const (
@@ -49,7 +48,7 @@ type Listener interface {
 	// Silent says that the brokers have stopped answering heartbeats, or answer again. Two calls may overtake each other, so the listener
 	// gets a function that returns the present state: the reason of the silence, or nil.
 	Silent(now func() error)
-	// Fail says that the worker cannot go on.
+	// Fail says that another live process has the name of this worker, which cannot go on.
 	Fail(err error)
 }
 
@@ -75,6 +74,7 @@ type MemberConfig struct {
 type Member struct {
 	config MemberConfig
 	client *kgo.Client
+	ctx    context.Context    // of the client
 	cancel context.CancelFunc // ends whatever the client is doing
 
 	round        atomic.Uint32 // counts the calls of Redistribute
@@ -86,7 +86,7 @@ type Member struct {
 // Join makes the worker a member of the group, until Leave is called or ctx is done. Join does not wait for the group: the listener hears of it.
 func Join(ctx context.Context, c MemberConfig) (*Member, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	m, mailbox := &Member{config: c, cancel: cancel}, c.Group.Topic
+	m, mailbox := &Member{config: c, ctx: ctx, cancel: cancel}, c.Group.Topic
 	client, err := c.Settings.Open(append(m.protocolOptions(),
 		kgo.WithContext(ctx), kgo.ConsumerGroup(c.Group.Name), kgo.ConsumeTopics(mailbox), kgo.DisableAutoCommit(),
 		kgo.ClientID(cluster.ClientID(c.Name, c.Store.Identity().Nonce)), kgo.Rack(c.Rack),
@@ -177,14 +177,15 @@ func (m *Member) Rejoin(since time.Time) {
 func (m *Member) RebalancedAt() time.Time { return time.Unix(0, m.rebalancedAt.Load()) }
 
 // OnGroupManageError is the client's hook for a group session that has ended. The only error that joining again cannot mend is that another
-// worker has taken the name.
+// worker has taken the name. The client has given its partitions up by now, and joins again when the hook returns.
 func (m *Member) OnGroupManageError(err error) {
-	if errors.Is(err, kerr.FencedInstanceID) {
-		m.config.Listener.Fail(wording.Errorf("another worker has taken the name %q: give each worker its own %s, and do not copy state folders: %w",
-			m.config.Name, wording.WorkerID, kerr.FencedInstanceID))
+	m.config.Listener.Unreachable(err)
+	if !errors.Is(err, kerr.FencedInstanceID) {
 		return
 	}
-	m.config.Listener.Unreachable(err)
+	if rival := m.findRival(m.ctx); rival != nil {
+		m.config.Listener.Fail(rival)
+	}
 }
 
 // Identity returns the member id and the generation. Do not keep them: a rebalance changes the generation, also while partitions are revoked.
