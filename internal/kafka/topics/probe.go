@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,14 +35,14 @@ const (
 
 // probeTransactions asks for a producer id under a transactional id that nothing else uses, and for the coordinator of the
 // group, whose offsets every transaction commits. A cluster that cannot give them — mostly a single node whose topic of
-// transactions, or of offsets, wants three copies — would otherwise hang the worker's first commit, or its join. refusal is the
-// cluster's fault, err a passing one.
+// transactions, or of offsets, wants three copies — would otherwise hang the worker's first commit, or its join. refusal is what
+// the cluster has answered, and err says that it could not be read. Either is ErrUnwritable if waiting may help.
 func probeTransactions(ctx context.Context, cl *kgo.Client, applicationID string, timeout time.Duration) (refusal, err error) {
 	timeout = cmp.Or(timeout, defaultProbeTimeout)
 	id := applicationID + "-probe"
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	last := errors.New("no answer")
+	last, looked := errors.New("no answer"), time.Now()
 	for {
 		attempt, cancel := context.WithTimeout(bounded, attemptTimeout)
 		lacks, err := "transactional id "+id, initProducer(attempt, cl, id)
@@ -58,7 +59,8 @@ func probeTransactions(ctx context.Context, cl *kgo.Client, applicationID string
 				id, err, applicationID), nil
 		case ctx.Err() != nil, !kerr.IsRetriable(err) && !late:
 			return nil, fmt.Errorf("try a transaction with transactional id %s: %w", id, err)
-		case late:
+		case late, time.Since(looked) >= attemptTimeout:
+			looked = time.Now()
 			if found, err := Unwritable(bounded, cl, TransactionsTopic, OffsetsTopic); err == nil && len(found) > 0 {
 				return nil, fmt.Errorf("%w: %s", ErrUnwritable, strings.Join(found, "; "))
 			}
@@ -67,11 +69,11 @@ func probeTransactions(ctx context.Context, cl *kgo.Client, applicationID string
 			last = err
 		}
 		if !backoff.Sleep(bounded, probePause) {
-			facts, err := diagnose(ctx, cl)
+			found, err := diagnose(ctx, cl)
 			if err != nil {
 				return nil, fmt.Errorf("try a transaction with transactional id %s: %w", id, err)
 			}
-			return fmt.Errorf("transactions do not work on this cluster: no answer for %s within %s (%w); found %s: %s", lacks, timeout, last, facts, wayOut), nil
+			return found.explain(fmt.Errorf("no answer for %s within %s (%w)", lacks, timeout, last)), nil
 		}
 	}
 }
@@ -110,39 +112,73 @@ func findCoordinator(ctx context.Context, cl *kgo.Client, kind int8, key string)
 	return nil
 }
 
-// wayOut is for the reason that it nearly always is.
-const wayOut = "a cluster of one broker needs transaction.state.log.replication.factor=1 and " +
-	"transaction.state.log.min.isr=1 (and offsets.topic.replication.factor=1) in its settings; " +
-	"set them, delete the topics that were created with other values, and restart the broker"
+// oneBroker is the advice for the usual reason why a new cluster has no coordinators.
+const oneBroker = "a cluster of one broker needs transaction.state.log.replication.factor=1 and " +
+	"transaction.state.log.min.isr=1 (and offsets.topic.replication.factor=1) in its settings"
+
+// factorOf names the setting with which brokers create each topic of the coordinators.
+var factorOf = map[string]string{TransactionsTopic: "transaction.state.log.replication.factor", OffsetsTopic: "offsets.topic.replication.factor"}
 
 // askedOfTransactions are the settings whose values a refusal shows.
-var askedOfTransactions = []string{"transaction.state.log.replication.factor", "transaction.state.log.min.isr", "offsets.topic.replication.factor"}
+var askedOfTransactions = []string{factorOf[TransactionsTopic], "transaction.state.log.min.isr", factorOf[OffsetsTopic]}
 
-// diagnose tells what the brokers say of those settings; an error means that they cannot be reached.
-func diagnose(ctx context.Context, cl *kgo.Client) (facts string, err error) {
+// diagnosis is what the brokers tell about coordinators that do not answer.
+type diagnosis struct {
+	brokers    int
+	topics     map[string]error // of the coordinators; nil for a topic that exists
+	settings   map[string]string
+	leaderless []string
+}
+
+// explain blames the settings only if a topic of the coordinators does not exist, and wants more replicas than there are brokers. The number of brokers alone
+// proves nothing, because those that are down do not count.
+func (d *diagnosis) explain(silence error) error {
+	facts := []string{fmt.Sprintf("brokers: %d", d.brokers)}
+	for _, key := range askedOfTransactions {
+		if value, told := d.settings[key]; told {
+			facts = append(facts, key+"="+value)
+		}
+	}
+	found, hint := strings.Join(append(facts, d.leaderless...), ", "), ""
+	for topic, fault := range d.topics {
+		factor, untold := strconv.Atoi(d.settings[factorOf[topic]])
+		switch {
+		case errors.Is(fault, kerr.UnknownTopicOrPartition) && factor > d.brokers:
+			return fmt.Errorf("transactions do not work on this cluster: %w; found %s: start more brokers, or lower these settings and restart the brokers; %s",
+				silence, found, oneBroker)
+		case fault != nil && d.brokers == 1 && (untold != nil || factor > 1):
+			hint = "; if no broker is down: " + oneBroker
+		}
+	}
+	return fmt.Errorf("%w: %w; found %s%s", ErrUnwritable, silence, found, hint)
+}
+
+// diagnose asks the brokers; an error means that they cannot be reached.
+func diagnose(ctx context.Context, cl *kgo.Client) (*diagnosis, error) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none; nil would be all
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(TransactionsTopic)}, {Topic: kmsg.StringPtr(OffsetsTopic)}}
 	md, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return "", fmt.Errorf("reach the brokers: %w", err)
+		return nil, fmt.Errorf("reach the brokers: %w", err)
 	}
-	list := []string{fmt.Sprintf("brokers: %d", len(md.Brokers))}
-	if len(md.Brokers) == 0 {
-		return list[0], nil
-	}
-	configs, err := kadm.NewClient(cl).DescribeBrokerConfigs(ctx, md.Brokers[0].NodeID)
-	if err != nil {
-		// Not everybody may read these; the number of brokers says most of it.
-		return list[0], nil
-	}
-	for _, r := range configs {
-		for _, c := range r.Configs {
-			if slices.Contains(askedOfTransactions, c.Key) {
-				list = append(list, c.Key+"="+c.MaybeValue())
-			}
+	d := &diagnosis{brokers: len(md.Brokers), topics: map[string]error{}, settings: map[string]string{}}
+	for _, t := range md.Topics {
+		d.topics[nameOf(t)] = kerr.ErrorForCode(t.ErrorCode)
+		if why := unwritable(&t, 1); why != "" {
+			d.leaderless = append(d.leaderless, why)
 		}
 	}
-	return strings.Join(list, ", "), nil
+	slices.Sort(d.leaderless)
+	if len(md.Brokers) == 0 {
+		return d, nil
+	}
+	configs, _ := kadm.NewClient(cl).DescribeBrokerConfigs(ctx, md.Brokers[0].NodeID) // not everybody may read these, which explain allows for
+	for _, r := range configs {
+		for _, c := range r.Configs {
+			d.settings[c.Key] = c.MaybeValue()
+		}
+	}
+	return d, nil
 }
