@@ -31,7 +31,7 @@ type Member struct {
 type Partition struct {
 	Partition        int32    `json:"partition"`
 	Worker           string   `json:"worker" doc:"Name of the owner"`
-	Stage            string   `json:"stage" enum:"restoring,running,revoking"`
+	Stage            string   `json:"stage" enum:"restoring,running,revoking,stopped"`
 	WaitingInputs    int      `json:"waitingInputs" doc:"Inputs that were read and are not done"`
 	FailingAddresses int      `json:"failingAddresses" doc:"Addresses whose last call failed"`
 	ChangelogOffset  int64    `json:"changelogOffset" doc:"Offset of the last committed row of the changelog"`

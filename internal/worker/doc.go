@@ -50,10 +50,11 @@
 //	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store; connecting the parts
 //	loop, housekeeping, schedule        the loop's steps; periodic jobs; the ticks of the module's schedules
 //	reload, password                    switching to a new version of the module, and to its new password
-//	reading, sources                    records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
+//	reading, sources*                   records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
 //	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary
 //	txn_*                               the next transaction, its mailbox records and dead letters, its cut, and the handling of commit and abort
 //	partition*                          a partition starts and is lost; the group gives and takes partitions; take-overs and standbys
+//	stops                               which errors end the worker, and which stop only a partition or an ingress
 //	health, metrics*, log               why the worker is not ready, and the worker's metrics and log
 //	outbox, httpin, recorder, operate   the loop's side of the package with that name; outbox also of httpout, operate also of view
 package worker

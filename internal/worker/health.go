@@ -26,19 +26,28 @@ func (w *runningWorker) updateReadiness() {
 	if w.shutdown.stopping() {
 		return
 	}
-	waiting := 0
+	waiting, stopped := 0, 0
 	for _, p := range w.partitions {
 		if p.stage != running {
 			waiting++
 		}
+		if w.stops.Has(health.Partition(p.id)) {
+			stopped++
+		}
 	}
+	if w.owned.assignmentKnown && w.owned.groupErr == nil && waiting == 0 && len(w.partitions) >= len(w.owned.assigned) {
+		w.shutdown.started = true
+	}
+	w.metrics.partitions.WithLabelValues("stopped").Set(float64(stopped))
 	w.metrics.partitions.WithLabelValues("running").Set(float64(len(w.partitions) - waiting))
-	w.metrics.partitions.WithLabelValues("restoring").Set(float64(waiting))
+	w.metrics.partitions.WithLabelValues("restoring").Set(float64(waiting - stopped))
 	reason, _ := w.notReadyReason()
 	stalled, _ := w.stall.Why()
 	switch {
 	case stalled != "", w.owned.groupErr != nil:
 		w.unready(reason)
+	case w.stops.Why() != "":
+		w.unready(w.stops.Why())
 	case w.owned.memberToken == "":
 		w.unready("not a member of the group yet")
 	case !w.owned.assignmentKnown && w.standbys.warming():
@@ -64,6 +73,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
+	list = slices.Concat(list, w.stops.Hindrances(w.self.Name), w.discoveries.hindrances(w.self.Name, w.now))
 	if w.loginFailure != "" { // The worker stays ready, or the outage of a token server would take all workers out of a load balancer.
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceRetrying, What: "a log-in of worker " + w.self.Name + " has no token", Why: w.loginFailure,
@@ -144,7 +154,7 @@ func (w *runningWorker) watchCommits() {
 	if !due {
 		return
 	}
-	written := w.topics.WrittenBy(tx)
+	written, refused := w.topics.WrittenBy(tx), cmp.Or(w.takeovers.waits(), w.retries.Refused(w.now))
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)
 		defer cancel()
@@ -152,6 +162,9 @@ func (w *runningWorker) watchCommits() {
 		reasons, err := topics.Unwritable(ctx, w.admin, written...)
 		if diagnosis != "" {
 			reasons = append([]string{diagnosis}, reasons...)
+		}
+		if len(reasons) == 0 && refused != "" {
+			reasons = []string{refused}
 		}
 		w.background.post(func() { w.stall.Found(reasons, err, w.committing == nil && !w.next.any()) })
 	})

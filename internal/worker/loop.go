@@ -97,6 +97,7 @@ func (w *runningWorker) step() (again time.Time) {
 		again = earlier(again, w.housekeeping.wakeAt(w.now))
 		w.lookAfterRecording()
 		w.noticeSpare()
+		w.retryStopped()
 	}
 	w.control.Proceed()
 	if w.web.Proceed() {

@@ -120,7 +120,7 @@ func (o adminAdapter) Partitions() []operate.Partition {
 	list := make([]operate.Partition, 0, len(w.partitions))
 	for _, id := range slices.Sorted(maps.Keys(w.partitions)) {
 		p := w.partitions[id]
-		one := operate.Partition{Task: p.task, Partition: control.Partition{Partition: id, Stage: p.stage.String(), TopicPartitions: w.owned.member.Grown()}}
+		one := operate.Partition{Task: p.task, Partition: control.Partition{Partition: id, Stage: w.stageOf(p), TopicPartitions: w.owned.member.Grown()}}
 		if t := w.takeovers.of(id); t != nil && t.Progress() != nil {
 			one.Restore = &control.Restore{Rows: t.Progress().Rows, SecondsLeft: t.Progress().Remaining.Seconds()}
 		}

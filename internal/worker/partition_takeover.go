@@ -2,14 +2,15 @@ package worker
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
@@ -19,7 +20,7 @@ import (
 // newTakeoverEnv returns what take-overs, standbys and the search for new sources share.
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
-		Log: w.log, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources,
+		Log: w.log, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources, Topics: &w.gone,
 		Cluster: w.group.Cluster, Group: w.group, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
 		StateFolder: w.config.StateDir, AcceptOffsetReset: w.config.AcceptOffsetReset, TransactionTimeout: w.config.TransactionTimeout,
 		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished,
@@ -34,8 +35,9 @@ type takeovers struct {
 	env        *takeover.Env
 	background *background
 	writers    *storeWriters
-	shutdown   *shutdown
-	restored   func(*takeover.Takeover) // called on the loop after a take-over has succeeded
+	stops      *health.Stops
+	failed     func(*takeover.Takeover, error) // called on the loop after a take-over has failed
+	restored   func(*takeover.Takeover)        // called on the loop after a take-over has succeeded
 
 	now []*takeover.Takeover
 }
@@ -51,12 +53,14 @@ func (ts *takeovers) of(id int32) *takeover.Takeover {
 }
 
 // begin starts to take partitions over; ctx cancels the work. Partitions whose state is on disk get a take-over of their own, so that they run within milliseconds
-// and do not wait for partitions that are restored from the start of the changelog.
+// and do not wait for partitions that are restored from the start of the changelog. A stopped partition is tried alone, because it is likely to fail again.
 func (ts *takeovers) begin(ctx context.Context, ids []int32) {
 	slices.Sort(ids)
 	onDisk, missing := []int32{}, []int32{}
 	for _, id := range ids {
-		if _, known, err := ts.env.Store.Position(id); known && err == nil {
+		if ts.stops.Has(health.Partition(id)) {
+			ts.beginTogether(ctx, []int32{id})
+		} else if _, known, err := ts.env.Store.Position(id); known && err == nil {
 			onDisk = append(onDisk, id)
 		} else {
 			missing = append(missing, id)
@@ -85,9 +89,19 @@ func (ts *takeovers) beginTogether(ctx context.Context, ids []int32) {
 		case err == nil:
 			ts.background.post(func() { ts.restored(t) })
 		case !t.Cancelled():
-			ts.background.post(func() { ts.shutdown.fail(fmt.Errorf("take over partitions %v: %w", ids, err)) })
+			ts.background.post(func() { ts.failed(t, err) })
 		}
 	})
+}
+
+// waits describes what the cluster refuses to a take-over at present, or returns "".
+func (ts *takeovers) waits() string {
+	for _, t := range ts.now {
+		if err := t.Waits(); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
 }
 
 func (ts *takeovers) remove(t *takeover.Takeover) {
@@ -144,6 +158,7 @@ func (w *runningWorker) runRestored(t *takeover.Takeover) {
 			w.shutdown.fail(err)
 			return
 		}
+		w.stops.Resume(health.Partition(id))
 	}
 	w.messages.Reset()
 	w.replaceReaders()
@@ -172,6 +187,7 @@ type standbys struct {
 	background   *background
 	writers      *storeWriters
 	shutdown     *shutdown
+	stops        *health.Stops
 	metrics      *metrics
 	partitions   partitions // the worker's own partitions, which are not followed
 	redistribute func()     // makes the group distribute the partitions again
@@ -207,25 +223,57 @@ func (s *standbys) follow() {
 	}
 	if s.now != nil {
 		s.now.cancel()
+		for id := range s.now.wanted {
+			s.stops.Forget(health.Standby(id))
+		}
 	}
 	ctx, cancel := context.WithCancel(s.background.ctx)
 	now := &standby{cancel: cancel, wanted: wanted, ended: make(chan struct{})}
 	ids := slices.Collect(maps.Keys(wanted))
 	before := s.writers.next(ids, now.ended)
 	s.now = now
+	atStart := !s.shutdown.started
 	s.metrics.partitions.WithLabelValues("standby").Set(float64(len(wanted)))
 	s.background.run(func() {
 		defer close(now.ended)
 		s.background.await(before)
 		if ctx.Err() == nil && len(ids) > 0 {
-			if err := s.env.Standby(ids, s.lag(wanted)).Run(ctx); err != nil {
-				s.background.post(func() { s.shutdown.fail(err) })
-			}
+			s.run(ctx, ids, s.lag(wanted), atStart)
 		}
 		for _, id := range ids {
 			s.metrics.standbyLag.DeleteLabelValues(strconv.Itoa(int(id)))
 		}
 	})
+}
+
+// run follows partitions until ctx is done, off the loop. After an error each partition is followed alone, so that only the one stops whose error it was. That one
+// is not tried again: its folder may have rows that the changelog has lost, and the owner's writes could hide that from a later attempt.
+func (s *standbys) run(ctx context.Context, ids []int32, lag func(int32, int64), atStart bool) {
+	err := s.env.Standby(ids, func(id int32, rows int64) {
+		atStart = false // the standby has worked
+		lag(id, rows)
+	}).Run(ctx)
+	if err == nil {
+		return
+	}
+	s.background.post(func() {
+		if ctx.Err() == nil && s.shutdown.survives(err, atStart) && len(ids) == 1 {
+			s.stops.Stop(health.Standby(ids[0]), err, time.Now())
+			s.metrics.standbyLag.DeleteLabelValues(strconv.Itoa(int(ids[0])))
+		}
+	})
+	if len(ids) == 1 {
+		return
+	}
+	var each sync.WaitGroup
+	each.Add(len(ids))
+	for _, id := range ids {
+		s.background.run(func() {
+			defer each.Done()
+			s.run(ctx, []int32{id}, lag, false)
+		})
+	}
+	each.Wait()
 }
 
 // covers reports whether the standby, which may be nil, follows exactly the wanted partitions.

@@ -13,11 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
@@ -38,17 +40,21 @@ const lookEvery = 30 * time.Second
 type sourceDiscovery struct {
 	*takeover.Growth
 	ingress *dedicatedIngress // the ingress of the sources; nil for the application's cluster
+	began   time.Time
 	tasks   map[int32]*task.Task
 	added   []discoveredSource // set by begin
 	placed  bool               // begin has put rows into the tasks
 	cut     bool               // those rows are in a transaction that was cut
 }
 
-// sourceDiscoveries tracks the discoveries that are under way. Only the loop calls its methods, except for watch and lookSoon.
+// sourceDiscoveries tracks the discoveries that are under way. Only the loop calls its methods, except for watch and those that look.
 type sourceDiscoveries struct {
 	env        *takeover.Env
 	background *background
 	shutdown   *shutdown
+	stops      *health.Stops
+	gone       *goneTopics
+	mailbox    string
 	epoch      *epoch
 	partitions partitions
 	dedicated  *dedicatedIngresses
@@ -78,7 +84,7 @@ func (ds *sourceDiscoveries) watch(ctx context.Context, every time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		err := ds.current.Load().Look(ctx)
+		err := ds.look(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -89,6 +95,27 @@ func (ds *sourceDiscoveries) watch(ctx context.Context, every time.Duration) {
 			}
 		})
 	}
+}
+
+// look asks the application's cluster which topics have grown, and which are gone.
+func (ds *sourceDiscoveries) look(ctx context.Context) error {
+	all := ds.current.Load()
+	if err := all.Look(ctx); err != nil {
+		return err
+	}
+	return ds.gone.Check(ctx, all, append(all.Names(), ds.mailbox))
+}
+
+// lookAtOther is look for an ingress on another cluster.
+func (ds *sourceDiscoveries) lookAtOther(ctx context.Context, s *dedicatedIngress) error {
+	if err := s.Look(ctx); err != nil {
+		return err
+	}
+	var names []string
+	for _, t := range s.Topics() {
+		names = append(names, t.Name)
+	}
+	return ds.gone.Check(ctx, ds.current.Load(), names)
 }
 
 // lookSoon makes watch check at once. Several pending requests cause one check.
@@ -111,11 +138,11 @@ func (ds *sourceDiscoveries) extend() {
 }
 
 func (ds *sourceDiscoveries) extendFrom(from *dedicatedIngress) {
-	if before := ds.underWay[from]; ds.shutdown.stopping() || before != nil && !before.Cancelled() {
+	if before := ds.underWay[from]; ds.shutdown.stopping() || before != nil && !before.Cancelled() || !ds.stops.Due(discoveryOf(from), time.Now()) {
 		return
 	}
 	delete(ds.underWay, from)
-	d := &sourceDiscovery{ingress: from, tasks: map[int32]*task.Task{}}
+	d := &sourceDiscovery{ingress: from, began: time.Now(), tasks: map[int32]*task.Task{}}
 	if from == nil {
 		d.Growth = ds.env.Growth(ds.epoch.ctx, nil, nil)
 	} else {
@@ -138,6 +165,10 @@ func (ds *sourceDiscoveries) extendFrom(from *dedicatedIngress) {
 		}
 	}
 	if len(d.tasks) == 0 {
+		ds.stops.Forget(discoveryOf(from))
+		if from != nil && from.away == nil && ds.shutdown.started {
+			from.started = true
+		}
 		return
 	}
 	ds.underWay[from] = d
@@ -156,9 +187,10 @@ func (ds *sourceDiscoveries) begin(d *sourceDiscovery, err error) {
 		return
 	}
 	if err != nil {
-		ds.shutdown.fail(fmt.Errorf("begin to read new ingress partitions: %w", err))
+		ds.failed(d, err)
 		return
 	}
+	ds.stops.Resume(discoveryOf(d.ingress))
 	for _, id := range d.Partitions() {
 		p := ds.partitions[id]
 		if p == nil || p.stage != running || p.task != d.tasks[id] {
@@ -184,6 +216,39 @@ func (ds *sourceDiscoveries) begin(d *sourceDiscovery, err error) {
 	if !d.placed {
 		delete(ds.underWay, d.ingress)
 	}
+}
+
+// failed stops the discovery on one cluster. The sources that are read already go on.
+func (ds *sourceDiscoveries) failed(d *sourceDiscovery, err error) {
+	delete(ds.underWay, d.ingress)
+	atStart := !ds.shutdown.started || d.ingress != nil && !d.ingress.started
+	if ds.shutdown.survives(fmt.Errorf("begin to read new ingress partitions: %w", err), atStart) {
+		ds.stops.Stop(discoveryOf(d.ingress), err, time.Now())
+	}
+}
+
+// hindrances tells of a discovery on the application's cluster that has waited for long. Other clusters have dedicatedIngress.stalled.
+func (ds *sourceDiscoveries) hindrances(worker string, now time.Time) []control.Hindrance {
+	d := ds.underWay[nil]
+	if d == nil || now.Sub(d.began) < control.LongWait {
+		return nil
+	}
+	err := d.Waits()
+	if err == nil {
+		return nil
+	}
+	return []control.Hindrance{{
+		Kind: control.HindranceRetrying, What: "worker " + worker + " cannot begin to read new ingress partitions", Why: err.Error(), Since: &d.began,
+		Advice: "Remove the cause; the worker continues by itself",
+	}}
+}
+
+// discoveryOf names the discovery for an ingress, which is nil for the application's cluster.
+func discoveryOf(s *dedicatedIngress) health.Discovery {
+	if s == nil {
+		return ""
+	}
+	return health.Discovery(s.Ingress.ID.String())
 }
 
 // takeCut marks and returns the discoveries whose rows are in the transaction that is being cut.
@@ -235,6 +300,7 @@ const (
 // discovered with the ordinary ones. Only the loop touches the fields.
 type dedicatedIngress struct {
 	*sources.Separate
+	started bool            // the ingress has been read, or the worker has gone to work without it
 	away    error           // why the cluster or one of its topics is unavailable, or nil
 	stalled error           // why a discovery cannot start its sources, or nil
 	logged  error           // the last logged of these two errors, or nil
@@ -251,6 +317,8 @@ type dedicatedIngresses struct {
 	sizes           *recordsize.Limits // the record size limits of the application's topics
 	updateReadiness func()             // a waiting ingress makes the worker unready, so that a rollout pauses
 	extend          func()             // sourceDiscoveries.extend
+
+	look func(context.Context, *dedicatedIngress) error // sourceDiscoveries.lookAtOther
 }
 
 // findIngresses finds the module's dedicated ingresses. Nothing is connected yet.
@@ -284,7 +352,7 @@ var errNotReached = errors.New("not reached yet")
 // watch lists the topics of an ingress on another cluster again and again, until ctx is done.
 func (all *dedicatedIngresses) watch(ctx context.Context, s *dedicatedIngress, every time.Duration) {
 	for ctx.Err() == nil && s.OfOtherCluster() {
-		err := s.Look(ctx)
+		err := all.look(ctx, s)
 		if ctx.Err() != nil {
 			return
 		}
@@ -342,6 +410,7 @@ func (all *dedicatedIngresses) reportWait(s *dedicatedIngress) {
 	s.logged = err
 	if err != nil {
 		waits = 1
+		s.started = s.started || !errors.Is(err, errNotReached)
 	}
 	all.waiting.WithLabelValues(name).Set(waits)
 	all.updateReadiness()

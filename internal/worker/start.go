@@ -61,11 +61,12 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 	for _, warning := range kafka.Warnings(r.config.Module) {
 		w.log.Warn(warning.Error())
 	}
-	a := application{Config: &r.config, log: w.log, admin: r.admin, unready: w.unready}
+	a := application{Config: &r.config, log: w.log, admin: r.admin, unready: w.startWaits}
 	plan, clusterID, err := a.plan(ctx)
 	if err != nil {
 		return err
 	}
+	w.startWaits("starting")
 	r.plan, r.clusterID = plan, clusterID
 	for _, c := range plan.Concessions {
 		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
@@ -85,6 +86,7 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
 		Slots: transaction.Slots,
 	}
+	w.startWaits("starting: it asks the coordinator of its group whether its name is free")
 	if err := r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
 		return err
 	}
@@ -93,6 +95,7 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Mailbox: r.topics.Mailbox, Changelog: r.topics.Changelog, DeadLetter: r.topics.DeadLetter,
 		RecordBytes: int(plan.MaxRecordBytes()), DeadLetterBytes: deadLetter.MaxMessageBytes(), Describe: r.group.Cluster.DescribeTopicConfigs, Log: w.log,
 	})
+	w.startWaits("starting: it takes its transactional ids at their coordinators")
 	r.recordSize.Learn(ctx)
 	r.senders = commit.NewSenders(clusterID, r.topics, r.recordSize, reserved(plan))
 	return r.senders.Open(ctx, r.self.TransactionalID, w.log, transaction.Config{

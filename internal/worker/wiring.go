@@ -29,7 +29,8 @@ type runningWorker struct {
 
 	background  *background
 	module      currentModule
-	members     memberCache       // the group's members, for operators' requests
+	members     memberCache // the group's members, for operators' requests
+	gone        goneTopics
 	watch       *membership.Watch // notices when another worker dies
 	mail        mail
 	deadLetters deadLetters
@@ -63,6 +64,8 @@ type loop struct {
 	next             nextTransaction
 	committing       *cutTransaction // the transaction that is being committed, or nil
 	stall            health.Stall
+	stops            *health.Stops
+	retriedAt        time.Time // when the stopped work was last looked at
 	openTransactions *health.OpenTransactions
 	waits            *health.Waits
 	spare            spareInquiry
@@ -123,24 +126,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 		progress: health.Progress{},
 	}
 
-	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
-	w.dedicated = dedicatedIngresses{
-		list: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
-		updateReadiness: w.updateReadiness, extend: w.discoveries.extend,
-	}
-	env := w.newTakeoverEnv()
-	w.writers.last = map[int32]chan struct{}{}
-	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, restored: w.runRestored}
-	w.standbys = standbys{
-		env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, metrics: w.metrics, partitions: w.partitions,
-		redistribute: func() { w.owned.member.Redistribute() },
-	}
-	w.discoveries = sourceDiscoveries{
-		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
-		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
-		lookJob: periodicJob{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
-	}
-	w.discoveries.current.Store(w.sources)
+	w.connectTakeovers()
 	w.readers = w.newReaders()
 	w.housekeeping = w.newHousekeeping()
 	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.updateReadiness}
@@ -155,9 +141,34 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	return w, err
 }
 
+// connectTakeovers builds the parts that bring partitions and their sources to work: take-overs, standbys and discoveries.
+func (w *runningWorker) connectTakeovers() {
+	w.stops, w.gone = health.NewStops(w.log, w.updateReadiness), goneTopics{w: w, suspects: map[string]time.Time{}}
+	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
+	w.dedicated = dedicatedIngresses{
+		list: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
+		updateReadiness: w.updateReadiness, extend: w.discoveries.extend, look: w.discoveries.lookAtOther,
+	}
+	env := w.newTakeoverEnv()
+	w.writers.last = map[int32]chan struct{}{}
+	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, stops: w.stops, restored: w.runRestored, failed: w.takeoverFailed}
+	w.standbys = standbys{
+		env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, stops: w.stops, metrics: w.metrics, partitions: w.partitions,
+		redistribute: func() { w.owned.member.Redistribute() },
+	}
+	w.discoveries = sourceDiscoveries{
+		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
+		stops: w.stops, gone: &w.gone, mailbox: w.topics.Mailbox,
+		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
+		lookJob: periodicJob{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
+	}
+	w.discoveries.current.Store(w.sources)
+}
+
 // run runs the loop until ctx is done, and then leaves the group. The argument cancel must end the context that newRunningWorker got.
 func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) error {
 	running := w.background.ctx
+	w.unready("not a member of the group yet")
 	w.events.Add(control.Event{Type: control.EventJoined})
 	w.background.run(func() { w.discoveries.watch(running, w.config.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })

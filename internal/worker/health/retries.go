@@ -68,13 +68,29 @@ func (r *Retries) note(line *slog.Record) {
 	r.runs[what] = retryRun{run.first, line.Time, max(run.gap, line.Time.Sub(run.last)), run.count + 1, strings.Join(why, ": ")}
 }
 
-// Hindrances lists the runs that have lasted. A run is over when its next failure is overdue.
+// over reports whether the next failure of the run is overdue.
+func (run retryRun) over(now time.Time) bool { return now.Sub(run.last) > run.gap*3/2+time.Second }
+
+// Refused describes the runs that go on and whose reason is known, however short they are, or returns "". They may explain why a worker stalls.
+func (r *Retries) Refused(now time.Time) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var all []string
+	for _, what := range slices.Sorted(maps.Keys(r.runs)) {
+		if run := r.runs[what]; run.why != "" && !run.over(now) && now.Sub(run.last) < InquireEvery {
+			all = append(all, "the worker "+what+": "+run.why)
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+// Hindrances lists the runs that have lasted.
 func (r *Retries) Hindrances(worker string, now time.Time) (list []control.Hindrance) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, what := range slices.Sorted(maps.Keys(r.runs)) {
 		run := r.runs[what]
-		if run.count < minRetries || run.last.Sub(run.first) < control.LongWait || now.Sub(run.last) > run.gap*3/2+time.Second {
+		if run.count < minRetries || run.last.Sub(run.first) < control.LongWait || run.over(now) {
 			continue
 		}
 		list = append(list, control.Hindrance{

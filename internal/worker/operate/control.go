@@ -48,6 +48,7 @@ type Control struct {
 	loop   Loop
 	app    Application
 
+	awaited atomic.Pointer[string]                // see StartWaits
 	admin   string                                // see Advertise
 	connect control.Connect                       // see ConnectBy
 	left    chan struct{}                         // see Left
@@ -71,6 +72,9 @@ func (c *Control) Open(loop Loop, a Application) {
 	c.loop, c.app = loop, a
 	close(c.opened)
 }
+
+// StartWaits says what the start of the worker waits for, which operators are told until Open.
+func (c *Control) StartWaits(why string) { c.awaited.Store(&why) }
 
 // Advertise sets the URL at which other workers reach this one's admin API. It has to be called before Run.
 func (c *Control) Advertise(url string) { c.admin = url }
@@ -147,8 +151,11 @@ func (c *Control) started() error {
 	case <-c.opened:
 		return nil
 	default:
-		return control.ErrNotRunning
 	}
+	if why := c.awaited.Load(); why != nil {
+		return fmt.Errorf("%w yet: %s", control.ErrNotRunning, *why)
+	}
+	return control.ErrNotRunning
 }
 
 // ask lets the loop run f, and returns when it has. If it returns an error, f has not run and never will.

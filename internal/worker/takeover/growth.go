@@ -21,13 +21,14 @@ type Growth struct {
 func (e *Env) Growth(ctx context.Context, separate *sources.Separate, stalled func(error)) *Growth {
 	g := &Growth{startFinder: startFinder{Env: e, ctx: ctx, separate: separate, stalled: stalled, sources: map[int32][]sources.Source{}}}
 	if separate == nil {
-		g.topics = e.Sources.Names()
+		g.topics = e.presentTopics(e.Sources.Names())
 		return g
 	}
 	g.seen = separate.Topics()
 	for _, t := range g.seen {
 		g.topics = append(g.topics, t.Name)
 	}
+	g.topics = e.presentTopics(g.topics)
 	return g
 }
 
@@ -41,8 +42,9 @@ func (g *Growth) Add(id int32, has []sources.Source) (found bool, err error) {
 	} else {
 		fresh = added(has, sources.In(g.seen, id, g.Plan.Partitions))
 	}
+	fresh = g.presentSources(fresh)
 	found = len(fresh) > 0
-	marked := g.Sources.Later
+	marked := g.presentTopics(g.Sources.Later)
 	if g.separate != nil {
 		marked = g.topics
 	}
@@ -76,6 +78,10 @@ func added(before, now []sources.Source) (fresh []sources.Source) {
 
 // Find finds where the sources begin.
 func (g *Growth) Find() error {
+	err := g.retry("the ingress topics", func() (bool, error) { return true, g.checkTopics(g.topics) })
+	if err != nil {
+		return err
+	}
 	if err := g.retry("stable offsets", g.fetchOffsets); err != nil {
 		return err
 	}

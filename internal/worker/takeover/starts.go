@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -34,6 +33,7 @@ type startFinder struct {
 	claimed    map[module.TopicPartition]bool           // the group's offset is the position of an ingress
 	bounds     map[string]cluster.Bounds                // of topics, asked for once
 	groups     map[*module.Ingress]map[module.TopicPartition]int64
+	refusals   refusals
 	findings   map[int32]*findings // what is to be committed; of a partition without anything: none
 }
 
@@ -67,45 +67,6 @@ func (f *startFinder) find() error {
 	}
 	return f.resolve(missing)
 }
-
-// retry tries step until it works or the work is cancelled; Kafka being away is no reason to give up.
-func (f *startFinder) retry(what string, step func() (done bool, err error)) error {
-	said, began := false, time.Now()
-	for {
-		done, err := step()
-		if done && err == nil {
-			return nil
-		}
-		if err != nil && errors.Is(err, errFinal) {
-			return err
-		}
-		wait := retryPause
-		switch {
-		case err != nil && f.stalled != nil: // it may last, as when a right is missing, and only this ingress waits for it
-			f.stalled(err)
-			wait = otherClusterPause
-		case err != nil && !said:
-			f.Log.Warn("take-over waits", "for", what, "partitions", f.partitions, "error", err)
-			said = true
-		case err == nil && !said && time.Since(began) > 2*f.TransactionTimeout: // the brokers end a dead worker's transaction before
-			f.Log.Warn("take-over waits longer than a transaction may last: check the logs of the brokers", "for", what, "partitions", f.partitions)
-			said = true
-		}
-		if !backoff.Sleep(f.ctx, wait) {
-			return f.ctx.Err()
-		}
-	}
-}
-
-const (
-	// retryPause is the one before a question is asked again.
-	retryPause = 20 * time.Millisecond
-	// otherClusterPause is that before a cluster is asked again that is not the application's.
-	otherClusterPause = time.Second
-)
-
-// errFinal marks what no retry can fix.
-var errFinal = errors.New("refused")
 
 // missing are the sources without a progress row.
 func (f *startFinder) missing() (missing []sources.Source, err error) {

@@ -17,10 +17,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
+
+// ErrRescaled means that the worker has the topics of an earlier generation. Only a new start finds the present ones.
+var ErrRescaled = errors.New("the application was rescaled since this worker started")
 
 // Env is what a worker gives to its take-overs. Its functions may be called by any goroutine.
 type Env struct {
@@ -29,6 +33,7 @@ type Env struct {
 	Plan    *topics.Plan
 	Store   *state.Store
 	Sources *sources.Sources
+	Topics  Topics // nil: no topic is ever gone
 	// Cluster, Group and Settings are those of the application's cluster.
 	Cluster  *cluster.Client
 	Group    *cluster.Group
@@ -53,7 +58,8 @@ type Env struct {
 	Left        *prometheus.GaugeVec   // rows that a partition under restore lacks, by partition
 	Truncations *prometheus.CounterVec // by topic
 
-	laidOut *atomic.Bool // see checkLayout; of all copies
+	laidOut    *atomic.Bool // see checkLayout; of all copies
+	unverified *sync.Map    // see recallOffsets; of all copies
 }
 
 func (e *Env) mailbox() string   { return e.Plan.MailboxName() }
@@ -93,7 +99,7 @@ func (t *Takeover) Progress() *Progress { return t.progress.Load() }
 func (e *Env) New(ctx context.Context, partitions []int32) *Takeover {
 	ctx, cancel := context.WithCancel(ctx)
 	if e.laidOut == nil {
-		e.laidOut = new(atomic.Bool)
+		e.laidOut, e.unverified = new(atomic.Bool), new(sync.Map)
 	}
 	return &Takeover{startFinder: startFinder{Env: e, ctx: ctx, partitions: partitions}, cancel: cancel, Began: time.Now(), Ended: make(chan struct{})}
 }
@@ -115,6 +121,7 @@ func (t *Takeover) Run() error {
 	if err := t.together(t.fetch, t.fenceImport, t.checkLayout); err != nil {
 		return err
 	}
+	t.recallOffsets()
 	if err := t.checkImported(); err != nil { // before a barrier row, too
 		return err
 	}
@@ -135,7 +142,26 @@ func (t *Takeover) Run() error {
 			return err
 		}
 	}
+	for _, id := range t.partitions {
+		t.unverified.Delete(id)
+	}
 	return nil
+}
+
+// recallOffsets keeps the group's offsets of the mailbox until a take-over has accepted them. A barrier marks them as a guess, which is not verified. So the
+// attempt after a refusal would otherwise run a partition whose lost state only that offset shows.
+func (t *Takeover) recallOffsets() {
+	for _, id := range t.partitions {
+		mailbox := module.TopicPartition{Topic: t.mailbox(), Partition: id}
+		now := t.offsets[mailbox]
+		kept, _ := t.unverified.Load(id)
+		before, known := kept.(cluster.Offset)
+		if m, ours, err := transaction.ParseMetadata(now.Metadata); err == nil && ours && m.Guess && known && before.At == now.At {
+			t.offsets[mailbox] = before
+		} else {
+			t.unverified.Store(id, now)
+		}
+	}
 }
 
 // commit commits what was found, if there is anything, and a barrier row behind it, and brings the store up to there.
@@ -167,15 +193,21 @@ func (e *Env) together(steps ...func() error) error {
 // no transaction holds them. It asks again whom to fence for as long as it waits, since a live member may die meanwhile.
 func (t *Takeover) fetch() error {
 	err := t.retry("the ingress topics", func() (bool, error) {
-		err := t.Sources.Look(t.ctx)
+		err := t.together(
+			func() error { return t.Sources.Look(t.ctx) },
+			func() error { return t.checkTopics(append(t.Sources.Names(), t.mailbox())) },
+		)
 		return err == nil, err
 	})
 	if err != nil {
 		return err
 	}
-	t.topics, t.sources = t.Sources.Names(), map[int32][]sources.Source{}
+	if err := t.gone(t.mailbox()); err != nil {
+		return err
+	}
+	t.topics, t.sources = t.presentTopics(t.Sources.Names()), map[int32][]sources.Source{}
 	for _, id := range t.partitions {
-		t.sources[id] = t.Sources.Of(id)
+		t.sources[id] = t.presentSources(t.Sources.Of(id))
 	}
 	return t.retry("stable offsets", func() (bool, error) {
 		if err := t.Fence(t.ctx, t.changelog(), t.partitions); err != nil {

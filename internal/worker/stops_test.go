@@ -1,0 +1,201 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func hasWords(text string, words []string) bool {
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
+}
+
+// reports waits until one problem in the status has all the words.
+func (l *lab) reports(words ...string) {
+	l.t.Helper()
+	l.until(fmt.Sprintf("the status has %q", words), func() bool {
+		list, _ := l.worker.control.Hindrances(l.t.Context())
+		return slices.ContainsFunc(list, func(h control.Hindrance) bool { return hasWords(h.What+": "+h.Why, words) })
+	})
+}
+
+// stopped waits until the worker, which must go on running, is not ready, and both readiness and the status have all the words.
+func (l *lab) stopped(words ...string) {
+	l.t.Helper()
+	l.until(fmt.Sprintf("readiness has %q", words), func() bool { return hasWords(fmt.Sprint(l.worker.Ready()), words) })
+	l.reports(words...)
+}
+
+// recovers waits until the worker is ready and reports no problem.
+func (l *lab) recovers() {
+	l.t.Helper()
+	l.until("all is well", func() bool { return l.worker.Ready() == nil && len(l.hindrances()) == 0 })
+}
+
+func (l *lab) makeAnew(topic string, partitions int32) {
+	l.t.Helper()
+	if err := l.cluster.DeleteTopic(topic); err != nil {
+		l.t.Fatal(err)
+	}
+	if err := l.cluster.CreateTopic(topic, partitions, nil); err != nil {
+		l.t.Fatal(err)
+	}
+	l.reconnect()
+}
+
+// Retention deletes a record before the worker has read it. Its partition waits for a decision, also at its next owner, and the other partition works.
+func TestDeletedRecordsStopOnlyTheirPartition(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		first, second := pair(t, setting{}, echo)
+		if second.owns(0) {
+			first, second = second, first
+		}
+		a, b := idIn(0, 2, 0), idIn(1, 2, 0)
+		away := first.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "in", Err: kerr.KafkaStorageError, Count: -1})
+		time.Sleep(6 * time.Second) // the fetches that were waiting have ended
+		first.put("in", 0, a, "lost")
+		if err := first.cluster.DeleteRecords("in", 0, first.put("in", 0, a, "kept")); err != nil {
+			t.Fatal(err)
+		}
+		away.Remove()
+		first.stopped("partition 0 is stopped", "1 offsets were deleted", "--accept-offset-reset")
+		if err := first.stop(); err != nil {
+			t.Fatal(err)
+		}
+		second.stopped("partition 0 is stopped", "1 offsets were deleted")
+		time.Sleep(time.Minute)
+		second.put("in", 1, b, "r0")
+		second.expect(b, "1:r0")
+		second.expect(a)
+		list, err := second.worker.Control().Partitions(t.Context())
+		if err != nil || len(list) != 2 || list[0].Stage != "stopped" || list[1].Stage != "running" {
+			t.Errorf("the partitions are %+v (%v)", list, err)
+		}
+		if n, lines := second.metric("statefun_worker_partitions", "stage", "stopped"), second.said.count("work is stopped"); n != 1 || lines != 1 {
+			t.Errorf("%v partitions count as stopped, and %d lines say so", n, lines)
+		}
+	})
+}
+
+// The partitions run on without the topic, and nothing of its successor is read at the old offsets.
+func TestAnIngressTopicThatGoesStopsAlone(t *testing.T) {
+	t.Parallel()
+	for said, remove := range map[string]func(*lab){
+		"does not exist": func(l *lab) { l.cluster.DeleteTopic("in") },
+		"deleted and recreated": func(l *lab) {
+			l.makeAnew("in", 1)
+			l.putMany("in", 0, 3, func(int) (string, string) { return "K", "new" })
+		},
+	} {
+		virtual.Subtest(t, said, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1}, echo)
+			l.up()
+			l.put("in", 0, "K", "r0")
+			l.expect("K", "1:r0")
+			remove(l)
+			time.Sleep(topicsAppear)
+			l.stopped("the reading of topic in is stopped", said)
+			time.Sleep(time.Minute)
+			l.mail(0, "K", "m0")
+			l.expect("K", "1:r0", "2:m0")
+		})
+	}
+}
+
+func TestATopicThatWasOnlyUnknownIsReadOn(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1, change: looking}, echo)
+		l.up()
+		l.put("in", 0, "K", "r0")
+		l.expect("K", "1:r0")
+		unknown := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "in", Err: kerr.UnknownTopicOrPartition, Count: -1})
+		l.stopped("the reading of topic in is stopped")
+		l.mail(0, "K", "m0")
+		l.expect("K", "1:r0", "2:m0")
+		unknown.Remove()
+		l.put("in", 0, "K", "r1")
+		l.expect("K", "1:r0", "2:m0", "3:r1")
+		l.recovers()
+	})
+}
+
+func TestARecreatedMailboxStopsThePartitions(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{}, echo)
+		l.up()
+		l.settled()
+		l.makeAnew("app-mailbox", 2)
+		l.stopped("partition 0 is stopped", "app-mailbox")
+		l.reports("partition 1 is stopped", "app-mailbox")
+	})
+}
+
+// The other cluster was away at the start, so the worker is at work when it finds that the topic there is another one.
+func TestAnIngressOfAnotherClusterStopsAlone(t *testing.T) {
+	t.Parallel()
+	for name, restart := range map[string]bool{"while it is read": false, "when its cluster is back": true} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			a := newAway(t)
+			l := twoClusters(t, a, awayModule(a.address(), "", earliest), "", echo)
+			a.spread("far", 0, 2)
+			l.up()
+			l.doneExactly("far", 2)
+			if restart {
+				l.kill()
+			}
+			a.makeAnew("in", 2)
+			if restart {
+				refusal := a.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "in", Err: kerr.TopicAuthorizationFailed, Count: -1})
+				l.start()
+				l.stopped("waits for its cluster", "TOPIC_AUTHORIZATION_FAILED")
+				refusal.Remove()
+			}
+			l.stopped("is stopped", "test/away:in was deleted and recreated")
+			l.put("in", 0, "near", "r0")
+			l.expect("near", "1:r0")
+		})
+	}
+}
+
+// Each kind of request is refused for a while, during a commit or during a take-over.
+func TestAWorkerWaitsForWhatTheClusterRefuses(t *testing.T) {
+	t.Parallel()
+	group := []kmsg.Key{kmsg.Heartbeat, kmsg.JoinGroup, kmsg.OffsetFetch, kmsg.TxnOffsetCommit, kmsg.DescribeGroups}
+	for name, c := range map[string]struct {
+		fault    kfake.Fault
+		takeover bool
+	}{
+		"the group":           {kfake.Fault{Keys: group, Err: kerr.GroupAuthorizationFailed}, false},
+		"committing offsets":  {kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.GroupAuthorizationFailed}, false},
+		"fetching offsets":    {kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupAuthorizationFailed}, true},
+		"the ingress' bounds": {kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Err: kerr.TopicAuthorizationFailed}, true},
+		"the changelog":       {kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "app-changelog", Err: kerr.TopicAuthorizationFailed}, true},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1}, echo)
+			l.up()
+			l.put("in", 0, "K", "r0")
+			l.expect("K", "1:r0")
+			l.settled()
+			c.fault.Count = -1
+			refusal := l.cluster.Fault(c.fault)
+			if c.takeover {
+				l.loop(func(w *runningWorker) { w.takeOverAgain() })
+			}
+			l.put("in", 0, "K", "r1")
+			l.stopped(c.fault.Err.Message)
+			refusal.Remove()
+			l.expect("K", "1:r0", "2:r1")
+			l.recovers()
+		})
+	}
+}
