@@ -19,6 +19,7 @@ type Follow struct {
 	now       func() time.Time
 
 	next       int64
+	epoch      int32     // the leader epoch of the last record
 	caughtUpAt time.Time // as the store has it; zero: the store had nothing
 	end        int64     // the log's end that was seen last
 	rows       []state.Row
@@ -51,7 +52,7 @@ func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) erro
 		if rec.Offset < next {
 			continue
 		}
-		next = rec.Offset + 1
+		next, f.epoch = rec.Offset+1, max(rec.LeaderEpoch, 0)
 		if rec.Attrs.IsControl() {
 			continue
 		}
@@ -77,7 +78,7 @@ func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) erro
 
 // apply writes the batch. CaughtUpAt moves only when nothing committed is left unread.
 func (f *Follow) apply(next int64, caughtUp bool, asked time.Time) error {
-	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.caughtUpAt}
+	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.caughtUpAt, LeaderEpoch: f.epoch}
 	if f.caughtUpAt.IsZero() {
 		pos.CaughtUpAt = asked // of a store that had nothing, when it began: no tombstone before the log's start matters to it
 	}

@@ -36,6 +36,7 @@ type Replay struct {
 	hadPosition bool
 	rows        []state.Row // of the batch being filled; kept for its capacity
 	bytes       int64       // of them
+	epoch       int32       // the leader epoch of the last record
 
 	mu     sync.Mutex
 	began  time.Time // zero until the first records come
@@ -77,6 +78,7 @@ func (r *Replay) Records(recs []*kgo.Record, barrierTime time.Time) (done bool, 
 		}
 		r.rows = append(r.rows, row)
 		r.bytes += int64(len(row.Key) + len(row.Value))
+		r.epoch = max(rec.LeaderEpoch, 0)
 		next, done = rec.Offset+1, rec.Offset >= r.barrier
 		if done && rec.Timestamp.After(barrierTime) { // the store has caught up with the barrier, which may be the first record there is (Log.Began)
 			barrierTime = rec.Timestamp
@@ -131,7 +133,7 @@ func (r *Replay) apply(next int64, done bool, barrierTime time.Time) error {
 	if done && r.tooOld() {
 		return ErrTooOld
 	}
-	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.caughtUpAt}
+	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.caughtUpAt, LeaderEpoch: r.epoch}
 	if done {
 		pos.CaughtUpAt = barrierTime
 	}

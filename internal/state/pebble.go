@@ -120,7 +120,7 @@ func (s *Store) loadPositions() error {
 	for ok := it.First(); ok; ok = it.Next() {
 		p, err := parsePositionKey(it.Key())
 		if err == nil {
-			s.positions[p], err = parsePosition(it.Value())
+			s.positions[p], err = s.loadPosition(p, it.Value())
 		}
 		if err != nil {
 			return errors.Join(err, it.Close())

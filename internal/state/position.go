@@ -1,9 +1,13 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // Position is where a partition stands in its changelog.
@@ -11,15 +15,25 @@ type Position struct {
 	Offset     int64     // the next changelog offset to replay
 	TopicID    [16]byte  // of the changelog topic: one created anew has other rows at the same offsets
 	CaughtUpAt time.Time // when the partition was last known to have caught up with the changelog's end; stored to the millisecond
+	// LeaderEpoch is an epoch that the changelog partition had reached at this position, or 0 if none is known. A leader with a lower epoch is stale.
+	// The last row may have another epoch, because Kafka does not tell a producer in which epoch it has written.
+	LeaderEpoch int32
 }
 
 // The row of a position. It is in Pebble only, behind the number that is no partition:
 //
 //	key      0xff 0xff partition:2
 //	value    1 offset:8 topic-id:16 caught-up-at:8
+//
+// Released versions refuse any other key or value there, so the leader epoch has a row of its own. That row has the partition's empty key, which
+// those versions never read and which they wipe with the partition. It repeats the position, and is ignored once such a version has moved the position.
+//
+//	key      partition:2
+//	value    position leader-epoch:4
 const (
 	positionKeyBytes = 4
 	positionRowBytes = 1 + 8 + 16 + 8
+	epochRowBytes    = positionRowBytes + 4
 )
 
 func positionKey(p int32) []byte {
@@ -44,6 +58,34 @@ func parsePosition(row []byte) (Position, error) {
 	copy(p.TopicID[:], r.take(uint64(len(p.TopicID))))
 	p.CaughtUpAt = r.time()
 	return p, r.end()
+}
+
+// setPosition adds the rows of a position to a batch.
+func setPosition(b *pebble.Batch, p int32, at Position) error {
+	row := appendPosition(make([]byte, 0, epochRowBytes), at)
+	if err := b.Set(positionKey(p), row, nil); err != nil || at.LeaderEpoch <= 0 {
+		return err
+	}
+	return b.Set(rowKey(nil, p, nil), binary.BigEndian.AppendUint32(row, uint32(at.LeaderEpoch)), nil)
+}
+
+// loadPosition parses the row of a position, and adds the leader epoch that was stored with exactly this row.
+func (s *Store) loadPosition(p int32, row []byte) (Position, error) {
+	at, err := parsePosition(row)
+	if err != nil {
+		return at, err
+	}
+	value, closer, err := dbOf(s).Get(rowKey(nil, p, nil))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return at, nil
+	}
+	if err != nil {
+		return at, err
+	}
+	if epoch, same := bytes.CutPrefix(value, row); same && len(value) == epochRowBytes {
+		at.LeaderEpoch = int32(binary.BigEndian.Uint32(epoch))
+	}
+	return at, closer.Close()
 }
 
 // toMillisecond returns the position as it would be read back.

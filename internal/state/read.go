@@ -83,6 +83,9 @@ func (s *Store) Scan(p int32, from, to []byte, limit int, visit func(key, value 
 	if err := checkPartition(p); err != nil {
 		return err
 	}
+	if len(from) == 0 {
+		from = []byte{0} // the empty key belongs to the position
+	}
 	upper := rowKey(nil, p+1, nil)
 	if to != nil {
 		upper = rowKey(nil, p, to)

@@ -183,7 +183,7 @@ func TestPositions(t *testing.T) {
 	later := noon.Add(time.Hour + 300*time.Microsecond)
 	mustApply(t, s, Change{Partition: 0, Position: Position{Offset: 10, TopicID: topicID, CaughtUpAt: later}})
 	for range 2 { // as written, and as read back
-		if pos, known, err := s.Position(0); err != nil || !known || pos != (Position{10, topicID, noon.Add(time.Hour)}) {
+		if pos, known, err := s.Position(0); err != nil || !known || pos != (Position{Offset: 10, TopicID: topicID, CaughtUpAt: noon.Add(time.Hour)}) {
 			t.Errorf("of partition 0: %+v, %v, %v", pos, known, err)
 		}
 		if pos, known, err := s.Position(MaxPartition); err != nil || !known || pos != at(20) {

@@ -113,7 +113,7 @@ func (s *Store) checkChanges(changes []Change) (size int, rows int64, err error)
 			}
 			size += rowOverhead + len(r.Key) + len(r.Value)
 		}
-		size += rowOverhead + positionKeyBytes + positionRowBytes
+		size += 2*rowOverhead + positionKeyBytes + positionRowBytes + epochRowBytes
 		rows += int64(len(c.Rows))
 	}
 	return size, rows, nil
@@ -157,7 +157,7 @@ func addChange(b *pebble.Batch, c Change) error {
 			return fmt.Errorf("add a row of partition %d: %w", c.Partition, err)
 		}
 	}
-	return b.Set(positionKey(c.Partition), appendPosition(nil, c.Position), nil)
+	return setPosition(b, c.Partition, c.Position)
 }
 
 // commit hands the batch to the writer. When the store fails meanwhile, the batch stays with the writer.

@@ -44,6 +44,12 @@ func (r *Results) Last(partition int32) int64 {
 	return r.last[partition]
 }
 
+// LeaderEpoch returns the leader epoch of a partition from the client's memory, or 0 if the client knows none. The acknowledgement of a record has no epoch.
+func (s *Sender) LeaderEpoch(topic string, partition int32) int32 {
+	_, epoch, _ := s.producer.client.PartitionLeader(topic, partition) // after an error the client keeps the last epoch
+	return max(epoch, 0)
+}
+
 // Failed is the first record that was refused, and how many others of its partition were; nil when there is none.
 func (r *Results) Failed() (record *kgo.Record, alongside int, err error) {
 	r.mu.Lock()

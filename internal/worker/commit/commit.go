@@ -156,7 +156,7 @@ func (c *Committer) applyToStore(tx *Transaction) error {
 			continue
 		}
 		changes = append(changes, state.Change{Partition: part.Partition, Rows: part.Rows, Position: state.Position{
-			Offset: part.lastOffset + 1, TopicID: c.topics.ChangelogID(), CaughtUpAt: tx.CutAt,
+			Offset: part.lastOffset + 1, TopicID: c.topics.ChangelogID(), CaughtUpAt: tx.CutAt, LeaderEpoch: part.leaderEpoch,
 		}})
 	}
 	tx.acknowledgeBarriers()

@@ -43,6 +43,7 @@ func (c *Committer) produce(ctx context.Context, s *transaction.Sender, tx *Tran
 	}
 	for i := range tx.Parts {
 		tx.Parts[i].lastOffset = results.Last(tx.Parts[i].Partition)
+		tx.Parts[i].leaderEpoch = s.LeaderEpoch(c.topics.Changelog, tx.Parts[i].Partition)
 	}
 	if cap(rows) <= mostSpareRecords { // only here is the client sure to be done with the records: after a failure it may still hold them
 		clear(rows)

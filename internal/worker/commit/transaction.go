@@ -54,7 +54,8 @@ type Part struct {
 	// because the replay of the changelog brings them there in their order.
 	Restoring bool
 
-	lastOffset int64 // the changelog offset of the last row, once that is acknowledged
+	lastOffset  int64 // the changelog offset of the last row, once that is acknowledged
+	leaderEpoch int32 // the leader epoch of the changelog partition, as the producer knew it then
 }
 
 // AddBarrier adds a barrier with its rows and offsets. It must be called AFTER ID and CutAt are set.
