@@ -31,7 +31,8 @@
 //
 // So there is no state in which the store is ahead of its changelog or holds a part of a transaction, and no crash
 // after which it must be thrown away. What does make it useless is told by Log.Stale: a changelog created anew or cut
-// short, and an absence so long that tombstones were compacted away.
+// short, and an absence so long that tombstones were compacted away. In the first two cases the store may be the last
+// copy of the state, so it is set aside and not wiped.
 //
 // We assume: a Pebble batch is atomic and batches survive in their order (tested in package state); Kafka keeps the
 // latest record of a key, and its tombstone for delete.retention.ms at least; records of one partition are applied in

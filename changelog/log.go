@@ -49,9 +49,11 @@ func (l Log) Stale(p state.Position, now time.Time) string {
 // HasLost reports whether a store with that position has rows that this log had and has no more, as after an unclean leader
 // election.
 func (l Log) HasLost(p state.Position) bool {
+	return !l.IsOther(p) && p.Offset > l.End
+}
+
+// IsOther reports whether the log is of another topic than the one that a store with that position was filled from.
+func (l Log) IsOther(p state.Position) bool {
 	generation, told := state.GenerationOf(p.TopicID)
-	if told && generation != l.Generation || !state.SameTopic(p.TopicID, l.TopicID) || l.createdAfter(p) {
-		return false
-	}
-	return p.Offset > l.End
+	return told && generation != l.Generation || !state.SameTopic(p.TopicID, l.TopicID) || l.createdAfter(p)
 }

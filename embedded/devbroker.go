@@ -48,5 +48,6 @@ func (a *App) createTopics(ctx context.Context, m *module.Module) error {
 	if err != nil {
 		return err
 	}
+	plan.AcceptLoss = true
 	return plan.Create(ctx, client)
 }

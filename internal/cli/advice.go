@@ -8,7 +8,7 @@ import (
 )
 
 // applicationCommand matches the commands that need flags to choose an application, and such a flag if it follows.
-var applicationCommand = regexp.MustCompile(`statefun-kafka (topics|rescale|doctor)\b( --(module|application-id))?`)
+var applicationCommand = regexp.MustCompile(`statefun-kafka (topics|rescale|recover|doctor)\b( --(module|application-id))?`)
 
 // ErrorText returns the text of an error in the terms of the command line: it names flags, and advises commands that can be pasted.
 func (p *Program) ErrorText(err error) string {

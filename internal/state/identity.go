@@ -64,6 +64,9 @@ type folder struct {
 
 // openFolder makes the folder where there is none, locks it, checks whose it is, and writes this process into it.
 func openFolder(o Options) (*folder, error) {
+	if o.ReadOnly {
+		return readFolder(o)
+	}
 	f := &folder{fs: o.FS, dir: o.Dir}
 	if err := f.make(); err != nil {
 		return nil, wording.Errorf("make the state folder %s: %w: name one that can be written with %s", f.dir, err, wording.StateDir)
@@ -180,7 +183,7 @@ func (f *folder) check(old Identity, o Options) error {
 	}
 	if otherCluster(old, o) && o.OtherCluster != WipeOtherCluster {
 		return wording.Errorf("the state folder %s was filled from Kafka cluster %s, the brokers given are cluster %s: "+
-			"check %s, or name another folder with %s, or remove this one (it is restored from the changelog)",
+			"check %s, or name another folder with %s, or remove this one if its state is no longer needed",
 			f.dir, old.ClusterID, o.ClusterID, wording.Brokers, wording.StateDir)
 	}
 	return nil

@@ -156,6 +156,10 @@ func ParseProgressKey(key []byte) (topic string, partition int32, err error) {
 // BarrierKey returns the key of a partition's barrier row.
 func BarrierKey() []byte { return []byte{KindBarrier} }
 
+// OriginKey returns the key of the row with which a command begins a changelog that takes the place of a lost one. The row is of the barrier's
+// kind, which every version reads past and no backup or rescale carries over.
+func OriginKey() []byte { return []byte{KindBarrier, 'o'} }
+
 // IngressKey returns the key of the row that says since when a topic is read.
 func IngressKey(topic string) []byte { return appendString([]byte{KindIngress}, topic) }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"sync/atomic"
 	"syscall"
@@ -42,6 +43,9 @@ func (s *Store) openDB(o Options) (err error) {
 	options, scheduler := pebbleOptions(s, o, logger), &compactions{}
 	options.Experimental.CompactionScheduler = scheduler
 	db, err := pebble.Open(o.FS.PathJoin(o.Dir, dbFolder), options)
+	if errors.Is(err, pebble.ErrDBDoesNotExist) {
+		return fmt.Errorf("the state folder %s has no store: %w", o.Dir, fs.ErrNotExist)
+	}
 	if err != nil {
 		return s.openError(o, err)
 	}
@@ -73,6 +77,7 @@ func wayOut(err error) string {
 func pebbleOptions(s *Store, o Options, logger pebble.Logger) *pebble.Options {
 	opts := &pebble.Options{
 		FS:                          o.FS,
+		ReadOnly:                    o.ReadOnly,
 		CacheSize:                   o.CacheBytes,
 		DisableWAL:                  true, // the changelog is the log
 		FormatMajorVersion:          formatMajorVersion,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -41,6 +40,7 @@ type Options struct {
 	WorkerID      string // empty: the one kept in the folder, or a new one
 	ClusterID     string // empty: not compared
 	OtherCluster  string // what to do with a folder of another cluster: empty refuses it, WipeOtherCluster empties it
+	ReadOnly      bool   // leaves the folder as it is; without a store in it, Open fails with fs.ErrNotExist
 	CacheBytes    int64  // 0: DefaultCacheBytes
 	MemTableBytes int64  // 0: DefaultMemTableBytes
 	Logger        *slog.Logger
@@ -51,14 +51,15 @@ type Options struct {
 type Store struct {
 	dir      string
 	log      *slog.Logger
-	identity Identity
+	folder   *folder
+	readOnly bool
 	db       any // a *pebble.DB, which dbOf returns
-	lock     io.Closer
 	metrics  *metrics
 	debt     *replayDebt
 	filters  *filters
 
 	applyMu sync.Mutex // one batch at a time, from the check of the positions to their change
+	kept    keptCopy   // guarded by applyMu
 
 	positionsMu sync.RWMutex
 	positions   map[int32]Position // as the last batch left them
@@ -114,9 +115,9 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.identity, s.lock = f.identity, f.lock
+	s.folder, s.readOnly = f, o.ReadOnly
 	if err := s.openDB(o); err != nil {
-		return nil, errors.Join(err, s.lock.Close())
+		return nil, errors.Join(err, f.lock.Close())
 	}
 	if _, onDisk := o.FS.(privateFS); onDisk && readByAll(o.Dir) {
 		s.log.Warn("every user of this machine can read the state folder", "folder", o.Dir, "repair", "chmod -R o= "+o.Dir)
@@ -150,7 +151,7 @@ func (o *Options) setDefaults() error {
 }
 
 // Identity says whose folder this is, and which processes ran on it.
-func (s *Store) Identity() Identity { return s.identity }
+func (s *Store) Identity() Identity { return s.folder.identity }
 
 // Failed is closed when the store can not go on, for example because the disk is full; Err then says why. Nothing is
 // lost by it: the changelog has all that was committed.
@@ -189,7 +190,7 @@ func (s *Store) Close() error {
 		// Pebble may be waiting for room on disk for ever; the process is about to end, and the lock with it.
 		return fmt.Errorf("close the state store: %w", err)
 	}
-	if err := errors.Join(dbOf(s).Close(), s.lock.Close()); err != nil {
+	if err := errors.Join(dbOf(s).Close(), s.folder.lock.Close()); err != nil {
 		return fmt.Errorf("close the state folder %s: %w", s.dir, err)
 	}
 	return nil
@@ -201,6 +202,25 @@ func (s *Store) flushAll() error {
 	case <-s.writerDone:
 	case <-s.failed:
 		return s.failure
+	}
+	if s.readOnly {
+		return nil
+	}
+	return s.flush()
+}
+
+// Flush returns when the changes so far would survive a crash. That is only needed when the changelog no longer has them.
+func (s *Store) Flush() error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	return s.flush()
+}
+
+func (s *Store) flush() error {
+	if err := s.Err(); err != nil {
+		return err
 	}
 	flushed, err := dbOf(s).AsyncFlush()
 	if err != nil {

@@ -63,7 +63,7 @@ func (s *Store) filter(changes []Change) {
 	}
 }
 
-// Wipe removes all rows of a partition and its position.
+// Wipe removes all rows of a partition and its position. It is for rows that a changelog has too; see SetAside.
 func (s *Store) Wipe(p int32) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -74,6 +74,11 @@ func (s *Store) Wipe(p int32) error {
 	}
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
+	return s.wipe(p)
+}
+
+// wipe needs applyMu.
+func (s *Store) wipe(p int32) error {
 	if err := s.Err(); err != nil {
 		return err
 	}

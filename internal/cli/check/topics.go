@@ -87,6 +87,9 @@ func runTopics(ctx context.Context, p *cli.Program, flags topicsFlags) error {
 		err = plan.Create(ctx, cl)
 	}
 	if err == nil {
+		err = plan.CheckDeleted(ctx, cl)
+	}
+	if err == nil {
 		err = plan.CheckImported()
 	}
 	if err == nil {

@@ -149,5 +149,6 @@ func createTopics(ctx context.Context, p *cli.Program, m *module.Module, ingress
 	if err != nil {
 		return err
 	}
+	plan.AcceptLoss = true
 	return plan.Create(ctx, cl)
 }

@@ -29,8 +29,11 @@ const (
 )
 
 // Create creates what is missing, waits until it can be used, and reads the plan again from the cluster: another worker may
-// have created the same topics at the same moment with other settings.
+// have created the same topics at the same moment with other settings. It creates nothing if CheckDeleted fails.
 func (p *Plan) Create(ctx context.Context, cl *kgo.Client) error {
+	if err := p.CheckDeleted(ctx, cl); err != nil {
+		return err
+	}
 	if err := p.createWanted(ctx, cl); err != nil {
 		return err
 	}
@@ -87,6 +90,11 @@ func (p *Plan) createWanted(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
+	return p.layAgain(ctx, cl, state)
+}
+
+// layAgain fills in the plan from a later answer of the cluster.
+func (p *Plan) layAgain(ctx context.Context, cl *kgo.Client, state *cluster) error {
 	if err := p.concede(ctx, cl, p.lay(state)); err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // The mailbox and the changelog of an application have a generation, which a rescale raises: a topic cannot get fewer
@@ -72,6 +74,20 @@ func generationForm(applicationID string) *regexp.Regexp {
 	return regexp.MustCompile("^(?:" + regexp.QuoteMeta(Changelog(applicationID)) + "|" + regexp.QuoteMeta(Mailbox(applicationID)) + `)(?:-g([2-9]|[1-9][0-9]{1,8}))?$`)
 }
 
+// StoredGeneration returns the generation whose rows a store has in a partition. The name of the mailbox in a progress row tells it; without
+// such a row it is 0.
+func StoredGeneration(store *state.Store, applicationID string, partition int32) (generation int, err error) {
+	form := generationForm(applicationID)
+	err = store.Scan(partition, []byte{state.KindProgress}, []byte{state.KindProgress + 1}, 0, func(key, _ []byte) error {
+		topic, _, err := state.ParseProgressKey(key)
+		if m := form.FindStringSubmatch(topic); m != nil {
+			generation = max(generation, 1, int(number(m[1])))
+		}
+		return err
+	})
+	return generation, err
+}
+
 // FindGenerations asks a broker for all topics.
 func FindGenerations(ctx context.Context, cl *kgo.Client, applicationID string) (Generations, error) {
 	all, err := readTopics(ctx, cl, nil)
@@ -110,7 +126,7 @@ func (p *Plan) incomplete() Problem {
 	return Problem{
 		Topic: RescaleJournal(p.ApplicationID), Setting: "rescale", Found: "incomplete", Wanted: "complete",
 		Fix: "finish it with statefun-kafka rescale --partitions N, or undo it with statefun-kafka rescale --abort; " +
-			"an interrupted restore is finished by running it again",
+			"an interrupted restore is finished by running it again, and so is an interrupted recover",
 	}
 }
 

@@ -96,6 +96,8 @@ type Options struct {
 	Optional bool
 	// Completes is for whoever completes an interrupted rescale or restore: that there is one is no problem then.
 	Completes bool
+	// Generation is that of the mailbox and the changelog to plan; 0 is the one that counts.
+	Generation int
 }
 
 // Plan is what the application needs on the cluster and what of it is there.
@@ -116,6 +118,11 @@ type Plan struct {
 	Concessions []Concession
 	// Warnings are settings that work and are worth a look.
 	Warnings []string
+
+	// AcceptLoss is set before Create by a caller that may go on without the state of a deleted changelog.
+	AcceptLoss bool
+	// FolderWithState is set before Create by a worker whose state folder shows that the application has run.
+	FolderWithState string
 
 	module     *module.Module
 	created    []Concession // found out by creating the topics
@@ -143,7 +150,7 @@ func New(ctx context.Context, cl *kgo.Client, m *module.Module, opt Options) (*P
 	if err != nil {
 		return nil, p.explainRead(err)
 	}
-	p.generation, p.importing = max(1, generations.Current), generations.Importing
+	p.generation, p.importing = cmp.Or(opt.Generation, generations.Current, 1), generations.Importing
 	p.rescaling = generations.Rescaling && !generations.Importing
 	p.strays = p.findStrays(generations.Topics)
 	state, err := readCluster(ctx, cl, p.names())

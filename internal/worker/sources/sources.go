@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,6 +36,8 @@ type Config struct {
 	Client *kgo.Client
 	// Separate are the ingresses that are read apart.
 	Separate []*Separate
+	// Lost is called by the first look that finds the changelog or the mailbox deleted; it may be nil.
+	Lost func(error)
 }
 
 // Sources are those of an application. Their methods may be called concurrently.
@@ -48,12 +51,13 @@ type Sources struct {
 	cluster *cluster.Client
 	ids     map[string][16]byte
 	sizes   *sizes
+	lost    *atomic.Bool    // Config.Lost has been told
 	names   map[string]bool // see Has
 }
 
 // New has the sources of a planned application.
 func New(c Config) *Sources {
-	s := &Sources{c: c, cluster: cluster.New(c.Client), ids: c.Plan.IDs(), sizes: &sizes{}}
+	s := &Sources{c: c, cluster: cluster.New(c.Client), ids: c.Plan.IDs(), sizes: &sizes{}, lost: new(atomic.Bool)}
 	for _, t := range c.Plan.Topics {
 		if t.Role == topics.RoleIngress || t.Role == topics.RoleOwn {
 			s.Topics = append(s.Topics, t)
@@ -73,7 +77,7 @@ func New(c Config) *Sources {
 func (s *Sources) With(m *module.Module, plan *topics.Plan) *Sources {
 	c := s.c
 	c.Module = m
-	now := &Sources{c: c, cluster: s.cluster, ids: maps.Clone(s.ids), sizes: s.sizes, Later: s.Later}
+	now := &Sources{c: c, cluster: s.cluster, ids: maps.Clone(s.ids), sizes: s.sizes, lost: s.lost, Later: s.Later}
 	if plan == nil {
 		now.Topics = s.Topics
 		now.name()
@@ -243,16 +247,19 @@ func (s *Sources) TopicID(name string) [16]byte {
 // CheckTopicID compares the id that a stored row has for a topic with the one that the topic has. Offsets in the row mean
 // nothing for another topic of the same name. Where the cluster tells no ids nothing is compared.
 func (s *Sources) CheckTopicID(name string, stored [16]byte) error {
-	if !state.SameTopic(stored, s.TopicID(name)) {
-		return errRecreated(name)
+	switch {
+	case state.SameTopic(stored, s.TopicID(name)):
+		return nil
+	case name == s.c.Plan.MailboxName():
+		return topics.LostMailbox("topic %s was deleted and recreated since this application read it", name)
 	}
-	return nil
+	return errRecreated(name)
 }
 
 func errRecreated(topic string) error {
 	return fmt.Errorf("topic %s was deleted and recreated since this application read it, so the offsets that the application has mean other records now: "+
 		"create the topic under a new name and write that into the module, which keeps the state; "+
-		"to begin without state, use another application id, or delete the topics of this one", topic)
+		"to begin without state, use another application id, or delete the topics, the consumer group and the state folders of this one", topic)
 }
 
 // Recreated asks the cluster whether a topic of the application's cluster is another one than at the start, which is an error.
@@ -268,26 +275,34 @@ func recreated(ctx context.Context, c *cluster.Client, topic string, known [16]b
 	return nil // also for one that cannot be asked for, which will be asked for again
 }
 
-// Look asks the cluster how many partitions the ingress topics have.
-func (s *Sources) Look(ctx context.Context) error {
-	if len(s.Topics) == 0 {
-		return nil
-	}
+func (s *Sources) describe(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 	r := kmsg.NewPtrMetadataRequest()
-	for i := range s.Topics {
+	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = &s.Topics[i].Name
+		t.Topic = &name
 		r.Topics = append(r.Topics, t)
 	}
 	answer, err := r.RequestWith(ctx, s.c.Client)
 	if err != nil {
-		return fmt.Errorf("read the partitions of the ingress topics: %w", err)
+		return nil, fmt.Errorf("read the partitions of the application's topics: %w", err)
 	}
-	for _, t := range answer.Topics {
+	return answer.Topics, nil
+}
+
+// Look asks the cluster how many partitions the ingress topics have. It also fails where CheckOwnTopics does.
+func (s *Sources) Look(ctx context.Context) error {
+	found, err := s.describeWithOwn(ctx, s.Topics)
+	if err != nil {
+		return err
+	}
+	for _, t := range found {
 		if t.Topic == nil || t.ErrorCode != 0 || !state.SameTopic(s.ids[*t.Topic], t.TopicID) {
 			continue // gone for now, or another topic: whoever reads it finds that out
+		}
+		if *t.Topic == s.c.Plan.ChangelogName() || *t.Topic == s.c.Plan.MailboxName() {
+			continue
 		}
 		before, grown := s.sizes.seen(*t.Topic, int32(len(t.Partitions)))
 		if !grown {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -15,8 +14,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 const (
@@ -58,7 +55,7 @@ func (t *Takeover) restore(b *Barrier) error {
 func (t *Takeover) replay(b *Barrier) error {
 	r := &restore{Takeover: t, barrierTime: b.cutAt, replays: map[int32]*changelog.Replay{}, fenced: time.Now(), stuck: time.Now(), began: time.Now(), logged: time.Now()}
 	start := map[int32]kgo.Offset{}
-	positions, err := t.positions()
+	logs, positions, err := t.positions()
 	if err != nil {
 		return err
 	}
@@ -67,9 +64,8 @@ func (t *Takeover) replay(b *Barrier) error {
 			if !t.AcceptOffsetReset {
 				return t.errChangelogLost(id, b.ends[id], from)
 			}
-			t.Log.Warn("the state of a partition on disk is dropped and restored", "partition", id, "why", "the changelog has lost a part of it")
-			if err := t.Store.Wipe(id); err != nil {
-				return fmt.Errorf("%w: %w", errFinal, err)
+			if err := t.setAside(id, "the changelog has lost a part of it"); err != nil {
+				return err
 			}
 			return t.replay(b)
 		}
@@ -94,106 +90,20 @@ func (t *Takeover) replay(b *Barrier) error {
 			return err
 		}
 	}
-	return nil
+	return t.checkRestored(logs)
 }
 
-// changelogs are the bounds of the changelog's partitions. Where topic ids do not tell whether the changelog was recreated,
-// the times of the first records have to.
-func (e *Env) changelogs(ctx context.Context) (cluster.Bounds, error) {
-	b, err := e.Cluster.Bounds(ctx, e.changelog())
-	told := state.HasTopicID(e.ChangelogID)
-	for _, at := range e.Store.Positions() {
-		told = told && state.HasTopicID(at.TopicID)
-	}
-	if err != nil || told {
-		return b, err
-	}
-	return e.Cluster.WithTimes(ctx, b)
-}
-
-// positions are the changelog offsets from which the partitions are restored.
-func (t *Takeover) positions() (from map[int32]int64, err error) {
+// positions are the changelog offsets from which the partitions are restored, with the bounds of their logs.
+func (t *Takeover) positions() (logs cluster.Bounds, from map[int32]int64, err error) {
 	err = t.retry("the bounds of the changelog", func() (done bool, err error) {
-		logs, err := t.changelogs(t.ctx)
+		logs, err = t.changelogs(t.ctx)
 		if err != nil {
 			return false, err
 		}
 		from, _, err = t.positionsIn(t.ctx, logs, t.partitions)
 		return err == nil, err
 	})
-	return from, err
-}
-
-// positionsIn are the changelog offsets at which reading partitions begins, and where their logs end.
-func (e *Env) positionsIn(ctx context.Context, logs cluster.Bounds, partitions []int32) (from, ends map[int32]int64, err error) {
-	from, ends = map[int32]int64{}, map[int32]int64{}
-	earlier := e.earlierChangelogs(ctx)
-	var rescaled []int32
-	for _, id := range partitions {
-		before, known, err := e.Store.Position(id)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w", errFinal, err)
-		}
-		old := known && slices.Contains(earlier, before.TopicID)
-		if old {
-			rescaled = append(rescaled, id)
-		}
-		if from[id], ends[id], err = e.positionIn(logs, id, old); err != nil {
-			return nil, nil, err
-		}
-	}
-	if len(rescaled) > 0 {
-		e.Log.Info("the application was rescaled: the state folder is filled from the new changelog", "partitions", rescaled, "changelog", e.changelog())
-	}
-	return from, ends, nil
-}
-
-// earlierChangelogs are the ids of the changelogs that the application had before it was rescaled, as far as the cluster
-// still has them.
-func (e *Env) earlierChangelogs(ctx context.Context) (ids [][16]byte) {
-	for generation := 1; generation < e.Plan.Generation(); generation++ {
-		ids = append(ids, state.GenerationID(generation))
-		if id, err := e.Cluster.TopicID(ctx, topics.ChangelogOf(e.Group.Name, generation)); err == nil && state.HasTopicID(id) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// positionIn is the changelog offset at which reading a partition begins, and where its log ends. What the folder has
-// is dropped when reading cannot begin there, but for rows that the changelog has lost: the folder may have the last copy.
-func (e *Env) positionIn(logs cluster.Bounds, id int32, rescaled bool) (from, end int64, err error) {
-	log := changelog.Log{
-		TopicID: e.ChangelogID, Generation: e.Plan.Generation(), Began: logs.Began(id), TombstoneRetention: e.Plan.TombstoneRetention / 2,
-	}
-	log.Start, log.End, err = logs.Of(id)
-	if err != nil {
-		return 0, 0, err
-	}
-	at, known, err := e.Store.Position(id)
-	if err != nil {
-		return 0, 0, fmt.Errorf("%w: %w", errFinal, err)
-	}
-	if !known {
-		return log.Start, log.End, nil
-	}
-	why := log.Stale(at, time.Now())
-	if why == "" {
-		if err := e.Store.AdoptTopicID(id, log.TopicID); err != nil {
-			return 0, 0, fmt.Errorf("%w: %w", errFinal, err)
-		}
-		return at.Offset, log.End, nil
-	}
-	if log.HasLost(at) && !e.AcceptOffsetReset {
-		return 0, 0, fmt.Errorf("%w: %w", errFinal, e.errChangelogLost(id, log.End, at.Offset))
-	}
-	if !rescaled { // which is no surprise, and logged once for all partitions
-		e.Log.Warn("the state of a partition on disk is dropped and restored", "partition", id, "why", why)
-	}
-	if err := e.Store.Wipe(id); err != nil {
-		return 0, 0, fmt.Errorf("%w: %w", errFinal, err)
-	}
-	return log.Start, log.End, nil
+	return logs, from, err
 }
 
 // poll replays what one fetch gives. For as long as nothing comes a dead owner's open transaction may be in the
