@@ -47,7 +47,7 @@ Flags override environment variables, and both override the module.`,
 		serve.NewRun(p), serve.NewDev(p), serve.NewBroker(p),
 		check.NewValidate(p), check.NewTopics(p), check.NewDoctor(p), check.NewRehearse(p), check.NewHealth(p),
 		records.NewSend(p), records.NewTail(p), records.NewBench(p),
-		transfer.NewRescale(p), transfer.NewBackup(p), transfer.NewRestore(p),
+		transfer.NewRescale(p), transfer.NewBackup(p), transfer.NewRestore(p), transfer.NewRecover(p),
 		cli.NewVersion(p), cli.NewMan(), cli.NewReference())
 	addGroup(root, "inspect", "Inspect a running application:",
 		admin.NewStatus(p), admin.NewFunctions(p), admin.NewAddresses(p), admin.NewAddress(p), admin.NewCalls(p), admin.NewDeadLetters(p),

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,10 +56,10 @@ func topicPair(f *Facts) []verdict {
 		there, gone = gone, there
 	}
 	if f.neverCommitted() {
-		return []verdict{warning(fmt.Sprintf("start a worker, which creates it; but if the application has run before, restore %s from a backup", gone),
+		return []verdict{warning("start a worker, which creates it; but if the application has run before, run statefun-kafka recover",
 			"%s exists and %s does not, and the group has committed nothing: the first start was probably interrupted", there, gone).of(gone)}
 	}
-	return []verdict{broken(fmt.Sprintf("restore %s from a backup, or delete %s too to start with empty state", gone, there),
+	return []verdict{broken("keep the state folders, stop all workers, and run statefun-kafka recover with a --state-dir for each folder",
 		"%s exists and %s does not: state or messages are lost", there, gone).of(gone)}
 }
 

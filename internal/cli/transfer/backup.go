@@ -38,7 +38,7 @@ the file; if you share it with chmod, later backups keep its permissions. Do not
   statefun-kafka backup --application-id shop --brokers kafka:9092 shop.backup   # for a Go program`,
 		Args: func(cmd *cobra.Command, args []string) error { return cli.ExactArgs(cmd, args, "FILE") },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runBackupOrRestore(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
+			return runTransfer(cmd.Context(), p, &flags, args[0] == "-", func(ctx context.Context, c rescale.Config) (report *rescale.Report, err error) {
 				err = cli.WriteDataFile(p, args[0], func(to io.Writer) error {
 					report, err = rescale.Backup(ctx, c, to)
 					return err
@@ -51,8 +51,8 @@ the file; if you share it with chmod, later backups keep its permissions. Do not
 	return cmd
 }
 
-// runBackupOrRestore runs backup or restore. The command fails if the report lists obstacles.
-func runBackupOrRestore(
+// runTransfer runs backup, restore or recover. The command fails if the report lists obstacles.
+func runTransfer(
 	ctx context.Context, p *cli.Program, flags *transferFlags, stdoutTaken bool, do func(context.Context, rescale.Config) (*rescale.Report, error),
 ) error {
 	progress := func(s offline.Progress) {
@@ -92,6 +92,9 @@ func printBackup(p *cli.Program, out io.Writer, r *rescale.Report) error {
 	}
 	if r.Unread > 0 {
 		fmt.Fprintf(out, "\n%s of these rows were unread messages of the mailbox\n", cli.BlankIfZero(r.Unread))
+	}
+	if r.Command == "recover" {
+		return printCopies(out, r)
 	}
 	printRepaired(p, out, r)
 	for _, name := range r.Continued {

@@ -41,7 +41,7 @@ The exit code is 1 if something prevents the restore.`,
 			if partitions < 0 {
 				return cli.Usagef("--partitions is %d, want 1 or more", partitions)
 			}
-			return runBackupOrRestore(cmd.Context(), p, &flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
+			return runTransfer(cmd.Context(), p, &flags, false, func(ctx context.Context, c rescale.Config) (*rescale.Report, error) {
 				from, err := openFile(p, args[0])
 				if err != nil {
 					return nil, err

@@ -96,7 +96,7 @@ type Options struct {
 	Optional bool
 	// Completes is for whoever completes an interrupted rescale or restore: that there is one is no problem then.
 	Completes bool
-	// Generation is that of the mailbox and the changelog to plan; 0 is the one that counts.
+	// Generation is that of the mailbox and the changelog to plan as new topics; 0 is the one that counts, as it is.
 	Generation int
 }
 
@@ -156,6 +156,10 @@ func New(ctx context.Context, cl *kgo.Client, m *module.Module, opt Options) (*P
 	state, err := readCluster(ctx, cl, p.names())
 	if err != nil {
 		return nil, p.explainRead(err)
+	}
+	if opt.Generation > 0 { // an interrupted run may have left them
+		delete(state.topics, p.MailboxName())
+		delete(state.topics, p.ChangelogName())
 	}
 	p.TransactionVersion = state.transactionVersion
 	problems := p.concede(ctx, cl, p.lay(state))

@@ -21,6 +21,7 @@ type Work string
 const (
 	Rescale Work = "rescale"
 	Restore Work = "restore"
+	Recover Work = "recover"
 	Import  Work = "import" // of a savepoint
 )
 

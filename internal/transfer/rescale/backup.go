@@ -29,8 +29,15 @@ func (j *job) backup(ctx context.Context, to io.Writer) error {
 	if s.store, err = j.OpenStore("from"); err != nil {
 		return err
 	}
+	offsets, err := j.witnesses(ctx, j.from)
+	if err != nil {
+		return err
+	}
 	j.Seen = s.see
 	if err := s.take(ctx); err != nil {
+		return err
+	}
+	if err := j.checkWhole(ctx, s.store, j.from, offsets); err != nil {
 		return err
 	}
 	if err := s.write(ctx, to); err != nil {

@@ -47,6 +47,9 @@ func (f *filling) end() error {
 	return f.j.Writer.Commit(f.ctx)
 }
 
+// replaces reports whether the new changelog takes the place of one that was not read, and so begins with changelog.Origin.
+func (j *job) replaces() bool { return j.work != offline.Rescale }
+
 // write puts the rows where they belong. The progress of the new mailbox comes last in each partition, so that there is a
 // record at the end of each.
 func (j *job) write(ctx context.Context) error {
@@ -60,6 +63,11 @@ func (j *job) write(ctx context.Context) error {
 	f := &filling{j: j, ctx: ctx, most: j.RowsAtOnce}
 	if err := j.Writer.Begin(); err != nil {
 		return err
+	}
+	if j.replaces() {
+		for p := range j.to.partitions {
+			j.Writer.Put(ctx, changelog.Encode(j.to.changelog, p, changelog.Origin(string(j.work), time.Now())))
+		}
 	}
 	m := newMover(j.to.partitions, f.put)
 	_, err := j.source.each(func(_ int32, c *carried) error {

@@ -11,11 +11,8 @@ import (
 
 func (j *job) entry(switched bool) (*kgo.Record, error) {
 	e := offline.Entry{
-		Work: offline.Rescale, FromGeneration: j.from.generation, ToGeneration: j.to.generation,
+		Work: j.work, FromGeneration: j.from.generation, ToGeneration: j.to.generation,
 		FromPartitions: j.from.partitions, ToPartitions: j.to.partitions, Switched: switched, Backup: j.report.Backup,
-	}
-	if j.restores {
-		e.Work = offline.Restore
 	}
 	return e.Record(j.ApplicationID)
 }
@@ -73,8 +70,8 @@ func (j *job) resume(ctx context.Context) error {
 	if err := j.checkEntry(ctx, g, last); err != nil {
 		return err
 	}
-	if last.Work == offline.Restore && !last.Switched {
-		return refuse("a restore of application %s is incomplete: run it again, or undo it with statefun-kafka rescale --abort", j.ApplicationID)
+	if (last.Work == offline.Restore || last.Work == offline.Recover) && !last.Switched {
+		return refuse("a %s of application %s is incomplete: run it again, or undo it with statefun-kafka rescale --abort", last.Work, j.ApplicationID)
 	}
 	j.report.Resumed = true
 	current := g.Current
@@ -102,13 +99,23 @@ func (j *job) resume(ctx context.Context) error {
 	return nil
 }
 
-// dropIncomplete deletes the topics that an earlier run has begun to write.
+// dropIncomplete deletes the topics that an earlier run has begun to write, unless the changelog that a rescale has read them from is gone.
 func (j *job) dropIncomplete(ctx context.Context, g topics.Generations, last offline.Entry) error {
+	from, to := j.layout(last.FromGeneration, 0), j.layout(last.ToGeneration, 0)
+	_, has := g.Topics[from.changelog]
+	if _, begun := g.Topics[to.changelog]; last.Work == offline.Rescale && begun && !has {
+		return refuse("topic %s was deleted during a rescale, so the incomplete %s is kept: run statefun-kafka recover with a --state-dir for each worker's "+
+			"folder; or, to go on with what the rescale has written, delete topic %s", from.changelog, to.changelog, topics.RescaleJournal(j.ApplicationID))
+	}
+	return j.deleteIncomplete(ctx, g.Topics, last)
+}
+
+func (j *job) deleteIncomplete(ctx context.Context, existing map[string]topics.Existing, last offline.Entry) error {
 	if last.FromGeneration == 0 {
 		return nil
 	}
 	l := j.layout(last.ToGeneration, last.ToPartitions)
-	_, err := j.deleteTopics(ctx, g.Topics, []string{l.mailbox, l.changelog})
+	_, err := j.deleteTopics(ctx, existing, []string{l.mailbox, l.changelog})
 	return err
 }
 

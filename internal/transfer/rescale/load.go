@@ -82,7 +82,14 @@ func (j *job) loadFrom(ctx context.Context, l layout, spans map[int32]offline.Sp
 	if err != nil {
 		return nil, err
 	}
+	offsets, err := j.witnesses(ctx, l)
+	if err != nil {
+		return nil, err
+	}
 	if err := j.Replay(ctx, store, l.changelog, "read "+l.changelog, spans); err != nil {
+		return nil, err
+	}
+	if err := j.checkWhole(ctx, store, l, offsets); err != nil {
 		return nil, err
 	}
 	s := &source{layout: l, store: store, retired: map[int32]state.Row{}, paused: map[protocol.TypeName]bool{}}
@@ -101,8 +108,7 @@ func (j *job) loadMailbox(ctx context.Context, s *source, store *state.Store) er
 			return err
 		}
 		from[p], finished[p] = done.Position, done.Finished
-		done.TopicID, done.Transaction = [16]byte{}, topics.RetiredBy(j.from.generation+1)
-		s.retired[p] = state.Row{Key: state.ProgressKey(s.mailbox, p), Value: state.AppendProgress(nil, done)}
+		s.retired[p] = j.retiredRow(p, done)
 	}
 	spans, err := j.Spans(ctx, s.mailbox, s.partitions, from)
 	if err != nil {
@@ -114,6 +120,11 @@ func (j *job) loadMailbox(ctx context.Context, s *source, store *state.Store) er
 		}
 	}
 	return j.readMailbox(ctx, s, store, spans, finished)
+}
+
+func (j *job) retiredRow(p int32, done state.Progress) state.Row {
+	done.TopicID, done.Transaction = [16]byte{}, topics.RetiredBy(j.from.generation+1)
+	return state.Row{Key: state.ProgressKey(j.from.mailbox, p), Value: state.AppendProgress(nil, done)}
 }
 
 func refuseDeleted(mailbox string, p int32, begins, position int64) error {
@@ -130,7 +141,7 @@ func (j *job) mailboxProgress(store rowStore, l layout, p int32) (done state.Pro
 		return done, false, fmt.Errorf("partition %d: %w", p, err)
 	}
 	if row != nil && !state.SameTopic(done.TopicID, j.existing[l.mailbox].ID) {
-		return done, true, refuse("topic %s was deleted and recreated since the application read it: what was in it is lost, and no rescale can repair that", l.mailbox)
+		return done, true, refuse("%w", topics.LostMailbox("topic %s was deleted and recreated since the application read it", l.mailbox))
 	}
 	return done, row != nil, nil
 }

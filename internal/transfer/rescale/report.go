@@ -4,16 +4,35 @@ import "time"
 
 // What a command has come to.
 const (
-	StateComplete = "complete"
-	StateNothing  = "nothing to do"
-	StateDryRun   = "dry run"
-	StateVerified = "verified"
-	StateDiffers  = "different"
-	StateAborted  = "aborted"
-	StateDeleted  = "deleted"
-	StateBackedUp = "backed up"
-	StateRestored = "restored"
+	StateComplete  = "complete"
+	StateNothing   = "nothing to do"
+	StateDryRun    = "dry run"
+	StateVerified  = "verified"
+	StateDiffers   = "different"
+	StateAborted   = "aborted"
+	StateDeleted   = "deleted"
+	StateBackedUp  = "backed up"
+	StateRestored  = "restored"
+	StateRecovered = "recovered"
 )
+
+// What is known of the copy that a partition is recovered from.
+const (
+	CopyCurrent = "current" // it has the last committed transaction
+	CopyUnknown = "unknown"
+	CopyBehind  = "behind"
+	CopyMissing = "missing"
+)
+
+// Copy is what a partition is recovered from.
+type Copy struct {
+	Partition int32 `json:"partition"`
+	// From is a state folder, or the changelog.
+	From string `json:"from,omitempty"`
+	// AsOf is when the folder had last caught up with the changelog.
+	AsOf  *time.Time `json:"asOf,omitempty"`
+	State string     `json:"state"`
+}
 
 // Report is what a command did or would do.
 type Report struct {
@@ -49,6 +68,10 @@ type Report struct {
 	Begun     map[string][]int64 `json:"begun,omitempty"`
 	// Requests tell of the HTTP egresses that begin to make requests when the first worker starts after a restore.
 	Requests []Requests `json:"requests,omitempty"`
+	// Copies are what a recovery has read, and Losses what it is known to lose. MailboxLost says that unread messages are gone, if there were any.
+	Copies      []Copy   `json:"copies,omitempty"`
+	Losses      []string `json:"losses,omitempty"`
+	MailboxLost bool     `json:"mailboxLost,omitempty"`
 	// Obstacles are why a run would be refused now.
 	Obstacles []string `json:"obstacles,omitempty"`
 	Deleted   []string `json:"deleted,omitempty"`

@@ -1,5 +1,5 @@
 // Package rescale carries over what an application has: into topics with another number of partitions (rescale.go), into a file
-// (backup.go), and from a file into an application that has not run yet (restore.go).
+// (backup.go), from a file into an application that has not run yet (restore.go), and from state folders into new topics (recover.go).
 //
 // To change the number of partitions of a stopped application it writes what the application has in its
 // changelog and unread in its mailbox into topics of the next generation, and lets the application go over to them.
@@ -45,7 +45,7 @@ type Config struct {
 	Reading, Producing kafka.Settings
 	// WorkDir is the folder for the rows while they are sorted; empty: a temporary one. It is emptied at the end.
 	WorkDir string
-	// Module is that of the application, for Restore, which creates its topics.
+	// Module is that of the application, for Restore and Recover, which create its topics.
 	Module *module.Module
 	// Fence ends open transactions of workers that are gone instead of refusing to begin.
 	Fence bool
@@ -62,10 +62,11 @@ type Config struct {
 	RowsAtOnce int
 }
 
-// whatRescale and whatRestore are what the commands are called, in errors and in their transactional ids.
+// These are what the commands are called, in errors and in their transactional ids.
 const (
 	whatRescale = "rescale"
 	whatRestore = "restore"
+	whatRecover = "recover"
 )
 
 // ErrRefused marks that nothing was begun, because the application or its topics are not fit for it.
@@ -85,7 +86,7 @@ type job struct {
 	source   *source
 
 	replication int16 // of topics that are created
-	restores    bool  // what is written comes from a backup
+	work        offline.Work
 }
 
 // layout is the topics of one generation.
@@ -108,8 +109,8 @@ func (c Config) open(command string) (*job, error) {
 	}
 	c.RowsAtOnce = cmp.Or(c.RowsAtOnce, offline.TransactionRows)
 	what := whatRescale
-	if command == whatRestore {
-		what = whatRestore
+	if command == whatRestore || command == whatRecover {
+		what = command
 	}
 	a, err := offline.Open(offline.Config{
 		ID: c.ApplicationID, What: what, Refused: ErrRefused, Reading: c.Reading, Producing: c.Producing, WorkDir: c.WorkDir, Progress: c.Progress, Logger: c.Logger,
@@ -117,7 +118,7 @@ func (c Config) open(command string) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &job{Config: c, Application: a, report: Report{Application: c.ApplicationID, Command: command, began: time.Now()}}, nil
+	return &job{Config: c, Application: a, work: offline.Rescale, report: Report{Application: c.ApplicationID, Command: command, began: time.Now()}}, nil
 }
 
 // checkPartitions refuses a count that the local store cannot hold.
@@ -277,6 +278,11 @@ func DeleteOld(ctx context.Context, c Config) (*Report, error) {
 	if err := j.layOut(g, g.Current); err != nil {
 		return nil, err
 	}
+	if g.Current > 1 {
+		if err := j.checkFilled(ctx, j.from); err != nil {
+			return nil, err
+		}
+	}
 	var names []string
 	for generation := 1; generation < g.Current; generation++ {
 		names = append(names, topics.MailboxOf(j.ApplicationID, generation), topics.ChangelogOf(j.ApplicationID, generation))
@@ -299,7 +305,8 @@ func (j *job) layOut(g topics.Generations, generation int) error {
 	case generation == 0 || !is && !also:
 		return refuse("there is no application %s on this cluster: neither %s nor %s exists", j.ApplicationID, l.changelog, l.mailbox)
 	case !is || !also:
-		return refuse("of the topics %s and %s only one exists: start the application once, which creates or refuses what is missing", l.changelog, l.mailbox)
+		return refuse("of the topics %s and %s only one exists: "+
+			"if the other was deleted, run statefun-kafka recover; if the first start was interrupted, start a worker", l.changelog, l.mailbox)
 	case changelog.Partitions != mailbox.Partitions:
 		return uneven(l, changelog.Partitions, mailbox.Partitions)
 	}

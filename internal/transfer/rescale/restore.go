@@ -73,7 +73,7 @@ func (r *restoration) run(ctx context.Context, cancel context.CancelCauseFunc, f
 	if err != nil {
 		return err
 	}
-	r.header, r.restores = file.Header, true
+	r.header, r.work = file.Header, offline.Restore
 	r.report.Backup = &r.header.Time
 	if err := r.layOutNew(ctx); err != nil {
 		return err
@@ -225,9 +225,9 @@ func (r *restoration) checkFree(ctx context.Context) error {
 }
 
 // workers are the members of the application's group. The coordinator of a new cluster takes a while, and until then nobody knows.
-func (r *restoration) workers(ctx context.Context) ([]string, error) {
+func (j *job) workers(ctx context.Context) ([]string, error) {
 	for until := time.Now().Add(groupPatience); ; {
-		workers, _, err := r.Members(ctx)
+		workers, _, err := j.Members(ctx)
 		if !kerr.IsRetriable(err) || time.Now().After(until) {
 			return workers, err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
 
 // change lets the new topics count: all of it in one transaction, or nothing.
@@ -49,8 +50,8 @@ func (j *job) change(ctx context.Context) error {
 
 // word stands in the place of the transaction in what workers find of it.
 func (j *job) word() string {
-	if j.restores {
-		return whatRestore
+	if j.work != offline.Rescale {
+		return string(j.work)
 	}
 	return topics.RetiredBy(j.to.generation)
 }

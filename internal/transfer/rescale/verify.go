@@ -60,6 +60,9 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 	}
 	s.tally.countPauses(s.paused)
 	own := 1 + len(s.paused) // of each partition: the progress of its mailbox, and a pause for each function
+	if j.replaces() {
+		own++
+	}
 	rows += int64(j.to.partitions)*int64(own) + s.tally.leftOut
 	if rows != read {
 		return nil, fmt.Errorf("topic %s has %d records for %d rows: something was written twice", j.to.changelog, read, rows)

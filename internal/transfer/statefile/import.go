@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -74,6 +75,7 @@ type importer struct {
 	topicIDs   map[string][16]byte
 	most       int  // bytes of a row
 	replaces   bool // there may be older values
+	anew       bool // the application has run on topics that are deleted
 
 	next map[int32]int64 // offsets that the next row of a partition has at least
 
@@ -122,6 +124,9 @@ func (i *importer) plan(ctx context.Context) (*topics.Plan, error) {
 // prepare creates the topics and keeps workers out. It plans again after that: a rescale may have run before it was let in, and new
 // topics have ids now.
 func (i *importer) prepare(ctx context.Context, cancel context.CancelCauseFunc, plan *topics.Plan) (*topics.Plan, error) {
+	if !plan.Has(topics.RoleChangelog) && !plan.Has(topics.RoleMailbox) { // as for a restore, deleting both is how one makes room
+		plan.AcceptLoss, i.anew = true, plan.HasRun(ctx, i.Admin) != ""
+	}
 	if err := plan.Create(ctx, i.Admin); err != nil {
 		return nil, err
 	}
@@ -139,7 +144,7 @@ func (i *importer) checkLayout(ctx context.Context) error {
 	return i.CheckLayout(ctx, i.report.Changelog, i.partitions)
 }
 
-// openChangelog opens the producer, and looks where the changelog ends.
+// openChangelog opens the producer, and looks where the changelog ends. It marks a changelog that takes the place of a deleted one.
 func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	if err := i.OpenWriter(ctx); err != nil {
 		return err
@@ -150,7 +155,15 @@ func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	for p, s := range spans {
 		i.replaces, i.next[p] = i.replaces || s.Last >= s.From, max(s.Last+1, 1) // 0 would be no number
 	}
-	return err
+	if err != nil || !i.anew {
+		return err
+	}
+	return i.Writer.Transact(ctx, func() error {
+		for p := range i.partitions {
+			i.Writer.Put(ctx, changelog.Encode(i.report.Changelog, p, changelog.Origin("import", time.Now())))
+		}
+		return nil
+	})
 }
 
 // Counted is a file whose lines were counted, so that the progress can tell how long the import still takes.
