@@ -5,6 +5,9 @@
 #   docker compose up -d worker-1        and gives half of them back
 #   docker compose down -v               everything is gone
 #
+# The console is at http://localhost:9101, with the token `demo`. While worker-1 is dead, use http://localhost:9102.
+# All ports are published on this machine's loopback only. Keep it so, because that token is no secret.
+#
 # With dashboards and alerts (Prometheus and Grafana, without a log-in):
 #
 #   docker compose --profile monitoring up --build
@@ -18,9 +21,10 @@ name: statefun-kafka
 x-program: &program
   image: statefun-kafka
   pull_policy: never
-  environment:
-    KAFKA_BROKERS: redpanda:9092
-    GREETER_URL: http://greeter:8000/statefun
+
+x-addresses: &addresses
+  KAFKA_BROKERS: redpanda:9092
+  GREETER_URL: http://greeter:8000/statefun
 
 # The release that docs/operate/kafka.md and `statefun-kafka doctor` name.
 x-redpanda: &redpanda
@@ -28,6 +32,12 @@ x-redpanda: &redpanda
 
 x-worker: &worker
   <<: *program
+  environment:
+    <<: *addresses
+    # Without tokens a worker answers only programs in its own container, so neither your browser nor the other worker.
+    STATEFUN_ADMIN_TOKENS: /admin-tokens
+    # This is for commands, such as: docker compose exec worker-1 statefun-kafka status
+    STATEFUN_TOKEN: demo
   depends_on:
     topics: {condition: service_completed_successfully}
     greeter: {condition: service_healthy}
@@ -40,6 +50,7 @@ x-worker: &worker
 
 x-client: &client
   <<: *program
+  environment: *addresses
   depends_on:
     worker-1: {condition: service_healthy}
     worker-2: {condition: service_healthy}
@@ -88,6 +99,7 @@ services:
     ports: ["127.0.0.1:9101:9090"]
     volumes:
       - ./examples/greeter/module.yaml:/module.yaml:ro
+      - ./deploy/demo/admin-tokens:/admin-tokens:ro
       - state-1:/var/lib/statefun-kafka
 
   worker-2:
@@ -96,6 +108,7 @@ services:
     ports: ["127.0.0.1:9102:9090"]
     volumes:
       - ./examples/greeter/module.yaml:/module.yaml:ro
+      - ./deploy/demo/admin-tokens:/admin-tokens:ro
       - state-2:/var/lib/statefun-kafka
 
   # A name each quarter of a second, from a shell loop into one `send`.
