@@ -1,5 +1,6 @@
 // Package programs holds today's Go API and Python package against the released versions: programs that were written for them build and run
 // unchanged, nothing that they could name is gone or has another type, and the values that they have stored are read as they were written.
+// Commands, flags and metrics keep their names too.
 package programs
 
 // public are the packages that programs of users import. Their import paths and all that they export stay.

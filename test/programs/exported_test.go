@@ -33,7 +33,15 @@ func TestAliasesKeepTheirFieldsAndMethods(t *testing.T) {
 			if folder == "wording" && release == process.FirstRelease {
 				continue // it has no such package
 			}
-			then := exported(t, filesOf(t, release).ofPackage(folder, inside))
+			then := exported(t, filesOf(t, release).ofPackage(folder))
+			if moved := exported(t, filesOf(t, release).ofPackage(inside)); len(moved) > 0 {
+				for name := range then { // the aliases of the release
+					if aliases[name] == "" {
+						t.Errorf("%s.%s of %s is gone", folder, name, release)
+					}
+				}
+				then = moved
+			}
 			maps.DeleteFunc(then, func(name, _ string) bool {
 				of, _, _ := strings.Cut(name, ".")
 				return aliases[of] == ""

@@ -26,13 +26,13 @@ type files map[string]string
 // history has the files of each release that a test has asked for.
 var history = map[string]files{}
 
-// filesOf gives the Go and Python files of a release.
+// filesOf gives the Go, Python and Markdown files of a release.
 func filesOf(t *testing.T, release string) files {
 	t.Helper()
 	if known, is := history[release]; is {
 		return known
 	}
-	packed, err := exec.Command("git", "-C", root, "archive", release, "*.go", "*.py").Output()
+	packed, err := exec.Command("git", "-C", root, "archive", release, "*.go", "*.py", "*.md").Output()
 	if err != nil {
 		t.Fatalf("git archive %s: %v: this needs the whole history (git fetch --unshallow)", release, err)
 	}

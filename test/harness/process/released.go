@@ -16,10 +16,11 @@ const (
 	FirstRelease  = "093cce5"
 	SecondRelease = "3fec4ed"
 	ThirdRelease  = "44280b3"
+	FourthRelease = "26ccb5fd"
 )
 
 // Releases are all released versions, the oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease}
 
 // ReleasesSince are the releases from one of them on, for tests of what that one has brought.
 func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }

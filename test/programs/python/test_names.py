@@ -2,11 +2,13 @@
 
 import importlib
 import inspect
+import pkgutil
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
 import pytest
+import released
 
 POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 VARIABLE = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
@@ -20,7 +22,8 @@ def public(module: ModuleType) -> list[str]:
 
 def names() -> Iterator[tuple[str, str]]:
     """Each public name of the release with its module, and each member of a class as Class.member."""
-    for suffix in ("", ".testing", ".official", ".asgi"):
+    packages = ["." + each.name for each in pkgutil.iter_modules(released.__path__) if each.ispkg]  # such as workflow
+    for suffix in ("", ".testing", ".official", ".asgi", *packages):
         module = importlib.import_module("released" + suffix)
         assert public(module)
         for name in public(module):
@@ -43,6 +46,11 @@ def test_a_name_stays(module: str, name: str) -> None:
     assert inspect.isclass(now) == inspect.isclass(then)
     assert inspect.isroutine(now) == inspect.isroutine(then)
     assert inspect.iscoroutinefunction(now) == inspect.iscoroutinefunction(then)
+    if inspect.isclass(then) and issubclass(then, BaseException):
+        # The same except blocks catch it. An exception without an __init__ of its own has no signature.
+        assert {base.__name__ for base in then.__mro__} <= {base.__name__ for base in now.__mro__}
+        assert issubclass(now, Exception) == issubclass(then, Exception)
+        then, now = then.__init__, now.__init__
     if inspect.isclass(then) or inspect.isroutine(then):
         check_parameters(inspect.signature(then), inspect.signature(now))
 

@@ -1,0 +1,237 @@
+package e2e
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+)
+
+// TestUpgradeWithWorkflowsSchedulesAndDates changes the version while runs of workflows wait, schedules tick and timers for a date are set:
+// on one state folder, in a mixed group, back to the release, and with nothing but the changelog. Each worker calls the Python package of its version.
+func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
+	t.Parallel()
+	c := needBroker(t, embedded)
+	for _, commit := range process.ReleasesSince(process.FourthRelease) {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			o := newOffice(t, c, commit)
+			old := o.start(o.released, "first", "first")
+			o.awaitTicks()
+			var upgraded *worker
+			o.across(func() {
+				old.Kill()
+				missTick()
+				upgraded = o.start(o.current, "first", "first")
+			})
+			o.across(func() {
+				old = o.start(o.released, "second", "second")
+				wait.Until(t, "each version to run a partition and its schedule", func() bool {
+					return upgraded.running() == 1 && old.running() == 1 && old.metric("statefun_schedule_ticks_total") > 0
+				})
+			})
+			o.across(func() {
+				upgraded.Kill()
+				wait.Until(t, "the release to run all partitions", func() bool { return old.running() == officePartitions })
+			})
+			o.across(func() {
+				old.stop()
+				missTick()
+				upgraded = o.start(o.current, "second", "empty")
+			})
+			o.checkTicksAndAlarms()
+			upgraded.stop()
+		})
+	}
+}
+
+const (
+	officePartitions = 2
+	runsInRound      = 8
+	tickSeconds      = 2
+)
+
+// office is the application of testdata/office.py, with a schedule in each partition.
+type office struct {
+	t                 *testing.T
+	app               *app
+	released, current officeVersion
+	folders, zones    string
+	schedules         []string
+	seen              *reader.Reader
+	runs              int
+}
+
+// officeVersion is a worker's program, and the URL of the functions on the Python package of the same commit.
+type officeVersion struct{ program, url string }
+
+func newOffice(t *testing.T, c *cluster, commit string) *office {
+	a := newApp(t, c)
+	o := &office{t: t, app: a, folders: t.TempDir(), zones: writeRestlessZone(t)}
+	for _, topic := range []string{"applications", "approvals", "questions", "decisions", "ticks", "alarms"} {
+		c.createTopic(t, a.topic(topic), officePartitions)
+	}
+	o.seen = c.read(t, a.topic("questions"), a.topic("decisions"), a.topic("ticks"), a.topic("alarms"))
+
+	sources := t.TempDir()
+	packed := filepath.Join(sources, "sources.tar")
+	o.output(exec.Command("git", "-C", "../..", "archive", "--output", packed, commit+":python/src"))
+	o.output(exec.Command("tar", "-xf", packed, "-C", sources))
+	o.released, o.current = officeVersion{needRelease(t, commit), o.serve(sources)}, officeVersion{a.program, o.serve("../../python/src")}
+
+	documents := []string{
+		o.output(o.python(sources, "module", "--brokers", c.addr(), "--url", "${FUNCTIONS_URL}")),
+		fmt.Sprintf("---\nkind: statefun-kafka.v1/application\nspec: {partitions: %d}\n", officePartitions),
+	}
+	for i := 0; len(o.schedules) < officePartitions; i++ {
+		if name := fmt.Sprint("clock-", i); int(router.Partition("office/"+name, officePartitions)) == len(o.schedules) {
+			o.schedules = append(o.schedules, name)
+			documents = append(documents, "---\nkind: statefun-kafka.v1/schedule\n",
+				fmt.Sprintf("spec: {id: office/%s, cron: '* * * * *', zone: %s, function: office/clock, missed: all}\n", name, restlessZone))
+		}
+	}
+	a.setModule(documents...)
+	return o
+}
+
+// python is a command of the package in the folder sources.
+func (o *office) python(sources, command string, flags ...string) *exec.Cmd {
+	interpreter, err := sdks.PythonTools(o.t.Context())
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, "testdata/office.py"}, flags...)...)
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+o.app.topic(""))
+	return cmd
+}
+
+func (o *office) output(cmd *exec.Cmd) string {
+	cmd.Stderr = o.t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		o.t.Fatalf("%s: %v", cmd, err)
+	}
+	return string(out)
+}
+
+func (o *office) serve(sources string) (url string) {
+	address := realkafka.FreeAddress(o.t)
+	_, port, _ := net.SplitHostPort(address)
+	startCommand(o.t, "functions", o.python(sources, "serve", "--port", port)).awaitLine(o.t, "served at")
+	return "http://" + address + "/"
+}
+
+func (o *office) start(v officeVersion, name, folder string) *worker {
+	o.app.program, o.app.worker, o.app.folder = v.program, name, filepath.Join(o.folders, folder)
+	o.app.env = []string{"FUNCTIONS_URL=" + v.url, "ZONEINFO=" + o.zones}
+	return o.app.startReady()
+}
+
+// values are those that a topic has for a key so far.
+func (o *office) values(topic, key string) (values []string) {
+	for _, r := range o.seen.Of(o.app.topic(topic), key) {
+		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+// across begins runs, changes the workers while the runs wait for their approval, and lets the runs end. It checks the runs of earlier rounds again.
+func (o *office) across(change func()) {
+	first := o.runs
+	o.runs += runsInRound
+	step := func(topic, prefix, value, effects string) {
+		for run := first; run < o.runs; run++ {
+			o.app.cluster.send(o.t, &kgo.Record{Topic: o.app.topic(topic), Key: fmt.Append(nil, prefix, run), Value: []byte(value)})
+		}
+		wait.Until(o.t, fmt.Sprintf("the %s of %d runs", effects, o.runs), func() bool { return len(o.seen.Keys(o.app.topic(effects))) >= o.runs })
+	}
+	step("applications", "", "{}", "questions")
+	change()
+	step("approvals", "of-", `{"by":"Ada"}`, "decisions")
+	o.awaitTicks()
+	for run := range o.runs {
+		questions, decisions := o.values("questions", fmt.Sprint("of-", run)), o.values("decisions", fmt.Sprint(run))
+		if len(questions) != 1 || !slices.Equal(decisions, []string{questions[0] + " approved by Ada"}) {
+			o.t.Fatalf("run %d has asked %q and decided %q, want one of each with the same number", run, questions, decisions)
+		}
+	}
+}
+
+// awaitTicks waits until the workers that run now have sent a tick of each schedule, and so have written its position and a timer.
+func (o *office) awaitTicks() {
+	now := time.Now().Unix()
+	next := fmt.Sprint(now - now%tickSeconds + tickSeconds)
+	for _, name := range o.schedules {
+		wait.Until(o.t, "a tick of "+name, func() bool {
+			return slices.ContainsFunc(o.values("ticks", name), func(tick string) bool { return tick >= next })
+		})
+	}
+}
+
+// missTick lets a planned time pass while no worker runs. Only the stored position can tell the next worker of that time.
+func missTick() {
+	const period = tickSeconds * time.Second
+	time.Sleep(time.Until(time.Now().Truncate(period).Add(period)))
+}
+
+// checkTicksAndAlarms wants one tick for each planned time, and one alarm for each tick.
+func (o *office) checkTicksAndAlarms() {
+	for _, name := range o.schedules {
+		ticks := o.values("ticks", name)
+		first, _ := strconv.Atoi(ticks[0])
+		for i, tick := range ticks {
+			if tick != strconv.Itoa(first+i*tickSeconds) {
+				o.t.Fatalf("%s has the ticks %q, want one every %d seconds", name, ticks, tickSeconds)
+			}
+		}
+		ticks = ticks[:len(ticks)-1] // the timer of the last tick has seen no change of the version
+		wait.Until(o.t, "the alarms of "+name, func() bool { return len(o.values("alarms", name)) >= len(ticks) })
+		if alarms := o.values("alarms", name)[:len(ticks)]; !slices.Equal(alarms, ticks) {
+			o.t.Errorf("%s has the alarms %q, want %q", name, alarms, ticks)
+		}
+	}
+}
+
+const restlessZone = "Test/Restless"
+
+// writeRestlessZone writes a folder for ZONEINFO with a zone whose clock jumps a minute ahead at each even second of the next hours, and back at
+// each odd one. A time that a clock skips gets its tick at once. So a schedule for each minute ticks every two seconds, also in a released program.
+func writeRestlessZone(t *testing.T) (folder string) {
+	const jumps = 4 * 60 * 60
+	// The format is version 1 of RFC 8536: six counts, the times of the jumps, the kind of time after each jump, the kinds, and their name.
+	file := append([]byte("TZif"), make([]byte, 16)...)
+	for _, count := range []uint32{0, 0, 0, jumps, 2, 4} {
+		file = binary.BigEndian.AppendUint32(file, count)
+	}
+	begin := uint32(time.Now().Truncate(time.Minute).Unix())
+	for i := range uint32(jumps) {
+		file = binary.BigEndian.AppendUint32(file, begin+i)
+	}
+	utc, minuteAhead := []byte{0, 0, 0, 0, 0, 0}, []byte{0, 0, 0, 60, 0, 0}
+	file = slices.Concat(file, slices.Repeat([]byte{1, 0}, jumps/2), utc, minuteAhead, []byte("TST\x00"))
+
+	folder = t.TempDir()
+	path := filepath.Join(folder, restlessZone)
+	if err := os.Mkdir(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, file, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return folder
+}
