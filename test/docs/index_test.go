@@ -6,12 +6,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 const (
 	indexPage = "docs/README.md"
 	// lastFlatRelease is the last release whose pages were not in folders.
-	lastFlatRelease = "44280b3"
+	lastFlatRelease = process.ThirdRelease
 )
 
 // isPointer tells whether a name is that of a page beside the index. Such a page only leads to one in a folder.
@@ -45,14 +47,14 @@ func TestNoPageLinksToAPointer(t *testing.T) {
 	}
 }
 
-// printedByTheRelease are the pages and sections that the messages, alerts, dashboards and chart values of lastFlatRelease name.
-func printedByTheRelease(t *testing.T) (names []string) {
+// printedByTheRelease are the pages and sections that the messages, alerts, dashboards and chart values of a release name.
+func printedByTheRelease(t *testing.T, release string) (names []string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "git", "grep", "-h", "docs/", lastFlatRelease, "--", "*.go", "*.yaml", "*.json", ":!*_test.go", ":!test/")
+	cmd := exec.CommandContext(t.Context(), "git", "grep", "-h", "docs/", release, "--", "*.go", "*.yaml", "*.json", ":!*_test.go", ":!test/")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("search the release %s, which needs a clone with its history: %v", lastFlatRelease, err)
+		t.Fatalf("search the release %s, which needs a clone with its history: %v", release, err)
 	}
 	goComment := regexp.MustCompile(`(?m)(^|\s)// .*$`)
 	return pageName.FindAllString(goComment.ReplaceAllString(string(out), ""), -1)
@@ -61,11 +63,13 @@ func printedByTheRelease(t *testing.T) (names []string) {
 // Installed workers and alerts go on naming the old places. Only for them does a page stay beside the index.
 func TestWhatReleasedVersionsPrintLeadsToAPage(t *testing.T) {
 	printed := map[string]bool{}
-	for _, name := range printedByTheRelease(t) {
-		file, _, _ := strings.Cut(name, "#")
-		printed[file] = true
-		if why := broken(top, name); why != "" {
-			t.Errorf("the release %s names %s: %s", lastFlatRelease, name, why)
+	for _, release := range process.ReleasesSince(lastFlatRelease) {
+		for _, name := range printedByTheRelease(t, release) {
+			file, _, _ := strings.Cut(name, "#")
+			printed[file] = true
+			if why := broken(top, name); why != "" {
+				t.Errorf("the release %s names %s: %s", release, name, why)
+			}
 		}
 	}
 	for _, p := range manual(t) {
