@@ -35,7 +35,7 @@ func (w *runningWorker) updateReadiness() {
 			stopped++
 		}
 	}
-	if w.owned.assignmentKnown && w.owned.groupErr == nil && waiting == 0 && len(w.partitions) >= len(w.owned.assigned) {
+	if len(w.partitions) > 0 && waiting == 0 && len(w.partitions) >= len(w.owned.assigned) {
 		w.shutdown.started = true
 	}
 	w.metrics.partitions.WithLabelValues("stopped").Set(float64(stopped))
@@ -44,7 +44,7 @@ func (w *runningWorker) updateReadiness() {
 	reason, _ := w.notReadyReason()
 	stalled, _ := w.stall.Why()
 	switch {
-	case stalled != "", w.owned.groupErr != nil:
+	case stalled != "", w.owned.groupErr != nil, w.sessionsBreak():
 		w.unready(reason)
 	case w.stops.Why() != "":
 		w.unready(w.stops.Why())
@@ -136,7 +136,16 @@ func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 	if w.owned.groupErr != nil {
 		return groupErrText(w.owned.groupErr, "the brokers cannot be reached") + ": " + w.owned.groupErr.Error(), since
 	}
+	if w.sessionsBreak() {
+		return "its last session with the group has ended, and nothing was committed since: " + w.owned.sessionErr.Error(), since
+	}
 	return cmp.Or(w.dedicated.away(), w.schemaWaitReason), since
+}
+
+// sessionsBreak reports whether the error that ended the last session may be what a take-over waits for. A group can admit the worker and then refuse its next
+// request, again and again, which would look like a restore.
+func (w *runningWorker) sessionsBreak() bool {
+	return w.owned.sessionErr != nil && len(w.takeovers.now) > 0 && w.takeovers.waits() == ""
 }
 
 // inquiryTimeout bounds one inquiry into the reason of a stall.
@@ -154,6 +163,7 @@ func (w *runningWorker) watchCommits() {
 	if !due {
 		return
 	}
+	w.discoveries.lookSoon() // an ingress topic that has gone makes commits fail
 	written, refused := w.topics.WrittenBy(tx), cmp.Or(w.takeovers.waits(), w.retries.Refused(w.now))
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)

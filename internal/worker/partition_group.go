@@ -91,15 +91,17 @@ type ownership struct {
 	revocations     []*revocation // the revocations that wait for a last commit
 	silent          bool          // heartbeats are not answered, whatever else the client says
 	groupErr        error         // why the group cannot be reached, nil: it can
+	sessionErr      error         // the groupErr before the last assignment, until a transaction is committed
 }
 
 // assign starts the take-over of the added partitions, or of all partitions if the member id has changed. In that case another worker may have owned and written
 // them in between, which the Kafka client does not report.
 func (o *ownership) assign(token string, added []int32) {
 	defer o.updateReadiness() // takeOver skips the update if it has no partitions
+	ended := o.groupErr
 	o.groupReached()
 	for _, p := range added {
-		o.assigned[p], o.assignmentKnown = true, true
+		o.assigned[p], o.assignmentKnown, o.sessionErr = true, true, ended
 	}
 	if token == o.memberToken {
 		o.takeOver(added)
@@ -210,6 +212,10 @@ func groupErrText(err error, otherwise string) string {
 // groupReached notes that the brokers answer again.
 func (o *ownership) groupReached() {
 	o.refusals = 0
+	if o.sessionErr != nil {
+		o.sessionErr = nil
+		o.updateReadiness()
+	}
 	if o.groupErr != nil && !o.silent {
 		o.groupErr = nil
 		o.log.Info("the brokers answer again")
@@ -308,7 +314,7 @@ func (w *runningWorker) noticeSpare() {
 			if err != nil {
 				w.log.Debug("could not ask whether the group has partitions for this worker", "error", err)
 			} else if spare && w.mayBeSpare() {
-				w.owned.assignmentKnown = true
+				w.owned.assignmentKnown, w.shutdown.started = true, true
 				w.log.Info("the group has no partitions for this worker, which is ready to take some over")
 				w.updateReadiness()
 			}

@@ -3,6 +3,7 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -33,9 +34,10 @@ func (e *shutdown) fail(err error) {
 }
 
 // survives reports whether the worker goes on after an error of work that asks the cluster, and ends the loop if it does not. Work that belongs to the start
-// refuses with every error, because whoever starts a worker is there to read it, and a rollout must not go on. The loop watches the store by itself.
+// refuses with every error, because whoever starts a worker is there to read it, and a rollout must not go on. The loop itself sees a store that has failed.
 func (e *shutdown) survives(err error, atStart bool) bool {
-	if atStart || errors.Is(err, protocol.ErrNewer) || errors.Is(err, takeover.ErrRescaled) {
+	_, disk := errors.AsType[*fs.PathError](err)
+	if atStart || disk || errors.Is(err, protocol.ErrNewer) || errors.Is(err, takeover.ErrRescaled) {
 		e.fail(err)
 		return false
 	}

@@ -1,7 +1,10 @@
 package worker
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -50,6 +55,90 @@ func (l *lab) makeAnew(topic string, partitions int32) {
 		l.t.Fatal(err)
 	}
 	l.reconnect()
+}
+
+func TestWhichErrorsEndAWorkerThatHasStarted(t *testing.T) {
+	for err, ends := range map[error]bool{
+		protocol.ErrNewer: true, takeover.ErrRescaled: true, &fs.PathError{Op: "read", Err: errors.New("input/output error")}: true,
+		kerr.GroupAuthorizationFailed: false, context.DeadlineExceeded: false, errors.New("state is lost"): false,
+	} {
+		var s shutdown
+		if s.survives(fmt.Errorf("take over: %w", err), false) == ends || (s.failure != nil) != ends {
+			t.Errorf("after %q the failure is %v", err, s.failure)
+		}
+	}
+}
+
+// The group tells of a changed offset for a while. The offset of the mailbox stays refused, although the barrier of the first attempt has written over it.
+func TestAStoppedPartitionRunsOnlyWhenItsCauseIsGone(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"in", "app-mailbox"} {
+		virtual.Subtest(t, topic, func(t *testing.T) {
+			l := newLab(t, setting{}, echo)
+			a, b := idIn(0, 2, 0), idIn(1, 2, 0)
+			l.up()
+			l.put("in", 0, a, "r0")
+			l.expect(a, "1:r0")
+			l.settled()
+			before := l.groupOffset(topic, 0)
+			l.setOffset(topic, before+7)
+			l.loop(func(w *runningWorker) { w.takeOverAgain() })
+			l.put("in", 0, a, "r1")
+			l.put("in", 1, b, "r0")
+			time.Sleep(time.Minute)
+			l.stopped("partition 0 is stopped", "somebody has changed the group's offset")
+			l.expect(a, "1:r0")
+			l.expect(b, "1:r0")
+			l.setOffset(topic, before)
+			time.Sleep(15 * time.Second)
+			l.expect(a, "1:r0", "2:r1")
+			l.recovers()
+		})
+	}
+}
+
+// setOffset changes the group's offset of partition 0. A group that has members takes that only in the name of one.
+func (l *lab) setOffset(topic string, offset int64) {
+	l.t.Helper()
+	r := kmsg.NewPtrOffsetCommitRequest()
+	r.Group = "app"
+	r.MemberID, r.Generation = l.running().owned.member.Identity()
+	r.Topics = []kmsg.OffsetCommitRequestTopic{{
+		Topic: topic, TopicID: l.running().topics.IDs.Of(topic), Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+	}}
+	if answer, err := r.RequestWith(l.t.Context(), l.client); err != nil || l.groupOffset(topic, 0) != offset {
+		l.t.Fatalf("the offset is not set: %+v, %v", answer, err)
+	}
+}
+
+// The changelog of one partition is cut off under a worker that follows both.
+func TestAStandbyStopsAlone(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		r := newReplicas(t, 4, echo)
+		r.module = loadModule(t, replaced("  id: app", "  id: app\n  standbyReplicas: 1"))
+		second := r.beside("w2")
+		r.up()
+		second.up()
+		var followed []int32
+		r.until("it follows two partitions", func() bool {
+			second.loop(func(w *runningWorker) { followed = adminAdapter{w}.Standby() })
+			return len(followed) == 2 && r.owns(followed...)
+		})
+		follows := func(partition int32) {
+			t.Helper()
+			id, before := idIn(partition, 4, 0), second.running().store.Positions()[partition].Offset
+			r.put("in", partition, id, "r")
+			second.until("the standby has more", func() bool { return second.running().store.Positions()[partition].Offset > before })
+		}
+		replica := r.follower("app-changelog", followed[0])
+		for range 30 {
+			follows(followed[0])
+		}
+		r.elect("app-changelog", followed[0], replica)
+		second.reports(fmt.Sprintf("the standby of partition %d is stopped", followed[0]), "last copy")
+		follows(followed[1])
+		second.until("it is ready", func() bool { return second.worker.Ready() == nil })
+	})
 }
 
 // Retention deletes a record before the worker has read it. Its partition waits for a decision, also at its next owner, and the other partition works.
@@ -102,7 +191,7 @@ func TestAnIngressTopicThatGoesStopsAlone(t *testing.T) {
 			l.put("in", 0, "K", "r0")
 			l.expect("K", "1:r0")
 			remove(l)
-			time.Sleep(topicsAppear)
+			time.Sleep(lookEvery) // a broker need not end a fetch of a topic that goes
 			l.stopped("the reading of topic in is stopped", said)
 			time.Sleep(time.Minute)
 			l.mail(0, "K", "m0")
