@@ -243,7 +243,7 @@ var holds = map[string]hold{
 	"a standby is missing": {adminapi.TroubleNoStandby, "needs 2 workers", func(t *testing.T) *lab {
 		return newLab(t, setting{module: replaced("  id: app", "  id: app\n  standbyReplicas: 1")}, echo).shown()
 	}},
-	"a deleted topic": {adminapi.TroubleNoAnswer, "topic in does not exist", func(t *testing.T) *lab {
+	"a deleted topic": {control.HindranceStopped, "topic in does not exist", func(t *testing.T) *lab {
 		l := newLab(t, setting{partitions: 1}, echo).shown()
 		l.settled()
 		if _, err := kadm.NewClient(l.running().admin).DeleteTopic(t.Context(), "in"); err != nil {

@@ -54,7 +54,6 @@ type sourceDiscoveries struct {
 	shutdown   *shutdown
 	stops      *health.Stops
 	gone       *goneTopics
-	mailbox    string
 	epoch      *epoch
 	partitions partitions
 	dedicated  *dedicatedIngresses
@@ -103,7 +102,7 @@ func (ds *sourceDiscoveries) look(ctx context.Context) error {
 	if err := all.Look(ctx); err != nil {
 		return err
 	}
-	return ds.gone.Check(ctx, all, append(all.Names(), ds.mailbox))
+	return ds.gone.Check(ctx, all, all.Names())
 }
 
 // lookAtOther is look for an ingress on another cluster.

@@ -20,8 +20,8 @@ import (
 // errDeleted is the end of the error for an ingress topic that the cluster does not know.
 var errDeleted = errors.New("does not exist: if it was deleted, take it out of the module or write a topic of another name there, and run statefun-kafka reload")
 
-// goneTopics finds the topics that were deleted, or created again, while the worker reads them. The partitions are then taken over again without those topics. To
-// end only their reading would not be enough: the group takes no offset of such a topic, so every transaction would fail. Without its mailbox no partition runs.
+// goneTopics finds the ingress topics that were deleted, or created again, while the worker reads them. The partitions are then taken over again without those
+// topics. To end only their reading would not be enough: the group takes no offset of such a topic, so every transaction would fail.
 //
 // Any goroutine may call Check and Gone, which implement takeover.Topics. The rest is the loop's.
 type goneTopics struct {
@@ -92,7 +92,6 @@ func (g *goneTopics) note(found map[string]error) {
 		case !w.sources.Has(name):
 		case err == nil:
 			g.resume(name)
-		case name == w.topics.Mailbox && errors.Is(err, errDeleted): // the commits that fail report it
 		default:
 			retake = g.stop(name, err) || retake
 		}

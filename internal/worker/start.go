@@ -200,7 +200,7 @@ func (a *application) tryPlan(ctx context.Context) (*topics.Plan, string, error)
 	if err := state.CheckOwner(a.storeOptions(clusterID)); err != nil {
 		return nil, "", folderError{err}
 	}
-	if err := plan.Create(ctx, a.admin); err != nil {
+	if err := a.createTopics(ctx, plan, clusterID); err != nil {
 		return nil, "", err
 	}
 	return plan, clusterID, nil

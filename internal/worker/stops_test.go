@@ -223,8 +223,7 @@ func TestARecreatedMailboxStopsThePartitions(t *testing.T) {
 		l.up()
 		l.settled()
 		l.makeAnew("app-mailbox", 2)
-		l.stopped("partition 0 is stopped", "app-mailbox")
-		l.reports("partition 1 is stopped", "app-mailbox")
+		l.stopped("app-mailbox", "deleted")
 	})
 }
 

@@ -144,7 +144,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 // connectTakeovers builds the parts that bring partitions and their sources to work: take-overs, standbys and discoveries.
 func (w *runningWorker) connectTakeovers() {
 	w.stops, w.gone = health.NewStops(w.log, w.updateReadiness), goneTopics{w: w, suspects: map[string]time.Time{}}
-	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses)})
+	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses), Lost: w.ownTopicLost})
 	w.dedicated = dedicatedIngresses{
 		list: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
 		updateReadiness: w.updateReadiness, extend: w.discoveries.extend, look: w.discoveries.lookAtOther,
@@ -158,7 +158,7 @@ func (w *runningWorker) connectTakeovers() {
 	}
 	w.discoveries = sourceDiscoveries{
 		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
-		stops: w.stops, gone: &w.gone, mailbox: w.topics.Mailbox,
+		stops: w.stops, gone: &w.gone,
 		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
 		lookJob: periodicJob{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
 	}

@@ -43,7 +43,7 @@ func testAWorkerIsMadeInOneGo(t *testing.T) {
 		"loop.paused",                                                            // no function yet
 		"loop.housekeeping.schedules.byID", "loop.housekeeping.schedules.parsed", // no schedule
 		"loop.committing", "loop.stall.committing", "loop.writers.commit", "loop.standbys.now",
-		"loop.owned.groupErr", "loop.stall.lastErr", "loop.shutdown.failure",
+		"loop.owned.groupErr", "loop.owned.sessionErr", "loop.stall.lastErr", "loop.shutdown.failure",
 	}
 	missing := slices.Concat(unset(reflect.ValueOf(w).Elem(), ""), unset(reflect.ValueOf(w.owned.member).Elem(), "member."),
 		unset(reflect.ValueOf(w.committer.Config), "committer."))

@@ -31,6 +31,7 @@ type Stall struct {
 	committing       *commit.Transaction // as Look saw it last
 	uncommittedSince time.Time           // the cut of the first transaction that was not committed; zero if commits go on
 	lastErr          error               // of the last transaction that was not committed
+	failedAt         time.Time           // the cut of that transaction
 	waitingSince     time.Time           // since when the worker waits for the group or for its partitions; zero if it does not
 	inquiredAt       time.Time
 	inquiring        bool
@@ -50,7 +51,7 @@ func (s *Stall) Failed(tx *commit.Transaction, err error) {
 	if s.uncommittedSince.IsZero() {
 		s.uncommittedSince = tx.CutAt
 	}
-	s.committing, s.lastErr = nil, err
+	s.committing, s.lastErr, s.failedAt = nil, err, tx.CutAt
 }
 
 // Look takes in which transaction is being committed now, if any, and whether the worker has partitions.
@@ -110,6 +111,7 @@ func (s *Stall) stuckSince(now time.Time, waits bool) time.Time {
 func (s *Stall) Found(reasons []string, err error, idle bool) {
 	s.inquiring = false
 	reason := strings.Join(reasons, "; ")
+	idle = idle && s.inquiredAt.Sub(s.failedAt) > time.Second // between two transactions that fail at once there is nothing to commit either
 	switch {
 	case s.uncommittedSince.IsZero() && s.waitingSince.IsZero(): // the stall has ended meanwhile
 		s.explain("", "")

@@ -69,5 +69,5 @@ func (f *startFinder) checkImported() error {
 }
 
 func errRescaled(mailbox string) error {
-	return fmt.Errorf("the application was rescaled since this worker started, and topic %s is no longer used: restart this worker", mailbox)
+	return fmt.Errorf("%w, and topic %s is no longer used: restart this worker", ErrRescaled, mailbox)
 }

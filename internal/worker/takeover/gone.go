@@ -7,7 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
 
-// Topics knows which topics were deleted, or created again, since the worker started. Partitions run without such an ingress topic, and keep their positions in
+// Topics knows which ingress topics were deleted, or created again, since the worker started. Partitions run without such a topic, and keep their positions in
 // it. All names are those of sources.
 type Topics interface {
 	// Check asks one cluster for topics. If it finds that one has gone, all take-overs and growths are cancelled before it returns.
@@ -36,5 +36,5 @@ func (e *Env) presentTopics(names []string) []string {
 }
 
 func (e *Env) presentSources(all []sources.Source) []sources.Source {
-	return slices.DeleteFunc(slices.Clone(all), func(s sources.Source) bool { return s.Topic != e.mailbox() && e.gone(s.Topic) != nil })
+	return slices.DeleteFunc(slices.Clone(all), func(s sources.Source) bool { return e.gone(s.Topic) != nil })
 }

@@ -125,6 +125,9 @@ func (t *Takeover) Run() error {
 	if err := t.checkImported(); err != nil { // before a barrier row, too
 		return err
 	}
+	if err := t.checkReplaced(); err != nil {
+		return err
+	}
 	if err := t.checkChangelog(); err != nil { // BEFORE a barrier row makes the log longer, and as shortly before it as possible
 		return err
 	}
@@ -192,17 +195,14 @@ func (e *Env) together(steps ...func() error) error {
 // fetch settles the sources, so that what is verified, started and read is the same set, and reads the group's offsets once
 // no transaction holds them. It asks again whom to fence for as long as it waits, since a live member may die meanwhile.
 func (t *Takeover) fetch() error {
-	err := t.retry("the ingress topics", func() (bool, error) {
+	err := t.retry("the application's topics", func() (bool, error) {
 		err := t.together(
 			func() error { return t.Sources.Look(t.ctx) },
-			func() error { return t.checkTopics(append(t.Sources.Names(), t.mailbox())) },
+			func() error { return t.checkTopics(t.Sources.Names()) },
 		)
 		return err == nil, err
 	})
 	if err != nil {
-		return err
-	}
-	if err := t.gone(t.mailbox()); err != nil {
 		return err
 	}
 	t.topics, t.sources = t.presentTopics(t.Sources.Names()), map[int32][]sources.Source{}
