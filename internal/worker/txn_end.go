@@ -85,7 +85,12 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 		w.log.Warn("transaction not committed, the producer was fenced", "transaction", tx.ID, "error", err)
 		w.losePartitions("the producer was fenced")
 		w.owned.takeOverAll()
+	case errors.Is(err, commit.ErrChangelog):
+		w.log.Warn("transaction aborted, all partitions are taken over again", "transaction", tx.ID, "error", err)
+		w.losePartitions("the changelog is not what it was")
+		w.owned.takeOverAll()
 	default:
+		w.discoveries.lookSoon() // the changelog or the mailbox may have been deleted
 		said := []any{"transaction", tx.ID, "error", err}
 		if why, _ := w.stall.Why(); why != "" {
 			said = append(said, "why", why)

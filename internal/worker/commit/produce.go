@@ -49,7 +49,7 @@ func (c *Committer) produce(ctx context.Context, s *transaction.Sender, tx *Tran
 		clear(rows)
 		c.spare = rows[:0]
 	}
-	return nil
+	return c.checkChangelog(tx)
 }
 
 // mostSpareRecords bounds the records whose memory is kept for the next transaction.
