@@ -112,6 +112,10 @@ const (
 // hold up a transaction for as long when a leader has just moved, or a topic was just made.
 const leaderLook = 250 * time.Millisecond
 
+// staleLook is how often a client reads the metadata, from a random broker, although nothing has failed. A broker that is cut off from the controller
+// answers fetches and heartbeats without an error, so nothing else makes a client leave that broker. The Go client's own interval is 5 minutes.
+const staleLook = 3 * time.Second
+
 // fetchWait is how long a broker holds a fetch that finds nothing; it is the Java client's. A partition that was paused
 // and goes on is in the fetch after the one that is held: the Go client's own 5 s would keep its records waiting as long.
 const fetchWait = 500 * time.Millisecond

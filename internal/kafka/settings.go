@@ -65,7 +65,7 @@ func NewSettings(brokers []string, props []module.Property) (Settings, error) {
 func (s Settings) Open(opts ...kgo.Opt) (*kgo.Client, error) {
 	limit := newFetchLimit()
 	all := append([]kgo.Opt{
-		kgo.SeedBrokers(s.brokers...), kgo.MetadataMinAge(leaderLook), kgo.FetchMaxWait(fetchWait),
+		kgo.SeedBrokers(s.brokers...), kgo.MetadataMinAge(leaderLook), kgo.MetadataMaxAge(staleLook), kgo.FetchMaxWait(fetchWait),
 		kgo.WithHooks(timestamps{}, limit), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(limit.backoff),
 	}, s.With(opts...).opts...)
 	if s.login != nil {

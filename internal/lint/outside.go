@@ -115,6 +115,8 @@ var starts = map[string]int{
 	"internal/admin/operations": 2,
 	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops.
 	"internal/kafka/transaction": 2,
+	// One request to each of several brokers, which are cancelled and waited for together.
+	"internal/kafka/cluster": 1,
 	// An attempt to get a schema, which Close waits for.
 	"internal/kafka/registry": 1,
 	// The calls in flight, which each step of a rehearsal waits for.

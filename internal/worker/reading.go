@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"time"
@@ -23,11 +22,9 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	same := func(topic string) string { return topic }
 	seen := &readingAdapter{w: w, dedicated: map[*sources.Separate]*reading.Cluster{}}
 	settings := w.clients.settings.ForCluster(w.clusterID)
-	seen.own = &reading.Cluster{Settings: settings, SourceName: same, TopicName: same, Recreated: func(ctx context.Context, topic string) error {
-		return w.discoveries.current.Load().Recreated(ctx, topic)
-	}}
+	seen.own = &reading.Cluster{Settings: settings, SourceName: same, TopicName: same}
 	for _, s := range w.dedicated.list {
-		seen.dedicated[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf, Recreated: s.Recreated}
+		seen.dedicated[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf}
 	}
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,

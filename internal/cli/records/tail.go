@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -278,7 +279,7 @@ func (t *tailer) partitions(ctx context.Context) (int, error) {
 }
 
 func (t *tailer) listStartOffsets(ctx context.Context, count int, fromStart bool) (map[int32]kgo.Offset, error) {
-	admin := kadm.NewClient(t.cl)
+	admin := cluster.NewAdmin(t.cl)
 	ends, err := admin.ListCommittedOffsets(ctx, t.topic)
 	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("look up the end of topic %s: %w", t.topic, err)

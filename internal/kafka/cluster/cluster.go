@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Timeout bounds one question.
@@ -24,13 +23,15 @@ const Timeout = 10 * time.Second
 type Client struct {
 	// Requests takes the questions that have no method here.
 	Requests *kgo.Client
-	admin    *kadm.Client
+	admin    *Admin
 	blind    atomic.Bool // the brokers do not tell who has transactions open
 }
 
 // New asks over a client that the caller closes.
 func New(client *kgo.Client) *Client {
-	return &Client{admin: kadm.NewClient(client), Requests: client}
+	admin := NewAdmin(client)
+	admin.patience = clientPatience
+	return &Client{admin: admin, Requests: client}
 }
 
 // TopicID is the id of a topic as it is now.
@@ -43,11 +44,7 @@ func (c *Client) TopicID(ctx context.Context, topic string) (id [16]byte, err er
 func (c *Client) Topic(ctx context.Context, topic string) (id [16]byte, partitions int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	r := kmsg.NewPtrMetadataRequest()
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = &topic
-	r.Topics = append(r.Topics, t)
-	m, err := r.RequestWith(ctx, c.Requests)
+	m, err := metadataOf(topic).RequestWith(ctx, c.Requests)
 	if err != nil {
 		return id, 0, fmt.Errorf("read topic %s: %w", topic, err)
 	}
@@ -58,21 +55,6 @@ func (c *Client) Topic(ctx context.Context, topic string) (id [16]byte, partitio
 		return id, 0, fmt.Errorf("read topic %s: %w", topic, err)
 	}
 	return m.Topics[0].TopicID, int32(len(m.Topics[0].Partitions)), nil
-}
-
-// LeaderEpoch counts the leaders that a partition has had.
-func (c *Client) LeaderEpoch(ctx context.Context, topic string, partition int32) (int32, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	found, err := c.admin.ListTopics(ctx, topic)
-	if err != nil {
-		return 0, fmt.Errorf("read the leader of %s partition %d: %w", topic, partition, err)
-	}
-	p, is := found[topic].Partitions[partition]
-	if !is || p.Err != nil {
-		return 0, fmt.Errorf("read the leader of %s partition %d: %w", topic, partition, orMissing(p.Err))
-	}
-	return p.LeaderEpoch, nil
 }
 
 // DescribeTopicConfigs are the settings of each topic, by their names. A topic whose settings may not be read has none.

@@ -175,6 +175,9 @@ type Offset struct {
 func (c *Client) GroupOffsets(ctx context.Context, group string) (map[module.TopicPartition]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	if err := DropFenced(ctx, c.Requests); err != nil { // a stale coordinator has older offsets
+		return nil, err
+	}
 	committed, err := c.admin.FetchOffsets(kadm.RequireStable(ctx), group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
@@ -215,6 +218,11 @@ func (g *Group) Offsets(ctx context.Context, partitions []module.TopicPartition)
 func (g *Group) offsets(ctx context.Context, partitions []module.TopicPartition, requireStable bool) (offsets map[module.TopicPartition]Offset, stable bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	if requireStable {
+		if err := DropFenced(ctx, g.Cluster.Requests); err != nil { // a stale coordinator has older offsets
+			return nil, false, err
+		}
+	}
 	asked := g.fetchOf(partitions)
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.RequireStable, r.Groups = requireStable, []kmsg.OffsetFetchRequestGroup{asked}

@@ -13,7 +13,7 @@ import (
 func (c *Client) Ends(ctx context.Context, topic string, partitions []int32) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	listed, err := c.admin.ListEndOffsets(ctx, topic)
+	listed, err := c.admin.offsets(ctx, query{topics: []string{topic}, partitions: partitions, timestamp: logEnd})
 	if err != nil {
 		return nil, fmt.Errorf("list the end offsets of %s: %w", topic, err)
 	}
@@ -30,49 +30,27 @@ func (c *Client) Ends(ctx context.Context, topic string, partitions []int32) (ma
 
 // Start is the first offset of a partition.
 func (c *Client) Start(ctx context.Context, topic string, partition int32) (int64, error) {
-	o, err := ask(ctx, topic, partition, c.admin.ListStartOffsets)
+	o, err := c.offset(ctx, topic, partition, logStart)
 	return o.Offset, err
 }
 
 // End is the offset behind the last record of a partition.
 func (c *Client) End(ctx context.Context, topic string, partition int32) (int64, error) {
-	o, err := ask(ctx, topic, partition, c.admin.ListEndOffsets)
+	o, err := c.offset(ctx, topic, partition, logEnd)
 	return o.Offset, err
 }
 
 // Since is the offset of a partition's first record that is not older than a time. Without such a record it is the end.
 func (c *Client) Since(ctx context.Context, topic string, partition int32, at time.Time) (int64, error) {
-	o, err := c.since(ctx, topic, partition, at)
+	o, err := c.offset(ctx, topic, partition, max(at.UnixMilli(), 0))
 	return o.Offset, err
 }
 
-func (c *Client) since(ctx context.Context, topic string, partition int32, at time.Time) (kadm.ListedOffset, error) {
-	return ask(ctx, topic, partition, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-		return c.admin.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...)
-	})
-}
-
-// EpochStart is the first offset of the leader epoch in which the record of Since was written; 0 if that is not known.
-//
-// Kafka gives that epoch with the offset. Redpanda gives the current epoch, so epochs that begin behind the record are passed over.
-func (c *Client) EpochStart(ctx context.Context, topic string, partition int32, at time.Time) (int64, error) {
-	record, err := c.since(ctx, topic, partition, at)
-	if err != nil {
-		return 0, err
-	}
-	for epoch := record.LeaderEpoch; epoch > 0; epoch-- {
-		ends, err := c.EpochEnds(ctx, topic, map[int32]int32{partition: epoch - 1})
-		if err != nil || ends[partition] <= record.Offset {
-			return ends[partition], err
-		}
-	}
-	return 0, nil
-}
-
-func ask(ctx context.Context, topic string, partition int32, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffset, error) {
+// offset lists the offset of one partition.
+func (c *Client) offset(ctx context.Context, topic string, partition int32, timestamp int64) (kadm.ListedOffset, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	listed, err := list(ctx, topic)
+	listed, err := c.admin.offsets(ctx, query{topics: []string{topic}, partitions: []int32{partition}, timestamp: timestamp})
 	if err != nil {
 		return kadm.ListedOffset{}, fmt.Errorf("list the offsets of %s: %w", topic, err)
 	}
@@ -145,26 +123,4 @@ func (b Bounds) Began(partition int32) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(first.Timestamp)
-}
-
-// EpochEnds are the offsets at which the next leader epoch of a partition begins, or its log ends. A partition is missing
-// whose leader does not know the epoch.
-func (c *Client) EpochEnds(ctx context.Context, topic string, epochs map[int32]int32) (map[int32]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	answer, err := c.admin.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: epochs})
-	if err != nil {
-		return nil, fmt.Errorf("ask where leader epochs of %s end: %w", topic, err)
-	}
-	ends := map[int32]int64{}
-	for partition := range epochs {
-		e, is := answer[topic][partition]
-		if !is || e.Err != nil {
-			return nil, fmt.Errorf("ask where a leader epoch of %s partition %d ends: %w", topic, partition, orMissing(e.Err))
-		}
-		if e.EndOffset >= 0 {
-			ends[partition] = e.EndOffset
-		}
-	}
-	return ends, nil
 }

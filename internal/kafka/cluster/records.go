@@ -60,29 +60,41 @@ func (c *Client) fetch(ctx context.Context, topic string, partition int32, offse
 	if err := cmp.Or(found.Err, at.Err); !is || err != nil {
 		return nil, topicID, orMissing(err)
 	}
+	answer, err = c.fetchFrom(ctx, leader{topicID: found.ID, broker: at.Leader, current: -1}, topicPartition{topic, partition}, offset, bytes, readCommitted)
+	return answer, found.ID, err
+}
+
+// These are the isolation levels of Fetch and ListOffsets.
+const (
+	readUncommitted int8 = iota
+	readCommitted
+)
+
+// fetchFrom is fetch from a leader that the caller has found.
+func (c *Client) fetchFrom(ctx context.Context, l leader, tp topicPartition, offset int64, bytes int32, isolation int8) (*kmsg.FetchResponseTopicPartition, error) {
 	asked := kmsg.NewFetchRequestTopicPartition()
-	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, offset, bytes
+	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes, asked.CurrentLeaderEpoch = tp.partition, offset, bytes, l.current
 	of := kmsg.NewFetchRequestTopic()
-	of.Topic, of.TopicID, of.Partitions = topic, found.ID, append(of.Partitions, asked)
+	of.Topic, of.TopicID, of.Partitions = tp.topic, l.topicID, append(of.Partitions, asked)
 	r := kmsg.NewPtrFetchRequest()
-	r.IsolationLevel, r.Topics = 1, append(r.Topics, of)
+	r.IsolationLevel, r.Topics = isolation, append(r.Topics, of)
 	var request kmsg.Request = r
-	if found.ID == [16]byte{} {
+	if l.topicID == [16]byte{} {
 		request = fetchByName{r}
 	}
 	for {
-		response, err := c.Requests.Broker(int(at.Leader)).RetriableRequest(ctx, request)
+		response, err := c.Requests.Broker(int(l.broker)).RetriableRequest(ctx, request)
 		if err != nil {
-			return nil, topicID, err
+			return nil, err
 		}
 		got := response.(*kmsg.FetchResponse)
 		switch {
 		case got.ErrorCode != 0:
-			return nil, topicID, kerr.ErrorForCode(got.ErrorCode)
+			return nil, kerr.ErrorForCode(got.ErrorCode)
 		case len(got.Topics) == 1 && len(got.Topics[0].Partitions) == 1:
-			return &got.Topics[0].Partitions[0], found.ID, nil
+			return &got.Topics[0].Partitions[0], nil
 		case got.ThrottleMillis == 0:
-			return nil, topicID, kerr.UnknownTopicOrPartition
+			return nil, kerr.UnknownTopicOrPartition
 		}
 		// The client is above its quota. It sends the next request when it may.
 	}

@@ -117,7 +117,7 @@ func TestTheEpochOfARecordIsFoundWhenTheBrokerGivesTheCurrentOne(t *testing.T) {
 		})
 		for offset, want := range map[int64]int64{3: 0, 10: 10, 19: 10, 35: 30} {
 			record = kmsg.ListOffsetsResponseTopicPartition{Offset: offset, LeaderEpoch: 3}
-			if got, err := client.EpochStart(t.Context(), "log", 0, time.Now()); got != want || err != nil {
+			if got, _, err := client.EpochStart(t.Context(), "log", 0, time.Now()); got != want || err != nil {
 				t.Errorf("the epoch of offset %d begins at %d (%v), want %d", offset, got, err, want)
 			}
 		}

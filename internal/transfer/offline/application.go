@@ -17,10 +17,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -45,7 +45,7 @@ type Config struct {
 // Application is one that a command works on.
 type Application struct {
 	Admin  *kgo.Client
-	Adm    *kadm.Client
+	Adm    *cluster.Admin
 	Meter  Meter
 	Writer *Writer // nil until OpenWriter
 	// Seen is told each record and each marker that is read, before anything is done with it; nil: nobody is.
@@ -74,7 +74,7 @@ func Open(c Config) (*Application, error) {
 		return nil, err
 	}
 	a := &Application{
-		Admin: admin, Adm: kadm.NewClient(admin), Meter: Meter{show: c.Progress},
+		Admin: admin, Adm: cluster.NewAdmin(admin), Meter: Meter{show: c.Progress},
 		id: c.ID, what: c.What, refused: c.Refused, reading: c.Reading, producing: c.Producing, workDir: c.WorkDir, log: c.Logger,
 		patience: readPatience,
 	}

@@ -134,7 +134,7 @@ func (r *reading) poll(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := r.faults(fetches); err != nil {
+	if err := r.faults(ctx, fetches); err != nil {
 		return err
 	}
 	if err := r.takeFetches(fetches); err != nil {
@@ -239,18 +239,28 @@ func (r *reading) stuck(p int32, span Span) error {
 }
 
 // faults gives one that does not pass by itself.
-func (r *reading) faults(fetches kgo.Fetches) (fault error) {
+func (r *reading) faults(ctx context.Context, fetches kgo.Fetches) (fault error) {
 	fetches.EachError(func(_ string, p int32, err error) {
 		if errors.Is(err, context.DeadlineExceeded) { // of the poll
 			return
 		}
 		err = fmt.Errorf("read %s partition %d: %w", r.topic, p, err)
 		r.fault = err
-		if lasting(err) {
+		if lasting(err) && !r.fromStaleBroker(ctx, p, err) {
 			fault = err
 		}
 	})
 	return fault
+}
+
+// fromStaleBroker reports whether an offset is out of range only at a stale broker, which the client then leaves.
+func (r *reading) fromStaleBroker(ctx context.Context, p int32, fault error) bool {
+	span, wanted := r.left[p]
+	if !wanted || !errors.Is(fault, kerr.OffsetOutOfRange) {
+		return false
+	}
+	in, err := cluster.InRange(ctx, r.client, r.topic, p, cluster.Position{Offset: span.From})
+	return err == nil && in
 }
 
 // lasting tells whether an error does not pass by itself.

@@ -17,7 +17,7 @@ import (
 // Records become messages here, on the reader's goroutine: decode makes a batch of what was polled, decodeRecords goes through its
 // records, decodeRecord has the messages of one, and accept decides whether they can be taken in. invalid.go has what becomes of the others.
 
-// decode makes a batch of what one poll gave of a source, until the batch is full; nil when ctx is done first.
+// decode makes a batch of what one poll gave of a source, until the batch is full; nil when the reader ends first.
 func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 	f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(p.Topic), Partition: p.Partition})
 	if !r.enter(ctx, f, p.Records) {
@@ -38,10 +38,13 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 }
 
 // enter tells the source of leader epochs that are new to it, BEFORE the loop gets the records: what it does then and this
-// are in one cut, or a crash would take new records for those that had their offsets. It reports false when ctx is done.
+// are in one cut, or a crash would take new records for those that had their offsets. It reports false when the reader ends.
 func (r *reader) enter(ctx context.Context, f *Feed, records []*kgo.Record) bool {
 	if records[len(records)-1].LeaderEpoch <= f.epoch {
 		return true
+	}
+	if records[0].LeaderEpoch > f.epoch && !r.continues(ctx, f) {
+		return false
 	}
 	entered := make(chan int32, 1)
 	r.readers.Post(func() {

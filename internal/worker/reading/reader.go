@@ -231,18 +231,18 @@ func (r *reader) mayContinue(ctx context.Context, next *kgo.Record) bool {
 		return false
 	}
 	if r.feed(module.TopicPartition{Topic: r.cluster.SourceName(next.Topic), Partition: next.Partition}).held.Load() {
-		r.setBack(next)
+		r.setBack(next.Topic, next.Partition)
 		return false
 	}
 	return true
 }
 
-// setBack makes a record the next one of its partition when the poll ends.
-func (r *reader) setBack(record *kgo.Record) {
+// setBack lets a partition go on behind its last decoded record when the poll ends.
+func (r *reader) setBack(topic string, partition int32) {
 	if r.rewinds == nil {
 		r.rewinds = map[string][]int32{}
 	}
-	r.rewinds[record.Topic] = append(r.rewinds[record.Topic], record.Partition)
+	r.rewinds[topic] = append(r.rewinds[topic], partition)
 }
 
 // share is the weight at which a batch is full.
@@ -270,40 +270,15 @@ func (r *reader) learnSize() {
 func (r *reader) fault(ctx context.Context, topic string, partition int32, err error) {
 	rs, name := r.readers, r.cluster.SourceName(topic)
 	var loss *kgo.ErrDataLoss
-	switch {
-	case errors.As(err, &loss):
-		if f := r.feed(module.TopicPartition{Topic: name, Partition: partition}); f != nil && loss.ResetTo >= f.next {
+	if errors.As(err, &loss) || errors.Is(err, kerr.OffsetOutOfRange) {
+		f := r.feed(module.TopicPartition{Topic: name, Partition: partition})
+		if f == nil || r.changed || loss != nil && loss.ResetTo >= f.next {
 			return // the client had gone on over offsets without records, and nothing that was read is gone
 		}
-		r.cutOff(name, partition, err)
+		r.checkRange(ctx, f, err)
 		return
-	case errors.Is(err, kerr.OffsetOutOfRange):
-		backoff.Sleep(ctx, fetchRetry) // else a broker that is wrong about it would keep the worker busy with take-overs
-		r.cutOff(name, partition, err)
-		return
-	}
-	if errors.Is(err, kerr.UnknownTopicID) {
-		if recreated := r.cluster.Recreated(ctx, topic); recreated != nil {
-			rs.Post(func() { rs.Fail(recreated) })
-			return
-		}
 	}
 	rs.LookSoon()
 	rs.Log.Warn("could not read a topic, trying again", "topic", name, "partition", partition, "error", err)
 	backoff.Sleep(ctx, fetchRetry) // such an error comes back with every poll
-}
-
-// cutOff ends the reader and lets all partitions be taken over again.
-func (r *reader) cutOff(topic string, partition int32, err error) {
-	if r.changed {
-		return
-	}
-	r.changed = true
-	r.readers.Log.Warn("the log of a topic partition was cut off, or its records were deleted before they were read: all partitions are taken over again",
-		"topic", topic, "partition", partition, "error", err)
-	r.readers.Post(func() {
-		if !r.replaced {
-			r.readers.Retake()
-		}
-	})
 }

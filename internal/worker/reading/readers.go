@@ -103,8 +103,6 @@ type Cluster struct {
 	Settings kafka.Settings
 	// SourceName is what the application calls a topic of the cluster, TopicName the reverse.
 	SourceName, TopicName func(string) string
-	// Recreated asks the cluster whether a topic was deleted and created again, which is an error for whoever runs the worker.
-	Recreated func(ctx context.Context, topic string) error
 }
 
 // Readers read the sources of the running partitions.

@@ -73,7 +73,7 @@ func (r *reader) decodeWithSchemas(ctx context.Context, b *Batch, record *kgo.Re
 // it then cannot get any record from behind it first.
 func (r *reader) stopAt(record *kgo.Record) {
 	r.client.PauseFetchPartitions(map[string][]int32{record.Topic: {record.Partition}})
-	r.setBack(record)
+	r.setBack(record.Topic, record.Partition)
 }
 
 // stopped reports whether a partition was stopped earlier in this poll.

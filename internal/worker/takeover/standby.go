@@ -61,6 +61,9 @@ func (s *Standby) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := e.confirmEnds(ctx, logs, s.partitions); err != nil {
+		return err
+	}
 	positions, ends, err := e.positionsIn(ctx, logs, s.partitions)
 	if err != nil {
 		return err
@@ -103,7 +106,10 @@ func (s *Standby) poll(ctx context.Context) error {
 	fetches := s.client.PollRecords(wait, restoredAtOnce)
 	cancel()
 	var faults []error
-	fetches.EachError(func(_ string, _ int32, fault error) {
+	fetches.EachError(func(_ string, id int32, fault error) {
+		if follow := s.follows[id]; follow != nil && s.env.fromStaleBroker(ctx, s.client, id, follow.Next(), fault) {
+			return
+		}
 		if !errors.Is(fault, context.DeadlineExceeded) && ctx.Err() == nil {
 			faults = append(faults, fault)
 		}

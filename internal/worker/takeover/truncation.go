@@ -1,9 +1,14 @@
 package takeover
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -16,9 +21,11 @@ import (
 // comes then takes the offsets of what is gone. An application that went on from its position would pass those records
 // over, so it goes back to where the logs part:
 //
-//	reader     learns it from its client, or is told that the offset is out of range, and ends
+//	reader     suspects it, has it confirmed, and ends
 //	loop       lets the running transaction end, drops the rest, and takes its partitions over again
 //	take-over  asks where the leader epoch ends in which the source was read last, and commits a start there
+//
+// Both ask cluster.Client.Truncations, because the log of a stale broker looks cut off too.
 //
 // So a crash at any point finds the same, and a start finds it when no worker ran. What was processed stays processed. See
 // task.Source.Enter for records above the position.
@@ -37,95 +44,59 @@ func (r *readSource) end() int64 {
 	return r.progress.Position
 }
 
-// epochEnds asks where the leader epochs end in which the sources were read last. What is not known is missing.
-func (f *startFinder) epochEnds(reads []readSource) (map[sources.Source]int64, error) {
-	asked := map[string]map[int32]int32{}
-	for _, r := range reads {
-		if epoch := task.Epoch(r.progress); epoch != task.UnknownEpoch {
-			if asked[r.Topic] == nil {
-				asked[r.Topic] = map[int32]int32{}
-			}
-			asked[r.Topic][r.Partition] = epoch
-		}
+// position is what the log is compared with. Without a leader epoch, nothing could be done about a cut among the finished offsets above the position.
+func (r *readSource) position() cluster.Position {
+	at := cluster.Position{TopicID: r.progress.TopicID, Offset: r.end(), Epoch: task.Epoch(r.progress), Covers: true}
+	if at.Epoch == task.UnknownEpoch {
+		at.Offset = r.progress.Position
 	}
-	names := slices.Collect(maps.Keys(asked))
-	answers, questions := make([]map[int32]int64, len(names)), make([]func() error, len(names))
-	for i, name := range names {
-		questions[i] = func() error {
-			l, topic := f.Sources.ClusterOf(name)
-			return f.retry("the ends of leader epochs", func() (done bool, err error) {
-				answers[i], err = l.EpochEnds(f.ctx, topic, asked[name])
+	return at
+}
+
+// truncations compares the sources with their logs. The result is indexed by topic and partition.
+func (f *startFinder) truncations(reads []readSource) (map[string]map[int32]cluster.Truncation, error) {
+	positions, all := map[string]map[int32]cluster.Position{}, map[string]map[int32]cluster.Truncation{}
+	for _, r := range reads {
+		if positions[r.Topic] == nil {
+			positions[r.Topic], all[r.Topic] = map[int32]cluster.Position{}, map[int32]cluster.Truncation{}
+		}
+		positions[r.Topic][r.Partition] = r.position()
+	}
+	var questions []func() error
+	for name := range positions {
+		questions = append(questions, func() error {
+			return f.retry("the bounds of a source", func() (done bool, err error) {
+				l, topic := f.Sources.ClusterOf(name)
+				found, err := l.Truncations(f.ctx, topic, positions[name])
+				maps.Copy(all[name], found)
 				return err == nil, err
 			})
-		}
+		})
 	}
-	if err := f.together(questions...); err != nil {
-		return nil, err
-	}
-	ends := map[sources.Source]int64{}
-	for _, r := range reads {
-		if at := slices.Index(names, r.Topic); at >= 0 {
-			if end, known := answers[at][r.Partition]; known {
-				ends[r.Source] = end
-			}
-		}
-	}
-	return ends, nil
+	return all, f.together(questions...)
 }
 
-// cutOff reports whether the log of a source was cut off below what is finished, and where its records are new from.
-func (f *startFinder) cutOff(r readSource, epochEnds map[sources.Source]int64) (from int64, is bool, err error) {
-	first, end, err := f.boundsOf(r.Source)
-	if err != nil {
-		return 0, false, err
+// newFrom returns the offset from which the records of a log are new after it was cut off.
+//
+// Leader epochs do not tell that if the position has none, or if the topic was created again on a cluster without topic ids. But a log is cut off where
+// an epoch begins, so the epoch of the first record that is younger than the progress row is taken. If that epoch has older records too, they may
+// have been processed, and a person has to decide.
+func (f *startFinder) newFrom(r readSource, log cluster.Truncation) (from int64, err error) {
+	if log.NewFrom >= 0 {
+		return log.NewFrom, nil
 	}
-	epochEnd, known := epochEnds[r.Source]
-	if known && epochEnd >= r.end() || !known && end >= r.progress.Position {
-		return 0, false, nil
-	}
-	if known {
-		elected, err := f.electedSince(r)
-		if err != nil {
-			return 0, false, err
-		}
-		if elected {
-			return max(epochEnd, first), true, nil
-		}
-	}
-	from, err = f.writtenSince(r, first)
-	return from, true, err
-}
-
-// boundsOf are the first offset of a source and the one behind its last.
-func (f *startFinder) boundsOf(s sources.Source) (first, end int64, err error) {
-	if _, err = f.first(s); err != nil { // which asks for the bounds of the topic
-		return 0, 0, err
-	}
-	return f.bounds[s.Topic].Of(s.Partition)
-}
-
-// electedSince reports whether the partition has another leader, or the same one again, since the source was read last.
-// Without that no log is cut off: the topic is another one, on a cluster that gives topics no ids.
-func (f *startFinder) electedSince(r readSource) (elected bool, err error) {
-	err = f.retry("the leader epoch of a source", func() (done bool, err error) {
-		l, topic := f.Sources.ClusterOf(r.Topic)
-		epoch, err := l.LeaderEpoch(f.ctx, topic, r.Partition)
-		elected = epoch > task.Epoch(r.progress)
-		return err == nil, err
-	})
-	return elected, err
-}
-
-// writtenSince finds where the records of a source are new from when no leader epoch tells: the log ends below the position,
-// which an older version has committed, or it belongs to another topic. A log is cut off where a leader epoch begins. It is
-// taken for that of the first record that is younger than the progress row.
-func (f *startFinder) writtenSince(r readSource, first int64) (from int64, err error) {
+	var younger bool
 	err = f.retry("the first record after a log was cut off", func() (done bool, err error) {
 		l, topic := f.Sources.ClusterOf(r.Topic)
-		from, err = l.EpochStart(f.ctx, topic, r.Partition, r.progress.Time)
+		from, younger, err = l.EpochStart(f.ctx, topic, r.Partition, r.progress.Time)
 		return err == nil, err
 	})
-	return max(from, first), err
+	if err != nil || younger || f.AcceptOffsetReset {
+		return from, err
+	}
+	return 0, wording.Errorf("topic %s partition %d ends at offset %d, the application has read up to %d: the log was cut off, and it is unknown which of "+
+		"its records are new: bring back the broker that has the rest of the log, or start with %s to read from offset %d, which may process records again",
+		r.Topic, r.Partition, log.End, r.end(), wording.AcceptOffsetReset, from)
 }
 
 // startWhereCut lets a source be read from where its log was cut off, and says what that means. Above the position nothing
@@ -147,40 +118,67 @@ func (f *startFinder) startWhereCut(r readSource, from int64) {
 // checkChangelog refuses a take-over when the state on disk has rows that the changelog has lost: to restore from there would
 // delete what may be their last copy.
 func (t *Takeover) checkChangelog() error {
-	if t.AcceptOffsetReset {
-		return nil
-	}
-	var logs cluster.Bounds
+	var logs map[int32]cluster.Truncation
 	err := t.retry("the bounds of the changelog", func() (done bool, err error) {
-		logs, err = t.Cluster.Bounds(t.ctx, t.changelog())
-		for _, id := range t.partitions {
-			if err == nil {
-				_, _, err = logs.Of(id)
-			}
-		}
+		logs, err = t.changelogTruncations(t.ctx, t.partitions...)
 		return err == nil, err
 	})
-	if err != nil {
+	if err != nil || t.AcceptOffsetReset {
 		return err
 	}
 	var lost []error
 	for _, id := range t.partitions {
-		at, known, err := t.Store.Position(id)
-		if err != nil {
-			return err
-		}
-		if _, end, _ := logs.Of(id); known && at.TopicID == t.ChangelogID && at.Offset > end {
-			lost = append(lost, t.errChangelogLost(id, end, at.Offset))
+		if logs[id].Cut {
+			lost = append(lost, t.errChangelogLost(id, logs[id].End, t.Store.Positions()[id].Offset))
 		}
 	}
 	return errors.Join(lost...)
 }
 
+// changelogTruncations compares the state folder with the changelog, for those partitions that the folder has of this changelog.
+func (e *Env) changelogTruncations(ctx context.Context, partitions ...int32) (map[int32]cluster.Truncation, error) {
+	positions := map[int32]cluster.Position{}
+	for id, at := range e.Store.Positions() {
+		if at.TopicID == e.ChangelogID && slices.Contains(partitions, id) {
+			positions[id] = cluster.Position{TopicID: at.TopicID, Offset: at.Offset, Epoch: at.LeaderEpoch}
+		}
+	}
+	return e.Cluster.Truncations(ctx, e.changelog(), positions)
+}
+
+// confirmEnds fails if the bounds of a partition end below the state folder, unless the changelog is proven to be cut off. Then the caller has to ask again.
+func (e *Env) confirmEnds(ctx context.Context, bounds cluster.Bounds, partitions []int32) error {
+	stored := e.Store.Positions()
+	short := slices.DeleteFunc(slices.Clone(partitions), func(id int32) bool {
+		_, end, err := bounds.Of(id)
+		return err != nil || end >= stored[id].Offset
+	})
+	logs, err := e.changelogTruncations(ctx, short...)
+	for id, log := range logs {
+		if !log.Cut && state.SameTopic(log.TopicID, e.ChangelogID) {
+			return fmt.Errorf("a stale broker has told the end of changelog %s partition %d", e.changelog(), id)
+		}
+	}
+	return err
+}
+
+// fromStaleBroker reports whether a consumer of the changelog has got a fault only because it fetches from a stale broker. That consumer should go on,
+// because a new one may begin with the same broker.
+func (e *Env) fromStaleBroker(ctx context.Context, consumer *kgo.Client, partition int32, next int64, fault error) bool {
+	if !errors.Is(fault, kerr.OffsetOutOfRange) {
+		return false
+	}
+	at := cluster.Position{TopicID: e.ChangelogID, Offset: next, Epoch: e.Store.Positions()[partition].LeaderEpoch}
+	in, err := cluster.InRange(ctx, consumer, e.changelog(), partition, at)
+	return err == nil && in
+}
+
 func (e *Env) errChangelogLost(partition int32, end, had int64) error {
 	return wording.Errorf("changelog %s partition %d ends at offset %d, the state in folder %s goes up to %d: Kafka has lost committed state, "+
 		"as by an unclean leader election, and this folder may have its last copy: keep a copy of the folder, and bring back the broker that has the rest "+
-		"of the log if there is one; or start with %s to continue with the state that the changelog has, which deletes what the folder has of this partition",
-		e.changelog(), partition, end, e.StateFolder, had, wording.AcceptOffsetReset)
+		"of the log if there is one; or stop all workers and write the changelog anew with statefun-kafka recover --state-dir %s; "+
+		"or start with %s to continue with the state that the changelog has, which sets the folder's state aside",
+		e.changelog(), partition, end, e.StateFolder, had, e.StateFolder, wording.AcceptOffsetReset)
 }
 
 // verifyLost decides what to do when the group's offset and the progress row are of different transactions. An older offset

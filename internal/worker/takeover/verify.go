@@ -1,13 +1,14 @@
 package takeover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -31,20 +32,20 @@ func (f *startFinder) verify() error {
 			}
 		}
 	}
-	ends, err := f.epochEnds(reads)
+	logs, err := f.truncations(reads)
 	if err != nil {
 		return err
 	}
 	var problems []error
 	for _, r := range reads {
-		problems = append(problems, f.verifySource(r, ends))
+		problems = append(problems, f.verifySource(r, logs[r.Topic][r.Partition]))
 	}
 	return errors.Join(problems...)
 }
 
-func (f *startFinder) verifySource(r readSource, epochEnds map[sources.Source]int64) error {
+func (f *startFinder) verifySource(r readSource, log cluster.Truncation) error {
 	position := r.progress.Position
-	if err := f.Sources.CheckTopicID(r.Topic, r.progress.TopicID); err != nil {
+	if err := cmp.Or(f.Sources.CheckTopicID(r.Topic, r.progress.TopicID), f.Sources.CheckTopicID(r.Topic, log.TopicID)); err != nil {
 		return err
 	}
 	reset, offset, err := f.reset(r)
@@ -58,17 +59,19 @@ func (f *startFinder) verifySource(r readSource, epochEnds map[sources.Source]in
 		}
 		return err
 	}
-	from, cut, err := f.cutOff(r, epochEnds)
+	first, err := f.first(r.Source)
 	if err != nil {
 		return err
 	}
-	if cut {
-		f.startWhereCut(r, from)
-		return nil
-	}
-	first, err := f.first(r.Source)
-	if err != nil || position >= first {
+	if log.Cut {
+		from, err := f.newFrom(r, log)
+		if err == nil {
+			f.startWhereCut(r, max(from, first))
+		}
 		return err
+	}
+	if position >= first {
+		return nil
 	}
 	if !f.AcceptOffsetReset {
 		return wording.Errorf("topic %s partition %d begins at offset %d, the application has read up to %d: %d offsets were deleted before they were read, "+

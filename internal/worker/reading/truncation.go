@@ -1,0 +1,68 @@
+package reading
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+)
+
+// The client's own comparison of a position with the log is wrong in two cases. It takes the shorter log of a stale broker for one that was cut off, and it
+// reads on when the leader does not know the position's epoch. So the reader lets package cluster decide.
+
+const (
+	logChanged = "the log of a topic partition was cut off, or its records were deleted before they were read: all partitions are taken over again"
+	logUnknown = "could not compare a position with the log of its topic partition: all partitions are taken over again"
+)
+
+// position is how far the reader has read the source.
+func (f *Feed) position() cluster.Position {
+	return cluster.Position{TopicID: f.Source.TopicID, Offset: f.next, Epoch: f.epoch, Covers: true}
+}
+
+// checkRange handles a fault which says that the log does not have the position of a source.
+func (r *reader) checkRange(ctx context.Context, f *Feed, fault error) {
+	topic := r.cluster.TopicName(f.Source.Topic)
+	in, err := cluster.InRange(ctx, r.client, topic, f.Source.Partition, f.position())
+	switch {
+	case err != nil:
+		r.retake(ctx, f, logUnknown, err)
+	case !in:
+		r.retake(ctx, f, logChanged, fault)
+	default:
+		r.readers.Log.Warn("a stale broker has answered a fetch, trying again", "topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
+		r.setBack(topic, f.Source.Partition)
+		backoff.Sleep(ctx, fetchRetry)
+	}
+}
+
+// continues reports whether the first record of a new leader epoch follows on what was read. Otherwise the reader ends.
+func (r *reader) continues(ctx context.Context, f *Feed) bool {
+	if f.epoch == task.UnknownEpoch {
+		return true
+	}
+	logs, err := cluster.New(r.client).Truncations(ctx, r.cluster.TopicName(f.Source.Topic), map[int32]cluster.Position{f.Source.Partition: f.position()})
+	switch {
+	case err != nil:
+		r.retake(ctx, f, logUnknown, err)
+	case logs[f.Source.Partition].Cut:
+		r.retake(ctx, f, logChanged, fmt.Errorf("leader epoch %d ends below offset %d", f.epoch, f.next))
+	}
+	return !r.changed
+}
+
+// retake ends the reader and lets all partitions be taken over again. The take-over asks until it knows, and tells operators what it waits for.
+func (r *reader) retake(ctx context.Context, f *Feed, why string, err error) {
+	r.changed = true
+	if !backoff.Sleep(ctx, fetchRetry) { // or a broker that keeps failing would keep the worker busy with take-overs
+		return
+	}
+	r.readers.Log.Warn(why, "topic", f.Source.Topic, "partition", f.Source.Partition, "error", err)
+	r.readers.Post(func() {
+		if !r.replaced {
+			r.readers.Retake()
+		}
+	})
+}
