@@ -36,6 +36,9 @@ func (e *Env) positionsIn(ctx context.Context, logs cluster.Bounds, partitions [
 	if err := e.checkFolder(ctx); err != nil {
 		return nil, nil, err
 	}
+	if err := e.confirmEnds(ctx, logs, partitions); err != nil {
+		return nil, nil, err
+	}
 	var rescaled []int32
 	for _, id := range partitions {
 		before, known, err := e.Store.Position(id)

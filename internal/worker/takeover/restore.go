@@ -119,6 +119,7 @@ func (r *restore) poll() error {
 	fetches.EachError(func(_ string, p int32, fault error) {
 		switch {
 		case errors.Is(fault, context.DeadlineExceeded):
+		case r.replays[p] != nil && r.fromStaleBroker(r.ctx, r.client, p, r.replays[p].Report().Next, fault):
 		case errors.Is(fault, kerr.OffsetOutOfRange):
 			err = fault
 		default:

@@ -61,9 +61,6 @@ func (s *Standby) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := e.confirmEnds(ctx, logs, s.partitions); err != nil {
-		return err
-	}
 	positions, ends, err := e.positionsIn(ctx, logs, s.partitions)
 	if err != nil {
 		return err
