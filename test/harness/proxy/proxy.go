@@ -2,6 +2,7 @@
 package proxy
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"net"
@@ -51,6 +52,8 @@ type Proxy struct {
 	conns    map[net.Conn]bool
 	closed   bool
 	delivery map[kmsg.Key]*Delivery // of answers, by the kind of request
+
+	interceptors []*Interceptor
 }
 
 // Listen starts a proxy to target on a free port of this machine.
@@ -198,7 +201,7 @@ func (p *Proxy) serve(client net.Conn) {
 	request, answer := p.pass, p.pass
 	if p.filter != nil {
 		c := p.converse()
-		request, answer = p.passing(c.request), p.passing(c.answer)
+		request, answer = p.passing(c.request, p.admits), p.passing(c.answer, func([]byte) bool { return true })
 	}
 	back := make(chan struct{})
 	go func() {
@@ -248,13 +251,14 @@ func (p *Proxy) pass(to, from net.Conn, waits []Network) {
 	}
 }
 
-// passing is pass for whole frames of Kafka's protocol, which change on their way.
-func (p *Proxy) passing(change func(frame []byte) ([]byte, Delivery, error)) func(to, from net.Conn, waits []Network) {
+// passing is pass for whole frames of Kafka's protocol, which change on their way. A frame that is not admitted breaks the connection.
+func (p *Proxy) passing(change func(frame []byte) ([]byte, Delivery, error), admits func(frame []byte) bool) func(to, from net.Conn, waits []Network) {
 	return func(to, from net.Conn, waits []Network) {
 		defer p.drop(to, from)
 		var buffer []byte
+		buffered := bufio.NewReader(from)
 		for {
-			frame, err := readFrame(from, buffer)
+			frame, err := readFrame(buffered, buffer)
 			if err != nil {
 				return
 			}
@@ -263,7 +267,7 @@ func (p *Proxy) passing(change func(frame []byte) ([]byte, Delivery, error)) fun
 			if err != nil {
 				panic(err) // the filter does not know the protocol: no run would mean anything
 			}
-			if !p.await(from, waits) || !p.write(to, frame, delivery) {
+			if !p.await(from, waits) || !admits(frame) || !p.write(to, frame, delivery) {
 				return
 			}
 		}
