@@ -86,6 +86,8 @@ type Broker struct {
 	quorum    int       // the controller's port
 	peers     []*Broker // all brokers of its cluster, itself too
 
+	controller *Controller // nil if the brokers are the controllers
+
 	mu      sync.Mutex
 	process *process.Process // the last one started
 }
@@ -236,7 +238,7 @@ func (b *Broker) launch(ctx context.Context) error {
 }
 
 func (b *Broker) begin(ctx context.Context) error {
-	if err := b.spawn(); err != nil {
+	if err := b.spawn(); err != nil || b.id == controllerID { // the brokers wait for their controller
 		return err
 	}
 	return b.await(ctx)

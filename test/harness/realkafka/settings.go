@@ -59,6 +59,7 @@ func (b *Broker) properties() map[string]string {
 		"initial.broker.registration.timeout.ms": fmt.Sprint(startLimit.Milliseconds()),
 	}
 	maps.Copy(all, b.copies())
+	maps.Copy(all, b.separateRoles())
 	for _, l := range b.options.Listeners {
 		all["listeners"] += fmt.Sprintf(",%s://127.0.0.1:%d", l.Name, l.Port)
 		all["advertised.listeners"] += fmt.Sprintf(",%s://%s", l.Name, l.Advertised)
@@ -66,6 +67,21 @@ func (b *Broker) properties() map[string]string {
 	}
 	maps.Copy(all, b.options.Properties)
 	return all
+}
+
+// separateRoles are the settings that differ where the controller has a process of its own.
+func (b *Broker) separateRoles() map[string]string {
+	if b.controller == nil {
+		return nil
+	}
+	voter := fmt.Sprintf("%d@%s", controllerID, b.controller.Advertised)
+	if b.id != controllerID {
+		return map[string]string{"process.roles": "broker", "controller.quorum.voters": voter, "listeners": "PLAINTEXT://" + b.Addr()}
+	}
+	return map[string]string{
+		"process.roles": "controller", "controller.quorum.voters": voter,
+		"listeners": fmt.Sprintf("CONTROLLER://127.0.0.1:%d", b.quorum), "advertised.listeners": "CONTROLLER://" + b.controller.Advertised,
+	}
 }
 
 // copies are the settings of replication: what is committed survives one broker, where there are three.
@@ -114,7 +130,7 @@ func (b *Broker) format(ctx context.Context) error {
 // with the serial collector and the class archive is up in 1.3 s, against 2.8 s for the JVM's defaults.
 func (b *Broker) javaFlags() []string {
 	flags := []string{
-		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx512m",
+		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx512m", "-XX:-UsePerfData",
 	}
 	if len(b.peers) > 1 {
 		flags[2] = "-Xmx256m" // there are several
