@@ -218,9 +218,9 @@ func TestTheReportCountsFaultsThatFellAndNamesBadRuns(t *testing.T) {
 	good := outcome{Plan: plan{Seed: 5, Faults: []plannedFault{{Kind: "kill"}, {Kind: "stall"}}}, Broker: "4.1.0", Figures: figures{Inputs: 10}}
 	bad := outcome{
 		Plan: plan{Seed: 6, Faults: []plannedFault{{Kind: "kill"}}}, Broker: "3.9.1", Figures: figures{Inputs: 5},
-		Violations: []violation{{"lost", "input 9"}}, Missed: map[string]int{"kill": 1}, Folder: "somewhere",
+		Violations: []violation{{"lost", "input 9"}}, Missed: map[string]int{"kill": 1}, Folder: "somewhere", Repeat: repeat(6, "3.9.1", " --load 6s"),
 	}
-	r := newReport(options{Seed: 5, given: " --load 6s"}, []outcome{good, bad})
+	r := newReport(options{Seed: 5}, []outcome{good, bad})
 	if r.Faults["kill"] != 1 || r.Faults["stall"] != 1 || r.Bad != 1 || r.Totals.Inputs != 15 {
 		t.Errorf("report: %+v", r)
 	}
@@ -237,7 +237,6 @@ func TestTheReportCountsFaultsThatFellAndNamesBadRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	var back report
-	r.given = "" // goes into the text only
 	if err := json.Unmarshal(encoded.Bytes(), &back); err != nil || !reflect.DeepEqual(back, r) {
 		t.Errorf("JSON gives back %+v (%v)", back, err)
 	}
@@ -246,7 +245,7 @@ func TestTheReportCountsFaultsThatFellAndNamesBadRuns(t *testing.T) {
 func TestWrongUsageIsRefused(t *testing.T) {
 	for _, arguments := range [][]string{
 		{"--brokers", "2.0"}, {"--faults", "flood"}, {"--brokers", "4.1.0", "--faults", "leader-kill"}, {"--runs", "0"}, {"--output", "xml"}, {"--fleet", "ships"}, {"more"}, {"--load", "1ms"},
-		{"--workflows"}, {"--functions", "cobol"}, {"--functions", "python", "--fleet", "embedded"},
+		{"--all", "--resume"}, {"--resume", "--seed", "1"}, {"--all", "--faults", "kill"}, {"--workflows"}, {"--functions", "cobol"}, {"--functions", "python", "--fleet", "embedded"},
 	} {
 		if code := chaos(arguments); code != exitUsage {
 			t.Errorf("%v ended with %d", arguments, code)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,22 +25,28 @@ type kind struct {
 	version  string
 	brokers  int
 	features map[string]int
-	filter   *proxy.Filter // between workers and brokers; nil: none
+	filter   proxy.Filter // between workers and brokers
+}
+
+// sharesEpochs reports whether the transactions of a producer have one epoch, as before transaction.version 2.
+func (k kind) sharesEpochs() bool {
+	return k.version == realkafka.Version3 || k.features["transaction.version"] == 1
 }
 
 // kinds are the brokers of the suite: each protocol of transactions on the newest Kafka, one version in between, and the
-// oldest; the newest and the oldest also as three. The newest also looks to workers like other services: one without topic
-// ids, and two that refuse settings of topics.
+// oldest; each version also as three. The newest also looks to workers like other services: one without topic
+// ids, and two that refuse settings of topics. Its clusters of three come last; see parts.
 var kinds = []kind{
 	{name: realkafka.Version4, version: realkafka.Version4, brokers: 1},
 	{name: realkafka.Version4 + "-tv1", version: realkafka.Version4, brokers: 1, features: map[string]int{"transaction.version": 1}},
 	{name: realkafka.Version41, version: realkafka.Version41, brokers: 1},
 	{name: realkafka.Version3, version: realkafka.Version3, brokers: 1},
-	{name: realkafka.Version4 + "x3", version: realkafka.Version4, brokers: 3},
-	{name: realkafka.Version3 + "x3", version: realkafka.Version3, brokers: 3},
 	{name: realkafka.Version4 + "-noids", version: realkafka.Version4, brokers: 1, filter: withoutIDs},
-	{name: realkafka.Version4 + "-limits", version: realkafka.Version4, brokers: 1, filter: &proxy.Filter{Refuse: silent.Refuse}},
-	{name: realkafka.Version4 + "x3-limits", version: realkafka.Version4, brokers: 3, filter: &proxy.Filter{Refuse: small.Refuse}},
+	{name: realkafka.Version4 + "-limits", version: realkafka.Version4, brokers: 1, filter: proxy.Filter{Refuse: silent.Refuse}},
+	{name: realkafka.Version3 + "x3", version: realkafka.Version3, brokers: 3},
+	{name: realkafka.Version41 + "x3", version: realkafka.Version41, brokers: 3},
+	{name: realkafka.Version4 + "x3", version: realkafka.Version4, brokers: 3},
+	{name: realkafka.Version4 + "x3-limits", version: realkafka.Version4, brokers: 3, filter: proxy.Filter{Refuse: small.Refuse}},
 }
 
 func kindNames() (names []string) {
@@ -66,10 +73,13 @@ type cluster struct {
 	brokers         *realkafka.Cluster
 	workerProxies   []brokerProxies
 	operatorProxies brokerProxies // for the commands that an operator runs
-	client          *kgo.Client   // puts records on the partition that they name
+	controllerProxy *proxy.Proxy  // between several brokers and their controller
+	dir             string
+	dialer          directDialer
+	client          *kgo.Client // puts records on the partition that they name
 	admin           *kadm.Client
 
-	away   sync.Mutex // held while a broker is away: one at a time, so that of three two are there
+	away   sync.Mutex // held by the one fault that takes brokers away
 	moving sync.Mutex // held while partitions are given to other brokers
 
 	mu       sync.Mutex
@@ -85,17 +95,13 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 			c.close()
 		}
 	}()
+	if dir, err = os.MkdirTemp(dir, "kafka-"+k.name+"-"); err != nil {
+		return nil, fmt.Errorf("make a folder for the brokers: %w", err)
+	}
+	c.dir = dir
 	nodes := make([]realkafka.Options, k.brokers)
 	for i := range nodes {
-		nodes[i] = realkafka.Options{
-			Version: k.version, Dir: filepath.Join(dir, fmt.Sprintf("kafka-%s-%d", k.name, i+1)), Features: k.features,
-			Properties: map[string]string{ // of the consumer protocol, whose sessions are the broker's to set
-				"group.consumer.session.timeout.ms":        fmt.Sprint(sessionTimeout.Milliseconds()),
-				"group.consumer.min.session.timeout.ms":    fmt.Sprint(sessionTimeout.Milliseconds()),
-				"group.consumer.heartbeat.interval.ms":     "300",
-				"group.consumer.min.heartbeat.interval.ms": "300",
-			},
-		}
+		nodes[i] = realkafka.Options{Version: k.version, Dir: filepath.Join(dir, fmt.Sprint(i+1)), Features: k.features, Properties: k.properties()}
 	}
 	for i := range mostWorkers {
 		proxies, err := startProxies(i, nodes, k.filter)
@@ -104,26 +110,61 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 			return nil, err
 		}
 	}
-	filter := k.filter
-	if filter == nil {
-		filter = &proxy.Filter{} // it delivers answers late
-	}
-	if c.operatorProxies, err = startProxies(mostWorkers, nodes, filter); err != nil {
+	if c.operatorProxies, err = startProxies(mostWorkers, nodes, k.filter); err != nil {
 		return nil, err
 	}
-	if c.brokers, err = realkafka.StartCluster(ctx, nodes...); err != nil {
+	if c.brokers, err = c.startBrokers(ctx, nodes); err != nil {
 		return nil, err
 	}
-	if c.client, err = newProducer(c.addrs()); err != nil {
+	if c.client, err = c.newProducer(); err != nil {
 		return nil, err
 	}
 	c.admin = kadm.NewClient(c.client)
 	return c, nil
 }
 
+// properties are the settings of the brokers.
+func (k kind) properties() map[string]string {
+	all := map[string]string{
+		// The sessions of the consumer protocol are the broker's to set.
+		"group.consumer.session.timeout.ms":        fmt.Sprint(sessionTimeout.Milliseconds()),
+		"group.consumer.min.session.timeout.ms":    fmt.Sprint(sessionTimeout.Milliseconds()),
+		"group.consumer.heartbeat.interval.ms":     "300",
+		"group.consumer.min.heartbeat.interval.ms": "300",
+
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found": "true",
+		"auto.leader.rebalance.enable":   "false", // it would move the leaders that a fault has placed
+		"num.network.threads":            "1",     // for each of six listeners
+
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000", // so that a transaction times out within the long outage
+	}
+	if k.brokers == 1 {
+		all["broker.session.timeout.ms"] = "3000" // every restart waits for so long
+	}
+	return all
+}
+
+// startBrokers gives several brokers a controller of their own, behind a proxy.
+func (c *cluster) startBrokers(ctx context.Context, nodes []realkafka.Options) (*realkafka.Cluster, error) {
+	if len(nodes) == 1 {
+		return realkafka.StartCluster(ctx, nodes...)
+	}
+	port, err := realkafka.FreePort()
+	if err != nil {
+		return nil, err
+	}
+	if c.controllerProxy, err = proxy.ListenKafka(fmt.Sprintf("127.0.0.1:%d", port), proxy.Filter{}); err != nil {
+		return nil, err
+	}
+	controller := realkafka.Controller{Dir: filepath.Join(c.dir, "controller"), Port: port, Advertised: c.controllerProxy.Addr()}
+	return realkafka.StartWithController(ctx, controller, nodes...)
+}
+
 // newProducer opens a client for the load.
-func newProducer(addrs []string) (*kgo.Client, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.ProducerLinger(0),
+func (c *cluster) newProducer() (*kgo.Client, error) {
+	addrs := c.addrs()
+	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), c.dialer.option(), kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.AlwaysRetryEOF()) // a broker that goes away is no fault of the load
 	if err != nil {
@@ -141,6 +182,9 @@ func (c *cluster) close() {
 	}
 	for _, proxies := range append(c.workerProxies, c.operatorProxies) {
 		proxies.close()
+	}
+	if c.controllerProxy != nil {
+		c.controllerProxy.Close()
 	}
 	if c.brokers != nil {
 		_ = c.brokers.Kill()
@@ -188,6 +232,7 @@ func (c *cluster) without(ctx context.Context, id int32, end func(*realkafka.Bro
 // stall lets a broker stand still for as long as meanwhile takes. The caller holds away.
 func (c *cluster) stall(id int32, meanwhile func()) error {
 	defer c.disturb()()
+	defer c.avoid(id)()
 	b := c.brokers.Broker(id)
 	if err := b.Stall(); err != nil {
 		return err

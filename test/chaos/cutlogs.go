@@ -24,12 +24,10 @@ type cutLogs struct {
 	topics  []string
 	brokers []int32 // the two that have a copy
 
-	// cutting is what the load waits for before it ends: the records after a cut take the offsets of those that are gone.
-	cutting sync.WaitGroup
-	cuts    atomic.Int32
+	cuts atomic.Int32
 
 	mu      sync.Mutex
-	addrs   []string
+	cluster *cluster
 	client  *kgo.Client
 	held    []func(*kgo.Client) // produces what came while the load was held back
 	holding bool
@@ -44,7 +42,7 @@ const cutBrokers = 2
 // newCutLogs makes the topics. The cluster's default is three copies, of which two have to be in sync: no record that was
 // acknowledged is lost then.
 func newCutLogs(ctx context.Context, c *cluster, seed uint64, topics map[string]int32) (*cutLogs, error) {
-	l := &cutLogs{addrs: c.addrs(), sent: map[string]history.Input{}, gone: map[string]history.Input{}}
+	l := &cutLogs{cluster: c, sent: map[string]history.Input{}, gone: map[string]history.Input{}}
 	for i := range cutBrokers {
 		l.brokers = append(l.brokers, 1+int32((seed+uint64(i))%uint64(c.kind.brokers)))
 	}
@@ -69,18 +67,11 @@ func newCutLogs(ctx context.Context, c *cluster, seed uint64, topics map[string]
 	if err != nil {
 		return nil, err
 	}
-	l.client, err = newProducer(l.addrs)
+	l.client, err = c.newProducer()
 	return l, err
 }
 
 func (l *cutLogs) has(topic string) bool { return l != nil && slices.Contains(l.topics, topic) }
-
-// await waits for a cut that is under way.
-func (l *cutLogs) await() {
-	if l != nil {
-		l.cutting.Wait()
-	}
-}
 
 func (l *cutLogs) close() {
 	if l != nil && l.client != nil {
@@ -112,7 +103,7 @@ func (l *cutLogs) hold(ctx context.Context) error {
 
 // release sends what was kept back, by another producer: the brokers have forgotten what the last one has sent.
 func (l *cutLogs) release() error {
-	client, err := newProducer(l.addrs)
+	client, err := l.cluster.newProducer()
 	if err != nil {
 		return err
 	}
@@ -147,7 +138,7 @@ func (l *cutLogs) compare(ctx context.Context, inputs []history.Input) (gone int
 	}
 	left := map[string]int{}
 	for _, topic := range l.topics {
-		err := audit.Application{Brokers: l.addrs}.Read(ctx, topic, func(r *kgo.Record) {
+		err := audit.Application{Brokers: l.cluster.addrs()}.Read(ctx, topic, func(r *kgo.Record) {
 			var c load.Command
 			err = errors.Join(err, json.Unmarshal(r.Value, &c))
 			left[c.ID]++

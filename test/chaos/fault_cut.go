@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -22,13 +21,12 @@ func logCut(h *hazard) {
 		h.run.skipped(h.kind)
 		return
 	}
-	l.cutting.Add(1)
-	defer l.cutting.Done()
 	c.away.Lock()
 	defer c.away.Unlock()
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	defer c.disturb()()
+	h.run.check(c.awaitInSync(h.ctx)) // a broker that another fault has just restarted may not be
 	at := h.random.IntN(cutBrokers)
 	stale, last := l.brokers[at], l.brokers[1-at]
 	h.run.check(l.setUnclean(h.ctx, c, "true"))
@@ -48,7 +46,7 @@ func (h *hazard) cut(stale, last int32) error {
 	if err := c.brokers.Broker(stale).Kill(); err != nil {
 		return err
 	}
-	if err := l.awaitAlone(h.ctx, c, last); err != nil {
+	if err := c.awaitAlone(h.ctx, last, l.topics...); err != nil {
 		return err
 	}
 	h.note("broker %d is away, broker %d alone has what comes now", stale, last)
@@ -63,7 +61,7 @@ func (h *hazard) cut(stale, last int32) error {
 	if err := c.brokers.Broker(stale).Restart(context.WithoutCancel(h.ctx)); err != nil {
 		return err
 	}
-	if err := l.awaitAlone(h.ctx, c, stale); err != nil {
+	if err := c.awaitAlone(h.ctx, stale, l.topics...); err != nil {
 		return err
 	}
 	h.note("broker %d leads without the records that broker %d has", stale, last)
@@ -93,12 +91,5 @@ func (l *cutLogs) setUnclean(ctx context.Context, c *cluster, may string) error 
 			}
 		}
 		return err
-	})
-}
-
-// awaitAlone waits until a broker leads all partitions of the topics, and no other is in sync with it.
-func (l *cutLogs) awaitAlone(ctx context.Context, c *cluster, id int32) error {
-	return c.awaitPartitions(ctx, "a broker is alone with the topics to cut", func(tp topicPartition, p kadm.PartitionDetail) bool {
-		return !l.has(tp.topic) || p.Leader == id && slices.Equal(p.ISR, []int32{id})
 	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,7 @@ func coordinatorKill(h *hazard) {
 	h.run.cluster.away.Lock()
 	defer h.run.cluster.away.Unlock()
 	if h.random.IntN(2) == 0 {
-		h.killLeader("__transaction_state")
+		h.killLeader(transactionsTopic)
 		return
 	}
 	group := h.run.cluster.admin.FindGroupCoordinators(h.ctx, h.run.id)[h.run.id]
@@ -61,12 +62,17 @@ func (h *hazard) killLeader(topic string) {
 	h.killBroker(details[one].Leader, fmt.Sprintf("which leads %s %d", topic, one.partition))
 }
 
-// killBroker kills a broker, which comes back soon, or when all that it led has other leaders.
+// killBroker kills a broker, which comes back soon, or when all that it led has other leaders. Sometimes the controller dies with it, as
+// if they shared a machine.
 func (h *hazard) killBroker(id int32, why string) {
-	soon := h.random.IntN(3) == 0
+	soon, withController := h.random.IntN(3) == 0, h.random.IntN(3) == 0
 	h.run.check(h.run.cluster.without(h.ctx, id, (*realkafka.Broker).Kill, func() {
 		began := time.Now()
 		h.note("killed broker %d, %s", id, why)
+		if controller := h.run.cluster.brokers.Controller(); withController {
+			h.note("and the controller")
+			h.run.check(errors.Join(controller.Kill(), controller.Restart(h.ctx)))
+		}
 		if !soon {
 			h.run.check(h.run.cluster.awaitDeposed(h.ctx, id))
 			h.note("it leads nothing any more after %v", time.Since(began).Round(time.Millisecond))
@@ -148,7 +154,7 @@ func (h *hazard) moveLeaders(rounds int, move func(context.Context, map[topicPar
 		if err := move(h.ctx, order); err != nil {
 			h.note("%v", err) // a broker may be away just now
 		}
-		h.run.check(c.persist(h.ctx, func(ctx context.Context) error { return c.assign(ctx, order) }))
+		h.run.check(c.persist(h.ctx, func(ctx context.Context) error { return c.reassign(ctx, order) }))
 		h.note("%d partitions are to have another leader", len(order))
 		h.pause(500*time.Millisecond, 2*time.Second)
 	}
@@ -159,10 +165,10 @@ func (h *hazard) drawOrder(details map[topicPartition]kadm.PartitionDetail) map[
 	order := map[topicPartition][]int32{}
 	for _, tp := range slices.SortedFunc(maps.Keys(details), topicPartition.compare) {
 		p := details[tp]
-		if h.random.IntN(2) == 0 || len(p.Replicas) < 2 {
+		if h.random.IntN(2) == 0 {
 			continue
 		}
-		brokers := slices.Clone(p.Replicas)
+		brokers := h.run.replicasOf(tp.topic)
 		h.random.Shuffle(len(brokers), func(i, j int) { brokers[i], brokers[j] = brokers[j], brokers[i] })
 		if at := slices.Index(brokers, p.Leader); at >= 0 {
 			brokers = append(slices.Delete(brokers, at, at+1), p.Leader)
@@ -174,12 +180,12 @@ func (h *hazard) drawOrder(details map[topicPartition]kadm.PartitionDetail) map[
 
 // partWay keeps one worker from one broker.
 func partWay(h *hazard) {
-	h.withWorker(func(f *fleet, s *slot) {
+	h.withWorker(func(_ *fleet, s *slot) {
 		defer h.run.cluster.disturb()()
 		w, name := h.outage()
 		d, id := h.between(2*time.Second, 12*time.Second), h.anyBroker()
 		h.note("%s from broker %d, %s for %v", s.name, id, name, d.Round(time.Millisecond))
-		way := h.run.cluster.workerProxies[slices.Index(f.slots, s)][id-1]
+		way := s.proxies[id-1]
 		way.Set(w)
 		process.Pause(h.ctx, d)
 		way.Set(proxy.Working)

@@ -21,14 +21,10 @@ import (
 // topicsLost kills all workers, makes a backup, and loses everything that the application has of its own: topics, group and disks. It
 // goes on from the backup. Ingress and egress topics are left, and nothing was processed behind the backup, so that each effect must
 // still happen exactly once.
-func topicsLost(h *hazard) {
-	f, ran := h.run.fleet, []*slot(nil)
-	for _, s := range f.slots {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.running() {
-			ran = append(ran, s)
-		}
+func topicsLost(h *hazard) { h.withAll(h.loseTopics) }
+
+func (h *hazard) loseTopics(f *fleet, ran []*slot) {
+	for _, s := range ran {
 		f.kill(s)
 		f.retire(s)
 	}
@@ -40,7 +36,7 @@ func topicsLost(h *hazard) {
 		{"end the transactions", h.endTransactions},
 		{"backup", func() error { return h.command("backup", file) }},
 		{"delete the group", h.deleteGroup},
-		{"delete the topics", h.deleteOwnTopics},
+		{"delete the topics", func() error { return h.deleteTopics(h.run.topic("changelog"), h.run.topic("mailbox")) }},
 		{"restore", func() error { return h.command("restore", file) }},
 	} {
 		if !h.insist(step.name, step.do) {
@@ -105,8 +101,7 @@ func (h *hazard) deleteGroup() error {
 	return err
 }
 
-func (h *hazard) deleteOwnTopics() error {
-	names := []string{h.run.topic("changelog"), h.run.topic("mailbox")}
+func (h *hazard) deleteTopics(names ...string) error {
 	if _, err := h.run.cluster.admin.DeleteTopics(h.ctx, names...); err != nil {
 		return err
 	}
@@ -123,8 +118,8 @@ func (h *hazard) deleteOwnTopics() error {
 }
 
 // command runs a command of the worker's program on the application. Embedded programs have no module that it could read.
-func (h *hazard) command(name, file string) error {
-	args := []string{name, file, "--application-id", h.run.id, "--brokers", strings.Join(h.run.cluster.addrs(), ",")}
+func (h *hazard) command(args ...string) error {
+	args = append(args, "--application-id", h.run.id, "--brokers", strings.Join(h.run.cluster.addrs(), ","))
 	if !h.run.plan.embedded() {
 		args = append(args, "--module", h.run.fleet.module)
 	}

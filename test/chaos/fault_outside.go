@@ -77,18 +77,14 @@ func netDown(h *hazard) {
 }
 
 func netCut(h *hazard) {
-	h.withWorker(func(f *fleet, s *slot) {
+	h.withWorker(func(_ *fleet, s *slot) {
 		defer h.run.cluster.disturb()()
 		w, name := h.outage()
 		d := sessionTimeout + h.between(0, 6*time.Second)
 		h.note("%s %s for %v", s.name, name, d.Round(time.Millisecond))
-		for i, proxies := range h.run.cluster.workerProxies {
-			if f.slots[i] == s {
-				proxies.setNetwork(w)
-				process.Pause(h.ctx, d)
-				proxies.setNetwork(proxy.Working)
-			}
-		}
+		s.proxies.setNetwork(w)
+		process.Pause(h.ctx, d)
+		s.proxies.setNetwork(proxy.Working)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // hazard is one fault under way.
@@ -24,6 +25,12 @@ func (h *hazard) between(from, to time.Duration) time.Duration {
 }
 
 func (h *hazard) pause(from, to time.Duration) { process.Pause(h.ctx, h.between(from, to)) }
+
+// pauseUntil lets time pass, but no more than until a condition holds. A run must be good with either result.
+func (h *hazard) pauseUntil(longest time.Duration, met func() bool) bool {
+	wait.Every(lookEvery, longest, func() bool { return h.ctx.Err() != nil || met() })
+	return met()
+}
 
 func (h *hazard) note(format string, args ...any) { h.run.note(h.kind+": "+format, args...) }
 
@@ -48,6 +55,27 @@ func (h *hazard) withEach(do func(*fleet, *slot)) {
 			do(f, s)
 		}
 		s.mu.Unlock()
+	}
+}
+
+// withAll does something while no other fault has a worker. It holds no slot while it waits, because another fault may need two.
+func (h *hazard) withAll(do func(f *fleet, running []*slot)) {
+	f := h.run.fleet
+	try := func() bool {
+		var running []*slot
+		for _, s := range f.slots {
+			if !s.mu.TryLock() {
+				return false
+			}
+			defer s.mu.Unlock()
+			if s.worker != nil {
+				running = append(running, s)
+			}
+		}
+		do(f, running)
+		return true
+	}
+	for !try() && process.Pause(h.ctx, 20*time.Millisecond) {
 	}
 }
 

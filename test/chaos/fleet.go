@@ -27,7 +27,8 @@ type slot struct {
 	mu      sync.Mutex
 	name    string
 	folder  string
-	brokers string // the addresses of its proxies
+	proxies brokerProxies
+	brokers string // the bootstrap addresses of its next start
 	older   bool   // runs the program of an earlier version
 	worker  *child // nil before the first start and after a wanted end
 	size    string // of its disk; empty: as large as it gets
@@ -57,7 +58,7 @@ func newFleet(r *run, program, module string) *fleet {
 		name := fmt.Sprintf("w%d", i)
 		f.slots = append(f.slots, &slot{
 			name: name, folder: filepath.Join(r.dir, "state-"+name), brokers: r.cluster.workerProxies[i].addr(),
-			older: r.options.Earlier != "" && i%2 == 1,
+			proxies: r.cluster.workerProxies[i], older: r.options.Earlier != "" && i%2 == 1,
 		})
 	}
 	f.ended.Go(f.supervise)
@@ -88,11 +89,16 @@ func (f *fleet) revive(s *slot) {
 	if s.worker == nil || !s.worker.Ended() {
 		return
 	}
-	if !s.worker.told.Load() {
-		f.run.violate("end", "%s ended by itself with code %d; the end of its log %s:\n%s", s.name, s.worker.Code(), s.worker.Log, s.worker.Tail(6))
-	}
+	f.noticeEnd(s)
 	f.run.note("%s is started again by the supervisor", s.name)
 	f.start(s)
+}
+
+// noticeEnd reports a worker that has ended by itself. The supervisor does not see the end of a worker that a fault holds.
+func (f *fleet) noticeEnd(s *slot) {
+	if w := s.worker; w != nil && w.Ended() && !w.told.Swap(true) {
+		f.run.violate("end", "%s ended by itself with code %d; the end of its log %s:\n%s", s.name, w.Code(), w.Log, w.Tail(6))
+	}
 }
 
 func (f *fleet) close() {
@@ -168,6 +174,7 @@ func (f *fleet) log(name string) string {
 
 // kill ends the worker of a slot with -9; start has to follow, or retire.
 func (f *fleet) kill(s *slot) {
+	f.noticeEnd(s)
 	if s.running() {
 		f.kills.Add(1)
 	}
@@ -181,6 +188,7 @@ func (f *fleet) retire(s *slot) { s.worker = nil }
 
 // stop asks the worker of a slot to leave and demands the exit code 0.
 func (f *fleet) stop(s *slot) {
+	f.noticeEnd(s)
 	if !s.running() {
 		return
 	}

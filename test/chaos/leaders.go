@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -62,7 +65,7 @@ func (c *cluster) watchLeaders() *watch {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &watch{cancel: cancel, leads: map[topicPartition]int32{}}
 	w.ended.Go(func() {
-		for process.Pause(ctx, lookEvery) {
+		for c.kind.brokers > 1 && process.Pause(ctx, lookEvery) {
 			if details, err := c.describePartitions(ctx); err == nil {
 				w.look(details)
 			}
@@ -118,19 +121,44 @@ func (c *cluster) awaitInSync(ctx context.Context) error {
 	return c.awaitPartitions(ctx, "all copies are in sync", func(_ topicPartition, p kadm.PartitionDetail) bool { return len(p.ISR) == len(p.Replicas) })
 }
 
+// awaitAlone waits until a broker leads all partitions of the topics, and no other is in sync with it.
+func (c *cluster) awaitAlone(ctx context.Context, id int32, topics ...string) error {
+	return c.awaitPartitions(ctx, fmt.Sprintf("broker %d is alone", id), func(tp topicPartition, p kadm.PartitionDetail) bool {
+		return !slices.Contains(topics, tp.topic) || p.Leader == id && slices.Equal(p.ISR, []int32{id})
+	})
+}
+
 func (c *cluster) awaitPartitions(ctx context.Context, what string, good func(topicPartition, kadm.PartitionDetail) bool) error {
-	return c.persist(ctx, func(ctx context.Context) error {
-		details, err := c.describePartitions(ctx)
-		if err != nil {
-			return err
-		}
+	return c.converge(ctx, func(details map[topicPartition]kadm.PartitionDetail) (left int, err error) {
 		for tp, p := range details {
 			if !good(tp, p) {
-				return fmt.Errorf("wait until %s: %s %d is led by %d, in sync on %v of %v", what, tp.topic, tp.partition, p.Leader, p.ISR, p.Replicas)
+				left, err = left+1, fmt.Errorf("wait until %s: %s", what, describe(p))
 			}
 		}
-		return nil
+		return left, err
 	})
+}
+
+// converge shows all partitions to step until it returns no error. It gives up when the number of partitions that are left has not
+// fallen for a minute.
+func (c *cluster) converge(ctx context.Context, step func(map[topicPartition]kadm.PartitionDetail) (left int, err error)) error {
+	for fewest, fell := math.MaxInt, time.Now(); ; {
+		left := fewest
+		details, err := c.describePartitions(ctx)
+		if err == nil {
+			left, err = step(details)
+		}
+		if left < fewest {
+			fewest, fell = left, time.Now()
+		}
+		if err == nil || time.Since(fell) > wait.Patience || !process.Pause(ctx, lookEvery) {
+			return err
+		}
+	}
+}
+
+func describe(p kadm.PartitionDetail) string {
+	return fmt.Sprintf("%s %d is led by %d, in sync on %v of %v", p.Topic, p.Partition, p.Leader, p.ISR, p.Replicas)
 }
 
 // assign gives partitions to brokers, the preferred leader first.
@@ -144,6 +172,25 @@ func (c *cluster) assign(ctx context.Context, to map[topicPartition][]int32) err
 		return fmt.Errorf("assign %d partitions anew: %w", len(to), err)
 	}
 	return nil
+}
+
+// reassign is assign for partitions that may be in the middle of a reassignment. A new assignment does not replace that one: a replica whose
+// removal waits for a broker that is away is still removed when the broker is back.
+func (c *cluster) reassign(ctx context.Context, to map[topicPartition][]int32) error {
+	request := kadm.AlterPartitionAssignmentsReq{}
+	for tp := range to {
+		request.CancelAssign(tp.topic, tp.partition)
+	}
+	answer, err := c.admin.AlterPartitionAssignments(ctx, request)
+	answer.Each(func(p kadm.AlterPartitionAssignmentsResponse) {
+		if !errors.Is(p.Err, kerr.NoReassignmentInProgress) {
+			err = cmp.Or(err, p.Err)
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("cancel the reassignments of %d partitions: %w", len(to), err)
+	}
+	return c.assign(ctx, to)
 }
 
 // elect asks for the preferred leaders. A partition whose preferred leader is not in sync keeps the one it has.

@@ -23,8 +23,12 @@ const (
 	burstOneIn  = 100
 )
 
-// feed produces roots until feeding ends, then what the last ones need, and waits until the broker has them all.
-func (r *run) feed(feeding, ctx context.Context) error {
+// trickleTicks is how many ticks lie between the records of a load that only waits for its faults, and trickle how many records come then.
+const trickleTicks, trickle = 25, 8
+
+// feed produces roots until feeding ends, and a few for as long as faults are falling. It then produces what the last ones need, and waits until
+// the broker has them all.
+func (r *run) feed(feeding, falling, ctx context.Context) error {
 	random := rand.New(rand.NewPCG(r.plan.Seed, 3))
 	var mu sync.Mutex
 	var failed error
@@ -37,10 +41,18 @@ func (r *run) feed(feeding, ctx context.Context) error {
 	}
 	share := float64(r.options.Rate) * loadTick.Seconds()
 	for due := share; process.Pause(feeding, loadTick); due += share {
+		if time.Since(r.began) > r.options.Load*2/3 {
+			r.generator.Late = 0 // the run would idle until such messages are due
+		}
 		if random.IntN(burstOneIn) == 0 {
 			due += burstFactor * share
 		}
 		for ; due >= 1; due-- {
+			produce(r.generator.Next())
+		}
+	}
+	for process.Pause(falling, trickleTicks*loadTick) {
+		for range trickle {
 			produce(r.generator.Next())
 		}
 	}
@@ -96,6 +108,7 @@ type delivery struct{ input, address string }
 func newReader(brokers []string, topic string) (*kgo.Client, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMinBytes(64<<10), // it need not be woken by every commit
 		kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		return nil, fmt.Errorf("open a reader of %s: %w", topic, err)
@@ -162,6 +175,13 @@ func (e *entries) all() ([]history.Entry, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.list[:len(e.list):len(e.list)], e.err
+}
+
+// count is how many inputs have an entry.
+func (e *entries) count() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.got)
 }
 
 // came tells whether an input has an entry.

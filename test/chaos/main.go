@@ -41,6 +41,7 @@ type options struct {
 	Settings            []string
 	Keep, List          bool
 	Workflows           bool
+	All, Resume         bool
 
 	kinds  []kind
 	given  string   // the flags that a repetition of a run needs
@@ -52,14 +53,17 @@ const usage = `Usage: go run ./test/chaos [flags]
 
 Each run starts workers on a real Kafka, gives them random trees of commands over aligned and unaligned ingress topics,
 lets 2 to 4 faults fall on them, waits until everything is done, and then checks that every effect happened exactly once
-and in order, that functions, changelog and disks agree on every state, and that nothing is left open. Where workers are
+and in order, that functions, changelog and disks agree on every state, that no transaction is open on any topic, and that
+a restore on an empty disk equals the folders. Where workers are
 embedded programs, also that each record that was told to be durable by Append came out once, and that the sink got every
 entry, in order and under one id. Where functions ask an HTTP service, that each committed request had one effect and one
 answer. Where web clients ask functions, that each request had one effect and the answer that was committed, also one without a key
 that was sent again after a 503. Where the log of an ingress was cut off, every record that is left in it must be done once.
 With workflows, that each run of a saga ended with one result, that each ticket was charged once, and that no seat is held without one.
 
-  go run ./test/chaos                                        30 runs on all brokers: about 35 minutes
+  go run ./test/chaos                                        30 runs on all brokers
+  go run ./test/chaos --all                                  all that make chaos runs
+  go run ./test/chaos --all --seed 7 --resume                go on after an interruption
   go run ./test/chaos --runs 5 --brokers 4.4.0 --seed 7
   go run ./test/chaos --runs 7 --brokers 4.4.0x3             on three brokers, with faults that need them
   go run ./test/chaos --runs 2 --brokers 4.4.0x3 --faults log-cut       unclean elections of ingress topics
@@ -80,6 +84,10 @@ func (o *options) check() error {
 		return errors.New("--runs and --rate must be at least 1, --load at least 1s")
 	case !slices.Contains([]string{fleetCommand, fleetEmbedded, fleetBoth}, o.Fleet):
 		return fmt.Errorf("--fleet is %q, want %s, %s or %s", o.Fleet, fleetCommand, fleetEmbedded, fleetBoth)
+	case o.Resume && (!o.All || o.Seed == 0):
+		return errors.New("--resume needs --all, and the --seed of the suite that was interrupted")
+	case o.All && (o.Faults != "" || o.Worker != ""):
+		return errors.New("--all tests this checkout under all faults, so it takes neither --faults nor --worker")
 	case o.Output != "text" && o.Output != "json":
 		return fmt.Errorf("--output is %q, want text or json", o.Output)
 	case o.Earlier != "" && o.Fleet != fleetCommand:
@@ -114,6 +122,8 @@ func parseFlags(arguments []string) (o options, err error) {
 	flags.StringVar(&o.Output, "output", "text", "text or json; progress goes to standard error")
 	flags.StringVar(&o.LogLevel, "log-level", "info", "of the workers")
 	flags.BoolVar(&o.Workflows, "workflows", false, "run a saga beside the load, on at least three workers, and deploy a second version of it")
+	flags.BoolVar(&o.All, "all", false, "go on with runs with workflows and with Python functions, and with the engine's simulation; keep the results in bin/chaos")
+	flags.BoolVar(&o.Resume, "resume", false, "with --all and --seed: make only the runs that have no result yet, and bad ones if the checkout has changed")
 	flags.BoolVar(&o.Keep, "keep", false, "keep the logs of good runs too")
 	flags.BoolVar(&o.List, "list", false, "list the kinds of faults")
 	flags.Func("setting", "line of the module's application document, like commitInterval: 50ms; may be repeated; without any some runs have a standby", func(s string) error {
@@ -140,7 +150,7 @@ func parseFlags(arguments []string) (o options, err error) {
 		o.Seed = uint64(time.Now().UnixMilli())
 	}
 	flags.Visit(func(f *flag.Flag) {
-		if slices.Contains([]string{"load", "rate", "faults", "fleet", "functions", "earlier"}, f.Name) {
+		if slices.Contains([]string{"load", "rate", "faults", "fleet", "functions", "earlier", "worker"}, f.Name) {
 			o.given += fmt.Sprintf(" --%s %s", f.Name, f.Value)
 		}
 	})
@@ -220,14 +230,14 @@ func chaos(arguments []string) int {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 	}
-	if err != nil || r.Bad > 0 {
+	if err != nil || !r.good() {
 		return exitBad
 	}
 	return exitGood
 }
 
 // play makes all runs in a folder that stays when one of them is bad.
-func play(ctx context.Context, o options, faults []fault) (report, error) {
+func play(ctx context.Context, o options, faults []fault) (r report, err error) {
 	o.noBox = boxes()
 	if o.noBox != nil {
 		fmt.Fprintln(os.Stderr, "chaos: without disk-full, this machine has no small disks for everyone:", o.noBox)
@@ -236,11 +246,17 @@ func play(ctx context.Context, o options, faults []fault) (report, error) {
 	if err != nil {
 		return report{}, fmt.Errorf("make a folder for the runs: %w", err)
 	}
-	fmt.Fprintf(os.Stderr, "seed %d, %d runs, logs in %s\n", o.Seed, o.Runs, dir)
+	fmt.Fprintf(os.Stderr, "seed %d, logs in %s\n", o.Seed, dir)
 	s := suite{options: o, faults: faults, progress: os.Stderr, dir: dir, worker: o.Worker}
-	runs, err := s.play(ctx)
-	r := newReport(o, runs)
-	if err == nil && r.Bad == 0 && !o.Keep {
+	if o.All {
+		r, err = s.playAll(ctx)
+	} else {
+		var runs []outcome
+		runs, err = s.play(ctx)
+		r = newReport(o, runs)
+	}
+	s.closeCluster(o.Keep)
+	if err == nil && r.good() && !o.Keep {
 		err = os.RemoveAll(dir)
 	}
 	return r, err

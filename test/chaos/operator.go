@@ -27,6 +27,7 @@ type operator struct {
 	away   bool       // does nothing
 	random *rand.Rand // of the one goroutine that works
 	n      int
+	client http.Client
 
 	memos   map[string][]string // what the state Memo of an address may be; empty: there is none
 	late    map[string][]string // memos whose outcome nobody knows and that no ETag guards: they may come at any time
@@ -58,7 +59,7 @@ const (
 func newOperator(r *run) *operator {
 	return &operator{
 		run: r, away: r.options.Earlier != "", random: rand.New(rand.NewPCG(r.plan.Seed, 0x09e7a704)), memos: map[string][]string{}, late: map[string][]string{},
-		paused: map[string]bool{}, unsure: map[string]bool{}, ledger: map[string]tally{},
+		paused: map[string]bool{}, unsure: map[string]bool{}, ledger: map[string]tally{}, client: *asking,
 	}
 }
 
@@ -178,8 +179,9 @@ func (o *operator) finish(ctx context.Context) {
 	if o.away {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, hangLimit)
+	ctx, cancel := o.run.whileWorking(ctx)
 	defer cancel()
+	o.client.Timeout = hangLimit // no worker is frozen any more, but the machine may be busy
 	o.run.note("the operator ends what he has begun")
 	for !o.allResumed(ctx) || !o.allTreated(ctx) {
 		if !process.Pause(ctx, 50*time.Millisecond) {

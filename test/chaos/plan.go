@@ -35,10 +35,13 @@ const (
 
 func (p plan) embedded() bool { return p.Fleet == fleetEmbedded }
 
-// cuts tells whether ingress topics lose records.
-func (p plan) cuts() bool {
-	return slices.ContainsFunc(p.Faults, func(f plannedFault) bool { return f.Kind == kindCut })
+// has tells whether the plan has a kind of fault.
+func (p plan) has(kind string) bool {
+	return slices.ContainsFunc(p.Faults, func(f plannedFault) bool { return f.Kind == kind })
 }
+
+// cuts tells whether ingress topics lose records.
+func (p plan) cuts() bool { return p.has(kindCut) }
 
 // plannedFault is one fault of a plan.
 type plannedFault struct {
@@ -56,9 +59,7 @@ const fewestFaults, mostFaults = 2, 4
 // transfersOneIn is in how many runs one moves all states: that takes longer than the load.
 const transfersOneIn = 4
 
-// draw makes the plan of a run on so many brokers. The first kind of fault follows from the seed's place among its
-// neighbours, so that as many runs as there are kinds have each of them at least once. On several brokers it is one that
-// needs them, and half of the others are too.
+// draw makes the plan of a run on so many brokers.
 func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 	random := rand.New(rand.NewPCG(seed, 0xc4a05))
 	p := plan{Seed: seed, Workers: 1 + random.IntN(3), Standbys: random.IntN(2), Fleet: fleetCommand, Transfers: seed%transfersOneIn == 0}
@@ -69,12 +70,45 @@ func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 	both := rand.New(rand.NewPCG(seed, 0x724)) // by which the short runs of the tests have all four combinations
 	p.Service, p.Web = both.IntN(2) == 0, both.IntN(2) == 0
 	kinds = fitting(kinds, brokers)
-	special := slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return f.brokers < brokers })
-	if brokers == 1 || len(special) == 0 {
-		special = kinds
+	if short := slices.DeleteFunc(slices.Clone(kinds), fault.long); len(short) > 0 {
+		p.drawFaults(random, short, load, brokers)
 	}
+	if long := slices.DeleteFunc(kinds, func(f fault) bool { return !f.long() }); len(long) > 0 {
+		p.drawLong(random, needing(long, brokers), load, brokers)
+	}
+	slices.SortFunc(p.Faults, byTime)
+	return p
+}
+
+// needing are the kinds that need so many brokers, or all if none does.
+func needing(kinds []fault, brokers int) []fault {
+	if special := slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return f.brokers < brokers }); len(special) > 0 {
+		return special
+	}
+	return kinds
+}
+
+// pairingSeeds is after how many seeds the turn of the long faults skips one. Otherwise each would always meet the same first fault.
+const pairingSeeds = 10_000
+
+// drawLong replaces the last fault that was drawn by a long one: in every run on several brokers, and in half of the runs on one. Neighbouring
+// seeds take the kinds in turn. The fault begins early, so that it meets the full load.
+func (p *plan) drawLong(random *rand.Rand, kinds []fault, load time.Duration, brokers int) {
+	n := uint64(len(kinds))
+	if brokers == 1 && len(p.Faults) > 0 && p.Seed/n%2 == 1 {
+		return
+	}
+	k := kinds[(p.Seed+p.Seed/pairingSeeds)%n]
+	p.Workers = max(p.Workers, k.workers)
+	p.Faults = append(p.Faults[:max(len(p.Faults)-1, 0)], plannedFault{Kind: k.name, AfterMs: load.Milliseconds() / 10, Draw: random.Uint64()})
+}
+
+// drawFaults draws two to four faults. The first kind follows from the seed's place among its neighbours, so that as many runs as there are
+// kinds have each of them at least once. On several brokers it is one that needs them, and half of the others are too.
+func (p *plan) drawFaults(random *rand.Rand, kinds []fault, load time.Duration, brokers int) {
+	special := needing(kinds, brokers)
 	for i := range fewestFaults + random.IntN(mostFaults-fewestFaults+1) {
-		k := special[seed%uint64(len(special))]
+		k := special[p.Seed%uint64(len(special))]
 		switch {
 		case i > 0 && brokers > 1 && random.IntN(2) == 0:
 			k = special[random.IntN(len(special))]
@@ -85,8 +119,6 @@ func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 		after := load/10 + time.Duration(random.Int64N(int64(load*7/10)))
 		p.Faults = append(p.Faults, plannedFault{Kind: k.name, AfterMs: after.Milliseconds(), Draw: random.Uint64()})
 	}
-	slices.SortFunc(p.Faults, byTime)
-	return p
 }
 
 func byTime(a, b plannedFault) int { return int(a.AfterMs - b.AfterMs) }
@@ -140,7 +172,29 @@ type fault struct {
 }
 
 // catalogue are all kinds of faults.
-var catalogue = []fault{
+var catalogue = slices.Concat(shortFaults, longFaults)
+
+func (f fault) long() bool {
+	return slices.ContainsFunc(longFaults, func(long fault) bool { return long.name == f.name })
+}
+
+// longFaults have several steps, and take up to a minute. A run has at most one of them.
+var longFaults = []fault{
+	{"late-requests", "requests of a worker arrive after it has repeated them and gone on", 1, lateRequests, 0},
+	{"rights-revoked", "take away the rights to own topics, group, transactional ids, ingress and egress, one after the other", 1, rightsRevoked, 0},
+	{kindDeleted, "when the load is done, delete the changelog, the mailbox or both, and go on from the workers' disks", 1, topicsDeleted, 0},
+	{"leaderless-egress", "the egress has no leader for 5 s and for 20 s while a transaction ends; each time a kill -9 follows", 1, leaderless("out", "events", "dead-letter", "admin-audit"), 3},
+	{"leaderless-changelog", "as leaderless-egress, for the changelog", 1, leaderless("changelog"), 3},
+	{"broker-stale", "cut a broker off from the controller only, and restart the workers through it", 1, staleBroker, 3},
+	{"coordinator-away", "transactions have no coordinator for 20 s, and a worker starts meanwhile", 1, coordinatorAway, 3},
+	{"leaderless-mailbox", "as leaderless-egress, for the mailbox", 1, leaderless("mailbox"), 3},
+	{"leaderless-offsets", "as leaderless-egress, for the group's offsets", 1, leaderless(offsetsTopic), 3},
+	{"leaderless-ingress", "as leaderless-egress, for ingress topics", 1, leaderless("in", "wide", "side"), 3},
+	{"below-min-isr", "SIGSTOP two brokers, so that nothing can be written, and then move the coordinators", 1, belowMinISR, 3},
+}
+
+// shortFaults may fall on one run in any number.
+var shortFaults = []fault{
 	{"kill", "kill -9 a worker and start it again", 1, kill, 0},
 	{"kill-twice", "kill -9 a worker, and again while it starts", 1, killTwice, 0},
 	{"kill-each", "kill -9 every worker, one after the other, and start it again after its session", 2, killEach, 0},

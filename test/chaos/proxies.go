@@ -14,18 +14,14 @@ import (
 type brokerProxies []*proxy.Proxy
 
 // startProxies starts a proxy for each broker, and adds a listener for that proxy to the broker's options. So it must be called before the
-// brokers start. With a filter the brokers look like those of another service.
-func startProxies(number int, brokers []realkafka.Options, f *proxy.Filter) (b brokerProxies, err error) {
+// brokers start. The filter can make the brokers look like those of another service.
+func startProxies(number int, brokers []realkafka.Options, f proxy.Filter) (b brokerProxies, err error) {
 	for i := range brokers {
 		port, err := realkafka.FreePort()
 		if err != nil {
 			return b, err
 		}
-		target, listen := fmt.Sprintf("127.0.0.1:%d", port), proxy.Listen
-		if f != nil {
-			listen = func(target string) (*proxy.Proxy, error) { return proxy.ListenKafka(target, *f) }
-		}
-		p, err := listen(target)
+		p, err := proxy.ListenKafka(fmt.Sprintf("127.0.0.1:%d", port), f)
 		if err != nil {
 			return b, err
 		}
@@ -52,10 +48,23 @@ func (b brokerProxies) setNetwork(w proxy.Network) {
 	}
 }
 
-// deliver sets how the answers of all brokers to a kind of request are delivered. The proxies must have a filter.
+// deliver sets how the answers of all brokers to a kind of request are delivered.
 func (b brokerProxies) deliver(to kmsg.Key, how proxy.Delivery) {
 	for _, p := range b {
 		p.Deliver(to, how)
+	}
+}
+
+// intercept shows all requests through the proxies to an interceptor, until remove is called.
+func (b brokerProxies) intercept(i proxy.Interceptor) (remove func()) {
+	var removals []func()
+	for _, p := range b {
+		removals = append(removals, p.Intercept(i))
+	}
+	return func() {
+		for _, remove := range removals {
+			remove()
+		}
 	}
 }
 

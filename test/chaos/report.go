@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 )
 
@@ -15,12 +16,17 @@ type report struct {
 	Brokers map[string]int `json:"runsByBroker"`
 	Totals  figures        `json:"totals"`
 	Bad     int            `json:"badRuns"`
+	// Simulations are the batches of the engine's simulation, and Foreign counts the results that were made on another version of the checkout.
+	Simulations []outcome `json:"simulations,omitempty"`
+	Foreign     int       `json:"resultsOfOtherVersions,omitempty"`
+}
 
-	given string
+func (r report) good() bool {
+	return r.Bad == 0 && !slices.ContainsFunc(r.Simulations, func(o outcome) bool { return !o.good() })
 }
 
 func newReport(from options, runs []outcome) report {
-	r := report{Seed: from.Seed, given: from.given, Runs: runs, Faults: map[string]int{}, Brokers: map[string]int{}}
+	r := report{Seed: from.Seed, Runs: runs, Faults: map[string]int{}, Brokers: map[string]int{}}
 	for i := range runs {
 		o := &runs[i]
 		r.Brokers[o.Broker]++
@@ -48,7 +54,7 @@ const mostShown = 8 // violations of one run in the text
 
 func (r report) writeText(w io.Writer) error {
 	for i := range r.Runs {
-		r.Runs[i].writeBad(w, r.given)
+		r.Runs[i].writeBad(w)
 	}
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "\nFAULT\tINJECTED\t")
@@ -101,6 +107,7 @@ func (r report) writeText(w io.Writer) error {
 		{"states in the changelog against functions", f.States},
 		{"partitions on disks against the changelog", f.Stores},
 		{"rows on disks against the changelog", f.Stored},
+		{"rows restored on an empty disk against the folders", f.Restored},
 		{"changes of leader of the application's partitions", f.Moved},
 		{"changes of leader of Kafka's own partitions", f.Internal},
 	} {
@@ -111,7 +118,24 @@ func (r report) writeText(w io.Writer) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\n%d runs from seed %d: %d good, %d bad\n", len(r.Runs), r.Seed, len(r.Runs)-r.Bad, r.Bad)
+	r.writeSimulations(w)
+	if r.Foreign > 0 {
+		fmt.Fprintf(w, "%d of the good results are from another version of the checkout\n", r.Foreign)
+	}
 	return err
+}
+
+func (r report) writeSimulations(w io.Writer) {
+	bad := 0
+	for _, o := range r.Simulations {
+		if !o.good() {
+			bad++
+			fmt.Fprintf(w, "a simulation has failed\n  repeat: %s\n  log: %s\n", o.Repeat, o.Folder)
+		}
+	}
+	if n := len(r.Simulations); n > 0 {
+		fmt.Fprintf(w, "%d batches of simulations: %d good, %d bad\n", n, n-bad, bad)
+	}
 }
 
 func (r report) writeBrokers(w io.Writer) {
@@ -123,11 +147,11 @@ func (r report) writeBrokers(w io.Writer) {
 	}
 }
 
-func (o *outcome) writeBad(w io.Writer, given string) {
+func (o *outcome) writeBad(w io.Writer) {
 	if o.good() {
 		return
 	}
-	fmt.Fprintf(w, "\nseed %d on Kafka %s: %s\n  repeat: %s\n  logs: %s\n", o.Plan.Seed, o.Broker, o.Plan, repeat(o, given), o.Folder)
+	fmt.Fprintf(w, "\nseed %d on Kafka %s: %s\n  repeat: %s\n  logs: %s\n", o.Plan.Seed, o.Broker, o.Plan, o.Repeat, o.Folder)
 	if o.Error != "" {
 		fmt.Fprintf(w, "  could not run: %s\n", o.Error)
 	}
@@ -138,9 +162,4 @@ func (o *outcome) writeBad(w io.Writer, given string) {
 		}
 		fmt.Fprintf(w, "  %s: %s\n", v.Rule, v.Text)
 	}
-}
-
-// repeat is the command line of the same run.
-func repeat(o *outcome, given string) string {
-	return fmt.Sprintf("go run ./test/chaos --seed %d --runs 1 --brokers %s%s", o.Plan.Seed, o.Broker, given)
 }

@@ -41,6 +41,7 @@ type run struct {
 	functionMu sync.Mutex // held by the fault that has the function process
 	ingresses  []load.Ingress
 	out        string
+	generation string // ends the names of changelog and mailbox, once they have been written anew
 	generator  *load.Generator
 	entries    *entries
 	cut        *cutLogs    // nil when no log is cut off
@@ -53,7 +54,8 @@ type run struct {
 	balancer   *balancer    // before the function processes, where there are workflows
 	processes  atomic.Int64 // numbers the log files
 
-	cancel context.CancelCauseFunc
+	cancel   context.CancelCauseFunc
+	progress func() // tells the suite that the run does not hang
 
 	mu         sync.Mutex
 	violations []violation
@@ -80,6 +82,11 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 		return nil, fmt.Errorf("make the log of run %d: %w", p.Seed, err)
 	}
 	r.note("seed %d on Kafka %s: %s", p.Seed, c.kind.name, p)
+	defer func() {
+		if err != nil {
+			r.close()
+		}
+	}()
 	r.out, r.ingresses = outTopic(r.id), ingresses(r.id)
 	topics := map[string]int32{r.out: 4}
 	cut := map[string]int32{}
@@ -308,20 +315,17 @@ func (r *run) play(ctx context.Context) error {
 	r.trips.begin(ctx)
 	leaders := r.cluster.watchLeaders()
 	r.began = time.Now()
-	feeding, stopFeed := context.WithCancel(ctx)
+	feeding, stopFeed := context.WithTimeout(ctx, r.options.Load)
 	defer stopFeed()
-	var busy sync.WaitGroup
-	busy.Go(func() {
-		process.Pause(ctx, r.options.Load)
-		r.cut.await()
-		stopFeed()
-	})
-	busy.Go(func() {
-		r.check(r.feed(feeding, ctx))
-		if r.plan.embedded() {
+	falling, faultsOver := context.WithCancel(ctx)
+	var busy, faults sync.WaitGroup
+	busy.Go(func() { r.check(r.feed(feeding, falling, ctx)) })
+	if r.plan.embedded() {
+		busy.Go(func() {
+			<-feeding.Done()
 			r.check(r.appending(false))
-		}
-	})
+		})
+	}
 	busy.Go(func() { r.operator.work(feeding, ctx) })
 	busy.Go(func() { r.trouble(ctx, r.service, r.plan.Seed) })
 	busy.Go(func() { r.trips.work(feeding, ctx) })
@@ -329,19 +333,23 @@ func (r *run) play(ctx context.Context) error {
 		busy.Go(func() { c.work(feeding) })
 	}
 	for _, f := range r.plan.Faults {
-		busy.Go(func() { r.inject(ctx, f) })
+		faults.Go(func() {
+			if f.Kind != kindDeleted && process.Pause(ctx, f.after()) {
+				r.inject(ctx, f)
+			}
+		})
 	}
+	faults.Wait()
+	faultsOver()
 	busy.Wait()
 	r.cluster.setNetwork(proxy.Working)
+	r.check(r.place(ctx, everywhere))
 	r.moves = leaders.stop()
 	r.note("leaders moved: %+v", r.moves)
 	return context.Cause(ctx)
 }
 
 func (r *run) inject(ctx context.Context, planned plannedFault) {
-	if !process.Pause(ctx, planned.after()) {
-		return
-	}
 	for _, k := range catalogue {
 		if k.name != planned.Kind {
 			continue
@@ -350,5 +358,6 @@ func (r *run) inject(ctx context.Context, planned plannedFault) {
 		h.note("begins")
 		k.do(h)
 		h.note("is over")
+		r.progress()
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // withoutIDs is a cluster that gives topics no ids: it has no requests that name topics by them either.
-var withoutIDs = &proxy.Filter{Highest: map[kmsg.Key]int16{
+var withoutIDs = proxy.Filter{Highest: map[kmsg.Key]int16{
 	kmsg.Metadata: 8, kmsg.Fetch: 12, kmsg.Produce: 12, kmsg.DeleteTopics: 5, kmsg.OffsetFetch: 9, kmsg.OffsetCommit: 9, kmsg.TxnOffsetCommit: 5,
 	kmsg.ConsumerGroupHeartbeat: -1, kmsg.ConsumerGroupDescribe: -1, kmsg.ShareGroupHeartbeat: -1,
 }}

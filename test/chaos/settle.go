@@ -37,6 +37,7 @@ type figures struct {
 	States     int `json:"statesCompared"`
 	Stores     int `json:"storedPartitions"`
 	Stored     int `json:"storedRows"`
+	Restored   int `json:"restoredRows"`
 	Level      int `json:"partitionsLevelOnDisk"`
 	Moved      int `json:"leadersMoved"`
 	Internal   int `json:"internalLeadersMoved"`
@@ -98,6 +99,7 @@ func (f *figures) add(o figures) {
 	f.States += o.States
 	f.Stores += o.Stores
 	f.Stored += o.Stored
+	f.Restored += o.Restored
 	f.Level += o.Level
 	f.Moved += o.Moved
 	f.Internal += o.Internal
@@ -147,11 +149,12 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load")
 	if complete {
 		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected()).Add(lateSlack)))
-		for _, in := range r.ingresses {
-			for _, key := range r.generator.Keys() {
-				r.produce(ctx, r.generator.Probe(in, key), r.check)
+		for _, f := range r.plan.Faults {
+			if f.Kind == kindDeleted && r.awaitAnswers(ctx) {
+				r.inject(ctx, f)
 			}
 		}
+		r.askAll(ctx)
 		complete = r.awaitAll(ctx, "the questions") && r.awaitSink(ctx) && r.awaitAnswers(ctx)
 	}
 	process.Pause(ctx, silence)
@@ -186,8 +189,19 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 	if err := r.audit(ctx, list, &f); err != nil || !r.plan.Transfers {
 		return f, err
 	}
-	f.Carried, err = r.transferStates(ctx, f.States)
-	return f, err
+	if f.Carried, err = r.transferStates(ctx, f.States); err != nil {
+		return f, err
+	}
+	return f, r.checkNoneOpen(ctx)
+}
+
+// askAll asks every address what it remembers. The questions lead to no messages.
+func (r *run) askAll(ctx context.Context) {
+	for _, in := range r.ingresses {
+		for _, key := range r.generator.Keys() {
+			r.produce(ctx, r.generator.Probe(in, key), r.check)
+		}
+	}
 }
 
 // awaitAll waits until every input has an entry. When nothing moves any more it lets the workers write down what they
@@ -245,11 +259,14 @@ func (r *run) checkHistory(list []history.Entry) figures {
 // audit compares changelog, disks, offsets and transactions with what the functions said last.
 func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error {
 	a := audit.Application{
-		ID: r.id, Brokers: r.cluster.addrs(), Partitions: partitions, Egresses: []string{r.out},
+		ID: r.id, Brokers: r.cluster.addrs(), Partitions: partitions, Generation: r.generation,
 		Folders: map[string]string{}, MostTransactions: mostWorkers*transactionsOfWorker + 1, // one is for the try at the start
 	}
-	if slices.ContainsFunc(r.plan.Faults, func(f plannedFault) bool { return f.Kind == "topics-lost" }) {
+	if r.plan.has("topics-lost") {
 		a.MostTransactions++ // the restore has an id of its own
+	}
+	if r.plan.has(kindDeleted) {
+		a.MostTransactions++ // and so has the recovery
 	}
 	r.operator.count(f)
 	for _, in := range r.ingresses {
@@ -257,7 +274,6 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	}
 	if r.plan.Workflows {
 		a.Ingresses = append(a.Ingresses, r.topic("trips"), r.topic("approvals"), r.topic("cancels"))
-		a.Egresses = append(a.Egresses, r.topic("events"))
 	}
 	if r.plan.embedded() {
 		a.Ingresses = append(a.Ingresses, appendedTopic(r.id))
@@ -267,7 +283,7 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 			a.Folders[s.name] = s.folder
 		}
 	}
-	e, err := a.Collect(ctx)
+	e, err := r.collect(ctx, a.Collect)
 	if err != nil {
 		return err
 	}
@@ -283,8 +299,42 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	if err := r.trips.check(ctx, a, report.OfTrips, f); err != nil {
 		return err
 	}
+	r.progress()
+	f.Restored, err = r.checkRestore(ctx, a, e.Stores)
 	r.note("audited: %+v", *f)
-	return nil
+	return err
+}
+
+// collect asks again while the evidence cannot be read: on a busy machine leaders move without a fault, too.
+func (r *run) collect(ctx context.Context, read func(context.Context) (audit.Evidence, error)) (e audit.Evidence, err error) {
+	err = r.cluster.persist(ctx, func(ctx context.Context) error {
+		e, err = read(ctx)
+		return err
+	})
+	return e, err
+}
+
+// checkNoneOpen waits until no transaction is open on any topic. That of a command that was killed may have to time out.
+func (r *run) checkNoneOpen(ctx context.Context) (err error) {
+	var open []string
+	wait.Eventually(ctx, func() bool {
+		open, err = audit.OpenTransactions(ctx, r.cluster.admin)
+		return err == nil && len(open) == 0
+	})
+	if len(open) > 0 {
+		r.violate(string(audit.RuleTransaction), "after the transfers, transactions stay open on %v", open)
+	}
+	return err
+}
+
+// whileWorking returns a context that ends when no further input has been done for hangLimit.
+func (r *run) whileWorking(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		wait.Poll(ctx, func() (int, bool) { return r.entries.count(), false })
+	}()
+	return ctx, cancel
 }
 
 // transactionsOfWorker is how many transactional ids a worker takes turns with.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ type suite struct {
 	progress io.Writer
 	dir      string
 	worker   string // the worker's program
+	results  *results
+	cluster  *cluster // of the last run; nil if none runs
 }
 
 // outcome is what became of one run.
@@ -29,6 +32,7 @@ type outcome struct {
 	Violations []violation    `json:"violations,omitempty"`
 	Missed     map[string]int `json:"missedFaults,omitempty"`
 	Error      string         `json:"error,omitempty"`
+	Repeat     string         `json:"repeat"`
 	Folder     string         `json:"folder,omitempty"`
 }
 
@@ -49,9 +53,6 @@ func (s *suite) play(ctx context.Context) (all []outcome, err error) {
 	}
 	for i, k := range s.options.kinds {
 		from, to := share(s.options.Runs, len(s.options.kinds), i)
-		if from == to {
-			continue
-		}
 		some, err := s.playOn(ctx, k, from, to)
 		all = append(all, some...)
 		if err != nil {
@@ -65,41 +66,101 @@ func (s *suite) play(ctx context.Context) (all []outcome, err error) {
 func share(runs, n, i int) (from, to int) { return runs * i / n, runs * (i + 1) / n }
 
 func (s *suite) playOn(ctx context.Context, k kind, from, to int) (all []outcome, err error) {
-	fmt.Fprintf(s.progress, "Kafka %s: %d runs\n", k.name, to-from)
-	c, err := startCluster(ctx, k, s.dir)
-	if err != nil {
-		return nil, fmt.Errorf("start Kafka %s: %w", k.name, err)
-	}
-	defer c.close()
 	for n := from; n < to; n++ {
-		p := draw(s.options.Seed+uint64(n), s.faults, s.options.Load, k.brokers)
-		if s.options.Fleet != fleetBoth {
-			p.Fleet = s.options.Fleet
-		}
-		if s.options.Workflows {
-			p.addWorkflows(s.options.Load)
-		}
-		if len(s.options.Settings) > 0 {
-			p.Standbys = 0 // whoever gives settings gives all of them
-		}
-		if s.options.Earlier != "" {
-			p.Service, p.Web = false, false // its module knows neither
-		}
-		fmt.Fprintf(s.progress, "run %d/%d seed %d: %s … ", n+1, s.options.Runs, p.Seed, p)
-		o := s.playOne(ctx, c, p)
-		all = append(all, o)
-		fmt.Fprintln(s.progress, o.line())
-		if ctx.Err() != nil {
-			return all, ctx.Err()
-		}
-		if o.good() && !s.options.Keep {
-			_ = os.RemoveAll(o.Folder)
-		}
-		if err := c.deleteTopics(ctx, "chaos"); err != nil {
+		p := s.plan(n, k)
+		title := fmt.Sprintf("run %d/%d on Kafka %s, seed %d: %s", n+1, s.options.Runs, k.name, p.Seed, p)
+		o, err := s.once(ctx, title, repeat(p.Seed, k.name, s.options.given), func() (outcome, error) {
+			if err := s.useCluster(ctx, k); err != nil {
+				return outcome{}, err
+			}
+			o := s.playOne(ctx, s.cluster, p)
+			s.cleanUp(ctx, &o)
+			return o, nil
+		})
+		if err != nil {
 			return all, err
 		}
+		all = append(all, o)
 	}
 	return all, nil
+}
+
+// plan is the plan of the n-th run, within what the options say.
+func (s *suite) plan(n int, k kind) plan {
+	p := draw(s.options.Seed+uint64(n), s.faults, s.options.Load, k.brokers)
+	if s.options.Fleet != fleetBoth {
+		p.Fleet = s.options.Fleet
+	}
+	if s.options.Workflows {
+		p.addWorkflows(s.options.Load)
+	}
+	if len(s.options.Settings) > 0 {
+		p.Standbys = 0 // whoever gives settings gives all of them
+	}
+	if s.options.Earlier != "" {
+		p.Service, p.Web = false, false // its module knows neither
+	}
+	return p
+}
+
+// once makes a run unless its result is known from before an interruption, and prints the result. An interrupted run has no result.
+func (s *suite) once(ctx context.Context, title, command string, play func() (outcome, error)) (outcome, error) {
+	fmt.Fprintln(s.progress, title)
+	if o, known := s.results.find(command); known {
+		fmt.Fprintln(s.progress, "  earlier:", o.line())
+		return o, nil
+	}
+	o, err := play()
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return o, err
+	}
+	o.Repeat = command
+	fmt.Fprintln(s.progress, " ", o.line())
+	return o, s.results.add(command, o)
+}
+
+// useCluster starts brokers of a kind, unless those of the last run will do.
+func (s *suite) useCluster(ctx context.Context, k kind) (err error) {
+	if s.cluster != nil && s.cluster.kind.name == k.name {
+		return nil
+	}
+	s.closeCluster(s.options.Keep)
+	if s.cluster, err = startCluster(ctx, k, s.dir); err != nil {
+		return fmt.Errorf("start Kafka %s: %w", k.name, err)
+	}
+	return nil
+}
+
+func (s *suite) closeCluster(keep bool) {
+	if s.cluster == nil {
+		return
+	}
+	s.cluster.close()
+	if !keep {
+		_ = os.RemoveAll(s.cluster.dir)
+	}
+	s.cluster = nil
+}
+
+// cleanUp removes what a good run has left. A bad run may have left a fault behind, so the next run gets other brokers, and the topics of the
+// bad one stay on the disk as evidence.
+func (s *suite) cleanUp(ctx context.Context, o *outcome) {
+	if !o.good() {
+		s.closeCluster(true)
+		return
+	}
+	if !s.options.Keep {
+		_ = os.RemoveAll(o.Folder)
+	}
+	if err := s.cluster.deleteTopics(ctx, "chaos"); err != nil {
+		fmt.Fprintf(s.progress, "  the next run gets other brokers: %v\n", err)
+		s.closeCluster(s.options.Keep)
+	}
+}
+
+// repeat is the command line of one run.
+func repeat(seed uint64, broker, given string) string {
+	return fmt.Sprintf("go run ./test/chaos --seed %d --runs 1 --brokers %s%s", seed, broker, given)
 }
 
 func (o *outcome) line() string {
@@ -109,6 +170,8 @@ func (o *outcome) line() string {
 		return fmt.Sprintf("FAILED after %v: %s (logs in %s)", took, o.Error, o.Folder)
 	case len(o.Violations) > 0:
 		return fmt.Sprintf("VIOLATED after %v:%s (logs in %s)", took, summary(o.Violations), o.Folder)
+	case o.Broker == "": // a simulation
+		return fmt.Sprintf("good, %v", took)
 	default:
 		return fmt.Sprintf("good, %s, %v", o.Figures.short(), took)
 	}
@@ -121,11 +184,7 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 	defer func() { o.TookMs = time.Since(began).Milliseconds() }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	limit := stillLimit
-	if p.Transfers {
-		limit *= 2
-	}
-	stuck := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no further input was done for %v", limit)) })
+	stuck := time.AfterFunc(stillLimit, func() { cancel(fmt.Errorf("no further input, fault or transfer was done for %v", stillLimit)) })
 	defer stuck.Stop()
 	r, err := newRun(ctx, s.options, p, c, o.Folder, s.worker)
 	if err != nil {
@@ -133,8 +192,8 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 		return o
 	}
 	defer r.close()
-	r.cancel = cancel
-	r.entries.onProgress(func() { stuck.Reset(limit) })
+	r.cancel, r.progress = cancel, func() { stuck.Reset(stillLimit) }
+	r.entries.onProgress(r.progress)
 	if err = r.play(ctx); err == nil {
 		o.Figures, err = r.settle(ctx)
 	}
@@ -150,6 +209,6 @@ func (s *suite) playOne(ctx context.Context, c *cluster, p plan) (o outcome) {
 	return o
 }
 
-// stillLimit is how long a run may go on while no further input is done. It is longer than the longest fault, the audit, and the waits that say
+// stillLimit is how long a run may go on without progress. It is longer than the longest fault, the audit, and the waits that say
 // what hangs.
 const stillLimit = 5 * time.Minute

@@ -39,6 +39,7 @@ type transfer struct {
 	states map[string]bool // what there is, as lines of an export
 
 	compared int
+	exported bool // an export has had its trouble
 }
 
 // transferStates is the last part of a run that has it. audited is how many addresses have states by then.
@@ -93,6 +94,7 @@ func (t *transfer) same(ctx context.Context, application string) bool {
 	if !t.insist(ctx, application, "state", "export", path) {
 		return false
 	}
+	t.exported = true
 	there, err := readStates(path)
 	if err != nil {
 		t.run.fail(err)
@@ -116,12 +118,13 @@ func (t *transfer) same(ctx context.Context, application string) bool {
 func (t *transfer) insist(ctx context.Context, application string, args ...string) bool {
 	began, well := time.Now(), time.Time{}
 	for attempt := 1; ; attempt++ {
-		troubled := attempt <= troubledAttempts
+		troubled := attempt <= troubledAttempts && (args[1] != "export" || !t.exported) // later exports only show what other commands have done
 		if !troubled && well.IsZero() {
 			well = time.Now()
 		}
 		out, err := t.attempt(ctx, troubled, application, args...)
 		if err == nil {
+			t.run.progress()
 			t.run.note("%s of %s took %v and %d attempts: %s", args[0], application, time.Since(began).Round(time.Millisecond), attempt, out)
 			return true
 		}
@@ -143,21 +146,23 @@ func (t *transfer) attempt(ctx context.Context, troubled bool, application strin
 	args = append(args, "--application-id", application, "--brokers", proxies.addr())
 	cmd := exec.CommandContext(ctx, t.run.command, args...)
 	killed := make(chan struct{})
+	running, ended := context.WithCancel(ctx)
 	if !troubled {
 		proxies.deliver(kmsg.Fetch, proxy.Delivery{})
 		close(killed)
 	} else {
 		d := t.lateness()
 		proxies.deliver(kmsg.Fetch, d)
-		restart, pause, brokers := t.between(0, 2*time.Second), t.between(0, time.Second), c.brokers.Brokers()
+		restart, pause, brokers := t.between(0, time.Second), t.between(0, time.Second), c.brokers.Brokers()
 		id, end := brokers[t.random.IntN(len(brokers))].ID(), []func(*realkafka.Broker) error{(*realkafka.Broker).Kill, (*realkafka.Broker).End}[t.random.IntN(2)]
 		t.run.note("%s of %s: broker %d goes away after %v, and answers come with %+v", args[0], application, id, restart.Round(time.Millisecond), d)
 		go func() {
 			defer close(killed)
 			c.away.Lock()
 			defer c.away.Unlock()
-			process.Pause(ctx, restart)
-			t.run.check(c.without(ctx, id, end, func() { process.Pause(ctx, pause) }))
+			if process.Pause(running, restart) { // a restart behind the command would prove nothing
+				t.run.check(c.without(ctx, id, end, func() { process.Pause(ctx, pause) }))
+			}
 		}()
 	}
 	if troubled && t.random.IntN(3) == 0 {
@@ -166,6 +171,7 @@ func (t *transfer) attempt(ctx context.Context, troubled bool, application strin
 		cmd = exec.CommandContext(limited, t.run.command, args...)
 	}
 	out, err := cmd.CombinedOutput()
+	ended()
 	<-killed
 	if err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)

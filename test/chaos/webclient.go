@@ -228,7 +228,7 @@ func (c *webClient) worker() string {
 
 // finishWeb lets each client find out what has become of its last requests once the faults are over, and ask for some answers once more.
 func (r *run) finishWeb(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, hangLimit)
+	ctx, cancel := r.whileWorking(ctx)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, c := range r.web {
@@ -238,6 +238,7 @@ func (r *run) finishWeb(ctx context.Context) {
 }
 
 func (c *webClient) finish(ctx context.Context) {
+	c.http.Timeout = hangLimit // no worker is frozen any more, but the machine may be busy
 	for len(c.open) > 0 {
 		c.proceed(ctx, c.open[0])
 		if !process.Pause(ctx, 20*time.Millisecond) {

@@ -27,6 +27,7 @@ const (
 	RuleState       Rule = "state"       // the changelog's state of an address is not what its function said last
 	RulePlace       Rule = "place"       // a row lies in a partition that does not own its address
 	RuleStore       Rule = "store"       // a worker's disk is not the changelog up to the disk's position
+	RuleRestore     Rule = "restore"     // a restore on an empty disk does not give what the folders have
 	RuleLeftover    Rule = "leftover"    // a pending, delayed or other row is left where all is done
 	RuleProgress    Rule = "progress"    // a source is not done to its end, or its progress row cannot be read
 	RuleOffsets     Rule = "offsets"     // the group's offset is not that of the progress row
@@ -294,7 +295,7 @@ func (r *Report) checkStores(e *Evidence, logs map[int32][]Row) {
 		}
 		r.Stores, r.StoredRows = r.Stores+1, r.StoredRows+len(s.Rows)
 		level[s.Partition] = level[s.Partition] || s.Position > last
-		r.compare(s, want)
+		r.compare(RuleStore, s, want, "the changelog")
 	}
 	r.Level = 0
 	for _, is := range level {
@@ -304,18 +305,18 @@ func (r *Report) checkStores(e *Evidence, logs map[int32][]Row) {
 	}
 }
 
-func (r *Report) compare(s Store, want rows) {
+func (r *Report) compare(rule Rule, s Store, want rows, source string) {
 	name := fmt.Sprintf("%s partition %d at position %d", s.Worker, s.Partition, s.Position)
 	for key, value := range s.Rows {
 		if truth, is := want[key]; !is {
-			r.violate(RuleStore, "%s: the disk has %q = %.60q, the changelog has not", name, key, value)
+			r.violate(rule, "%s: the disk has %q = %.60q, %s has not", name, key, value, source)
 		} else if !bytes.Equal(truth, value) {
-			r.violate(RuleStore, "%s: the disk has %q = %.60q, the changelog %.60q", name, key, value, truth)
+			r.violate(rule, "%s: the disk has %q = %.60q, %s %.60q", name, key, value, source, truth)
 		}
 	}
 	for key, value := range want {
 		if _, is := s.Rows[key]; !is {
-			r.violate(RuleStore, "%s: the disk lacks %q = %.60q", name, key, value)
+			r.violate(rule, "%s: the disk lacks %q = %.60q", name, key, value)
 		}
 	}
 }

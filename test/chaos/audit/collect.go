@@ -23,8 +23,10 @@ type Application struct {
 	ID         string
 	Brokers    []string
 	Partitions int32
-	// Ingresses and Egresses are the names of its topics.
-	Ingresses, Egresses []string
+	// Generation ends the names of its changelog and its mailbox; it is empty for the first ones.
+	Generation string
+	// Ingresses are the names of the topics that it reads.
+	Ingresses []string
 	// Folders are the state folders of its workers by their names.
 	Folders map[string]string
 	// MostTransactions is how many transactional ids it may have used.
@@ -36,6 +38,15 @@ const collectLimit = time.Minute
 
 // Collect reads what the application left behind, all but what its functions said.
 func (a Application) Collect(ctx context.Context) (Evidence, error) {
+	return a.collect(ctx, a.transactions, a.producers, a.changelog, a.sources, a.deadLetters)
+}
+
+// CollectStores reads only the changelog and the folders.
+func (a Application) CollectStores(ctx context.Context) (Evidence, error) {
+	return a.collect(ctx, a.changelog)
+}
+
+func (a Application) collect(ctx context.Context, steps ...func(context.Context, *kadm.Client, *Evidence) error) (Evidence, error) {
 	ctx, cancel := context.WithTimeout(ctx, collectLimit)
 	defer cancel()
 	e := Evidence{
@@ -48,9 +59,6 @@ func (a Application) Collect(ctx context.Context) (Evidence, error) {
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	steps := []func(context.Context, *kadm.Client, *Evidence) error{
-		a.transactions, a.producers, a.changelog, a.sources, a.deadLetters,
-	}
 	for _, step := range steps {
 		if err := step(ctx, admin, &e); err != nil {
 			return e, fmt.Errorf("audit %s: %w", a.ID, err)
@@ -76,34 +84,42 @@ func (a Application) transactions(ctx context.Context, admin *kadm.Client, e *Ev
 		if strings.HasPrefix(id, a.ID+"-") {
 			e.Transactions[id] = t.State
 		}
+		if strings.HasPrefix(t.State, "Prepare") {
+			return fmt.Errorf("the coordinator still writes the markers of %s, which is in state %s", id, t.State)
+		}
 	}
 	return nil
 }
 
-func (a Application) producers(ctx context.Context, admin *kadm.Client, e *Evidence) error {
-	topics := append([]string{a.topic("changelog"), a.topic("mailbox"), a.topic("dead-letter")}, a.Egresses...)
-	details, err := admin.ListTopics(ctx, topics...)
-	if err != nil {
-		return fmt.Errorf("list topics: %w", err)
+func (a Application) producers(ctx context.Context, admin *kadm.Client, e *Evidence) (err error) {
+	e.Open, err = OpenTransactions(ctx, admin)
+	return err
+}
+
+// OpenTransactions names the transactions that are open on any partition of the cluster, also on those with the offsets of groups.
+func OpenTransactions(ctx context.Context, admin *kadm.Client) (open []string, err error) {
+	details, err := admin.ListTopicsWithInternal(ctx)
+	if err = errors.Join(err, details.Error()); err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
 	}
 	described, err := admin.DescribeProducers(ctx, details.TopicsSet())
 	if err != nil {
-		return fmt.Errorf("describe producers: %w", err)
+		return nil, fmt.Errorf("describe producers: %w", err)
 	}
 	described.EachPartition(func(p kadm.DescribedProducersPartition) {
 		err = errors.Join(err, p.Err)
 		for _, producer := range p.ActiveProducers {
 			if producer.CurrentTxnStartOffset >= 0 {
-				e.Open = append(e.Open, fmt.Sprintf("%s/%d from %d by producer %d/%d", p.Topic, p.Partition,
+				open = append(open, fmt.Sprintf("%s/%d from %d by producer %d/%d", p.Topic, p.Partition,
 					producer.CurrentTxnStartOffset, producer.ProducerID, producer.ProducerEpoch))
 			}
 		}
 	})
-	return err
+	return open, err
 }
 
 func (a Application) changelog(ctx context.Context, _ *kadm.Client, e *Evidence) error {
-	return a.Read(ctx, a.topic("changelog"), func(r *kgo.Record) {
+	return a.Read(ctx, a.topic("changelog"+a.Generation), func(r *kgo.Record) {
 		e.Changelog = append(e.Changelog, Row{Partition: r.Partition, Offset: r.Offset, Key: r.Key, Value: r.Value})
 	})
 }
@@ -114,7 +130,7 @@ func (a Application) sources(ctx context.Context, admin *kadm.Client, e *Evidenc
 	if err != nil {
 		return fmt.Errorf("fetch the offsets of group %s: %w", a.ID, err)
 	}
-	for _, topic := range append([]string{a.topic("mailbox")}, a.Ingresses...) {
+	for _, topic := range append([]string{a.topic("mailbox" + a.Generation)}, a.Ingresses...) {
 		offsets := map[int32][]int64{}
 		if err := a.Read(ctx, topic, func(r *kgo.Record) { offsets[r.Partition] = append(offsets[r.Partition], r.Offset) }); err != nil {
 			return err
