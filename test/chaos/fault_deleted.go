@@ -27,12 +27,11 @@ func topicsDeleted(h *hazard) {
 	}
 	r.askAll(h.ctx)
 	h.pause(2*time.Second, 5*time.Second)
-	r.fleet.each(r.fleet.stop)
+	r.fleet.stopAll()
 	h.withAll(func(f *fleet, _ []*slot) {
 		var kept []*slot
 		args := []string{"recover", "--partitions", fmt.Sprint(partitions)}
 		for _, s := range f.slots {
-			f.retire(s)
 			if _, err := os.Stat(s.folder); err == nil {
 				kept, args = append(kept, s), append(args, "--state-dir", s.folder)
 			}

@@ -252,6 +252,14 @@ func (f *fleet) shrink(n int) {
 	}
 }
 
+// stopAll stops all workers at once, until somebody starts them.
+func (f *fleet) stopAll() {
+	f.each(func(s *slot) {
+		f.stop(s)
+		f.retire(s)
+	})
+}
+
 // each runs do for all slots at once, each held.
 func (f *fleet) each(do func(*slot)) {
 	var all sync.WaitGroup

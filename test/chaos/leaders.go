@@ -103,11 +103,15 @@ func (w *watch) stop() moves {
 func (c *cluster) persist(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
-	for {
+	for before := error(nil); ; {
 		err := do(ctx)
-		if err == nil || !process.Pause(ctx, lookEvery) {
-			return err
+		if err == nil {
+			return nil
 		}
+		if !process.Pause(ctx, lookEvery) {
+			return cmp.Or(before, err) // the last attempt may only have been cut short
+		}
+		before = err
 	}
 }
 

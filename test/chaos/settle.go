@@ -162,10 +162,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	r.note("stopping all workers")
-	r.fleet.each(func(s *slot) {
-		r.fleet.stop(s)
-		r.fleet.retire(s)
-	})
+	r.fleet.stopAll()
 	list, err := r.entries.all()
 	if err != nil {
 		return figures{}, err
