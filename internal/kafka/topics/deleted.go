@@ -94,12 +94,14 @@ func (p *Plan) HasRun(ctx context.Context, cl *kgo.Client) (evidence string) {
 	defer cancel()
 	admin := kadm.NewClient(cl)
 	for _, role := range []string{RoleChangelog, RoleMailbox} {
-		if t, _ := p.Topic(role); t.Exists {
-			ends, _ := admin.ListEndOffsets(ctx, t.Name)
-			for _, end := range ends[t.Name] {
-				if end.Err == nil && end.Offset > 0 {
-					return "topic " + t.Name + " has been written to"
-				}
+		t, _ := p.Topic(role)
+		if !t.Exists {
+			continue
+		}
+		ends, _ := admin.ListEndOffsets(ctx, t.Name)
+		for _, end := range ends[t.Name] {
+			if end.Err == nil && end.Offset > 0 {
+				return "topic " + t.Name + " has been written to"
 			}
 		}
 	}

@@ -20,7 +20,8 @@ import (
 
 // readChangelog reads the changelog that counts, if there is one.
 func (r *recovery) readChangelog(ctx context.Context) (err error) {
-	if r.logged, err = r.OpenStore("changelog"); err != nil || r.from.partitions == 0 {
+	r.logged, err = r.OpenStore("changelog")
+	if err != nil || r.from.partitions == 0 {
 		return err
 	}
 	if err := r.awaitStable(ctx, r.from.changelog); err != nil {
@@ -234,7 +235,8 @@ func (r *recovery) retire() error {
 
 // loadUnread reads the messages that the copies have not processed.
 func (r *recovery) loadUnread(ctx context.Context, store *state.Store) error {
-	if r.report.MailboxLost = !r.sameMailbox; r.report.MailboxLost {
+	if !r.sameMailbox {
+		r.report.MailboxLost = true
 		return nil
 	}
 	from, finished := map[int32]int64{}, map[int32][]state.Run{}

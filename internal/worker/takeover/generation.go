@@ -69,5 +69,6 @@ func (f *startFinder) checkImported() error {
 }
 
 func errRescaled(mailbox string) error {
-	return fmt.Errorf("%w, and topic %s is no longer used: restart this worker", ErrRescaled, mailbox)
+	return fmt.Errorf("%w, and topic %s is no longer used: restart this worker; "+
+		"if the newer topics were deleted, run statefun-kafka recover with the state folders", ErrRescaled, mailbox)
 }
