@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -12,39 +13,36 @@ func Origin(command string, now time.Time) state.Row {
 	return state.Row{Key: state.OriginKey(), Value: state.AppendBarrier(nil, state.Barrier{Owner: command, Transaction: command, Time: now})}
 }
 
-// LacksStart reports whether a partition that was read from its changelog lacks rows which its first owner wrote, and which nothing deletes.
-// Start is the first offset of the log, and committed says that the group has offsets of work in the partition.
-//
-// A start above 0 proves no loss by itself, because some brokers move it when they compact, and it stays after a loss was accepted.
-func LacksStart(store *state.Store, partition int32, mailbox string, start int64, committed bool) (lacks bool, err error) {
-	has := func(key []byte) bool {
-		row, fault := store.Get(partition, key)
-		if fault != nil {
-			err = fault
-		}
-		return row != nil
+// HasStart reports whether a partition has a row that is written once, when its changelog begins: the origin, or that of an ingress topic. An
+// application without ingress topics may have neither.
+func HasStart(store *state.Store, partition int32) (has bool, err error) {
+	origin, err := store.Get(partition, state.OriginKey())
+	if err != nil || origin != nil {
+		return origin != nil, err
 	}
-	switch {
-	case start == 0 && !committed, has(state.OriginKey()):
-		return false, err
-	case !has(state.ProgressKey(mailbox, partition)):
-		return true, err
-	case start == 0 || err != nil:
-		return false, err
-	}
-	// A topic's progress row is written again and again, and its ingress row only once.
-	read, begun := false, false
 	err = store.Scan(partition, []byte{state.KindIngress}, []byte{state.KindIngress + 1}, 1, func(_, _ []byte) error {
-		begun = true
+		has = true
 		return nil
 	})
-	if err != nil || begun {
+	return has, err
+}
+
+// LacksStart reports whether a partition that was read from its changelog is known to lack the log's first rows. Start is the first offset of the
+// log, and read are topics that the partition is known to have read, as by the group's offsets.
+//
+// A start above 0 proves no loss by itself, because some brokers move it when they compact, and it stays after a loss was accepted.
+func LacksStart(store *state.Store, partition int32, mailbox string, start int64, read []string) (bool, error) {
+	if start == 0 && len(read) == 0 {
+		return false, nil
+	}
+	if has, err := HasStart(store, partition); has || err != nil {
 		return false, err
 	}
-	err = store.Scan(partition, []byte{state.KindProgress}, []byte{state.KindProgress + 1}, 0, func(key, _ []byte) error {
+	begun, hasIngress := false, slices.ContainsFunc(read, func(topic string) bool { return topic != mailbox })
+	err := store.Scan(partition, []byte{state.KindProgress}, []byte{state.KindProgress + 1}, 0, func(key, _ []byte) error {
 		topic, _, err := state.ParseProgressKey(key)
-		read = read || topic != mailbox
+		begun, hasIngress = begun || topic == mailbox, hasIngress || topic != mailbox
 		return err
 	})
-	return read, err
+	return !begun || start > 0 && hasIngress, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/rescale"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // round lets a worker process a command of each of 24 ids, and stops it.
@@ -154,11 +155,19 @@ func TestRecoverJoinsAFolderWithTheRestOfTheChangelog(t *testing.T) {
 		ends, _ := admin.ListEndOffsets(t.Context(), "app-changelog")
 		f.round(4)
 		old := f.copyDisk()
+		f.mail("app-mailbox", 4, "by-mail", "note")
 		f.round(4)
 		if _, err := admin.DeleteRecords(t.Context(), ends.Offsets()); err != nil {
 			t.Fatal(err)
 		}
-		f.prints(exitOK, "recover", "--state-dir", old)
+		rest := t.TempDir() // this folder gets further than the old one, and lacks the first rows
+		has(t, fmt.Sprint(f.newWorker(4, rest, "w2", slog.New(slog.DiscardHandler)).Run(t.Context())), "lacks the application's first rows")
+		wait.Until(t, "the refused worker has left the group", func() bool {
+			groups, err := admin.DescribeGroups(t.Context(), "app")
+			return err == nil && len(groups["app"].Members) == 0
+		})
+		has(t, f.prints(exitFailure, "recover", "--state-dir", rest), "may lack what the changelog had")
+		f.prints(exitOK, "recover", "--state-dir", old, "--state-dir", rest)
 		f.send("early", "note")
 		f.round(4)
 		f.check()

@@ -100,9 +100,7 @@ func TestAnEmptyDiskRefusesTheRestOfAChangelog(t *testing.T) {
 		l.up()
 		l.lose("records")
 		l.loop(func(w *runningWorker) { w.partitions[0].task.Touch() }) // which writes the mailbox's position
-		l.settled()
-		l.put("in", 0, "other", "x")
-		l.expect("other", "1:x")
+		l.until("the position is committed", func() bool { return len(l.read("app-changelog")) > 0 })
 		l.stop()
 		l.up()
 		l.says("does not begin at offset 0")

@@ -58,9 +58,10 @@ func (j *job) checkWhole(ctx context.Context, store *state.Store, l layout, offs
 		return err
 	}
 	for p := range l.partitions {
-		// Only partition 0 is sure to have been there when the offsets were committed: others may have been added by hand.
-		committed := p == 0 && (len(offsets[p]) > 0 || l.generation > 1)
-		lacks, err := changelog.LacksStart(store, p, l.mailbox, spans[p].From, committed)
+		if p > 0 && spans[p].From == 0 { // it may have been added by hand, and partition 0 shows a topic that was created again
+			continue
+		}
+		lacks, err := changelog.LacksStart(store, p, l.mailbox, spans[p].From, l.topicsRead(offsets[p], l.generation > 1))
 		if err != nil {
 			return err
 		}
@@ -70,6 +71,17 @@ func (j *job) checkWhole(ctx context.Context, store *state.Store, l layout, offs
 		}
 	}
 	return nil
+}
+
+// topicsRead are the topics of a partition's offsets, and the mailbox if something else shows that the partition has begun.
+func (l layout) topicsRead(offsets []kadm.OffsetResponse, begun bool) (read []string) {
+	for _, o := range offsets {
+		read = append(read, o.Topic)
+	}
+	if begun {
+		read = append(read, l.mailbox)
+	}
+	return read
 }
 
 // checkFilled refuses a changelog that is empty although a command has filled it: an earlier generation may be the last copy of the state.

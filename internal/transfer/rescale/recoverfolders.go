@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -18,6 +19,15 @@ type folder struct {
 	generation int // 0: the folder has no usable partition
 	topicID    [16]byte
 	positions  map[int32]state.Position
+	hasStart   map[int32]bool // see changelog.HasStart
+}
+
+// isBetter compares two copies of a partition. The one that is further may have been filled after the changelog's first records were deleted.
+func (f *folder) isBetter(other *folder, p int32) bool {
+	if f.hasStart[p] != other.hasStart[p] {
+		return f.hasStart[p]
+	}
+	return f.positions[p].Offset > other.positions[p].Offset
 }
 
 // openFolders finds the newest copy of each partition. Folders of earlier generations are passed over.
@@ -32,7 +42,7 @@ func (r *recovery) openFolders(ctx context.Context) error {
 		if err != nil {
 			return refuse("%w", err)
 		}
-		f := &folder{name: name, store: store, positions: store.Positions()}
+		f := &folder{name: name, store: store, positions: store.Positions(), hasStart: map[int32]bool{}}
 		r.folders = append(r.folders, f)
 		if err := f.findChangelog(r.ApplicationID); err != nil {
 			return err
@@ -50,8 +60,8 @@ func (r *recovery) openFolders(ctx context.Context) error {
 			return refuse("the folders %s and %s were filled from different topics of the name %s: leave out the folders of workers that have run "+
 				"since it was deleted, and give the folder kept-N in them if there is one", newest.name, f.name, r.lost.changelog)
 		}
-		for p, at := range f.positions {
-			if other := r.copies[p]; other == nil || at.Offset > other.positions[p].Offset {
+		for p := range f.positions {
+			if other := r.copies[p]; other == nil || f.isBetter(other, p) {
 				r.copies[p] = f
 			}
 		}
@@ -74,6 +84,9 @@ func (f *folder) findChangelog(applicationID string) error {
 	for p, at := range f.positions {
 		generation, err := topics.StoredGeneration(f.store, applicationID, p)
 		if err != nil {
+			return err
+		}
+		if f.hasStart[p], err = changelog.HasStart(f.store, p); err != nil {
 			return err
 		}
 		generations[p] = generation

@@ -113,9 +113,9 @@ func (r *recovery) load(ctx context.Context) error {
 	}
 	r.source = &source{layout: r.lost, store: store, partly: true, retired: map[int32]state.Row{}, paused: map[protocol.TypeName]bool{}}
 	for p := range r.Partitions {
-		c, err := r.loadPartition(ctx, store, p, len(offsets[p]) > 0)
+		c, err := r.loadPartition(ctx, store, p, offsets[p])
 		if err == nil && c.State != CopyMissing {
-			err = r.judge(store, &c, offsets[p])
+			err = errors.Join(r.judge(store, &c, offsets[p]), r.judgeStart(store, &c))
 		}
 		if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
@@ -135,9 +135,9 @@ func (r *recovery) load(ctx context.Context) error {
 
 // loadPartition takes a partition from the changelog if that has all of it. Otherwise it takes the newest folder's copy, and what the changelog
 // has behind that.
-func (r *recovery) loadPartition(ctx context.Context, store *state.Store, p int32, committed bool) (Copy, error) {
+func (r *recovery) loadPartition(ctx context.Context, store *state.Store, p int32, offsets []kadm.OffsetResponse) (Copy, error) {
 	f, span := r.copies[p], r.spans[p]
-	lacks, err := changelog.LacksStart(r.logged, p, r.from.mailbox, span.From, committed || f != nil)
+	lacks, err := changelog.LacksStart(r.logged, p, r.from.mailbox, span.From, r.from.topicsRead(offsets, f != nil))
 	if err != nil {
 		return Copy{}, err
 	}
@@ -213,6 +213,17 @@ func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetRespo
 		c.State = CopyCurrent
 	}
 	return nil
+}
+
+// judgeStart finds a copy that may have been filled from the changelog after its first records were deleted.
+func (r *recovery) judgeStart(store *state.Store, c *Copy) error {
+	has, err := changelog.HasStart(store, c.Partition)
+	if start := r.spans[c.Partition].From; err == nil && !has && r.sameChangelog && start > 0 {
+		c.State = CopyUnknown
+		r.lose("partition %d in %s may lack what the changelog had before offset %d: only a folder that was filled before these records were "+
+			"deleted has that, such as a folder kept-N inside a state folder", c.Partition, c.From, start)
+	}
+	return err
 }
 
 // retire prepares the rows that end the changelog that counts, and notices if the application has gone on in it without the folders' state.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -31,7 +32,9 @@ func (s *Sources) describeWithOwn(ctx context.Context, list []topics.Topic) ([]k
 	found, err := s.describe(ctx, names)
 	if err == nil && s.lostIn(found) != nil {
 		backoff.Sleep(ctx, confirmAfter)
-		found, err = s.describe(ctx, names)
+		if err = cluster.DropFenced(ctx, s.c.Client); err == nil {
+			found, err = s.describe(ctx, names)
+		}
 	}
 	if err != nil {
 		return nil, err

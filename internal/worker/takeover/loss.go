@@ -11,7 +11,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -39,7 +38,7 @@ func (f *startFinder) checkEmpty() error {
 	onDisk := f.Store.Positions()
 	written := slices.DeleteFunc(slices.Clone(f.partitions), func(id int32) bool {
 		_, known := onDisk[id]
-		return known || !f.committedIn(id, true)
+		return known || len(f.committedIn(id, true)) == 0
 	})
 	if len(written) == 0 || f.acceptsLoss() {
 		return nil
@@ -57,13 +56,16 @@ func (f *startFinder) checkEmpty() error {
 	return nil
 }
 
-// committedIn reports whether a worker has committed an offset of a partition's sources. That of a barrier counts only if barriers is set.
-func (f *startFinder) committedIn(id int32, barriers bool) bool {
-	return slices.ContainsFunc(f.sources[id], func(s sources.Source) bool {
+// committedIn returns the topics of a partition's sources that a worker has committed an offset of. That of a barrier counts only if barriers is set.
+func (f *startFinder) committedIn(id int32, barriers bool) (read []string) {
+	for _, s := range f.sources[id] {
 		metadata := f.offsets[module.TopicPartition{Topic: s.Topic, Partition: s.Partition}].Metadata
 		m, _, _ := transaction.ParseMetadata(metadata) // verify reports what cannot be read
-		return topics.CommittedByWorker(metadata) && (barriers || !m.Guess)
-	})
+		if topics.CommittedByWorker(metadata) && (barriers || !m.Guess) {
+			read = append(read, s.Topic)
+		}
+	}
+	return read
 }
 
 // checkRestored refuses a restored partition that lacks the beginning of its changelog.
