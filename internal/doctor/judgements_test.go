@@ -144,7 +144,7 @@ var judgements = []judgement{
 	}, Broken, "orders: the ingress topic of a/b does not exist (create it)"},
 	{"ingress.topics", "one may have been deleted", func(f *Facts) {
 		f.Problems = []topics.Problem{{Topic: "orders", Setting: "ingress topic of a/b", Found: missing, Fix: "create it"}}
-	}, Broken, "workers stop at a recreated one; otherwise: create it"},
+	}, Broken, "workers do not read a recreated one; otherwise: create it"},
 	{"ingress.partitions", "there is no plan", noPlanAtAll, Unknown, ""},
 	{"ingress.partitions", "it is aligned", func(*Facts) {}, OK, "8 partitions for 4 of the application: records stay"},
 	{"ingress.partitions", "it crosses", func(f *Facts) { f.Plan.Partitions = 3 }, OK, "a detour through the mailbox"},

@@ -127,7 +127,7 @@ func ingressTopics(f *Facts) []verdict {
 	}
 	var ifDeleted string
 	if !f.neverCommitted() {
-		ifDeleted = "if the application has read this topic, write a topic of another name into the module, because workers stop at a recreated one; otherwise: "
+		ifDeleted = "if the application has read this topic, write a topic of another name into the module, because workers do not read a recreated one; otherwise: "
 	}
 	var list []verdict
 	for _, p := range f.Problems {

@@ -7,12 +7,15 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -252,6 +255,32 @@ func TestAnIngressOfAnotherClusterStopsAlone(t *testing.T) {
 			l.expect("near", "1:r0")
 		})
 	}
+}
+
+// The source of the password fails for a while, and all connections break.
+func TestAWorkerOutlastsALoginThatFails(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		user := plain.Auth{User: "worker", Pass: "secret"}
+		var fails atomic.Bool
+		login := plain.Plain(func(context.Context) (plain.Auth, error) {
+			if fails.Load() {
+				return plain.Auth{}, errors.New("the vault is sealed")
+			}
+			return user, nil
+		})
+		l := newLab(t, setting{partitions: 1, broker: []kfake.Opt{kfake.EnableSASL(), kfake.Superuser("PLAIN", user.User, user.Pass)}}, echo)
+		l.change = func(c *Config) { c.ClientOptions = append(c.ClientOptions, kgo.SASL(login)) }
+		l.reconnect(kgo.SASL(user.AsMechanism()))
+		l.up()
+		fails.Store(true)
+		l.network.breakAll()
+		end := l.put("in", 0, "K", "r0") + 1
+		time.Sleep(10 * time.Second)
+		l.stopped("the vault is sealed")
+		fails.Store(false)
+		l.until("the record is processed", func() bool { return l.groupOffset("in", 0) == end })
+		l.recovers()
+	})
 }
 
 // Each kind of request is refused for a while, during a commit or during a take-over.

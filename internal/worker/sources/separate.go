@@ -198,12 +198,6 @@ func (s *Separate) Cluster() *cluster.Client {
 	return s.cluster
 }
 
-// Recreated asks the cluster whether a topic is another one than when it was first seen, which is an error.
-func (s *Separate) Recreated(ctx context.Context, topic string) error {
-	known, _ := s.Topic(s.Ingress.SourceName(topic))
-	return recreated(ctx, s.Cluster(), topic, known.ID)
-}
-
 // Close ends the look-ups of another cluster.
 func (s *Separate) Close() {
 	if s.client != nil {

@@ -262,19 +262,6 @@ func errRecreated(topic string) error {
 		"to begin without state, use another application id, or delete the topics, the consumer group and the state folders of this one", topic)
 }
 
-// Recreated asks the cluster whether a topic of the application's cluster is another one than at the start, which is an error.
-func (s *Sources) Recreated(ctx context.Context, topic string) error {
-	return recreated(ctx, s.cluster, topic, s.ids[topic])
-}
-
-func recreated(ctx context.Context, c *cluster.Client, topic string, known [16]byte) error {
-	id, err := c.TopicID(ctx, topic)
-	if err == nil && !state.SameTopic(known, id) {
-		return errRecreated(topic)
-	}
-	return nil // also for one that cannot be asked for, which will be asked for again
-}
-
 func (s *Sources) describe(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()

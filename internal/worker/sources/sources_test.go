@@ -144,20 +144,15 @@ func testARecreatedTopicIsNotTakenForTheOldOne(t *testing.T) {
 	address, client := start(t, broker.Topic{Name: "in", Partitions: 1})
 	s := of(t, address, client, ingress("a", "", "in"))
 	before := s.TopicID("in")
-	if err := s.Recreated(t.Context(), "in"); err != nil {
-		t.Errorf("it is as it was: %v", err)
-	}
 	admin := kadm.NewClient(client)
 	if _, err := admin.DeleteTopics(t.Context(), "in"); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Recreated(t.Context(), "in"); err != nil {
-		t.Errorf("it is gone, and may come back as it was: %v", err)
-	}
-	if _, err := admin.CreateTopics(t.Context(), 4, 1, nil, "in"); err != nil {
+	created, err := admin.CreateTopics(t.Context(), 4, 1, nil, "in")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Recreated(t.Context(), "in"); err == nil || !strings.Contains(err.Error(), "topic in was deleted and recreated") {
+	if err := s.CheckTopicID("in", created["in"].ID); err == nil || !strings.Contains(err.Error(), "topic in was deleted and recreated") {
 		t.Errorf("recreated: %v", err)
 	}
 	if err := s.Look(t.Context()); err != nil {
