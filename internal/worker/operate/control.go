@@ -358,7 +358,7 @@ func (c *Control) countUnread(ctx context.Context, list []control.Partition, nex
 	for topic, partitions := range asked {
 		ends, err := c.app.Cluster.Ends(ctx, topic, partitions)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return fmt.Errorf("topic %s does not exist; if it was deleted, the module needs one of another name, because workers do not read a recreated one: %w", topic, err)
+			return fmt.Errorf("topic %s does not exist; if it was deleted, the module needs one of another name, as no worker reads a recreated one: %w", topic, err)
 		}
 		if err != nil {
 			return err
