@@ -34,7 +34,7 @@ func TestShortRunsAreGood(t *testing.T) {
 	t.Parallel()
 	versions := []string{realkafka.Version4, realkafka.Version3}
 	for i, version := range versions {
-		from, to := share(*runsFlag, len(versions), i)
+		from, to := *runsFlag*i/len(versions), *runsFlag*(i+1)/len(versions)
 		seed := *seedFlag
 		if seed > 0 {
 			seed += uint64(from)
@@ -193,7 +193,7 @@ func TestRunsAreSharedOutOverTheBrokers(t *testing.T) {
 		for n := range 3 {
 			var ends []int
 			for i := range n + 1 {
-				from, to := share(runs, n+1, i)
+				from, to := (&options{Runs: runs, kinds: kinds[:n+1]}).runsOn(i)
 				ends = append(ends, from, to)
 			}
 			checkShares(t, ends, runs)

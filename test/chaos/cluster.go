@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,6 +25,7 @@ type kind struct {
 	name     string
 	version  string
 	brokers  int
+	weight   int // its part of the runs
 	features map[string]int
 	filter   proxy.Filter // between workers and brokers
 }
@@ -37,16 +39,16 @@ func (k kind) sharesEpochs() bool {
 // oldest; each version also as three. The newest also looks to workers like other services: one without topic
 // ids, and two that refuse settings of topics. Its clusters of three come last; see parts.
 var kinds = []kind{
-	{name: realkafka.Version4, version: realkafka.Version4, brokers: 1},
-	{name: realkafka.Version4 + "-tv1", version: realkafka.Version4, brokers: 1, features: map[string]int{"transaction.version": 1}},
-	{name: realkafka.Version41, version: realkafka.Version41, brokers: 1},
-	{name: realkafka.Version3, version: realkafka.Version3, brokers: 1},
-	{name: realkafka.Version4 + "-noids", version: realkafka.Version4, brokers: 1, filter: withoutIDs},
-	{name: realkafka.Version4 + "-limits", version: realkafka.Version4, brokers: 1, filter: proxy.Filter{Refuse: silent.Refuse}},
-	{name: realkafka.Version3 + "x3", version: realkafka.Version3, brokers: 3},
-	{name: realkafka.Version41 + "x3", version: realkafka.Version41, brokers: 3},
-	{name: realkafka.Version4 + "x3", version: realkafka.Version4, brokers: 3},
-	{name: realkafka.Version4 + "x3-limits", version: realkafka.Version4, brokers: 3, filter: proxy.Filter{Refuse: small.Refuse}},
+	{name: realkafka.Version4, version: realkafka.Version4, brokers: 1, weight: 4},
+	{name: realkafka.Version4 + "-tv1", version: realkafka.Version4, brokers: 1, weight: 3, features: map[string]int{"transaction.version": 1}},
+	{name: realkafka.Version41, version: realkafka.Version41, brokers: 1, weight: 4},
+	{name: realkafka.Version3, version: realkafka.Version3, brokers: 1, weight: 3},
+	{name: realkafka.Version4 + "-noids", version: realkafka.Version4, brokers: 1, weight: 3, filter: withoutIDs},
+	{name: realkafka.Version4 + "-limits", version: realkafka.Version4, brokers: 1, weight: 3, filter: proxy.Filter{Refuse: silent.Refuse}},
+	{name: realkafka.Version3 + "x3", version: realkafka.Version3, brokers: 3, weight: 2},
+	{name: realkafka.Version41 + "x3", version: realkafka.Version41, brokers: 3, weight: 2},
+	{name: realkafka.Version4 + "x3", version: realkafka.Version4, brokers: 3, weight: 3},
+	{name: realkafka.Version4 + "x3-limits", version: realkafka.Version4, brokers: 3, weight: 3, filter: proxy.Filter{Refuse: small.Refuse}},
 }
 
 func kindNames() (names []string) {
@@ -81,6 +83,8 @@ type cluster struct {
 
 	away   sync.Mutex // held by the one fault that takes brokers away
 	moving sync.Mutex // held while partitions are given to other brokers
+
+	starting atomic.Bool // a broker starts
 
 	mu       sync.Mutex
 	troubles int       // faults of broker or network under way
@@ -226,7 +230,14 @@ func (c *cluster) without(ctx context.Context, id int32, end func(*realkafka.Bro
 		return err
 	}
 	meanwhile()
-	return b.Restart(context.WithoutCancel(ctx))
+	return c.restart(ctx, id)
+}
+
+// restart runs a broker again that has ended. The caller holds away.
+func (c *cluster) restart(ctx context.Context, id int32) error {
+	c.starting.Store(true)
+	defer c.starting.Store(false)
+	return c.brokers.Broker(id).Restart(ctx)
 }
 
 // stall lets a broker stand still for as long as meanwhile takes. The caller holds away.

@@ -31,9 +31,9 @@ func logCut(h *hazard) {
 	stale, last := l.brokers[at], l.brokers[1-at]
 	h.run.check(l.setUnclean(h.ctx, c, "true"))
 	err := h.cut(stale, last)
-	for _, id := range l.brokers { // the next run needs them too
-		if b := c.brokers.Broker(id); ended(b.Done()) {
-			h.run.check(b.Restart(context.WithoutCancel(h.ctx)))
+	for _, id := range l.brokers {
+		if ended(c.brokers.Broker(id).Done()) {
+			h.run.check(c.restart(h.ctx, id))
 		}
 	}
 	h.run.check(err)
@@ -58,7 +58,7 @@ func (h *hazard) cut(stale, last int32) error {
 		return err
 	}
 	h.pause(0, 2*time.Second)
-	if err := c.brokers.Broker(stale).Restart(context.WithoutCancel(h.ctx)); err != nil {
+	if err := c.brokers.Broker(stale).Restart(h.ctx); err != nil {
 		return err
 	}
 	if err := c.awaitAlone(h.ctx, stale, l.topics...); err != nil {

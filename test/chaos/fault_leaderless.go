@@ -45,6 +45,7 @@ func leaderless(names ...string) func(*hazard) {
 					h.note("killed %s", s.name)
 				})
 				commit = !commit
+				h.pause(200*time.Millisecond, time.Second) // another fault may be waiting for the worker
 			}
 		})
 	}

@@ -41,9 +41,6 @@ func (r *run) feed(feeding, falling, ctx context.Context) error {
 	}
 	share := float64(r.options.Rate) * loadTick.Seconds()
 	for due := share; process.Pause(feeding, loadTick); due += share {
-		if time.Since(r.began) > r.options.Load*2/3 {
-			r.generator.Late = 0 // the run would idle until such messages are due
-		}
 		if random.IntN(burstOneIn) == 0 {
 			due += burstFactor * share
 		}
@@ -52,6 +49,9 @@ func (r *run) feed(feeding, falling, ctx context.Context) error {
 		}
 	}
 	for process.Pause(falling, trickleTicks*loadTick) {
+		if r.cluster.starting.Load() { // it takes several times as long beside brokers that work
+			continue
+		}
 		for range trickle {
 			produce(r.generator.Next())
 		}
@@ -207,8 +207,9 @@ func (e *entries) missing(inputs []history.Input) (missing []history.Input, quie
 	return missing, time.Since(e.last)
 }
 
-// lastDue is when the last message is due that may have been cancelled too late.
-func (e *entries) lastDue(inputs []history.Input) (due time.Time) {
+// lastDue is when the last message is due that the run has to wait for: one whose cancellation was lost, or a cancelled one that was sent by
+// the given time. Later ones are not worth the wait, because the audit finds a timer that its cancellation has left.
+func (e *entries) lastDue(inputs []history.Input, sentBy time.Time) (due time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	sent := map[string]int64{}
@@ -217,7 +218,8 @@ func (e *entries) lastDue(inputs []history.Input) (due time.Time) {
 	}
 	for _, in := range inputs {
 		at, known := sent[in.Parent]
-		if !known || in.Canceller == "" {
+		_, cancelled := sent[in.Canceller]
+		if !known || in.Canceller == "" || cancelled && at > sentBy.UnixMilli() {
 			continue
 		}
 		if d := time.UnixMilli(at).Add(in.Delay); d.After(due) {

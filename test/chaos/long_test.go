@@ -11,6 +11,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
+// The short runs have topics-deleted. The other long faults are left to make chaos.
+func TestAShortRunWithALongFaultIsGood(t *testing.T) {
+	t.Parallel()
+	for name, brokers := range map[string]string{"leaderless-egress": realkafka.Version4 + "x3", "late-requests": realkafka.Version4} {
+		t.Run(name, func(t *testing.T) {
+			r := playShort(t, 1, 1, "--fleet", fleetCommand, "--rate", "30", "--brokers", brokers, "--faults", name)
+			if r.Faults[name] != 1 || r.Totals.Restored == 0 {
+				t.Errorf("the faults were %v, and %d rows were restored; want this fault and some rows", r.Faults, r.Totals.Restored)
+			}
+		})
+	}
+}
+
 func TestTheWholeSuiteHasEveryLongFaultOnTheNewestKafka(t *testing.T) {
 	for seed := 1; seed <= 50; seed++ {
 		first, err := parseFlags([]string{"--all", "--seed", fmt.Sprint(seed)})
@@ -36,7 +49,7 @@ func TestTheWholeSuiteHasEveryLongFaultOnTheNewestKafka(t *testing.T) {
 func plansOn(version string, o options) (plans []plan) {
 	s := suite{options: o, faults: catalogue}
 	for i, k := range o.kinds {
-		for n, to := share(o.Runs, len(o.kinds), i); n < to && k.version == version; n++ {
+		for n, to := o.runsOn(i); n < to && k.version == version; n++ {
 			plans = append(plans, s.plan(n, k))
 		}
 	}

@@ -139,7 +139,11 @@ func fitting(kinds []fault, brokers int) []fault {
 func (p plan) String() string {
 	var parts []string
 	for _, f := range p.Faults {
-		parts = append(parts, fmt.Sprintf("%s@%.1fs", f.Kind, f.after().Seconds()))
+		when := fmt.Sprintf("%.1fs", f.after().Seconds())
+		if f.Kind == kindDeleted {
+			when = "end"
+		}
+		parts = append(parts, f.Kind+"@"+when)
 	}
 	workers := fmt.Sprintf("%d workers", p.Workers)
 	if p.embedded() {

@@ -148,7 +148,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 	r.note("%d records of the load were cut off", gone)
 	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load")
 	if complete {
-		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected()).Add(lateSlack)))
+		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected(), r.began.Add(r.options.Load/2)).Add(lateSlack)))
 		for _, f := range r.plan.Faults {
 			if f.Kind == kindDeleted && r.awaitAnswers(ctx) {
 				r.inject(ctx, f)

@@ -52,7 +52,7 @@ func (s *suite) play(ctx context.Context) (all []outcome, err error) {
 		}
 	}
 	for i, k := range s.options.kinds {
-		from, to := share(s.options.Runs, len(s.options.kinds), i)
+		from, to := s.options.runsOn(i)
 		some, err := s.playOn(ctx, k, from, to)
 		all = append(all, some...)
 		if err != nil {
@@ -62,8 +62,17 @@ func (s *suite) play(ctx context.Context) (all []outcome, err error) {
 	return all, nil
 }
 
-// share is which runs the i-th of n brokers has.
-func share(runs, n, i int) (from, to int) { return runs * i / n, runs * (i + 1) / n }
+// runsOn is which runs the i-th kind of brokers has, by the weights of the kinds.
+func (o *options) runsOn(i int) (from, to int) {
+	before, all := 0, 0
+	for j, k := range o.kinds {
+		if j == i {
+			before = all
+		}
+		all += k.weight
+	}
+	return (o.Runs*before + all/2) / all, (o.Runs*(before+o.kinds[i].weight) + all/2) / all
+}
 
 func (s *suite) playOn(ctx context.Context, k kind, from, to int) (all []outcome, err error) {
 	for n := from; n < to; n++ {

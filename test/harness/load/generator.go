@@ -53,7 +53,7 @@ type Generator struct {
 	Inputs []history.Input
 	// Fan is how many messages the widest commands send; 0: no command is wide. Set it before the first root.
 	Fan int
-	// Late is the delay of the messages that another input cancels; 0: there are no such messages. It is 25 s at first.
+	// Late is the delay of the messages that another input cancels; set it before the first root. It is 25 s at first.
 	Late time.Duration
 	// Prefix begins the ids of all inputs, so that several generators can fill one application; set it before the first root.
 	Prefix string
@@ -92,7 +92,7 @@ func (g *Generator) Next() Root {
 		self := in.Targets[0] + "/" + r.Key
 		g.expect(history.Input{ID: r.Command.ID, Address: self, Note: noteOf(r.Command)})
 		g.grow(&r.Command, self, 3)
-		if g.random.IntN(12) == 0 && g.Late > 0 {
+		if g.random.IntN(12) == 0 {
 			g.cancelByNextRoot(&r, self)
 		}
 	} else {
@@ -196,7 +196,7 @@ func (g *Generator) grow(c *Command, self string, depth int) {
 			g.after(c, depth)
 		case n < 87:
 			g.cancelAtOnce(c)
-		case n < 94 && g.Late > 0:
+		case n < 94:
 			g.cancelByMessage(c, self)
 		default: // a token that nobody ever used
 			c.Steps = append(c.Steps, Step{Op: OpCancel, Token: fmt.Sprintf("unused-%s%d", g.Prefix, g.made)})
