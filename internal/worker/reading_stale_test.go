@@ -64,6 +64,22 @@ func TestARestartThroughAStaleBrokerRepeatsAndLosesNothing(t *testing.T) {
 	}
 }
 
+// The broker was cut off before the application's topics were created. Chance decides which broker a client asks, so there are several starts.
+func TestAStartDoesNotMissTheTopicsThatAStaleBrokerLacks(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, echo)
+		stale := virtual.NewStaleBroker(t, l.cluster, "out")
+		l.up()
+		l.change = func(c *Config) { c.Brokers = []string{stale.Addr} }
+		for range 20 {
+			l.kill()
+			l.start()
+			l.await("the partition runs", func() bool { return l.worker.Ready() == nil })
+		}
+		l.kill()
+	})
+}
+
 func TestAReaderLeavesAStaleLeader(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newLab(t, setting{partitions: 1}, echo)

@@ -180,6 +180,9 @@ func (a *application) tryPlan(ctx context.Context) (*topics.Plan, string, error)
 	if err := topics.CheckRequests(ctx, a.admin); err != nil {
 		return nil, "", err
 	}
+	if err := cluster.DropFenced(ctx, a.admin); err != nil { // a stale broker lacks new topics, and still has deleted ones
+		return nil, "", err
+	}
 	if err := a.find(ctx); err != nil {
 		return nil, "", err
 	}
