@@ -12,7 +12,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
 
 // ErrHidden says that the brokers do not report open transactions, as Kafka does from 3.0 on.
@@ -136,7 +135,7 @@ func (c *Client) Fence(ctx context.Context, id string, timeout time.Duration) er
 
 // hidden is the error of a question about transactions, or ErrHidden where the brokers lack the request.
 func (c *Client) hidden(ctx context.Context, err error) error {
-	if hidden, asked := topics.HidesWriters(ctx, c.Requests); asked == nil && hidden {
+	if hidden, asked := hidesWriters(ctx, c.Requests); asked == nil && hidden {
 		return ErrHidden
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	brokers "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -90,6 +91,9 @@ func StoredGeneration(store *state.Store, applicationID string, partition int32)
 
 // FindGenerations asks a broker for all topics.
 func FindGenerations(ctx context.Context, cl *kgo.Client, applicationID string) (Generations, error) {
+	if err := brokers.DropFenced(ctx, cl); err != nil { // a stale broker lacks new topics, and still has deleted ones
+		return Generations{}, err
+	}
 	all, err := readTopics(ctx, cl, nil)
 	if err != nil {
 		return Generations{}, err

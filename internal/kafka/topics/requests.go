@@ -25,7 +25,7 @@ type Request struct {
 }
 
 // Requests are those of them that a cluster has been seen to lack, or may. Of DescribeProducers and ListTransactions see
-// HidesWriters: a worker goes on without them.
+// cluster.ErrHidden: a worker goes on without them.
 var Requests = []Request{
 	{kmsg.JoinGroup, 5, "workers keep their name over a restart, KIP-345", false},
 	{kmsg.OffsetFetch, 7, "offsets are read when no transaction holds them, KIP-447", false},

@@ -1,4 +1,4 @@
-package topics
+package cluster
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// HidesWriters reports whether the brokers lack the requests that tell who has a transaction open on a topic: Kafka before 3.0
+// hidesWriters reports whether the brokers lack the requests that tell who has a transaction open on a topic: Kafka before 3.0
 // and Azure Event Hubs do. A transaction that a dead worker has left open then ends by its time-out, and not earlier.
-func HidesWriters(ctx context.Context, cl *kgo.Client) (bool, error) {
+func hidesWriters(ctx context.Context, cl *kgo.Client) (bool, error) {
 	brokers, err := kadm.NewClient(cl).ApiVersions(ctx)
 	if err != nil {
 		return false, fmt.Errorf("ask the brokers which requests they know: %w", err)
