@@ -105,7 +105,7 @@ var starts = map[string]int{
 	"internal/worker/commit":      1, // the opening of the producers, which Senders.Open waits for
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
-	"internal/kafka/cluster":      2, // the looks at the partitions of a changelog, which CheckLayout waits for; the requests of askEach, likewise
+	"internal/kafka/cluster":      3, // the requests of CheckLayout, askEach and search, each of which waits for its own
 	"internal/worker/calls":       3, // the goroutines of calls, which Calls.Wait waits for; the timer of a bundle; the wait for functions in process
 	"statefun":                    2, // the HTTP server, which Serve waits for; the calls of a bundle, which its request waits for
 	"internal/transfer/statefile": 1, // lines that are read ahead, until their context is done
@@ -113,8 +113,9 @@ var starts = map[string]int{
 	"embedded":                    2, // the admin server and the end of appends, both of which Run waits for
 	// An operation, which Close waits for, and its changes, which it waits for itself.
 	"internal/admin/operations": 2,
-	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops.
-	"internal/kafka/transaction": 2,
+	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops. The check of markers, which
+	// Sender.Ready and Sender.Close wait for.
+	"internal/kafka/transaction": 3,
 	// An attempt to get a schema, which Close waits for.
 	"internal/kafka/registry": 1,
 	// The calls in flight, which each step of a rehearsal waits for.

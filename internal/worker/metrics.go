@@ -79,7 +79,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		commits: f.histogram("statefun_worker_commit_duration_seconds",
 			"Duration of a commit, including the state store.", prometheus.ExponentialBuckets(0.0005, 2, 16)),
 		phases: f.histograms("statefun_worker_commit_phase_duration_seconds",
-			"Duration of each phase of a commit: produce, offsets, end, store.", prometheus.ExponentialBuckets(0.0002, 2, 16), "phase"),
+			"Duration of each phase of a commit: markers, produce, offsets, end, store.", prometheus.ExponentialBuckets(0.0002, 2, 16), "phase"),
 		uncommitted:           f.gauge("statefun_worker_uncommitted_seconds", "Age of the oldest uncommitted transaction; 0 if there is none."),
 		effects:               f.histogram("statefun_worker_transaction_effects", "Rows and records in a transaction.", prometheus.ExponentialBuckets(1, 2, 18)),
 		held:                  f.gauge("statefun_worker_read_budget_used_bytes", "Memory of waiting messages."),

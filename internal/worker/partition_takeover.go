@@ -23,7 +23,7 @@ func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 		Log: w.log, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources, Topics: &w.gone,
 		Cluster: w.group.Cluster, Group: w.group, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
 		StateFolder: w.config.StateDir, AcceptOffsetReset: w.config.AcceptOffsetReset, TransactionTimeout: w.config.TransactionTimeout,
-		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished,
+		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished, Finisher: w.self.Finisher,
 		Commit:   func(b *takeover.Barrier) { w.background.post(func() { w.next.addBarrier(b) }) },
 		Spawn:    w.background.run,
 		Restored: w.metrics.restored, Left: w.metrics.restoreLeft, Truncations: w.metrics.truncations,

@@ -84,7 +84,7 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 	}
 	r.self = &membership.Worker{
 		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
-		Slots: transaction.Slots,
+		Finisher: transaction.NewFinisher(r.group.Cluster, w.clients.producing, r.config.ApplicationID, w.log),
 	}
 	w.startWaits("starting: it asks the coordinator of its group whether its name is free")
 	if err := r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
@@ -98,8 +98,9 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 	w.startWaits("starting: it takes its transactional ids at their coordinators")
 	r.recordSize.Learn(ctx)
 	r.senders = commit.NewSenders(clusterID, r.topics, r.recordSize, reserved(plan))
-	return r.senders.Open(ctx, r.self.TransactionalID, w.log, transaction.Config{
+	return r.senders.Open(ctx, r.self.TransactionalID, transaction.Config{
 		Group: r.config.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: r.config.TransactionTimeout, Kafka: w.clients.producing,
+		Finisher: r.self.Finisher,
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -112,7 +111,9 @@ func TestAWorkerStartsWithoutTheRightToImport(t *testing.T) {
 
 func testAWorkerStartsWithoutTheRightToImport(t *testing.T) {
 	l := newLab(t, setting{}, echo)
-	if err := cluster.New(l.client).Fence(t.Context(), "app-import", time.Minute); err != nil {
+	used := kmsg.NewPtrInitProducerIDRequest()
+	used.TransactionalID, used.TransactionTimeoutMillis = kmsg.StringPtr("app-import"), 60_000
+	if _, err := used.RequestWith(t.Context(), l.client); err != nil {
 		t.Fatal(err)
 	}
 	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, TxnID: "app-import", Err: kerr.TransactionalIDAuthorizationFailed, Count: -1})

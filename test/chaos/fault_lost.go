@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	kafkacluster "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -76,6 +78,12 @@ func (h *hazard) endTransactions() error {
 	if err != nil {
 		return err
 	}
+	client, err := settings.Open()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	finisher := transaction.NewFinisher(kafkacluster.New(client), settings, h.run.id, slog.New(slog.DiscardHandler))
 	listed, err := h.run.cluster.admin.ListTransactions(h.ctx, nil, nil)
 	if err != nil {
 		return err
@@ -85,7 +93,7 @@ func (h *hazard) endTransactions() error {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(h.ctx, wait.Patience)
-		err = errors.Join(err, transaction.Fence(ctx, settings, id, 10*time.Second))
+		err = errors.Join(err, finisher.Fence(ctx, id, transaction.Scope{}))
 		cancel()
 	}
 	return err

@@ -25,6 +25,7 @@ type Client struct {
 	Requests *kgo.Client
 	admin    *Admin
 	blind    atomic.Bool // the brokers do not tell who has transactions open
+	support  atomic.Pointer[TransactionSupport]
 }
 
 // New asks over a client that the caller closes.

@@ -11,14 +11,14 @@ import (
 )
 
 // Hanging is a transaction that is open on a partition though its coordinator has ended it, so that read_committed readers of the
-// partition wait for good. A broker that is killed while it ends a transaction may leave that behind (seen with Kafka 4.4).
+// partition wait for good. Kafka from 4.3 on leaves that behind on a partition that had no leader when the transaction ended.
 type Hanging struct {
 	Topic     string
 	Partition int32
 	From      int64 // its first offset
 	Producer  int64 // its id
+	Epoch     int16 // the producer's
 
-	producerEpoch    int16
 	coordinatorEpoch int32
 }
 
@@ -88,7 +88,7 @@ func (c *Client) EndHanging(ctx context.Context, h Hanging, commit bool) error {
 	on := kadm.TopicsSet{}
 	on.Add(h.Topic, h.Partition)
 	answer, err := c.admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{
-		ProducerID: h.Producer, ProducerEpoch: h.producerEpoch, CoordinatorEpoch: h.coordinatorEpoch, Commit: commit, Topics: on,
+		ProducerID: h.Producer, ProducerEpoch: h.Epoch, CoordinatorEpoch: h.coordinatorEpoch, Commit: commit, Topics: on,
 	})
 	answer.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, p.Err) })
 	if err != nil {

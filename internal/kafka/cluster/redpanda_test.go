@@ -76,17 +76,6 @@ func TestAnIncompleteListOfTransactionsProvesNothing(t *testing.T) {
 	}
 }
 
-func TestAnIDThatCannotBeDescribedMayHaveBeenUsed(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		_, client := answering(t, "redpanda.1", kmsg.DescribeTransactions, func(r *kmsg.DescribeTransactionsResponse) {
-			r.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "app-import", ErrorCode: kerr.UnknownServerError.Code}}
-		})
-		if known, err := client.KnowsTransactionalID(t.Context(), "app-import"); !known || err != nil {
-			t.Errorf("known: %v, %v", known, err)
-		}
-	})
-}
-
 func TestAPartitionWithoutALeaderMayHaveWriters(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		_, client := answering(t, "some", kmsg.DescribeProducers, func(r *kmsg.DescribeProducersResponse) {

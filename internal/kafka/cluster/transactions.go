@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 )
 
@@ -79,58 +76,13 @@ func (c *Client) Unfinished(ctx context.Context, wanted func(id string) bool) (o
 	return open, nil
 }
 
-// KnowsTransactionalID reports whether anybody has used a transactional id lately. Where the brokers do not tell, it may be.
-func (c *Client) KnowsTransactionalID(ctx context.Context, id string) (bool, error) {
-	described, err := c.admin.DescribeTransactions(ctx, id)
-	if err == nil {
-		err = described[id].Err
-	}
-	if errors.Is(err, kerr.TransactionalIDNotFound) {
-		return false, nil
-	}
-	if errors.Is(err, kerr.UnknownServerError) { // Redpanda's answer for an id that it does not know, and for a coordinator in trouble
-		return true, nil
-	}
-	if err != nil {
-		err = c.hidden(ctx, fmt.Errorf("ask for the transactional id %s: %w", id, err))
-		if errors.Is(err, ErrHidden) {
-			return true, nil
-		}
-	}
-	return err == nil, err
-}
-
 // hasEnded tells whether a state, as coordinators call it, is one without a transaction.
 func hasEnded(state string) bool {
 	switch state {
-	case "Empty", "CompleteCommit", "CompleteAbort", "Dead":
+	case StateEmpty, StateCompleteCommit, StateCompleteAbort, "Dead":
 		return true
 	}
 	return false
-}
-
-// fenceAgain is the pause before the brokers are asked again whether they have aborted a transaction.
-const fenceAgain = 10 * time.Millisecond
-
-// Fence takes a transactional id away from whoever has it. Its open transaction is aborted when Fence returns.
-func (c *Client) Fence(ctx context.Context, id string, timeout time.Duration) error {
-	r := kmsg.NewPtrInitProducerIDRequest()
-	r.TransactionalID, r.TransactionTimeoutMillis = &id, int32(timeout.Milliseconds())
-	for {
-		answer, err := r.RequestWith(ctx, c.Requests)
-		if err == nil {
-			err = kerr.ErrorForCode(answer.ErrorCode)
-		}
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) && !errors.Is(err, kerr.CoordinatorLoadInProgress) {
-			return fmt.Errorf("fence %s: %w", id, err)
-		}
-		if !backoff.Sleep(ctx, fenceAgain) {
-			return fmt.Errorf("fence %s: %w", id, ctx.Err())
-		}
-	}
 }
 
 // hidden is the error of a question about transactions, or ErrHidden where the brokers lack the request.

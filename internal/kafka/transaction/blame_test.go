@@ -31,7 +31,8 @@ func testATopicThatMayNotBeWrittenIsFoundWhenTopicsAreSentApart(t *testing.T) {
 		BatchBytes: func(string) int32 { return batchBytes }, RequestBytes: func() int32 { return 10 << 20 },
 		Codec: func() kgo.CompressionCodecType { return kgo.CodecNone },
 	}
-	s, err := OpenSender(t.Context(), Config{ID: "app-w-0", Group: "app", Version: 1, Timeout: 10 * time.Second, Kafka: at(t, b.ListenAddrs()...)}, topics)
+	settings := at(t, b.ListenAddrs()...)
+	s, err := OpenSender(t.Context(), Config{ID: "app-w-0", Group: "app", Version: 1, Timeout: 10 * time.Second, Kafka: settings, Finisher: finisher(t, settings)}, topics)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,12 +10,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 )
 
-// Slots is the number of transactional ids of a worker.
+// Slots is the number of transactional ids that a worker uses at a time.
 const Slots = 2
 
 // WorkerID returns one of the transactional ids of a worker.
 func WorkerID(application, worker string, slot int) string {
 	return application + "-" + worker + "-" + strconv.Itoa(slot)
+}
+
+// nextID returns the id that replaces one of WorkerID, without meeting those of the worker's other slots.
+func nextID(id string) string {
+	at := strings.LastIndexByte(id, '-') + 1
+	slot, _ := strconv.Atoi(id[at:])
+	return id[:at] + strconv.Itoa(slot+Slots)
 }
 
 // WorkerOf returns the worker that has a transactional id; ours is false for an id that belongs to no worker of the application.

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 )
 
 // Offset is what the group's offset of a partition becomes.
@@ -74,7 +77,7 @@ func (p *Producer) sendOffsets(ctx context.Context, m Member, transaction string
 		return fmt.Errorf("producer id: %w", err)
 	}
 	if p.Version < 2 {
-		if err := p.addOffsets(ctx, id, epoch); err != nil {
+		if err := addOffsets(ctx, p.client, cluster.Status{ID: p.ID, Producer: id, Epoch: epoch}, p.Group); err != nil {
 			return err
 		}
 	}
@@ -89,11 +92,19 @@ func (p *Producer) sendOffsets(ctx context.Context, m Member, transaction string
 	for _, t := range response.Topics {
 		for _, q := range t.Partitions {
 			if err := kerr.ErrorForCode(q.ErrorCode); err != nil {
-				return fmt.Errorf("commit offset of %s partition %d: %w", t.Topic, q.Partition, err)
+				return fmt.Errorf("commit offset of %s partition %d: %w", topicOf(&t, offsets), q.Partition, err)
 			}
 		}
 	}
 	return nil
+}
+
+// topicOf names the topic of an answer, whose newer versions have only its id.
+func topicOf(t *kmsg.TxnOffsetCommitResponseTopic, offsets []Offset) string {
+	if at := slices.IndexFunc(offsets, func(o Offset) bool { return o.TopicID == t.TopicID }); t.Topic == "" && at >= 0 {
+		return offsets[at].Topic
+	}
+	return t.Topic
 }
 
 func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []kmsg.TxnOffsetCommitRequestTopic) {
@@ -121,10 +132,10 @@ func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []
 }
 
 // addOffsets tells the first protocol that offsets follow; the second needs no word.
-func (p *Producer) addOffsets(ctx context.Context, id int64, epoch int16) error {
+func addOffsets(ctx context.Context, client *kgo.Client, s cluster.Status, group string) error {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = p.ID, id, epoch, p.Group
-	response, err := r.RequestWith(ctx, p.client)
+	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = s.ID, s.Producer, s.Epoch, group
+	response, err := r.RequestWith(ctx, client)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}

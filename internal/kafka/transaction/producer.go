@@ -6,6 +6,11 @@
 //	offsets.go     the group's offsets, committed with a transaction
 //	metadata.go    what stands beside a committed offset: it proves which transaction wrote it
 //	committers.go  the transactional ids of workers, and who has committed last
+//	finish.go      why an id waits for its last transaction, and how a marker is written that Kafka has left out
+//	markers.go     a producer looks for the markers of its commit
+//	fence.go       takes an id from another producer, without erasing the outcome of its transaction
+//	scope.go       where a transaction can be open
+//	sweep.go       finishes the transactions of ids that nobody uses
 //
 // A transaction goes through in this order: Begin, Produce, Flush, CommitOffsets, End. Offsets that are committed before all
 // records are acknowledged would skip messages whose effects were never written.
@@ -31,13 +36,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // ErrUnacknowledged says that the end of a transaction was not acknowledged: it may be committed or not.
@@ -55,51 +60,47 @@ type Config struct {
 	Timeout time.Duration  // after which the broker aborts a transaction that is still open
 	Kafka   kafka.Settings // opens the client
 	Options []kgo.Opt      // further options of the client
-	// Waiting is called once with the reason when OpenWithRetries has to retry; it may be nil.
-	Waiting func(error)
+	// Finisher ends the id's last transaction everywhere before the id is used.
+	Finisher *Finisher
 }
 
 // Producer has one transactional id and runs one transaction at a time. One goroutine uses it.
 type Producer struct {
 	Config
 	client   *kgo.Client
-	produced map[string]bool // topics that the client has produced to
-	last     string          // the topic of the last record
-	first    bool            // a topic was produced to for the first time, and the client may not know its partitions yet
+	leaders  *cluster.Client         // asks over client
+	produced map[string]*lastRecords // by the topics that the client has produced to
+	last     string                  // the topic of the last record
+	ofLast   *lastRecords            // produced[last]
+	first    bool                    // a topic was produced to for the first time, and the client may not know its partitions yet
+	scope    Scope                   // where the producer may have a transaction open
 }
 
-// Open opens a client and takes the transactional id: the producer that had it is fenced, and a transaction that it left
-// open is aborted. The client retries until ctx is done.
-func Open(ctx context.Context, c Config) (*Producer, error) {
-	client, err := c.open()
-	if err != nil {
+// Open takes the transactional id as Finisher.Fence does, and opens a client. Scope is that of the id's last transaction.
+func Open(ctx context.Context, c Config, scope Scope) (*Producer, error) {
+	if err := c.Finisher.Fence(ctx, c.ID, scope); err != nil {
 		return nil, err
 	}
-	return c.take(ctx, client)
-}
-
-func (c *Config) open() (*kgo.Client, error) {
 	options := append([]kgo.Opt{
-		kgo.TransactionalID(c.ID), kgo.TransactionTimeout(c.Timeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.TransactionalID(c.ID), kgo.TransactionTimeout(withoutNote(c.Timeout)), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, c.Options...)
 	if c.Version < 2 {
 		options = append(options, kgo.MaxVersions(firstProtocol()))
 	}
 	client, err := c.Kafka.Open(options...)
 	if err != nil {
-		return nil, fmt.Errorf("open the producer: %w", err)
+		return nil, fmt.Errorf("%w: %w", errOptions, err)
 	}
-	return client, nil
-}
-
-// take gives the client the transactional id, or closes it.
-func (c *Config) take(ctx context.Context, client *kgo.Client) (*Producer, error) {
-	if _, _, err := client.ProducerID(ctx); err != nil {
+	scope.written = map[module.TopicPartition]int64{}
+	if scope.producer, scope.epoch, err = client.ProducerID(ctx); err != nil {
 		client.Close()
 		return nil, fmt.Errorf("take the transactional id %s: %w", c.ID, err)
 	}
-	return &Producer{Config: *c, client: client, produced: map[string]bool{}}, nil
+	return &Producer{Config: c, client: client, leaders: cluster.New(client), produced: map[string]*lastRecords{}, scope: scope}, nil
 }
+
+// errOptions marks the error of a client that refuses its options.
+var errOptions = errors.New("open the producer")
 
 // firstProtocol keeps the client on the first transaction protocol: a broker may offer the newer requests while its cluster
 // has not finalized the newer protocol.
@@ -111,53 +112,11 @@ func firstProtocol() *kversion.Versions {
 	return v
 }
 
-// openRetry is the pause before a transactional id is tried again.
-const openRetry = 500 * time.Millisecond
-
-// OpenWithRetries is Open, retried until ctx is done. Each try may take as long as a transaction. Its error is one that no
-// retry can fix.
-func OpenWithRetries(ctx context.Context, c Config) (*Producer, error) {
-	for told := c.Waiting == nil; ; {
-		client, err := c.open()
-		if err != nil {
-			return nil, err
-		}
-		try, cancel := context.WithTimeout(ctx, c.Timeout)
-		p, err := c.take(try, client)
-		cancel()
-		switch {
-		case err == nil:
-			return p, nil
-		case ctx.Err() != nil:
-			return nil, ctx.Err()
-		case errors.Is(err, kerr.TransactionalIDAuthorizationFailed), errors.Is(err, kerr.InvalidTransactionTimeout):
-			return nil, err
-		}
-		if !told {
-			c.Waiting(err)
-			told = true
-		}
-		if !backoff.Sleep(ctx, openRetry) {
-			return nil, ctx.Err()
-		}
-	}
-}
-
-// Fence takes a transactional id away from a producer that is gone, which aborts its transaction at once.
-func Fence(ctx context.Context, settings kafka.Settings, id string, timeout time.Duration) error {
-	client, err := settings.Open(kgo.TransactionalID(id), kgo.TransactionTimeout(timeout))
-	if err != nil {
-		return fmt.Errorf("open a client to fence %s: %w", id, err)
-	}
-	defer client.Close()
-	if _, _, err := client.ProducerID(ctx); err != nil {
-		return fmt.Errorf("fence %s: %w", id, err)
-	}
-	return nil
-}
-
 // Close closes the client. A transaction that is open stays so, until the next producer with its id aborts it.
-func (p *Producer) Close() { p.client.Close() }
+func (p *Producer) Close() {
+	p.client.Close()
+	p.noteWritten(false)
+}
 
 // Begin begins a transaction.
 func (p *Producer) Begin() error {
@@ -170,12 +129,13 @@ func (p *Producer) Begin() error {
 // Produce adds a record to the transaction. Done is called with what became of it, on a goroutine of the client. A
 // transaction must not be ended when one of its records failed: it would be committed without it.
 func (p *Producer) Produce(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
-	if r.Topic != p.last {
-		p.last = r.Topic
-		if !p.produced[r.Topic] {
-			p.produced[r.Topic], p.first = true, true
+	if r.Topic != p.last || p.ofLast == nil {
+		if p.produced[r.Topic] == nil {
+			p.produced[r.Topic], p.first = &lastRecords{}, true
 		}
+		p.last, p.ofLast = r.Topic, p.produced[r.Topic]
 	}
+	p.ofLast.put(r)
 	p.client.Produce(ctx, r, done)
 }
 
@@ -192,10 +152,12 @@ func (p *Producer) Flush(ctx context.Context) error {
 	if err := p.client.Flush(ctx); err != nil {
 		return fmt.Errorf("flush the transaction: %w", err)
 	}
+	p.noteWritten(true)
 	return nil
 }
 
-// End commits the transaction. After ErrUnacknowledged it may be committed, after any other error it is not.
+// End commits the transaction. After ErrUnacknowledged it may be committed, after any other error it is not. AwaitMarkers must follow a commit
+// before the next Begin.
 func (p *Producer) End(ctx context.Context) error {
 	if err := p.awaitTopics(ctx); err != nil {
 		return err
@@ -203,6 +165,7 @@ func (p *Producer) End(ctx context.Context) error {
 	if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnacknowledged, err)
 	}
+	_, p.scope.epoch, _ = p.client.ProducerID(ctx) // the client has it from the answer
 	return nil
 }
 

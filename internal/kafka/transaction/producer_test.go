@@ -3,6 +3,8 @@ package transaction
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -44,10 +47,20 @@ func at(t *testing.T, brokers ...string) kafka.Settings {
 	return settings.With(virtual.ClientOptions()...)
 }
 
+func finisher(t *testing.T, settings kafka.Settings) *Finisher {
+	t.Helper()
+	client, err := settings.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return NewFinisher(cluster.New(client), settings, "app", slog.New(slog.NewTextHandler(t.Output(), nil)))
+}
+
 func open(t *testing.T, c Config) *Producer {
 	t.Helper()
-	c.Group, c.Timeout = "app", 10*time.Second
-	p, err := Open(t.Context(), c)
+	c.Group, c.Timeout, c.Finisher = "app", 10*time.Second, finisher(t, c.Kafka)
+	p, err := Open(t.Context(), c, Scope{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +112,7 @@ func TestAFencedProducerCannotCommitAndWhatItLeftIsAborted(t *testing.T) {
 			settings := start(t, protocol.release)
 			dead := open(t, Config{ID: "app-dead-0", Version: protocol.version, Kafka: settings})
 			begin(t, dead, "left open")
-			if err := Fence(t.Context(), settings, "app-dead-0", time.Second); err != nil {
+			if err := finisher(t, settings).Fence(t.Context(), "app-dead-0", Scope{}); err != nil {
 				t.Fatal(err)
 			}
 			live := open(t, Config{ID: "app-live-0", Version: protocol.version, Kafka: settings})
@@ -128,16 +141,19 @@ func TestOpeningIsRetriedUnlessNoRetryCanHelp(t *testing.T) {
 			}
 			defer cluster.Close()
 			cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: refusal, Count: 1})
-			var told error
-			p, err := OpenWithRetries(t.Context(), Config{ID: "app-w-0", Timeout: 10 * time.Second, Kafka: at(t, cluster.ListenAddrs()...), Waiting: func(err error) { told = err }})
+			var told strings.Builder
+			settings := at(t, cluster.ListenAddrs()...)
+			f := finisher(t, settings)
+			f.log = slog.New(slog.NewTextHandler(&told, nil))
+			p, err := OpenSender(t.Context(), Config{ID: "app-w-0", Timeout: 10 * time.Second, Kafka: settings, Finisher: f}, plainTopics())
 			if final {
-				if !errors.Is(err, refusal) || told != nil {
-					t.Errorf("it ends with: %v; and waited for: %v", err, told)
+				if !errors.Is(err, refusal) || told.Len() > 0 {
+					t.Errorf("it ends with: %v; and waited for: %v", err, &told)
 				}
 				return
 			}
-			if err != nil || !errors.Is(told, refusal) {
-				t.Fatalf("it ends with: %v; and waited for: %v", err, told)
+			if err != nil || !strings.Contains(told.String(), refusal.Message) {
+				t.Fatalf("it ends with: %v; and waited for: %v", err, &told)
 			}
 			p.Close()
 		})

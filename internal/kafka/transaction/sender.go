@@ -69,6 +69,8 @@ type Sender struct {
 	config   Config
 	topics   *Topics
 	producer *Producer
+	check    *markerCheck // of the last commit, until Ready has its result
+	began    time.Time    // of the last transaction
 	results  *Results
 	take     func(*kgo.Record, error)
 
@@ -86,7 +88,7 @@ type partition struct {
 	id    int32
 }
 
-// OpenSender takes the transactional id, with retries as OpenWithRetries.
+// OpenSender takes the transactional id. It retries until ctx is done, unless the brokers refuse the id or its time-out.
 func OpenSender(ctx context.Context, c Config, topics *Topics) (*Sender, error) {
 	s := &Sender{config: c, topics: topics, filled: map[partition]int{}}
 	if err := s.open(ctx, false); err != nil {
@@ -105,16 +107,83 @@ func (s *Sender) open(ctx context.Context, wide bool) error {
 		limits.Store(topic, int(most))
 		return most
 	}
-	c := s.config
-	c.Options = append([]kgo.Opt{
+	p, err := s.openWithRetries(ctx, append([]kgo.Opt{
 		kgo.ProducerLinger(0), kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond), kgo.MaxBufferedRecords(1 << 20),
 		kgo.ProducerBatchMaxBytesFn(batchBytes), kgo.WithCompressor(compressor), kgo.UnknownTopicRetries(4), kgo.BrokerMaxWriteBytes(requestBytes),
-	}, c.Options...)
-	p, err := OpenWithRetries(ctx, c)
+	}, s.config.Options...))
 	if err != nil {
 		return err
 	}
 	s.producer, s.limits, s.compressor, s.wide = p, limits, compressor, wide
+	return nil
+}
+
+// The pauses before a transactional id is tried again.
+const (
+	firstOpenRetry   = 500 * time.Millisecond
+	longestOpenRetry = 2 * time.Second
+)
+
+// openWithRetries gives each try as long as a transaction. A refusal is a wrong setting only at the start: later it is a change of the cluster,
+// which may be taken back.
+func (s *Sender) openWithRetries(ctx context.Context, options []kgo.Opt) (*Producer, error) {
+	starting, scope := s.producer == nil, Scope{}
+	if !starting {
+		scope = s.producer.scope
+	}
+	for tries := 1; ; tries++ {
+		c := s.config
+		c.Options = options
+		c.Finisher.inUse.Store(c.ID, true)
+		try, cancel := context.WithTimeout(ctx, c.Timeout)
+		p, err := Open(try, c, scope)
+		cancel()
+		switch {
+		case err == nil:
+			return p, nil
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case errors.Is(err, ErrUnfinished):
+			if s.replaceID(ctx, err) {
+				continue
+			}
+		case errors.Is(err, errOptions), starting && (errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.InvalidTransactionTimeout)):
+			return nil, err
+		}
+		c.Finisher.log.Warn("could not take its transactional id, trying again", "transactional_id", c.ID, "error", err)
+		if !backoff.Sleep(ctx, backoff.After(tries, firstOpenRetry, longestOpenRetry)) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// replaceID leaves an id whose last transaction may be open to Finisher.Sweep, and chooses one that no coordinator knows. Otherwise a partition
+// without a leader would hold up the worker even if nothing more is written to it. It reports false if there is no such id to be had now.
+func (s *Sender) replaceID(ctx context.Context, why error) bool {
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+	f := s.config.Finisher
+	for id := nextID(s.config.ID); ; id = nextID(id) {
+		status, err := f.status(ctx, id)
+		if err != nil {
+			return false
+		}
+		if status.State == cluster.StateUnknown {
+			f.log.Warn("continuing under another transactional id", "transactional_id", id, "why", why)
+			f.abandon(s.config.ID)
+			s.config.ID = id
+			return true
+		}
+	}
+}
+
+// Ready waits until the sender may begin a transaction: the markers of its last commit are written, or it has a new producer.
+func (s *Sender) Ready(ctx context.Context) error {
+	check := s.check
+	s.check = nil
+	if check != nil && check.await(ctx) != nil {
+		return s.Reopen(ctx)
+	}
 	return nil
 }
 
@@ -127,7 +196,14 @@ func (s *Sender) Reopen(ctx context.Context) error {
 }
 
 // Close closes the client.
-func (s *Sender) Close() { s.producer.Close() }
+func (s *Sender) Close() {
+	if s.check != nil {
+		s.check.cancel()
+		_ = s.check.await(context.Background()) // whoever takes the id next looks again
+		s.check = nil
+	}
+	s.producer.Close()
+}
 
 // BatchBytes is how large a batch for a topic may be for the client, and so a record, before it is compressed.
 func (s *Sender) BatchBytes(topic string) int {
@@ -141,9 +217,13 @@ func (s *Sender) BatchBytes(topic string) int {
 func FitsBatch(r *kgo.Record, most int) bool { return recordsize.Size(r)+4 <= most }
 
 // Begin begins a transaction. Large says that it has a record that is larger than BatchBytes of its topic. The results will
-// have the offsets of one topic.
+// have the offsets of one topic. Begin calls Ready; a caller does so before if the wait is not to count against ctx.
 func (s *Sender) Begin(ctx context.Context, large bool, topic string) (*Results, error) {
+	if err := s.Ready(ctx); err != nil {
+		return nil, err
+	}
 	now := time.Now()
+	s.began = now
 	if large {
 		s.needed = now
 	}
@@ -219,8 +299,14 @@ func (s *Sender) CommitOffsets(ctx context.Context, member func() (Member, error
 	return s.producer.CommitOffsets(ctx, member, transaction, offsets)
 }
 
-// End is Producer's.
-func (s *Sender) End(ctx context.Context) error { return s.producer.End(ctx) }
+// End commits the transaction as Producer.End does, and begins to look for its markers.
+func (s *Sender) End(ctx context.Context) error {
+	err := s.producer.End(ctx)
+	if err == nil {
+		s.check = s.producer.checkMarkers(time.Since(s.began) / 2)
+	}
+	return err
+}
 
 const (
 	// outcomeRetry is the pause between two looks at the outcome of a transaction.

@@ -21,15 +21,18 @@ import (
 // batchBytes is what the topics of these tests take.
 const batchBytes = 4096
 
-func openSender(t *testing.T, settings kafka.Settings) *Sender {
-	t.Helper()
-	topics := &Topics{
+func plainTopics() *Topics {
+	return &Topics{
 		BatchBytes:   func(string) int32 { return batchBytes },
 		RequestBytes: func() int32 { return 10 << 20 },
 		Codec:        func() kgo.CompressionCodecType { return kgo.CodecNone },
 		LargeCodec:   func(*kgo.Record) kgo.CompressionCodecType { return kgo.CodecGzip },
 	}
-	s, err := OpenSender(t.Context(), Config{ID: "app-w-0", Group: "app", Version: 2, Timeout: 10 * time.Second, Kafka: settings}, topics)
+}
+
+func openSender(t *testing.T, settings kafka.Settings) *Sender {
+	t.Helper()
+	s, err := OpenSender(t.Context(), Config{ID: "app-w-0", Group: "app", Version: 2, Timeout: 10 * time.Second, Kafka: settings, Finisher: finisher(t, settings)}, plainTopics())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 )
@@ -48,20 +49,44 @@ func (a *Application) OpenWriter(ctx context.Context) error {
 	}
 	w := &Writer{limits: map[string]int32{}}
 	w.Watch("")
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	w.Producer, err = transaction.Open(ctx, transaction.Config{
-		ID: a.TransactionalID(), Group: a.id, Version: version, Timeout: transactionTimeout, Kafka: a.producing,
+	config := transaction.Config{
+		ID: a.TransactionalID(), Group: a.id, Version: version, Timeout: transactionTimeout, Kafka: a.producing, Finisher: a.Finisher(),
 		Options: []kgo.Opt{
 			kgo.ProducerBatchMaxBytesFn(w.batchBytes), kgo.MaxBufferedRecords(2 * TransactionRows), kgo.BrokerMaxWriteBytes(512 << 20), kgo.UnknownTopicRetries(8),
 		},
-	})
+	}
+	err = w.open(ctx, config)
+	if at, is := errors.AsType[cluster.PartitionError](err); is && errors.Is(err, transaction.ErrOutcomeErased) {
+		if err = a.EndForgotten(ctx, at.Topic, []int32{at.Partition}); err == nil {
+			err = w.open(ctx, config)
+		}
+	}
 	if err != nil {
 		return err
 	}
 	a.Writer = w
-	a.closes = append(a.closes, w.Close)
+	a.closes = append(a.closes, func() { w.Close() })
 	return nil
+}
+
+// Finisher returns what ends the application's transactions on all their partitions.
+func (a *Application) Finisher() *transaction.Finisher {
+	return transaction.NewFinisher(cluster.New(a.Admin), a.producing, a.id, a.log)
+}
+
+// open takes the transactional id. It waits for partitions that have no leader, because a command has no other id to go on with.
+func (w *Writer) open(ctx context.Context, c transaction.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	for {
+		p, err := transaction.Open(ctx, c, transaction.Scope{Prefix: c.Group + "-"})
+		if err == nil {
+			w.Producer = p
+		}
+		if !errors.Is(err, transaction.ErrUnfinished) || errors.Is(err, transaction.ErrOutcomeErased) || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // PlainBatch is the largest batch of a topic of which nothing else is known.
@@ -116,14 +141,21 @@ func (w *Writer) Acknowledged(ctx context.Context) error {
 	return nil
 }
 
-// Commit ends the transaction once all of its records are acknowledged.
+// Commit ends the transaction once all of its records are acknowledged, and waits for its markers.
 func (w *Writer) Commit(ctx context.Context) error {
 	if err := w.Acknowledged(ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout) // the client asks for as long as it may, also a broker that is gone
 	defer cancel()
-	return w.End(ctx)
+	if err := w.End(ctx); err != nil || w.AwaitMarkers(ctx) == nil {
+		return err
+	}
+	w.Close()
+	if err := w.open(ctx, w.Config); err != nil {
+		return fmt.Errorf("%w on all partitions: %w", transaction.ErrUnacknowledged, err)
+	}
+	return nil
 }
 
 // CommitOffsets adds the group's offsets to the transaction. The broker takes them only from a member of the group, so a

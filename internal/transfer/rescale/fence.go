@@ -20,9 +20,7 @@ import (
 const (
 	// fenceTimeout bounds taking one transactional id, whose last transaction may still be ending.
 	fenceTimeout = 30 * time.Second
-	// fencedTimeout is for the ids that are fenced: nothing is ever written under them here.
-	fencedTimeout = 10 * time.Second
-	stableRetry   = 50 * time.Millisecond
+	stableRetry  = 50 * time.Millisecond
 	// forgottenLook is the pause between two looks for transactions that Kafka never ends.
 	forgottenLook = time.Second
 )
@@ -52,8 +50,12 @@ func (j *job) fence(ctx context.Context) error {
 			continue
 		}
 		brief, cancel := context.WithTimeout(ctx, fenceTimeout)
-		err := transaction.Fence(brief, j.Producing, id, fencedTimeout)
+		err := j.Finisher().Fence(brief, id, transaction.Scope{})
 		cancel()
+		if errors.Is(err, transaction.ErrUnfinished) { // on the old topics it is waited for below, on others workers finish it
+			j.Logger.Warn("a transactional id is not fenced", "error", err)
+			continue
+		}
 		if err != nil {
 			return err
 		}

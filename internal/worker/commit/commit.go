@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -72,6 +74,9 @@ func New(s *Senders, c Config) *Committer { return &Committer{Config: c, Senders
 func (c *Committer) Commit(ctx context.Context, tx *Transaction) (aborted, err error) {
 	c.slot = (c.slot + 1) % c.slots
 	s := c.all[c.slot]
+	if err := c.phase("markers", func() error { return s.Ready(ctx) }); err != nil {
+		return nil, err
+	}
 	aborted = c.commitToKafka(ctx, s, tx)
 	switch {
 	case aborted == nil:
@@ -79,8 +84,14 @@ func (c *Committer) Commit(ctx context.Context, tx *Transaction) (aborted, err e
 	case ctx.Err() != nil:
 		return nil, aborted
 	}
+	if errors.Is(aborted, kerr.GroupAuthorizationFailed) || errors.Is(aborted, kerr.TopicAuthorizationFailed) && !errors.Is(aborted, ErrRecordRefused) {
+		defer backoff.Sleep(ctx, deniedPause)
+	}
 	return aborted, c.reopen(ctx, s, aborted)
 }
+
+// deniedPause follows a transaction that has failed for a missing right. The next one would fail at once too, and call all its functions again.
+const deniedPause = 250 * time.Millisecond
 
 // commitToKafka returns nil only if tx is committed.
 func (c *Committer) commitToKafka(ctx context.Context, s *transaction.Sender, tx *Transaction) error {

@@ -3,7 +3,6 @@ package commit
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -54,14 +53,11 @@ func slotsOn(clusterID string) int {
 }
 
 // Open initializes all transactional ids of the worker at once, which aborts the transactions that its last process left open.
-func (s *Senders) Open(ctx context.Context, id func(slot int) string, log *slog.Logger, config transaction.Config) error {
+func (s *Senders) Open(ctx context.Context, id func(slot int) string, config transaction.Config) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for slot := range s.all {
 		config := config
 		config.ID = id(slot)
-		config.Waiting = func(err error) {
-			log.Warn("waiting for the transaction coordinator", "transactional_id", id(slot), "error", err)
-		}
 		group.Go(func() (err error) {
 			s.all[slot], err = transaction.OpenSender(ctx, config, s.batching)
 			return err

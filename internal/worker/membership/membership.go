@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,9 +24,9 @@ type Worker struct {
 	Group *cluster.Group // of the application's workers; it has the application's name
 	// TransactionTimeout is that of a worker's transactions, and SessionTimeout that of its membership.
 	TransactionTimeout, SessionTimeout time.Duration
-	// Slots is how many transactional ids a worker has.
-	Slots int
-	Log   *slog.Logger
+	// Finisher ends the transactions that other workers have left open.
+	Finisher *transaction.Finisher
+	Log      *slog.Logger
 }
 
 // TransactionalID names one of the worker's producers. Ids are stable and few: a broker remembers each for days.
@@ -124,8 +125,8 @@ func (w *Worker) namesake(identity state.Identity, folder string, members []clus
 func (w *Worker) fence(ctx context.Context, worker string) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	for slot := range w.Slots {
-		if err := w.Group.Cluster.Fence(ctx, transaction.WorkerID(w.Group.Name, worker, slot), w.TransactionTimeout); err != nil {
+	for slot := range transaction.Slots {
+		if _, err := w.Finisher.Abort(ctx, transaction.WorkerID(w.Group.Name, worker, slot)); err != nil {
 			return err
 		}
 	}
@@ -139,6 +140,7 @@ func (w *Worker) fence(ctx context.Context, worker string) error {
 func (w *Worker) FenceDead(ctx context.Context, changelog string, partitions []int32) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
+	defer w.Finisher.SweepSoon() // the last owners may lack markers, on any topic
 	open, err := w.Group.Cluster.OpenTransactions(ctx, transaction.Committers(w.Group.Cluster, w.Group.Name), changelog, partitions)
 	if errors.Is(err, cluster.ErrHidden) {
 		w.Log.Warn("the brokers do not report open transactions, as Kafka does from 3.0 on: "+
@@ -146,29 +148,41 @@ func (w *Worker) FenceDead(ctx context.Context, changelog string, partitions []i
 			"transaction_timeout", w.TransactionTimeout.String())
 		return nil
 	}
-	if err != nil || len(open) == 0 {
-		return err
-	}
-	members, err := w.Group.Members(ctx)
 	if err != nil {
 		return err
 	}
-	live := map[string]bool{}
-	for _, m := range members {
-		live[m.Name] = true
-	}
+	var ids []string
 	for _, writer := range open {
-		id := writer.ID
-		worker, ours := transaction.WorkerOf(w.Group.Name, id)
-		if !ours || worker == w.Name || live[worker] {
-			continue
-		}
-		if err := w.Group.Cluster.Fence(ctx, id, w.TransactionTimeout); err != nil {
-			return err
-		}
-		w.Log.Info("fenced a worker that is gone", "transactional_id", id)
+		ids = append(ids, writer.ID)
 	}
-	return nil
+	ids, err = w.Abandoned(ctx, ids)
+	for _, id := range ids {
+		if ran, err := w.Finisher.Abort(ctx, id); err != nil {
+			return err
+		} else if ran {
+			w.Log.Info("fenced a worker that is gone", "transactional_id", id)
+		}
+	}
+	return err
+}
+
+// Abandoned picks the transactional ids of workers that are no live members, and those of this worker's name that it does not use.
+func (w *Worker) Abandoned(ctx context.Context, ids []string) ([]string, error) {
+	ids = slices.DeleteFunc(ids, func(id string) bool {
+		_, ours := transaction.WorkerOf(w.Group.Name, id)
+		return !ours || w.Finisher.InUse(id)
+	})
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	members, err := w.Group.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		worker, _ := transaction.WorkerOf(w.Group.Name, id)
+		return worker != w.Name && slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == worker })
+	}), nil
 }
 
 // Unfinished are the transactions of all workers of the application that have not ended yet, by what their coordinators say.

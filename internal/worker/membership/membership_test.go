@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"log/slog"
 	"slices"
 	"testing"
@@ -47,17 +48,23 @@ func testOnlyTransactionsOfDeadWorkersAreAborted(t *testing.T) {
 		Name: "w-1", Group: &cluster.Group{Cluster: cluster.New(client), Name: "app"},
 		TransactionTimeout: 10 * time.Second, Log: slog.New(slog.DiscardHandler),
 	}
-	for id, partition := range map[string]int32{"app-w-2-0": 0, "app-w-3-1": 1, "other-w-2-0": 0, self.TransactionalID(0): 0} {
-		p, err := transaction.Open(t.Context(), transaction.Config{ID: id, Version: 2, Timeout: 10 * time.Second, Kafka: settings})
+	self.Finisher = transaction.NewFinisher(self.Group.Cluster, settings, "app", self.Log)
+	topics := &transaction.Topics{
+		BatchBytes: func(string) int32 { return 1 << 20 }, RequestBytes: func() int32 { return 10 << 20 }, Codec: func() kgo.CompressionCodecType { return kgo.CodecNone },
+	}
+	// The id app-w-1-2 is that of an earlier process of this worker.
+	for id, partition := range map[string]int32{"app-w-2-0": 0, "app-w-3-1": 1, "other-w-2-0": 0, self.TransactionalID(0): 0, "app-w-1-2": 0} {
+		c := transaction.Config{ID: id, Version: 2, Timeout: 10 * time.Second, Kafka: settings, Finisher: self.Finisher}
+		if id != self.TransactionalID(0) {
+			c.Finisher = transaction.NewFinisher(self.Group.Cluster, settings, "app", self.Log)
+		}
+		s, err := transaction.OpenSender(t.Context(), c, topics)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(p.Close)
-		if err := p.Begin(); err != nil {
-			t.Fatal(err)
-		}
-		p.Produce(t.Context(), &kgo.Record{Topic: "app-changelog", Partition: partition}, nil)
-		if err := p.Flush(t.Context()); err != nil {
+		t.Cleanup(s.Close)
+		_, err = s.Begin(t.Context(), false, "")
+		if err := errors.Join(err, s.Send(t.Context(), &kgo.Record{Topic: "app-changelog", Partition: partition}), s.Flush(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}

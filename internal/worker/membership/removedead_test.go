@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -109,7 +110,8 @@ func newScene(t *testing.T) *scene {
 	group := &cluster.Group{Cluster: cluster.New(admin), Name: "app", Topic: "mail"}
 	self := &watcher{host: &host{lines: make(chan struct{}, 8)}, group: group, standbys: true, removed: make(chan string, 8), held: make(chan int, 64)}
 	s := &scene{watcher: self, t: t, joins: make(chan struct{}, 8)}
-	s.watch = NewWatch(&Worker{Name: "w-1", Group: group, SessionTimeout: time.Second, Log: slog.New(slog.DiscardHandler)}, self)
+	log := slog.New(slog.DiscardHandler)
+	s.watch = NewWatch(&Worker{Name: "w-1", Group: group, SessionTimeout: time.Second, Log: log, Finisher: transaction.NewFinisher(group.Cluster, settings, "app", log)}, self)
 	member, err := settings.Open(kgo.ConsumerGroup("app"), kgo.ConsumeTopics("mail"), kgo.InstanceID("w-2"), kgo.ClientID(cluster.ClientID("w-2", "n2")), kgo.HeartbeatInterval(50*time.Millisecond),
 		kgo.Balancers(balance.New(balance.Options{Topic: "mail", Local: func() balance.Local { return balance.Local{Nonce: "n2"} }, Follow: func([]balance.Follow) {}})),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) {

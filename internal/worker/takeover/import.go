@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 )
 
 // importID is the transactional id with which state import writes into the changelog.
@@ -19,10 +20,7 @@ func (t *Takeover) fenceImport() error {
 	return t.retry("the end of an import", func() (done bool, err error) {
 		ctx, cancel := context.WithTimeout(t.ctx, cluster.Timeout)
 		defer cancel()
-		known, err := t.Cluster.KnowsTransactionalID(ctx, t.importID())
-		if err == nil && known {
-			err = t.Cluster.Fence(ctx, t.importID(), t.TransactionTimeout)
-		}
+		err = t.Finisher.Fence(ctx, t.importID(), transaction.Scope{Prefix: t.changelog()})
 		if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
 			return true, nil // who may not use it has not imported either; where brokers do not tell, it is known only now
 		}

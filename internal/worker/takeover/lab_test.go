@@ -144,6 +144,7 @@ func (l *lab) start(ingresses ...module.Ingress) *worker {
 		Log: log, Module: m, Plan: plan, Store: store, Sources: sources.New(sources.Config{Module: m, Plan: plan, Log: log, Client: l.client, Separate: separate}),
 		Cluster: asks, Group: &cluster.Group{Cluster: asks, Name: "app", Topic: plan.MailboxName(), TopicIDs: cluster.NewTopicIDs(plan.IDs())}, Settings: l.settings,
 		ChangelogID: plan.IDs()[plan.ChangelogName()], StateFolder: "state", TransactionTimeout: 10 * time.Second,
+		Finisher: transaction.NewFinisher(asks, l.settings, "app", log),
 		Fence: func(context.Context, string, []int32) error {
 			w.steps = append(w.steps, "fence")
 			return nil
@@ -156,8 +157,8 @@ func (l *lab) start(ingresses ...module.Ingress) *worker {
 		Truncations: prometheus.NewCounterVec(prometheus.CounterOpts{}, []string{"topic"}),
 	}
 	w.producer, err = transaction.Open(l.Context(), transaction.Config{
-		ID: fmt.Sprintf("app-w%d-0", l.workers), Group: "app", Version: plan.TransactionVersion, Timeout: 10 * time.Second, Kafka: l.settings,
-	})
+		ID: fmt.Sprintf("app-w%d-0", l.workers), Group: "app", Version: plan.TransactionVersion, Timeout: 10 * time.Second, Kafka: l.settings, Finisher: w.env.Finisher,
+	}, transaction.Scope{})
 	if err != nil {
 		l.Fatal(err)
 	}

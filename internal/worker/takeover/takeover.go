@@ -38,6 +38,7 @@ type Env struct {
 	Cluster  *cluster.Client
 	Group    *cluster.Group
 	Settings kafka.Settings
+	Finisher *transaction.Finisher
 	// ChangelogID is the id of the changelog topic, or what stands for it where the cluster tells none.
 	ChangelogID [16]byte
 	// StateFolder is where Store is, for errors.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -121,7 +120,7 @@ func testADeadWorkersTransactionIsFencedBeforeAnythingIsWritten(t *testing.T) {
 		if next.steps = append(next.steps, "fence"); len(next.steps) < 3 {
 			return nil // as long as the group takes the dead worker for a live one
 		}
-		return transaction.Fence(ctx, l.settings, dead.producer.ID, 10*time.Second)
+		return dead.env.Finisher.Fence(ctx, dead.producer.ID, transaction.Scope{})
 	}
 	next.mustTakeOver()
 	if want := []string{"fence", "fence", "fence", "barrier"}; !slices.Equal(next.steps[:4], want) {

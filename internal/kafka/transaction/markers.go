@@ -1,0 +1,170 @@
+package transaction
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// This file makes sure that the markers of a producer's commit are written before the producer begins again. Finisher says why.
+
+const (
+	// markersPatience is how long a producer waits for the markers of its commit before it leaves them to Finisher.
+	markersPatience = time.Second
+	// deniedFor is how long a topic is not asked about after the brokers have refused to describe its producers. They log each refusal.
+	deniedFor = 10 * time.Second
+	// longestCheckDelay bounds the time between a commit and the first look at its markers.
+	longestCheckDelay = 20 * time.Millisecond
+	// offsetsCheckDelay is how long an id must be unused before the marker of the group's offsets is looked at.
+	offsetsCheckDelay = time.Second
+)
+
+// lastRecords has the last record of each partition of a topic that was produced since the last flush.
+type lastRecords []*kgo.Record
+
+func (l *lastRecords) put(r *kgo.Record) {
+	if missing := int(r.Partition) + 1 - len(*l); missing > 0 {
+		*l = append(*l, make(lastRecords, missing)...)
+	}
+	if r.Partition >= 0 {
+		(*l)[r.Partition] = r
+	}
+}
+
+// noteWritten moves the last records into the producer's scope. Their offsets may be read only after a flush: until then the client owns them.
+func (p *Producer) noteWritten(flushed bool) {
+	for topic, records := range p.produced {
+		for partition, r := range *records {
+			if r == nil {
+				continue
+			}
+			at := module.TopicPartition{Topic: topic, Partition: int32(partition)}
+			last := p.scope.written[at]
+			if flushed {
+				last = max(last, r.Offset)
+			}
+			p.scope.written[at] = last
+		}
+		clear(*records)
+		*records = (*records)[:0]
+	}
+}
+
+var errEpochsUsedUp = errors.New("the epochs of the producer id are used up")
+
+// AwaitMarkers returns nil when the producer may begin again after a commit, because the markers behind its records are written. After an
+// error, the producer must be closed, and its id opened again. AwaitMarkers asks the leaders that have acknowledged the records.
+func (p *Producer) AwaitMarkers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, markersPatience)
+	defer cancel()
+	if errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
+		return nil
+	}
+	logs := make([]cluster.Log, 0, len(p.scope.written))
+	for at, last := range p.scope.written {
+		if when, is := p.Finisher.denied.Load(at.Topic); !is || time.Since(when.(time.Time)) > deniedFor {
+			leader, epoch, _ := p.client.PartitionLeader(at.Topic, at.Partition) // a leader that is wrong or missing gives no answer
+			logs = append(logs, cluster.Log{TopicPartition: at, Leader: leader, LeaderEpoch: epoch, Below: last + 1})
+		}
+	}
+	for tries := 1; ; tries++ {
+		found := p.leaders.OpenBelow(ctx, logs)
+		p.Finisher.noteDenied(found.Denied)
+		err := p.stillOpen(found)
+		if err == nil {
+			break
+		}
+		if found.Unanswered != nil || !backoff.Sleep(ctx, backoff.After(tries, 500*time.Microsecond, 100*time.Millisecond)) {
+			return err
+		}
+	}
+	clear(p.scope.written)
+	if p.scope.epoch > lastEpoch {
+		return errEpochsUsedUp
+	}
+	return nil
+}
+
+// stillOpen returns nil if a search proves that the producer has no open transaction.
+func (p *Producer) stillOpen(found cluster.Open) error {
+	if open := found.Of(p.scope.producer); len(open) > 0 {
+		return fmt.Errorf("topic %s partition %d has no marker yet", open[0].Topic, open[0].Partition)
+	}
+	return found.Unanswered
+}
+
+func (f *Finisher) noteDenied(topics []string) {
+	for _, topic := range topics {
+		if _, told := f.denied.Swap(topic, time.Now()); !told {
+			f.log.Warn("the brokers refuse to describe the producers of a topic, so a transaction marker that Kafka leaves out there is not noticed: "+
+				"allow Read on the topic", "topic", topic)
+		}
+	}
+}
+
+// markerCheck looks for the markers of a commit in the background, while the worker's other id runs the next transaction.
+type markerCheck struct {
+	needed chan struct{} // closed when the id is to begin again
+	result chan error
+	cancel context.CancelFunc
+}
+
+// checkMarkers starts a markerCheck. Nobody else may use the producer until the check has given its result. The markers take about as long as a
+// request of the transaction did, so an earlier look would only have to be repeated.
+func (p *Producer) checkMarkers(delay time.Duration) *markerCheck {
+	ctx, cancel := context.WithCancel(p.client.Context())
+	c := &markerCheck{needed: make(chan struct{}), result: make(chan error, 1), cancel: cancel}
+	go func() { // markerCheck.await waits for it
+		defer cancel()
+		err := c.run(ctx, p, min(delay, longestCheckDelay))
+		if err != nil && ctx.Err() == nil {
+			p.Finisher.abandon(p.ID) // the worker may stay idle, while readers wait for the marker
+		}
+		c.result <- err
+	}()
+	return c
+}
+
+// run looks at the offsets only if the id stays unused, which saves requests for each transaction. While the partition of the offsets has no
+// leader, no transaction gets through, so the id does stay unused. If that is over sooner, a later abort can take the offsets of this commit with it.
+// No result changes by that, because the positions in the changelog count.
+func (c *markerCheck) run(ctx context.Context, p *Producer, delay time.Duration) error {
+	c.unusedFor(delay)
+	if err := p.AwaitMarkers(ctx); err != nil {
+		return err
+	}
+	if !c.unusedFor(offsetsCheckDelay) || errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
+		return nil
+	}
+	return p.stillOpen(p.Finisher.search(ctx, p.scope))
+}
+
+func (c *markerCheck) unusedFor(d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-c.needed:
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+// await returns the result of the check. It may be called once.
+func (c *markerCheck) await(ctx context.Context) error {
+	close(c.needed)
+	select {
+	case err := <-c.result:
+		return err
+	case <-ctx.Done():
+		c.cancel()
+		return <-c.result
+	}
+}

@@ -1,0 +1,88 @@
+package transaction
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf16"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// Scope says where the last transaction of an id can have written. The group's offsets are always included.
+//
+// The zero value is every topic that the user may describe. That is the scope of another process: functions choose their egress topics, and a
+// complete transaction has no list of partitions at its coordinator.
+type Scope struct {
+	Prefix string // of the names of the topics
+
+	// A producer knows the partitions of its own transaction, each with the offset of its last record there, or 0.
+	written  map[module.TopicPartition]int64
+	producer int64
+	epoch    int16
+}
+
+// of returns the scope of an id that has the status s. If another process has used the id since, the producer's partitions are not the last ones.
+func (scope Scope) of(s cluster.Status) Scope {
+	if _, is := noted(s.Timeout); !is && (s.Producer != scope.producer || s.Epoch > scope.epoch+1) {
+		scope.written = nil
+	}
+	return scope
+}
+
+// searchTimeout bounds one search, so that a silent broker does not hold up what the others have answered.
+const searchTimeout = 3 * time.Second
+
+// search finds the open transactions in a scope.
+func (f *Finisher) search(ctx context.Context, scope Scope) cluster.Open {
+	if scope.written == nil || len(scope.written) > 0 { // a stale broker would name itself as the leader, and lack the records
+		comparing, cancel := context.WithTimeout(ctx, searchTimeout)
+		defer cancel()
+		if err := cluster.DropFenced(comparing, f.cluster.Requests); err != nil {
+			return cluster.Open{Unanswered: err}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	var names []string
+	if scope.written != nil {
+		names = append(names, topics.OffsetsTopic)
+	}
+	for at := range scope.written {
+		names = append(names, at.Topic)
+	}
+	slices.Sort(names)
+	all, err := f.cluster.Logs(ctx, slices.Compact(names)...)
+	if err != nil {
+		return cluster.Open{Unanswered: err}
+	}
+	var logs, offsets []cluster.Log
+	for _, l := range all {
+		last, written := scope.written[l.TopicPartition]
+		switch {
+		case l.Topic == topics.OffsetsTopic:
+			offsets = append(offsets, l)
+		case written, scope.written == nil && l.Topic != topics.TransactionsTopic && strings.HasPrefix(l.Topic, scope.Prefix):
+			l.Below = last // a stale leader, whose log ends before it, proves nothing
+			logs = append(logs, l)
+		}
+	}
+	for _, l := range offsets {
+		if l.Partition == offsetsPartition(f.group, len(offsets)) {
+			logs = append(logs, l)
+		}
+	}
+	return f.cluster.OpenNow(ctx, logs)
+}
+
+// offsetsPartition is where Kafka keeps the offsets of a group: by the absolute value of Java's hash of its name.
+func offsetsPartition(group string, partitions int) int32 {
+	var hash int32
+	for _, unit := range utf16.Encode([]rune(group)) {
+		hash = 31*hash + int32(unit)
+	}
+	return max(hash, -hash, 0) % int32(partitions)
+}

@@ -1,0 +1,134 @@
+package worker
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+)
+
+// lostMarkers plays a coordinator that leaves out the markers of one transaction, as Kafka does from 4.3 on for partitions without a leader. The
+// broker is not told of that transaction's end, so its records stay open, and the next end under the same id decides them too.
+type lostMarkers struct {
+	mu      sync.Mutex
+	commit  bool                                              // the outcome of the transaction that is to lose its markers
+	status  kmsg.DescribeTransactionsResponseTransactionState // what the coordinator says of the id
+	lost    bool
+	over    bool // a later end has reached the broker
+	stalled bool // later ends are refused
+}
+
+// loseMarkers takes the next transaction that commits offsets. If commit is false, its offsets are refused, so that the worker aborts it.
+func (l *lab) loseMarkers(commit bool) *lostMarkers {
+	l.settled()
+	m := &lostMarkers{commit: commit}
+	l.cluster.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.KeepControl()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.over {
+			return nil, nil, false
+		}
+		answer := m.answer(r)
+		return answer, nil, answer != nil
+	})
+	return m
+}
+
+// answer returns nil for a request that goes on to the broker.
+func (m *lostMarkers) answer(request kmsg.Request) kmsg.Response {
+	id := m.status.TransactionalID
+	switch r := request.(type) {
+	case *kmsg.TxnOffsetCommitRequest:
+		if id == "" {
+			return m.choose(r)
+		}
+		m.begin(r.TransactionalID)
+	case *kmsg.AddOffsetsToTxnRequest:
+		m.begin(r.TransactionalID)
+	case *kmsg.DescribeTransactionsRequest:
+		if m.lost && r.TransactionalIDs[0] == id {
+			answer := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+			answer.TransactionStates = append(answer.TransactionStates, m.status)
+			return answer
+		}
+	case *kmsg.InitProducerIDRequest:
+		if r.TransactionalID != nil && *r.TransactionalID == id {
+			return m.initialize(r)
+		}
+	case *kmsg.EndTxnRequest:
+		if r.TransactionalID == id {
+			return m.end(r)
+		}
+	}
+	return nil
+}
+
+func (m *lostMarkers) choose(r *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+	m.status.TransactionalID, m.status.ProducerID, m.status.ProducerEpoch = r.TransactionalID, r.ProducerID, r.ProducerEpoch
+	if m.commit {
+		return nil
+	}
+	answer := r.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
+	answer.Topics = []kmsg.TxnOffsetCommitResponseTopic{{Topic: "in", Partitions: []kmsg.TxnOffsetCommitResponseTopicPartition{{ErrorCode: kerr.UnknownServerError.Code}}}}
+	return answer
+}
+
+func (m *lostMarkers) begin(id string) {
+	if id == m.status.TransactionalID {
+		m.status.State = cluster.StateOngoing
+	}
+}
+
+func (m *lostMarkers) initialize(r *kmsg.InitProducerIDRequest) kmsg.Response {
+	answer := r.ResponseKind().(*kmsg.InitProducerIDResponse)
+	switch {
+	case !m.lost:
+		m.lost, m.status.State, answer.ErrorCode = true, cluster.StateCompleteAbort, kerr.ConcurrentTransactions.Code
+	case m.status.State == cluster.StateOngoing:
+		m.over = true
+		return nil
+	default:
+		m.status.State, m.status.TimeoutMillis = cluster.StateEmpty, r.TransactionTimeoutMillis
+		answer.ProducerID, answer.ProducerEpoch = m.status.ProducerID, m.status.ProducerEpoch
+	}
+	return answer
+}
+
+func (m *lostMarkers) end(r *kmsg.EndTxnRequest) kmsg.Response {
+	answer := r.ResponseKind().(*kmsg.EndTxnResponse)
+	switch {
+	case !m.lost:
+		m.lost, m.status.State = true, map[bool]string{true: cluster.StateCompleteCommit, false: cluster.StateCompleteAbort}[r.Commit]
+		answer.ProducerID, answer.ProducerEpoch = r.ProducerID, r.ProducerEpoch
+	case m.stalled:
+		answer.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+	default:
+		m.over = true
+		return nil
+	}
+	return answer
+}
+
+// do runs f, which may read and change the fields.
+func (m *lostMarkers) do(f func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f()
+}
+
+// reports returns a condition for until: the markers are lost, and the coordinator reports the state.
+func (m *lostMarkers) reports(state string) func() bool {
+	return func() (is bool) {
+		m.do(func() { is = m.lost && m.status.State == state })
+		return is
+	}
+}
+
+// withoutLeader lets a topic answer no question about its offsets until the fault is removed.
+func (l *lab) withoutLeader(topic string) interface{ Remove() } {
+	return l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: topic, Err: kerr.LeaderNotAvailable, Count: -1})
+}

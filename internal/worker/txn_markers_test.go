@@ -1,0 +1,151 @@
+package worker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+)
+
+// markersLab has a worker that has put out 1:a, and may not write markers itself. No transaction ends by its time-out.
+func markersLab(t *testing.T, version string) *lab {
+	l := newLab(t, setting{partitions: 1, version: version, change: func(c *Config) { c.TransactionTimeout = 10 * time.Minute }}, echo)
+	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
+	l.up()
+	l.put("in", 0, "K", "a")
+	l.expect("K", "1:a")
+	return l
+}
+
+// commitWithoutMarkers lets the worker commit 2:b.
+func (l *lab) commitWithoutMarkers() *lostMarkers {
+	m := l.loseMarkers(true)
+	l.put("in", 0, "K", "b")
+	l.until("the markers are lost", m.reports(cluster.StateCompleteCommit))
+	return m
+}
+
+func TestAnIdleWorkerEndsACommitWithoutMarkers(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.commitWithoutMarkers()
+		l.expect("K", "1:a", "2:b")
+		l.says("left out the marker", "topic=out", "committed=true")
+	})
+}
+
+func TestAnAbortWithoutMarkersIsNotCommittedByALaterTransaction(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.loseMarkers(false)
+		l.put("in", 0, "K", "b")
+		l.expect("K", "1:a", "2:b")
+		l.put("in", 0, "K", "c")
+		l.expect("K", "1:a", "2:b", "3:c")
+		l.says("left out the marker", "topic=out", "committed=false")
+	})
+}
+
+func TestACommitWithoutMarkersIsNotAbortedByALaterTransaction(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.commitWithoutMarkers()
+		l.put("in", 0, "K", "c")
+		l.until("the other id has committed", func() bool { return l.groupOffset("in", 0) == 3 })
+		refusal := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.UnknownServerError, Count: 1})
+		defer refusal.Remove()
+		l.put("in", 0, "K", "d")
+		l.says("transaction aborted")
+		l.expect("K", "1:a", "2:b", "3:c", "4:d")
+	})
+}
+
+// The next owner has no disk, so nothing tells it the egress topic. The first worker dies at each step of writing the markers.
+func TestTheNextOwnerEndsACommitWithoutMarkers(t *testing.T) {
+	for _, name := range []string{"w1", "w2"} {
+		for _, diesIn := range []string{cluster.StateCompleteCommit, cluster.StateEmpty, cluster.StateOngoing} {
+			t.Run(name+" after "+diesIn, func(t *testing.T) {
+				bothProtocols(t, func(t *testing.T, version string) {
+					l := markersLab(t, version)
+					m := l.commitWithoutMarkers()
+					m.do(func() { m.stalled = true })
+					l.until("the id is "+diesIn, m.reports(diesIn))
+					l.kill()
+					m.do(func() { m.stalled = false })
+					next := l.beside(name)
+					next.up()
+					next.put("in", 0, "K", "c")
+					next.expect("K", "1:a", "2:b", "3:c")
+				})
+			})
+		}
+	}
+}
+
+func TestAnOutcomeThatWasErasedIsNotGuessed(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		m := l.commitWithoutMarkers()
+		l.kill()
+		m.do(func() { m.status.State = cluster.StateEmpty })
+		l.start()
+		l.says("could not make sure", "no longer knows whether it was committed")
+		time.Sleep(patience)
+		l.reports("could not make sure that a transaction has ended")
+		if p := l.cluster.PartitionInfo("out", 0); p.LastStableOffset == p.HighWatermark {
+			t.Errorf("the transaction was ended: %+v", p)
+		}
+	})
+}
+
+func TestAPartitionThatGivesNoAnswerCostsAnIDAndHoldsUpNothing(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.settled()
+		away := l.withoutLeader("out")
+		l.cluster.ControlKey(int16(kmsg.DescribeTransactions), func(r kmsg.Request) (kmsg.Response, error, bool) { // the embedded broker says Empty after a commit
+			l.cluster.KeepControl()
+			id, answer := r.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0], r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+			answer.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: id, State: cluster.StateCompleteCommit}}
+			return answer, nil, id == "app-w1-0"
+		})
+		l.kill()
+		l.up()
+		l.says("continuing under another transactional id", "app-w1-2", "topic out partition 0")
+		time.Sleep(patience)
+		l.reports("could not make sure that a transaction has ended", "topic out")
+		away.Remove()
+		l.put("in", 0, "K", "b")
+		l.expect("K", "1:a", "2:b")
+		l.recovers()
+	})
+}
+
+func TestWorkGoesOnWhereProducersMayNotBeDescribed(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeProducers}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		l.commitWithoutMarkers()
+		l.says("allow Read on the topic", "topic=out")
+		l.put("in", 0, "K", "c")
+		l.until("the next record is committed", func() bool { return l.groupOffset("in", 0) == 3 })
+	})
+}
+
+func TestARunningWorkerWaitsForTheRightToItsTransactionalIDs(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		denied := l.cluster.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.TxnOffsetCommit, kmsg.InitProducerID, kmsg.DescribeTransactions}, Err: kerr.TransactionalIDAuthorizationFailed, Count: -1,
+		})
+		l.put("in", 0, "K", "b")
+		l.stopped("TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
+		denied.Remove()
+		l.expect("K", "1:a", "2:b")
+		l.recovers()
+	})
+}
