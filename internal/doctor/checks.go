@@ -80,6 +80,7 @@ var checks = []check{
 	{id: "access.takeover", area: "access", promise: onceOnly, can: noWarning, rule: takeoverAccess},
 
 	{id: "clock.difference", area: "clock", promise: onceOnly, can: all, rule: clockDifference},
+	{id: "transactions.markers", area: "transactions", promise: onceOnly, can: noBroken, rule: missingMarkers},
 	{id: "transactions.hanging", area: "transactions", promise: hostage, can: all, rule: hangingTransactions},
 	{id: "group.members", area: "group", promise: onceOnly, can: all, rule: groupMembers},
 	{id: "web.types", area: "web", promise: silent, can: adviceOnly, rule: webTypes},

@@ -153,6 +153,12 @@ type Transactions struct {
 	DescribeRight string
 }
 
+// The outcomes of a transaction.
+const (
+	committed = "committed"
+	aborted   = "aborted"
+)
+
 // OpenTransaction is a transaction on one partition.
 type OpenTransaction struct {
 	Topic         string
@@ -162,6 +168,8 @@ type OpenTransaction struct {
 	ProducerEpoch int16
 	// TransactionalID is empty when no coordinator knows the transaction.
 	TransactionalID string
+	// Outcome is committed or aborted if the coordinator has decided the transaction, and empty otherwise.
+	Outcome string
 	// Age is since its begin by the coordinator, else since its last record.
 	Age time.Duration
 	// Idle is since its producer's last record in the partition, by the record's timestamp.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -184,22 +186,41 @@ func (g *gathering) openOn(ctx context.Context, t *Topic) (open []OpenTransactio
 	return open
 }
 
-// name adds what the coordinators know of the open transactions.
+// name adds what the coordinators know of the open transactions, and drops those that have ended meanwhile.
 func (g *gathering) name(ctx context.Context, listed kadm.ListedTransactions) {
-	open := g.facts.Transactions.Open
+	found, brokers := &g.facts.Transactions, cluster.New(g.client)
+	if len(found.Open) == 0 {
+		return
+	}
+	support, _ := brokers.TransactionSupport(ctx) // without an answer, fewer outcomes are known
 	for _, l := range listed.Sorted() {
-		described, err := g.admin.DescribeTransactions(ctx, l.TxnID)
-		d, known := described[l.TxnID]
-		if err != nil || !known || d.Err != nil || d.StartTimestamp <= 0 || d.State == "CompleteCommit" || d.State == "CompleteAbort" {
-			continue
-		}
-		for i := range open {
-			if o := &open[i]; o.ProducerID == l.ProducerID {
-				o.TransactionalID = l.TxnID
-				o.Timeout = time.Duration(d.TimeoutMillis) * time.Millisecond
-				o.Age = time.Since(time.UnixMilli(d.StartTimestamp))
+		s, err := brokers.Status(ctx, l.TxnID)
+		for i := range found.Open {
+			if o := &found.Open[i]; err == nil && o.ProducerID == s.Producer {
+				o.describe(s, support)
 			}
 		}
+	}
+	still := map[string][]OpenTransaction{}
+	found.Open = slices.DeleteFunc(found.Open, func(o OpenTransaction) bool {
+		if _, asked := still[o.Topic]; !asked {
+			still[o.Topic] = g.openOn(ctx, g.facts.Topics[o.Topic])
+		}
+		return !slices.ContainsFunc(still[o.Topic], func(now OpenTransaction) bool {
+			return now.Partition == o.Partition && now.StartOffset == o.StartOffset
+		})
+	})
+}
+
+// describe takes in the status of the producer's transactional id, unless that status is of a later transaction.
+func (o *OpenTransaction) describe(s cluster.Status, support cluster.TransactionSupport) {
+	switch commit, decided := transaction.OutcomeOf(s, o.ProducerEpoch, support.EndRaisesEpoch); {
+	case decided && commit:
+		o.TransactionalID, o.Outcome = s.ID, committed
+	case decided:
+		o.TransactionalID, o.Outcome = s.ID, aborted
+	case s.State == cluster.StateOngoing && s.Epoch == o.ProducerEpoch && s.Began > 0:
+		o.TransactionalID, o.Timeout, o.Age = s.ID, s.Timeout, time.Since(time.UnixMilli(s.Began))
 	}
 }
 

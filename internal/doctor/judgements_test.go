@@ -23,6 +23,14 @@ func open(topic string, age time.Duration, id string, timeout time.Duration) fun
 	}
 }
 
+// decided leaves an old transaction open on the egress, whose id is in a state of the next epoch.
+func decided(id, state string) func(*Facts) {
+	return func(f *Facts) {
+		open("invoices", time.Hour, "", 0)(f)
+		f.Transactions.Open[0].describe(cluster.Status{ID: id, State: state, Epoch: 1, Began: 1}, cluster.TransactionSupport{EndRaisesEpoch: true})
+	}
+}
+
 func ordinaryUser(f *Facts) {
 	f.ClusterOperations = Operations{Known: true, Bits: 1 << uint(kmsg.ACLOperationDescribe)}
 }
@@ -195,10 +203,22 @@ var judgements = []judgement{
 	{"clock.difference", "the brokers refuse such records", func(f *Facts) { f.Clock.Ahead = 61 * time.Minute }, Broken, "refuses records"},
 	{"clock.difference", "it is half of the life of a tombstone", func(f *Facts) { f.Clock.Ahead = -13 * time.Hour }, Broken, "keeps deletions"},
 
+	{"transactions.markers", "it is 4.3", released("v4.3"), OK, "workers have it written"},
+	{"transactions.markers", "it is Redpanda", func(f *Facts) { f.ClusterID = "redpanda.1" }, Unknown, "do not look"},
+	{"transactions.markers", "a request is missing", func(f *Facts) { delete(f.Brokers[1].Requests, kmsg.DescribeProducers.Int16()) }, Unknown, "lacks DescribeProducers"},
+	{"transactions.markers", "an egress of 4.2 may not be read", func(f *Facts) { f.Topics["invoices"].ProducersError = "denied" }, OK, "older"},
+	{"transactions.markers", "an egress of 4.4 may not be read", func(f *Facts) {
+		f.Brokers[2].Release, f.Topics["invoices"].ProducersError = "v4.4", "denied"
+	}, Warning, "--operation Read --topic invoices"},
+	{"transactions.hanging", "a worker's commit lacks its marker", decided("app-w-0", cluster.StateCompleteCommit), Broken, "committed and lacks its marker here (run a worker"},
+	{"transactions.hanging", "another's commit lacks its marker", decided("other", cluster.StateCompleteCommit), Broken, "(let the program"},
+	{"transactions.hanging", "another's abort lacks its marker", decided("other", cluster.StateCompleteAbort), Broken, "abort --topic invoices"},
+	{"transactions.hanging", "the outcome was erased", decided("app-w-0", cluster.StateEmpty), Broken, "(it may be committed"},
+	{"transactions.hanging", "a later one runs", decided("app-w-0", cluster.StateOngoing), Broken, "(it may be committed"},
 	{"transactions.hanging", "producers are not told", func(f *Facts) { f.Topics["orders"].ProducersError = "denied" }, Unknown, "orders"},
 	{"transactions.hanging", "a worker's is within its time", open("app-mailbox", 24*time.Second, "app-w-0", 15*time.Second), OK, "1 transaction is in progress"},
 	{"transactions.hanging", "a worker's is over its time", open("app-mailbox", 26*time.Second, "app-w-0", 15*time.Second), Broken, "app-mailbox/1: open for 26s from offset 7, so that consumers cannot read what comes after it: producer id 5 epoch 0, transactional id app-w-0"},
-	{"transactions.hanging", "one on the mailbox has a long time-out", open("app-mailbox", time.Minute, "other", 10*time.Minute), Broken, "Kafka aborts the transaction within 9m10s; to abort it at once: kafka-transactions.sh --bootstrap-server kafka:9092 abort --topic app-mailbox --partition 1 --start-offset 7"},
+	{"transactions.hanging", "one on the mailbox has a long time-out", open("app-mailbox", time.Minute, "other", 10*time.Minute), Broken, "Kafka aborts the transaction within 9m10s; if this check still shows it after the stop, this aborts it at once: kafka-transactions.sh --bootstrap-server kafka:9092 abort --topic app-mailbox --partition 1 --start-offset 7"},
 	{"transactions.hanging", "one upstream is young", open("orders", 29*time.Second, "upstream", 10*time.Minute), OK, "in progress"},
 	{"transactions.hanging", "one upstream is long and within its time", open("orders", time.Minute, "upstream", 10*time.Minute), Warning, "orders/1: open for 1m0s from offset 7, so that consumers cannot read what comes after it: producer id 5 epoch 0, transactional id upstream, timeout 10m0s (stop the program with that transactional id, and Kafka aborts the transaction within 9m10s"},
 	{"transactions.hanging", "one upstream is long, and its producer goes on writing", func(f *Facts) {

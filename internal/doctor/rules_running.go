@@ -116,20 +116,19 @@ func (f *Facts) judgeOpen(o OpenTransaction, pause time.Duration) (verdict, bool
 	}
 	found := fmt.Sprintf("open for %s from offset %d, so that consumers cannot read what comes after it: producer id %d epoch %d, ",
 		o.Age.Round(time.Second), o.StartOffset, o.ProducerID, o.ProducerEpoch)
-	advice := fmt.Sprintf("kafka-transactions.sh --bootstrap-server %s abort --topic %s --partition %d --start-offset %d",
-		f.Addresses, o.Topic, o.Partition, o.StartOffset)
-	if !known && !over {
-		return warning("see whether a producer of this topic has died: Kafka aborts its transaction when its time-out is over; to abort it at once: "+advice,
+	switch {
+	case o.Outcome != "":
+		return broken(f.markerAdvice(o), "%stransactional id %s, which is %s and lacks its marker here", found, o.TransactionalID, o.Outcome), true
+	case !known && !over:
+		return warning("see whether a producer of this topic has died: Kafka ends its transaction when its time-out is over",
 			"%s", found+"this user is not told its transactional id"), true
-	}
-	if !known {
-		return broken(advice, "%s", found+"not known to any coordinator that this user can ask"), true
+	case !known:
+		return broken("it may be committed: find that out first, as docs/operate/kafka.md says under \"Missing transaction markers\"",
+			"%s", found+"not known to any coordinator that this user can ask"), true
 	}
 	found += fmt.Sprintf("transactional id %s, timeout %s", o.TransactionalID, o.Timeout)
-	if left := o.Timeout + pause - o.Age; left > 0 {
-		advice = fmt.Sprintf("stop the program with that transactional id, and Kafka aborts the transaction within %s; to abort it at once: %s",
-			left.Round(time.Second), advice)
-	}
+	advice := fmt.Sprintf("stop the program with that transactional id, and Kafka aborts the transaction within %s; "+
+		"if this check still shows it after the stop, this aborts it at once: %s", max(o.Timeout+pause-o.Age, pause).Round(time.Second), f.abortCommand(o))
 	if !over {
 		return warning(advice, "%s", found), true
 	}
