@@ -35,10 +35,9 @@ func TestAliasesKeepTheirFieldsAndMethods(t *testing.T) {
 			}
 			then := exported(t, filesOf(t, release).ofPackage(folder))
 			if moved := exported(t, filesOf(t, release).ofPackage(inside)); len(moved) > 0 {
-				for name := range then { // the aliases of the release
-					if aliases[name] == "" {
-						t.Errorf("%s.%s of %s is gone", folder, name, release)
-					}
+				maps.DeleteFunc(then, func(name, _ string) bool { return aliases[name] != "" })
+				if len(then) > 0 {
+					t.Errorf("these aliases of package %s of %s are gone: %v", folder, release, then)
 				}
 				then = moved
 			}
