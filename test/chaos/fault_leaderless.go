@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +37,7 @@ func leaderless(names ...string) func(*hazard) {
 			for _, d := range []time.Duration{shortOutage, longOutage} {
 				h.withWorker(func(f *fleet, s *slot) {
 					h.place(onlyOn(id, topics...))
-					h.endWithoutLeader(s, id, d, commit)
+					h.endWithoutLeader(s, id, d, commit, h.holdCommitTo(s, topics))
 					// A worker takes turns with its transactional ids, so either may be the one whose next transaction is aborted.
 					end := h.holdCommits(s, h.random.IntN(transactionsOfWorker))
 					f.kill(s)
@@ -61,18 +62,17 @@ func onlyOn(id int32, topics ...string) placement {
 	}
 }
 
-// endWithoutLeader freezes a broker when a transaction of the worker has written all its records. The transaction ends while the broker's
+// endWithoutLeader freezes a broker while a commit of the worker is held back. The transaction ends while the broker's
 // partitions have no leader: by its commit, by its time-out, or because the worker is killed and its successor fences it.
-func (h *hazard) endWithoutLeader(s *slot, id int32, d time.Duration, commit bool) {
+func (h *hazard) endWithoutLeader(s *slot, id int32, d time.Duration, commit bool, end func(arrive bool)) {
 	c, f := h.run.cluster, h.run.fleet
-	end := h.holdCommits(s, 1) // the first transaction of a worker that has just started has no output
 	defer end(false)
 	h.run.check(c.stall(id, func() {
 		h.run.check(c.awaitDeposed(h.ctx, id))
 		h.note("the partitions of broker %d have no leader for %v; the commit of %s arrives: %v", id, d, s.name, commit)
 		switch {
 		case commit:
-			process.Pause(h.ctx, lookEvery) // the coordinator may hear of it after the broker that the suite has asked
+			process.Pause(h.ctx, time.Second/2) // the coordinator may hear of it after the broker that the suite has asked
 			end(true)
 		case d == shortOutage:
 			f.kill(s)
@@ -81,6 +81,29 @@ func (h *hazard) endWithoutLeader(s *slot, id int32, d time.Duration, commit boo
 		}
 		process.Pause(h.ctx, d)
 	}))
+}
+
+// holdCommitTo is holdCommits for a transaction that has written to one of the topics, if there is one among the next few. None writes to an ingress.
+func (h *hazard) holdCommitTo(s *slot, topics []string) (end func(arrive bool)) {
+	for tries := 6; ; tries-- {
+		end = h.holdCommits(s, 0)
+		described, err := h.run.cluster.admin.DescribeTransactions(h.ctx)
+		open, writing := 0, 0
+		for id, t := range described {
+			if t.State != "Ongoing" || !strings.HasPrefix(id, h.run.id+"-"+s.name+"-") {
+				continue
+			}
+			open++
+			if slices.ContainsFunc(topics, func(topic string) bool { return len(t.Topics[topic]) > 0 }) {
+				writing++
+			}
+		}
+		if writing == open || tries == 1 { // the commit may be that of either of two transactions
+			h.note("%d of %d open transactions of %s have written to %v (%v)", writing, open, s.name, topics, err)
+			return end
+		}
+		end(true)
+	}
 }
 
 // holdCommits lets some EndTxn requests of a worker pass, holds back all further ones, and returns when it has the first of those. The first

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,6 +171,22 @@ func (f *fleet) start(s *slot) {
 // log is the file of one process: one file each, because lines of an earlier one would be taken for its own.
 func (f *fleet) log(name string) string {
 	return filepath.Join(f.run.dir, fmt.Sprintf("%03d-%s.log", f.run.processes.Add(1), name))
+}
+
+// countLines counts the lines in the logs of all workers that hold all the parts.
+func (f *fleet) countLines(parts ...string) (n int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, c := range f.launched {
+		log, err := os.ReadFile(c.Log)
+		f.run.check(err)
+		for line := range strings.Lines(string(log)) {
+			if process.HoldsAll(line, parts) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // kill ends the worker of a slot with -9; start has to follow, or retire.

@@ -11,17 +11,23 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
-// The short runs have topics-deleted. The other long faults are left to make chaos.
-func TestAShortRunWithALongFaultIsGood(t *testing.T) {
-	t.Parallel()
-	for name, brokers := range map[string]string{"leaderless-egress": realkafka.Version4 + "x3", "late-requests": realkafka.Version4} {
-		t.Run(name, func(t *testing.T) {
-			r := playShort(t, 1, 1, "--fleet", fleetCommand, "--rate", "30", "--brokers", brokers, "--faults", name)
-			if r.Faults[name] != 1 || r.Totals.Restored == 0 {
-				t.Errorf("the faults were %v, and %d rows were restored; want this fault and some rows", r.Faults, r.Totals.Restored)
-			}
-		})
+// playLong makes a short run with one long fault. TestShortRunsAreGood has topics-deleted, and those without a test are left to make chaos.
+func playLong(t *testing.T, name, brokers string) figures {
+	r := playShort(t, 1, 1, "--fleet", fleetCommand, "--rate", "30", "--brokers", brokers, "--faults", name)
+	if r.Faults[name] != 1 || r.Totals.Restored == 0 {
+		t.Errorf("the faults were %v, and %d rows were restored; want %s and some rows", r.Faults, r.Totals.Restored, name)
 	}
+	return r.Totals
+}
+
+func TestOutputComesOnceThoughKafkaLeavesOutMarkers(t *testing.T) {
+	if f := playLong(t, "leaderless-egress", realkafka.Version4+"x3"); f.Commits+f.Aborts == 0 {
+		t.Error("no worker has found a marker that Kafka left out")
+	}
+}
+
+func TestWorkersOutliveTheirLateRequests(t *testing.T) {
+	playLong(t, "late-requests", realkafka.Version4)
 }
 
 func TestTheWholeSuiteHasEveryLongFaultOnTheNewestKafka(t *testing.T) {

@@ -99,6 +99,8 @@ func (r report) writeText(w io.Writer) error {
 		{"calls that the first version refused, for runs of the second", f.Misfits},
 		{"ingress records that their log has lost, done once or not at all", f.CutOff},
 		{"rows of states after transfers, each there and the same", f.Carried},
+		{"commit markers that Kafka left out, and workers had written", f.Commits},
+		{"abort markers that Kafka left out, and workers had written", f.Aborts},
 		{"kills of workers", f.Kills},
 		{"workers that others removed from the group", f.Removed},
 		{"of these, workers that lived", f.Mistaken},

@@ -41,6 +41,8 @@ type figures struct {
 	Level      int `json:"partitionsLevelOnDisk"`
 	Moved      int `json:"leadersMoved"`
 	Internal   int `json:"internalLeadersMoved"`
+	Commits    int `json:"commitMarkersLeftOut"`
+	Aborts     int `json:"abortMarkersLeftOut"`
 	Kills      int `json:"kills"`
 	Removed    int `json:"workersRemoved"`
 	Mistaken   int `json:"liveWorkersRemoved"`
@@ -83,6 +85,9 @@ func (f *figures) short() string {
 	if f.Web > 0 {
 		text += fmt.Sprintf(", %d of web clients", f.Web)
 	}
+	if f.Commits+f.Aborts > 0 {
+		text += fmt.Sprintf(", %d commit and %d abort markers left out", f.Commits, f.Aborts)
+	}
 	if f.Trips > 0 {
 		text += fmt.Sprintf(", %d runs of a workflow", f.Trips)
 	}
@@ -103,6 +108,8 @@ func (f *figures) add(o figures) {
 	f.Level += o.Level
 	f.Moved += o.Moved
 	f.Internal += o.Internal
+	f.Commits += o.Commits
+	f.Aborts += o.Aborts
 	f.Kills += o.Kills
 	f.Removed += o.Removed
 	f.Mistaken += o.Mistaken
@@ -265,6 +272,9 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	if r.plan.has(kindDeleted) {
 		a.MostTransactions++ // and so has the recovery
 	}
+	a.MostTransactions += r.fleet.countLines("continuing under another transactional id")
+	const leftOut = "Kafka has left out the marker of a transaction, and was asked for it again"
+	f.Commits, f.Aborts = r.fleet.countLines(leftOut, `"committed":true`), r.fleet.countLines(leftOut, `"committed":false`)
 	r.operator.count(f)
 	for _, in := range r.ingresses {
 		a.Ingresses = append(a.Ingresses, in.Topic)
