@@ -24,3 +24,9 @@ func Unreachable(err error) bool {
 	}
 	return kgo.IsRetryableBrokerErr(err) // the client's own errors, such as that for a connection that has died
 }
+
+// Denied reports whether the brokers have refused a request because the user lacks a right.
+func Denied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
+}

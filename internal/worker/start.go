@@ -62,12 +62,15 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		w.log.Warn(warning.Error())
 	}
 	a := application{Config: &r.config, log: w.log, admin: r.admin, unready: w.startWaits}
-	plan, clusterID, err := a.plan(ctx)
+	err = r.awaitRights(ctx, w, "starting", func() (err error) {
+		r.plan, r.clusterID, err = a.plan(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	w.startWaits("starting")
-	r.plan, r.clusterID = plan, clusterID
+	plan, clusterID := r.plan, r.clusterID
 	for _, c := range plan.Concessions {
 		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 	}
@@ -86,8 +89,10 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
 		Finisher: transaction.NewFinisher(r.group.Cluster, w.clients.producing, r.config.ApplicationID, w.log),
 	}
-	w.startWaits("starting: it asks the coordinator of its group whether its name is free")
-	if err := r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir); err != nil { // before the producers: opening them fences whoever has the name
+	err = r.awaitRights(ctx, w, "starting: it asks the coordinator of its group whether its name is free", func() error {
+		return r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir) // before the producers: opening them fences whoever has the name
+	})
+	if err != nil {
 		return err
 	}
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
@@ -95,11 +100,18 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Mailbox: r.topics.Mailbox, Changelog: r.topics.Changelog, DeadLetter: r.topics.DeadLetter,
 		RecordBytes: int(plan.MaxRecordBytes()), DeadLetterBytes: deadLetter.MaxMessageBytes(), Describe: r.group.Cluster.DescribeTopicConfigs, Log: w.log,
 	})
-	w.startWaits("starting: it takes its transactional ids at their coordinators")
+	return r.awaitRights(ctx, w, "starting: it takes its transactional ids at their coordinators", func() error { return r.openSenders(ctx, w) })
+}
+
+// openSenders opens the producers, in place of those that an earlier attempt has left.
+func (r *resources) openSenders(ctx context.Context, w *Worker) error {
+	if r.senders != nil {
+		r.senders.Close()
+	}
 	r.recordSize.Learn(ctx)
-	r.senders = commit.NewSenders(clusterID, r.topics, r.recordSize, reserved(plan))
+	r.senders = commit.NewSenders(r.clusterID, r.topics, r.recordSize, reserved(r.plan))
 	return r.senders.Open(ctx, r.self.TransactionalID, transaction.Config{
-		Group: r.config.ApplicationID, Admin: w.control.Admin(), Version: plan.TransactionVersion, Timeout: r.config.TransactionTimeout, Kafka: w.clients.producing,
+		Group: r.config.ApplicationID, Admin: w.control.Admin(), Version: r.plan.TransactionVersion, Timeout: r.config.TransactionTimeout, Kafka: w.clients.producing,
 		Finisher: r.self.Finisher,
 	})
 }
