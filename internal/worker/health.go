@@ -139,7 +139,7 @@ func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 	if w.sessionsBreak() {
 		return "its last session with the group has ended, and nothing was committed since: " + w.owned.sessionErr.Error(), since
 	}
-	return cmp.Or(w.dedicated.away(), w.schemaWaitReason), since
+	return cmp.Or(w.dedicated.away(), w.readWaitReason), since
 }
 
 // sessionsBreak reports whether the error that ended the last session may be what a take-over waits for. A group can admit the worker and then refuse its next
@@ -225,13 +225,10 @@ func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	return ""
 }
 
-// watchRegistries updates readiness when the worker begins or ceases to wait for a schema registry that is down.
+// watchRegistries updates readiness when the worker begins or ceases to wait for the right to read a topic, or for a schema registry that is down.
 func (w *runningWorker) watchRegistries() {
-	if len(w.registries) == 0 {
-		return
-	}
-	if why := w.awaitedSchema(); why != w.schemaWaitReason {
-		w.schemaWaitReason = why
+	if why := cmp.Or(w.readers.Denied(w.now), w.awaitedSchema()); why != w.readWaitReason {
+		w.readWaitReason = why
 		w.updateReadiness()
 	}
 }
@@ -239,6 +236,9 @@ func (w *runningWorker) watchRegistries() {
 // awaitedSchema describes what waits for a registry that is down, or returns "". A schema that a working registry lacks does not count, or one
 // record with a wrong schema id would make the worker unready.
 func (w *runningWorker) awaitedSchema() string {
+	if len(w.registries) == 0 {
+		return ""
+	}
 	var waiting []*reading.Feed
 	for f := range w.readers.Feeds() {
 		if p := f.Schema(); p != nil && p.Failure != nil {

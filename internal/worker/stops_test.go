@@ -203,6 +203,27 @@ func TestAnIngressTopicThatGoesStopsAlone(t *testing.T) {
 	}
 }
 
+// An abort replaces the readers before the worker has noticed the new topic. Their clients have never seen the old one.
+func TestANewReaderTakesNothingFromARecreatedTopic(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, echo)
+		l.up()
+		l.put("in", 0, "K", "r0")
+		l.expect("K", "1:r0")
+		l.settled()
+		l.loop(func(w *runningWorker) { w.readers.Replace(partitions{}.committedSources()) })
+		l.makeAnew("in", 1)
+		l.putMany("in", 0, 3, func(int) (string, string) { return "K", "new" })
+		l.loop(func(w *runningWorker) { w.replaceReaders() })
+		l.stopped("the reading of topic in is stopped", "deleted and recreated")
+		l.mail(0, "K", "m0")
+		l.expect("K", "1:r0", "2:m0")
+		if n := l.metric("statefun_worker_records_total", "topic", "in"); n != 1 {
+			t.Errorf("%v records were taken in, want only that of the old topic", n)
+		}
+	})
+}
+
 func TestATopicThatWasOnlyUnknownIsReadOn(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newLab(t, setting{partitions: 1, change: looking}, echo)
@@ -226,7 +247,7 @@ func TestARecreatedMailboxStopsThePartitions(t *testing.T) {
 		l.up()
 		l.settled()
 		l.makeAnew("app-mailbox", 2)
-		l.stopped("app-mailbox", "deleted")
+		l.stopped("partition 0 is stopped", "app-mailbox", "deleted")
 	})
 }
 
@@ -292,6 +313,7 @@ func TestAWorkerWaitsForWhatTheClusterRefuses(t *testing.T) {
 		takeover bool
 	}{
 		"the group":           {kfake.Fault{Keys: group, Err: kerr.GroupAuthorizationFailed}, false},
+		"reading the ingress": {kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "in", Err: kerr.TopicAuthorizationFailed}, true},
 		"committing offsets":  {kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.GroupAuthorizationFailed}, false},
 		"fetching offsets":    {kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupAuthorizationFailed}, true},
 		"the ingress' bounds": {kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Err: kerr.TopicAuthorizationFailed}, true},

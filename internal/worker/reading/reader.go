@@ -188,6 +188,7 @@ func (r *reader) run(ctx context.Context) {
 			return
 		}
 		r.polled, r.decoded = 0, 0
+		r.checkTopicIDs(ctx, fetches)
 		fetches.EachError(func(topic string, partition int32, err error) { r.fault(ctx, topic, partition, err) })
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) { r.deliver(ctx, p) })
 		if ctx.Err() != nil || r.changed || r.failed { // in this order: a route that was left behind may still set the last
@@ -277,6 +278,9 @@ func (r *reader) fault(ctx context.Context, topic string, partition int32, err e
 		}
 		r.checkRange(ctx, f, err)
 		return
+	}
+	if kafka.Denied(err) {
+		rs.noteDenial(name, err)
 	}
 	rs.LookSoon()
 	rs.Log.Warn("could not read a topic, trying again", "topic", name, "partition", partition, "error", err)

@@ -118,6 +118,8 @@ type Readers struct {
 	aheads map[string]*readAhead // by the targets of their sources
 	now    []*reader             // that read now
 	busy   bool                  // sources wait, or messages are to be copied
+
+	denials map[string]denial // by topic
 }
 
 // New reads nothing yet. All readers end with ctx.

@@ -4,22 +4,44 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // The client's own comparison of a position with the log is wrong in two cases. It takes the shorter log of a stale broker for one that was cut off, and it
 // reads on when the leader does not know the position's epoch. So the reader lets package cluster decide.
 
 const (
-	logChanged = "the log of a topic partition was cut off, or its records were deleted before they were read: all partitions are taken over again"
-	logUnknown = "could not compare a position with the log of its topic partition: all partitions are taken over again"
+	logChanged  = "the log of a topic partition was cut off, or its records were deleted before they were read: all partitions are taken over again"
+	logReplaced = "a topic was deleted and created again: all partitions are taken over again"
+	logUnknown  = "could not compare a position with the log of its topic partition: all partitions are taken over again"
 )
 
 // position is how far the reader has read the source.
 func (f *Feed) position() cluster.Position {
 	return cluster.Position{TopicID: f.Source.TopicID, Offset: f.next, Epoch: f.epoch, Covers: true}
+}
+
+// checkTopicIDs ends the reader if a poll is of another topic than the positions. A client keeps the topic id that it saw first, so a client that was opened
+// after a topic was created again reads the new topic at the old offsets without an error.
+func (r *reader) checkTopicIDs(ctx context.Context, fetches kgo.Fetches) {
+	for _, fetch := range fetches {
+		for _, t := range fetch.Topics {
+			if len(t.Partitions) == 0 {
+				continue
+			}
+			f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(t.Topic), Partition: t.Partitions[0].Partition})
+			if f != nil && !state.SameTopic(f.Source.TopicID, t.TopicID) {
+				r.retake(ctx, f, logReplaced, fmt.Errorf("it had the topic id %x, and has %x", f.Source.TopicID, t.TopicID))
+				return
+			}
+		}
+	}
 }
 
 // checkRange handles a fault which says that the log does not have the position of a source.

@@ -26,6 +26,9 @@ import (
 // ErrRescaled means that the worker has the topics of an earlier generation. Only a new start finds the present ones.
 var ErrRescaled = errors.New("the application was rescaled since this worker started")
 
+// lostAfter is how long a take-over asks for a changelog or mailbox that seems deleted. Brokers may be that late to learn of a new topic.
+const lostAfter = 3 * time.Second
+
 // Env is what a worker gives to its take-overs. Its functions may be called by any goroutine.
 type Env struct {
 	Log     *slog.Logger
@@ -201,6 +204,9 @@ func (t *Takeover) fetch() error {
 			func() error { return t.Sources.Look(t.ctx) },
 			func() error { return t.checkTopics(t.Sources.Names()) },
 		)
+		if errors.Is(err, topics.ErrLost) && time.Since(t.Began) > lostAfter {
+			return false, final(err)
+		}
 		return err == nil, err
 	})
 	if err != nil {
