@@ -2,7 +2,9 @@ package main
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,8 +40,8 @@ func interruptedRescale(t *testing.T, point string) (*flock, *kfake.Cluster) {
 	return f, cluster
 }
 
-// forget leaves a record in an open transaction of which no coordinator tells.
-func forget(t *testing.T, cluster *kfake.Cluster, r *kgo.Record) {
+// leaveOpen leaves a record in an open transaction.
+func leaveOpen(t *testing.T, cluster *kfake.Cluster, r *kgo.Record) {
 	t.Helper()
 	client, err := virtual.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.TransactionalID("forgotten-"+r.Topic),
 		kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -50,6 +52,12 @@ func forget(t *testing.T, cluster *kfake.Cluster, r *kgo.Record) {
 	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), r).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// forget leaves a record in an open transaction of which no coordinator tells.
+func forget(t *testing.T, cluster *kfake.Cluster, r *kgo.Record) {
+	t.Helper()
+	leaveOpen(t, cluster, r)
 	cluster.ControlKey(int16(kmsg.ListTransactions), func(request kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		asked := request.(*kmsg.ListTransactionsRequest).ProducerIDFilters
@@ -107,4 +115,25 @@ func testARescaleDoesNotGuessTheEndOfAForgottenTransactionThatMatters(t *testing
 			t.Errorf("the transaction at offset %d of %s was ended: %+v", r.Offset, r.Topic, p)
 		}
 	}
+}
+
+func TestAnExportRefusesAChangelogThatLacksAMarker(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		f, cluster := interruptedRescale(t, "journal/created")
+		f.command(exitOK, "--abort")
+		module := writeModule(t, strings.Replace(rescaledModule, ", partitions: %d", "", 1), f.addr)
+		export := func(code int) (said string) {
+			_, said = run(t, code, []string{"state", "export", "--module", module, filepath.Join(t.TempDir(), "states.jsonl")})
+			return said
+		}
+		r := &kgo.Record{Topic: "app-changelog", Partition: 1, Key: []byte{state.KindValue}}
+		leaveOpen(t, cluster, r)
+		export(exitOK) // the transaction runs
+		cluster.ControlKey(int16(kmsg.ListTransactions), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			answer := request.ResponseKind().(*kmsg.ListTransactionsResponse)
+			answer.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{{TransactionalID: "app-w-0", ProducerID: r.ProducerID, TransactionState: "CompleteCommit"}}
+			return answer, nil, true
+		})
+		has(t, export(exitFailure), "app-changelog partition 1", "run a worker")
+	})
 }

@@ -170,6 +170,8 @@ type OpenTransaction struct {
 	TransactionalID string
 	// Outcome is committed or aborted if the coordinator has decided the transaction, and empty otherwise.
 	Outcome string
+	// Complete says that the coordinator writes no more markers for it.
+	Complete bool
 	// Age is since its begin by the coordinator, else since its last record.
 	Age time.Duration
 	// Idle is since its producer's last record in the partition, by the record's timestamp.

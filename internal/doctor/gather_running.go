@@ -214,6 +214,7 @@ func (g *gathering) name(ctx context.Context, listed kadm.ListedTransactions) {
 
 // describe takes in the status of the producer's transactional id, unless that status is of a later transaction.
 func (o *OpenTransaction) describe(s cluster.Status, support cluster.TransactionSupport) {
+	o.Complete = s.Ended() && support.Described
 	switch commit, decided := transaction.OutcomeOf(s, o.ProducerEpoch, support.EndRaisesEpoch); {
 	case decided && commit:
 		o.TransactionalID, o.Outcome = s.ID, committed

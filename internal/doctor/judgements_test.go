@@ -27,7 +27,7 @@ func open(topic string, age time.Duration, id string, timeout time.Duration) fun
 func decided(id, state string) func(*Facts) {
 	return func(f *Facts) {
 		open("invoices", time.Hour, "", 0)(f)
-		f.Transactions.Open[0].describe(cluster.Status{ID: id, State: state, Epoch: 1, Began: 1}, cluster.TransactionSupport{EndRaisesEpoch: true})
+		f.Transactions.Open[0].describe(cluster.Status{ID: id, State: state, Epoch: 1, Began: 1}, cluster.TransactionSupport{Described: true, EndRaisesEpoch: true})
 	}
 }
 
@@ -213,6 +213,10 @@ var judgements = []judgement{
 	{"transactions.hanging", "a worker's commit lacks its marker", decided("app-w-0", cluster.StateCompleteCommit), Broken, "committed and lacks its marker here (run a worker"},
 	{"transactions.hanging", "another's commit lacks its marker", decided("other", cluster.StateCompleteCommit), Broken, "(let the program"},
 	{"transactions.hanging", "another's abort lacks its marker", decided("other", cluster.StateCompleteAbort), Broken, "abort --topic invoices"},
+	{"transactions.hanging", "a young commit lacks its marker", func(f *Facts) {
+		decided("app-w-0", cluster.StateCompleteCommit)(f)
+		f.Transactions.Open[0].Age = time.Second
+	}, Broken, "lacks its marker"},
 	{"transactions.hanging", "the outcome was erased", decided("app-w-0", cluster.StateEmpty), Broken, "(it may be committed"},
 	{"transactions.hanging", "a later one runs", decided("app-w-0", cluster.StateOngoing), Broken, "(it may be committed"},
 	{"transactions.hanging", "producers are not told", func(f *Facts) { f.Topics["orders"].ProducersError = "denied" }, Unknown, "orders"},

@@ -41,11 +41,11 @@ func missingMarkers(f *Facts) []verdict {
 				"%s. Its producers cannot be described (%s), so its records could then come twice or be lost", markersBug, t.ProducersError).of(name))
 		}
 	}
-	offsets := ""
-	if t := f.Topics[offsetsTopic]; !everything(f) && (t == nil || !t.Operations.may(kmsg.ACLOperationRead)) {
-		offsets = ". Without Read on " + offsetsTopic + ", the group's offsets can then differ from the changelog until the next commit"
+	safer := ""
+	if f.ClusterOperations.Known && !f.ClusterOperations.may(kmsg.ACLOperationAlter) {
+		safer = ". With Alter on the cluster, they would do that in one step, which no second failure can interrupt"
 	}
-	return append(list, ok("%s; workers have it written on every topic that they may read%s", markersBug, offsets))
+	return append(list, ok("%s; workers have it written on every topic that they may read%s", markersBug, safer))
 }
 
 // abortCommand is the command that aborts a transaction on one partition. It is right only for a transaction that is not committed, and never will be.

@@ -110,7 +110,7 @@ func (f *Facts) judgeOpen(o OpenTransaction, pause time.Duration) (verdict, bool
 			limit = milliseconds(told.value)
 		}
 	}
-	over := o.Age > limit+pause
+	over := o.Complete || o.Age > limit+pause
 	if !over && (o.Age <= openForLong || o.Idle.Abs() <= openForLong || !slices.Contains(f.Ingresses, o.Topic)) {
 		return verdict{}, false
 	}

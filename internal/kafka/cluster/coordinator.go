@@ -73,6 +73,8 @@ type TransactionSupport struct {
 	Described bool
 	// EndRaisesEpoch says that EndTxn fences the epoch of the transaction, as it does in the second transaction protocol.
 	EndRaisesEpoch bool
+
+	takesMarkers bool // WriteTxnMarkers is offered to clients
 }
 
 // TransactionSupport asks one broker, once.
@@ -101,6 +103,7 @@ func (c *Client) TransactionSupport(ctx context.Context) (TransactionSupport, er
 		EndRaisesEpoch: knows(kmsg.EndTxn, 5) && slices.ContainsFunc(answer.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "transaction.version" && f.MaxVersionLevel >= 2
 		}),
+		takesMarkers: knows(kmsg.WriteTxnMarkers, 0),
 	}
 	c.support.Store(&support)
 	return support, nil

@@ -81,16 +81,51 @@ func (c *Client) known(ctx context.Context, open []Hanging) (known []Hanging, er
 	return known, nil
 }
 
+// WithoutMarker returns a transaction on a topic that its coordinator calls ended, or nil. Unlike Hanging, it takes no transaction for ended whose id
+// this user may not see.
+func (c *Client) WithoutMarker(ctx context.Context, topic string) (*Hanging, error) {
+	if support, err := c.TransactionSupport(ctx); err != nil || !support.Described {
+		return nil, err
+	}
+	logs, err := c.Logs(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	open := c.OpenNow(ctx, logs)
+	if len(open.Transactions) == 0 {
+		return nil, open.Unanswered
+	}
+	listed, err := c.admin.ListTransactions(ctx, nil, nil)
+	still := c.OpenNow(ctx, logs) // AFTER the list: what is open before and after it cannot have ended in the ordinary way
+	for _, t := range listed {
+		for _, h := range open.Of(t.ProducerID) {
+			if hasEnded(t.State) && slices.Contains(still.Transactions, h) {
+				return &h, nil
+			}
+		}
+	}
+	return nil, errors.Join(err, open.Unanswered, still.Unanswered)
+}
+
+// ErrNoMarkers says that the brokers do not let this user write transaction markers.
+var ErrNoMarkers = errors.New("markers may not be written")
+
 // EndHanging writes the marker that Kafka has forgotten. It takes the right Alter on the cluster.
 func (c *Client) EndHanging(ctx context.Context, h Hanging, commit bool) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+	if support, err := c.TransactionSupport(ctx); err == nil && !support.takesMarkers {
+		return ErrNoMarkers
+	}
 	on := kadm.TopicsSet{}
 	on.Add(h.Topic, h.Partition)
 	answer, err := c.admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{
 		ProducerID: h.Producer, ProducerEpoch: h.Epoch, CoordinatorEpoch: h.coordinatorEpoch, Commit: commit, Topics: on,
 	})
 	answer.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, p.Err) })
+	if isDenied(err) {
+		err = fmt.Errorf("%w: %w", ErrNoMarkers, err)
+	}
 	if err != nil {
 		return fmt.Errorf("end the transaction of producer %d on %s partition %d: %w", h.Producer, h.Topic, h.Partition, err)
 	}

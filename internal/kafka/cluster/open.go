@@ -243,3 +243,29 @@ func (s *search) takeOpen(l *Log, producers []kmsg.DescribeProducersResponseTopi
 		}
 	}
 }
+
+// OffsetsPending reports whether a transaction has offsets of a group that are not decided yet. Without topics, it asks about all offsets. It takes no
+// right on the topic of offsets, and does not tell whose the transaction is.
+func (c *Client) OffsetsPending(ctx context.Context, group string, topics []kmsg.OffsetFetchRequestGroupTopic) (bool, error) {
+	asked, r := kmsg.NewOffsetFetchRequestGroup(), kmsg.NewPtrOffsetFetchRequest()
+	asked.Group, asked.Topics = group, topics
+	r.RequireStable, r.Groups = true, []kmsg.OffsetFetchRequestGroup{asked}
+	answer, err := r.RequestWith(ctx, c.Requests)
+	if err != nil {
+		return false, fmt.Errorf("fetch the offsets of group %s: %w", group, err)
+	}
+	pending := func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
+			return p.ErrorCode == kerr.UnstableOffsetCommit.Code
+		})
+	}
+	for _, g := range answer.Groups {
+		if g.ErrorCode == kerr.UnstableOffsetCommit.Code || slices.ContainsFunc(g.Topics, pending) {
+			return true, nil
+		}
+		if err := kerr.ErrorForCode(g.ErrorCode); kerr.IsRetriable(err) {
+			return false, fmt.Errorf("fetch the offsets of group %s: %w", group, err)
+		}
+	}
+	return false, nil
+}

@@ -54,6 +54,20 @@ func (a *Application) EndForgotten(ctx context.Context, topic string, partitions
 	return nil
 }
 
+// CheckMarkers refuses a topic with a transaction that lacks its marker. A reader stops before that transaction, although it may be committed.
+func (a *Application) CheckMarkers(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+	h, err := cluster.New(a.Admin).WithoutMarker(ctx, topic)
+	if err != nil {
+		a.log.Warn("it is unknown whether a transaction without its marker hides the latest records", "topic", topic, "error", err)
+	}
+	if h == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: topic %s partition %d cannot be read from offset %d on: run a worker, which ends the transaction", ErrForgotten, topic, h.Partition, h.From)
+}
+
 func (a *Application) isJournal(topic string) bool { return topic == topics.RescaleJournal(a.id) }
 
 // harmless reports whether a record is right with either end of its transaction. The first entry of a rescale or a restore only says that it has

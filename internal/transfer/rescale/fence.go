@@ -88,11 +88,17 @@ func (j *job) producers(ctx context.Context) (writers, open []string, err error)
 			continue
 		}
 		writers = append(writers, w.ID)
-		if w.Open {
+		if w.Open && !(j.ours(w.ID) && lacksMarker(ctx, brokers, w.ID)) {
 			open = append(open, w.ID)
 		}
 	}
 	return writers, open, err
+}
+
+// lacksMarker reports whether the coordinator has ended the transaction that an id has open. Waiting would not help, and fencing aborts nothing.
+func lacksMarker(ctx context.Context, brokers *cluster.Client, id string) bool {
+	s, err := brokers.Status(ctx, id)
+	return err == nil && s.Ended()
 }
 
 // awaitStable waits until what was open is ended in the topics: a reader of committed records then sees all there is. Kafka

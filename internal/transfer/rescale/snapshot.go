@@ -104,6 +104,11 @@ func (s *snapshot) take(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, topic := range []string{s.from.changelog, s.from.mailbox} {
+		if err := s.CheckMarkers(ctx, topic); err != nil {
+			return err
+		}
+	}
 	return refuse("for %s there was no moment without a transaction, and a backup must not have a part of one: "+
 		"make it when the application has less to do, or stop some of its workers meanwhile. With Kafka 4.0 or later it can be made at any time", cutPatience)
 }

@@ -76,6 +76,9 @@ func (e *exporter) run(ctx context.Context, w writer) error {
 	if err := e.CheckLayout(ctx, e.report.Changelog, partitions); err != nil {
 		return err
 	}
+	if err := e.CheckMarkers(ctx, e.report.Changelog); err != nil {
+		return err
+	}
 	if e.store, err = e.OpenStore("changelog"); err != nil {
 		return err
 	}
