@@ -21,7 +21,7 @@ func markersLab(t *testing.T, version string) *lab {
 	return l
 }
 
-// commitWithoutMarkers lets the worker commit 2:b.
+// commitWithoutMarkers lets the worker commit the record b.
 func (l *lab) commitWithoutMarkers() *lostMarkers {
 	m := l.loseMarkers(true)
 	l.put("in", 0, "K", "b")
@@ -35,6 +35,26 @@ func TestAnIdleWorkerEndsACommitWithoutMarkers(t *testing.T) {
 		l.commitWithoutMarkers()
 		l.expect("K", "1:a", "2:b")
 		l.says("left out the marker", "topic=out", "committed=true")
+	})
+}
+
+func TestAWorkerThatMayWriteMarkersNeedsNoTransactionForThem(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := newLab(t, setting{partitions: 1, version: version, change: longSession}, echo)
+		l.up()
+		m := l.commitWithoutMarkers()
+		m.do(func() { m.stalled = true })
+		l.expect("K", "1:b")
+	})
+}
+
+// The embedded broker has no topic of offsets, as a user without the right to it sees none.
+func TestOffsetsGetTheirMarkerWithoutALookIntoTheirTopic(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeProducers}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		l.commitWithoutMarkers()
+		l.until("the offsets are committed", func() bool { return l.groupOffset("in", 0) == 2 })
 	})
 }
 

@@ -92,8 +92,8 @@ func (f *Finisher) Abort(ctx context.Context, id string) (ran bool, err error) {
 
 // abort asks the coordinator to abort a transaction that ran when s was described. It is no error if the transaction has ended otherwise meanwhile.
 //
-// InitProducerId would erase the outcome in that case, as it does when two workers abort the same transaction. So EndTxn is used where it fences
-// too. In the first protocol it does not: the producer would go on, and commit the second half of its transaction.
+// InitProducerId can erase the outcome in that case, so EndTxn is used where it fences too.
+// In the first protocol it does not: the producer would go on, and commit the second half of its transaction.
 func (f *Finisher) abort(ctx context.Context, s cluster.Status) error {
 	support, err := f.cluster.TransactionSupport(ctx)
 	if err != nil || s.State != cluster.StateOngoing {
@@ -102,7 +102,9 @@ func (f *Finisher) abort(ctx context.Context, s cluster.Status) error {
 	if support.EndRaisesEpoch {
 		err = endTransaction(ctx, f.cluster.Requests, s, false)
 	} else {
-		_, err = f.initialize(ctx, initRequest(s.ID, fencedTimeout))
+		r := initRequest(s.ID, fencedTimeout)
+		r.ProducerID, r.ProducerEpoch = s.Producer, s.Epoch // the abort raises the epoch, so a second request is refused and erases nothing
+		_, err = f.initialize(ctx, r)
 	}
 	if err == nil || isBusy(err) || errors.Is(err, kerr.InvalidTxnState) || errors.Is(err, kerr.ProducerFenced) {
 		return nil
@@ -132,7 +134,7 @@ func initRequest(id string, timeout time.Duration) *kmsg.InitProducerIDRequest {
 	return r
 }
 
-// initialize sends InitProducerId once. A client that repeats it until it succeeds erases the outcome of the abort that its first request has caused.
+// initialize sends InitProducerId. A producer repeats that until it succeeds, and so erases the outcome of the abort that its first request has caused.
 func (f *Finisher) initialize(ctx context.Context, r *kmsg.InitProducerIDRequest) (cluster.Status, error) {
 	answer, err := r.RequestWith(ctx, f.cluster.Requests)
 	if err != nil {

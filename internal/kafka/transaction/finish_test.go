@@ -1,6 +1,7 @@
 package transaction
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -93,6 +94,20 @@ func TestAnIDThatRedpandaCannotDescribeIsFenced(t *testing.T) {
 		}
 		if p.End(t.Context()) == nil {
 			t.Error("the fenced producer commits")
+		}
+	})
+}
+
+func TestASweepLeavesAnApplicationWithALongerNameAlone(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		brokers, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "app-mailbox", "app-v2-mailbox"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(brokers.Close)
+		ids, err := finisher(t, at(t, brokers.ListenAddrs()...)).withoutOtherApplications(t.Context(), []string{"app-w1-0", "app-v2-w1-0", "app-pod-7-1"})
+		if want := []string{"app-w1-0", "app-pod-7-1"}; err != nil || !slices.Equal(ids, want) {
+			t.Errorf("%v are swept (%v), want %v", ids, err, want)
 		}
 	})
 }

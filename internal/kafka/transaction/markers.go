@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
@@ -143,7 +144,11 @@ func (c *markerCheck) run(ctx context.Context, p *Producer, delay time.Duration)
 	if !c.unusedFor(offsetsCheckDelay) || errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
 		return nil
 	}
-	return p.stillOpen(p.Finisher.search(ctx, p.scope))
+	found := p.Finisher.search(ctx, p.scope)
+	if found.offsetsPending {
+		return kerr.UnstableOffsetCommit
+	}
+	return p.stillOpen(found.Open)
 }
 
 func (c *markerCheck) unusedFor(d time.Duration) bool {

@@ -48,6 +48,9 @@ const offsetsRetry = 5 * time.Millisecond
 // then; CommitOffsets returns its error. Under the consumer protocol a generation is the member's epoch: the broker raises it before
 // the client hears of it, and takes the next try. Who has really lost its partitions is told so by the broker, or by member.
 func (p *Producer) CommitOffsets(ctx context.Context, member func() (Member, error), transaction string, offsets []Offset) error {
+	if len(offsets) > 0 {
+		p.scope.offset = offsets[0]
+	}
 	for {
 		m, err := member()
 		if err != nil {

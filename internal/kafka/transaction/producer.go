@@ -7,6 +7,7 @@
 //	metadata.go    what stands beside a committed offset: it proves which transaction wrote it
 //	committers.go  the transactional ids of workers, and who has committed last
 //	finish.go      why an id waits for its last transaction, and how a marker is written that Kafka has left out
+//	again.go       the transaction without records that writes such a marker
 //	markers.go     a producer looks for the markers of its commit
 //	fence.go       takes an id from another producer, without erasing the outcome of its transaction
 //	scope.go       where a transaction can be open

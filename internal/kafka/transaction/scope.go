@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -21,6 +23,7 @@ type Scope struct {
 
 	// A producer knows the partitions of its own transaction, each with the offset of its last record there, or 0.
 	written  map[module.TopicPartition]int64
+	offset   Offset // one of those that the transaction has committed; zero if that is not known
 	producer int64
 	epoch    int16
 }
@@ -28,7 +31,7 @@ type Scope struct {
 // of returns the scope of an id that has the status s. If another process has used the id since, the producer's partitions are not the last ones.
 func (scope Scope) of(s cluster.Status) Scope {
 	if _, is := noted(s.Timeout); !is && (s.Producer != scope.producer || s.Epoch > scope.epoch+1) {
-		scope.written = nil
+		return Scope{Prefix: scope.Prefix}
 	}
 	return scope
 }
@@ -36,13 +39,28 @@ func (scope Scope) of(s cluster.Status) Scope {
 // searchTimeout bounds one search, so that a silent broker does not hold up what the others have answered.
 const searchTimeout = 3 * time.Second
 
+// findings are the result of a search.
+type findings struct {
+	cluster.Open
+	// offsetsPending says that somebody's transaction holds offsets of the group. It is set only if the user may not see whose that is, and if all
+	// partitions have answered.
+	offsetsPending bool
+}
+
+// mayHoldOffsets reports whether an id is to write its marker for the offsets once more, which does no harm if they are another's.
+func (found findings) mayHoldOffsets(s cluster.Status) bool {
+	_, is := noted(s.Timeout)
+	written := is && s.State != cluster.StateEmpty
+	return found.offsetsPending && !written
+}
+
 // search finds the open transactions in a scope.
-func (f *Finisher) search(ctx context.Context, scope Scope) cluster.Open {
+func (f *Finisher) search(ctx context.Context, scope Scope) (found findings) {
 	if scope.written == nil || len(scope.written) > 0 { // a stale broker would name itself as the leader, and lack the records
 		comparing, cancel := context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
 		if err := cluster.DropFenced(comparing, f.cluster.Requests); err != nil {
-			return cluster.Open{Unanswered: err}
+			return findings{Open: cluster.Open{Unanswered: err}}
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
@@ -57,7 +75,7 @@ func (f *Finisher) search(ctx context.Context, scope Scope) cluster.Open {
 	slices.Sort(names)
 	all, err := f.cluster.Logs(ctx, slices.Compact(names)...)
 	if err != nil {
-		return cluster.Open{Unanswered: err}
+		return findings{Open: cluster.Open{Unanswered: err}}
 	}
 	var logs, offsets []cluster.Log
 	for _, l := range all {
@@ -75,7 +93,15 @@ func (f *Finisher) search(ctx context.Context, scope Scope) cluster.Open {
 			logs = append(logs, l)
 		}
 	}
-	return f.cluster.OpenNow(ctx, logs)
+	found.Open = f.cluster.OpenNow(ctx, logs)
+	if found.Unanswered == nil && (len(offsets) == 0 || slices.Contains(found.Denied, topics.OffsetsTopic)) {
+		var asked []kmsg.OffsetFetchRequestGroupTopic
+		if o := scope.offset; o.Topic != "" {
+			asked = append(asked, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, TopicID: o.TopicID, Partitions: []int32{o.Partition}})
+		}
+		found.offsetsPending, found.Unanswered = f.cluster.OffsetsPending(ctx, f.group, asked)
+	}
+	return found
 }
 
 // offsetsPartition is where Kafka keeps the offsets of a group: by the absolute value of Java's hash of its name.

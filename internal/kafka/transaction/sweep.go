@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
 
 // The pauses between two sweeps: the shortest one right after a cause for a sweep, the longest one while nothing is left to finish.
@@ -113,7 +115,7 @@ func (f *Finisher) sweepOnce(ctx context.Context, abandoned Abandoned, finished 
 		finishing, cancel := context.WithTimeout(ctx, cluster.Timeout)
 		if err := f.finish(finishing, s, found); err != nil {
 			left = append(left, fmt.Errorf("transactional id %s: %w", s.ID, err))
-		} else {
+		} else if found.Unanswered == nil { // an earlier version initializes an id without asking
 			finished[s.ID] = s
 		}
 		cancel()
@@ -130,5 +132,34 @@ func (f *Finisher) abandonedIDs(ctx context.Context, abandoned Abandoned) ([]str
 	}
 	ids, incomplete := f.cluster.TransactionalIDs(listing)
 	ids, err := abandoned(ctx, slices.DeleteFunc(ids, f.InUse))
+	if err == nil {
+		ids, err = f.withoutOtherApplications(ctx, ids)
+	}
 	return ids, errors.Join(incomplete, err)
+}
+
+// withoutOtherApplications drops the ids of applications whose names begin with this one's. The id orders-v2-w1-0 looks like that of a worker v2-w1 of
+// orders that is gone, and only the topics of orders-v2 show that it is not.
+func (f *Finisher) withoutOtherApplications(ctx context.Context, ids []string) ([]string, error) {
+	applications := map[string]string{} // by the topics that they would have
+	for _, id := range ids {
+		worker, _ := WorkerOf(f.group, id)
+		for at, letter := range worker {
+			if other := f.group + "-" + worker[:at]; letter == '-' {
+				applications[topics.MailboxOf(other, 1)], applications[topics.AuditName(other)] = other, other
+			}
+		}
+	}
+	if len(applications) == 0 {
+		return ids, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	logs, err := f.cluster.Logs(ctx, slices.Collect(maps.Keys(applications))...)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		return slices.ContainsFunc(logs, func(l cluster.Log) bool { return strings.HasPrefix(id, applications[l.Topic]+"-") })
+	}), nil
 }
