@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
@@ -84,7 +85,8 @@ type cluster struct {
 	away   sync.Mutex // held by the one fault that takes brokers away
 	moving sync.Mutex // held while partitions are given to other brokers
 
-	starting atomic.Bool // a broker starts
+	starting  atomic.Bool // a broker starts
+	noMarkers atomic.Bool // see plan.NoMarkers
 
 	mu       sync.Mutex
 	troubles int       // faults of broker or network under way
@@ -107,6 +109,7 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 	for i := range nodes {
 		nodes[i] = realkafka.Options{Version: k.version, Dir: filepath.Join(dir, fmt.Sprint(i+1)), Features: k.features, Properties: k.properties()}
 	}
+	k.filter.Change = map[kmsg.Key]func(kmsg.Response){kmsg.ApiVersions: c.hideMarkers}
 	for i := range mostWorkers {
 		proxies, err := startProxies(i, nodes, k.filter)
 		c.workerProxies = append(c.workerProxies, proxies)
@@ -125,6 +128,13 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 	}
 	c.admin = kadm.NewClient(c.client)
 	return c, nil
+}
+
+// hideMarkers takes WriteTxnMarkers out of the requests that a broker offers, in the runs that are to lack it.
+func (c *cluster) hideMarkers(r kmsg.Response) {
+	if versions := r.(*kmsg.ApiVersionsResponse); c.noMarkers.Load() {
+		versions.ApiKeys = slices.DeleteFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.WriteTxnMarkers.Int16() })
+	}
 }
 
 // properties are the settings of the brokers.

@@ -21,6 +21,8 @@ type plan struct {
 	Web bool `json:"webClients"`
 	// Workflows lets a saga in Python run beside the load, and deploys a second version of it.
 	Workflows bool `json:"workflows"`
+	// NoMarkers hides WriteTxnMarkers from the workers, which then get a missing marker only by an empty transaction.
+	NoMarkers bool `json:"noWriteTxnMarkers"`
 	// Transfers lets the run end with moves of all states, in each way that an operator has.
 	Transfers bool `json:"transfers"`
 }
@@ -69,6 +71,7 @@ func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 	}
 	both := rand.New(rand.NewPCG(seed, 0x724)) // by which the short runs of the tests have all four combinations
 	p.Service, p.Web = both.IntN(2) == 0, both.IntN(2) == 0
+	p.NoMarkers = (seed+seed/8)%2 == 1 // not by the seed's parity, or each of the eight long faults would always have the same
 	kinds = fitting(kinds, brokers)
 	if short := slices.DeleteFunc(slices.Clone(kinds), fault.long); len(short) > 0 {
 		p.drawFaults(random, short, load, brokers)
@@ -160,6 +163,9 @@ func (p plan) String() string {
 	}
 	if p.Workflows {
 		workers += " with workflows"
+	}
+	if p.NoMarkers {
+		workers += " without WriteTxnMarkers"
 	}
 	if p.Transfers {
 		parts = append(parts, "transfers of all states")

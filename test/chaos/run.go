@@ -87,6 +87,7 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 			r.close()
 		}
 	}()
+	c.noMarkers.Store(p.NoMarkers)
 	r.out, r.ingresses = outTopic(r.id), ingresses(r.id)
 	topics := map[string]int32{r.out: 4}
 	cut := map[string]int32{}
