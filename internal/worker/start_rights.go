@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // This file decides whether a start waits for a right that the cluster denies.
@@ -13,13 +14,13 @@ import (
 // rightsRetry is the pause before a step that was denied is tried again. Brokers log each denial.
 const rightsRetry = 2 * time.Second
 
-// awaitRights runs a step of the start. For a worker that has never run, a missing right is a wrong setting, and the start ends with the step's advice. A worker
-// that has run had its rights, so it waits for them, as it would have done without the restart.
+// awaitRights runs a step of the start. At a worker's very first start, a missing right is a wrong setting, and the start ends with the step's advice. Later the
+// worker waits for the right, as it would have done without the restart.
 func (r *resources) awaitRights(ctx context.Context, w *Worker, doing string, step func() error) error {
 	w.startWaits(doing)
 	for first := true; ; first = false {
 		err := step()
-		if !kafka.Denied(err) || first && !r.hasRun() {
+		if !kafka.Denied(err) || first && !r.startedBefore() {
 			return err
 		}
 		w.startWaits("starting: it waits for a right: " + err.Error())
@@ -32,11 +33,14 @@ func (r *resources) awaitRights(ctx context.Context, w *Worker, doing string, st
 	}
 }
 
-// hasRun reports whether the state folder has a partition. That the folder exists proves nothing, because a refused start may have made it.
-func (r *resources) hasRun() bool {
+// startedBefore reports whether an earlier process has opened the state folder, which it does only after the topics and a transaction were allowed. Stored
+// partitions would be no sign: a worker may have none, or be killed before they are on disk.
+func (r *resources) startedBefore() bool {
 	if r.store != nil {
-		return len(r.store.Positions()) > 0
+		return r.store.Identity().PreviousNonce() != ""
 	}
-	has, err := hasState(r.config.storeOptions(""))
-	return has && err == nil // the start that has its rights reports what is wrong with the folder
+	o := r.config.storeOptions("")
+	o.ReadOnly = true
+	store, err := state.Open(o)
+	return err == nil && store.Close() == nil // the start that has its rights reports what is wrong with the folder
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
-// A right is missing at each step of a start. The worker refuses for as long as it has never run, also on the folder of a refused start.
-func TestOnlyAWorkerThatHasRunWaitsForARight(t *testing.T) {
+// A right is missing at each step of a start: on a new folder, and after a kill.
+func TestOnlyTheFirstStartEndsForAMissingRight(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]kfake.Fault{
 		"the ingress":          {Keys: []kmsg.Key{kmsg.Metadata}, Topic: "in", Err: kerr.TopicAuthorizationFailed},
@@ -25,16 +25,18 @@ func TestOnlyAWorkerThatHasRunWaitsForARight(t *testing.T) {
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
 			l := newLab(t, setting{partitions: 1}, echo)
-			denied := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, TxnID: "app-w1-0", Err: kerr.TransactionalIDAuthorizationFailed, Count: -1})
-			l.refused("app-w1-0")
-			denied.Remove()
 			fault.Count = -1
-			denied = l.cluster.Fault(fault)
-			l.refused(fault.Err.Message)
-			denied.Remove()
-			l.served(1)
+			if name != "checking the name" { // a new folder is no copy of another, so its name is not checked
+				denied := l.cluster.Fault(fault)
+				l.refused(fault.Err.Message)
+				denied.Remove()
+			}
+			l.up()
+			l.put("in", 0, "K", "r0")
+			l.expect("K", "1:r0")
+			l.kill()
 
-			denied = l.cluster.Fault(fault)
+			denied := l.cluster.Fault(fault)
 			l.start()
 			time.Sleep(20 * time.Second)
 			l.until("it names the right", func() bool { return strings.Contains(fmt.Sprint(l.worker.Ready()), fault.Err.Message) })
