@@ -225,8 +225,8 @@ func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	return ""
 }
 
-// watchRegistries updates readiness when the worker begins or ceases to wait for the right to read a topic, or for a schema registry that is down.
-func (w *runningWorker) watchRegistries() {
+// watchReading updates readiness when the worker begins or ceases to wait for the right to read a topic, or for a schema registry that is down.
+func (w *runningWorker) watchReading() {
 	if why := cmp.Or(w.readers.Denied(w.now), w.awaitedSchema()); why != w.readWaitReason {
 		w.readWaitReason = why
 		w.updateReadiness()

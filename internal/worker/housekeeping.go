@@ -41,7 +41,7 @@ type housekeeping struct {
 	nextTxn    *nextTransaction
 	touchAfter time.Duration // an idle partition is committed after this time
 	measure    func()        // sets gauges
-	registries func()        // updates readiness for schema registries
+	reading    func()        // updates readiness for denied topics and schema registries
 	logins     func()        // updates the problems of log-ins
 	trimmer    trimmer
 	schedules  scheduler
@@ -56,7 +56,7 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 	return housekeeping{
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, nextTxn: &w.next,
 		touchAfter: w.plan.TombstoneRetention / touchShare, measure: w.measure,
-		registries: w.watchRegistries, logins: w.watchLogins, letters: w.forgetLetters, leave: w.leaveSources, forgotAt: time.Now(),
+		reading: w.watchReading, logins: w.watchLogins, letters: w.forgetLetters, leave: w.leaveSources, forgotAt: time.Now(),
 		schedules: scheduler{
 			current: &w.module, count: w.plan.Partitions, partitions: w.partitions, messages: w.messages, full: w.next.fullForDue,
 			metrics: newScheduleMetrics(factory{w.config.Registerer}), log: w.log,
@@ -109,7 +109,7 @@ func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	h.dispatcher.CloseRetired()
 	h.dispatcher.HoldOutages(now, h.readers.MayFind)
 	h.readers.Release(now)
-	h.registries()
+	h.reading()
 	h.logins()
 	h.measure()
 	return nil

@@ -69,7 +69,7 @@ type loop struct {
 	openTransactions *health.OpenTransactions
 	waits            *health.Waits
 	spare            spareInquiry
-	readWaitReason   string     // what reading waits for, as watchRegistries saw it last
+	readWaitReason   string     // what reading waits for, as watchReading saw it last
 	loginFailure     string     // why a log-in has no token, as watchLogins saw it last
 	canaryLines      failureLog // limits the log lines about failed canary calls
 	now              time.Time
