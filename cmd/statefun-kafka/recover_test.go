@@ -145,6 +145,23 @@ func TestRecoverLosesNothingUnasked(t *testing.T) {
 	})
 }
 
+// A worker that is killed soon after a recovery leaves such a folder. Without the group, only the mailbox that is left shows how old it is.
+func TestRecoverTakesNoEarlierGenerationUnasked(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		f := newFlock(t)
+		f.round(4)
+		earlier := f.copyDisk()
+		f.lose("mailbox")
+		f.prints(exitOK, "recover")
+		f.round(4)
+		f.lose("changelog-g2 group")
+		has(t, f.prints(exitFailure, "recover", "--state-dir", earlier), "has moved to app-changelog-g2", "--accept-loss")
+		f.prints(exitOK, "recover", "--state-dir", earlier, "--state-dir", f.disks)
+		f.round(4)
+		f.check()
+	})
+}
+
 // The changelog has the later rows, and an old folder the earlier ones.
 func TestRecoverJoinsAFolderWithTheRestOfTheChangelog(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
@@ -213,11 +230,11 @@ func TestNoCommandTakesALostChangelogForTheState(t *testing.T) {
 		states := filepath.Join(t.TempDir(), "states.jsonl")
 		f.prints(exitOK, "state", "export", states)
 		f.lose("changelog")
-		for _, args := range [][]string{{"topics"}, {"topics", "--create"}, {"state", "import", states}} {
+		for _, args := range [][]string{{"topics"}, {"topics", "--create"}, {"state", "import", states}, {"state", "export", states}} {
 			has(t, f.prints(exitFailure, args...), "topic app-changelog was deleted", "statefun-kafka recover --module")
 		}
 		f.lose("+changelog")
-		for _, args := range [][]string{{"backup", path}, {"rescale", "--partitions", "2"}} {
+		for _, args := range [][]string{{"backup", path}, {"state", "export", states}, {"rescale", "--partitions", "2"}} {
 			has(t, f.prints(exitFailure, args...), "lacks the application's first rows")
 		}
 		f.prints(exitOK, "recover", "--state-dir", f.disks)

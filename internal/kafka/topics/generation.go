@@ -75,6 +75,15 @@ func generationForm(applicationID string) *regexp.Regexp {
 	return regexp.MustCompile("^(?:" + regexp.QuoteMeta(Changelog(applicationID)) + "|" + regexp.QuoteMeta(Mailbox(applicationID)) + `)(?:-g([2-9]|[1-9][0-9]{1,8}))?$`)
 }
 
+// GenerationOf returns the generation whose changelog or mailbox a topic is, or 0 for any other topic.
+func GenerationOf(applicationID, topic string) int {
+	m := generationForm(applicationID).FindStringSubmatch(topic)
+	if m == nil {
+		return 0
+	}
+	return max(1, int(number(m[1])))
+}
+
 // StoredGeneration returns the generation whose rows a store has in a partition. The name of the mailbox in a progress row tells it; without
 // such a row it is 0.
 func StoredGeneration(store *state.Store, applicationID string, partition int32) (generation int, err error) {

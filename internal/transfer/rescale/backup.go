@@ -29,7 +29,7 @@ func (j *job) backup(ctx context.Context, to io.Writer) error {
 	if s.store, err = j.OpenStore("from"); err != nil {
 		return err
 	}
-	offsets, err := j.witnesses(ctx, j.from)
+	offsets, err := j.Witnesses(ctx, j.from.generation, j.from.partitions)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (j *job) backup(ctx context.Context, to io.Writer) error {
 	if err := s.take(ctx); err != nil {
 		return err
 	}
-	if err := j.checkWhole(ctx, s.store, j.from, offsets); err != nil {
+	if err := j.CheckWhole(ctx, s.store, j.from.generation, j.from.partitions, offsets); err != nil {
 		return err
 	}
 	if err := s.write(ctx, to); err != nil {

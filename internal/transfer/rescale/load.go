@@ -82,14 +82,14 @@ func (j *job) loadFrom(ctx context.Context, l layout, spans map[int32]offline.Sp
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := j.witnesses(ctx, l)
+	offsets, err := j.Witnesses(ctx, l.generation, l.partitions)
 	if err != nil {
 		return nil, err
 	}
 	if err := j.Replay(ctx, store, l.changelog, "read "+l.changelog, spans); err != nil {
 		return nil, err
 	}
-	if err := j.checkWhole(ctx, store, l, offsets); err != nil {
+	if err := j.CheckWhole(ctx, store, l.generation, l.partitions, offsets); err != nil {
 		return nil, err
 	}
 	s := &source{layout: l, store: store, retired: map[int32]state.Row{}, paused: map[protocol.TypeName]bool{}}

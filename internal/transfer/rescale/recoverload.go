@@ -107,7 +107,7 @@ func (r *recovery) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offsets, err := r.workerOffsets(ctx, r.lost)
+	offsets, err := r.WorkerOffsets(ctx, r.lost.generation, r.lost.partitions)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (r *recovery) load(ctx context.Context) error {
 // has behind that.
 func (r *recovery) loadPartition(ctx context.Context, store *state.Store, p int32, offsets []kadm.OffsetResponse) (Copy, error) {
 	f, span := r.copies[p], r.spans[p]
-	lacks, err := changelog.LacksStart(r.logged, p, r.from.mailbox, span.From, r.from.topicsRead(offsets, f != nil))
+	lacks, err := changelog.LacksStart(r.logged, p, r.from.mailbox, span.From, offline.TopicsRead(r.from.mailbox, offsets, f != nil))
 	if err != nil {
 		return Copy{}, err
 	}
@@ -202,7 +202,7 @@ func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetRespo
 			r.lose("partition %d in %s is behind: it has read topic %s partition %d up to offset %d, and the application up to %d. "+
 				"These records are processed again, which repeats their output and their messages", c.Partition, c.From, o.Topic, o.Partition, done.Position, o.At)
 		}
-		m, _, _ := transaction.ParseMetadata(o.Metadata) // workerOffsets has parsed it
+		m, _, _ := transaction.ParseMetadata(o.Metadata) // WorkerOffsets has parsed it
 		written[task.TransactionOf(done)], named[m.Transaction] = true, true
 	}
 	current := len(named) > 0
@@ -238,8 +238,12 @@ func (r *recovery) retire() error {
 			used, r.source.retired[p] = true, r.retiredRow(p, done)
 		}
 	}
-	if used && !r.sameChangelog && r.from.generation >= r.lost.generation {
+	switch {
+	case used && !r.sameChangelog && r.from.generation >= r.lost.generation:
 		r.lose("topic %s has a later state than the folders, as after a recovery, a restore or a start without state: that state no longer counts", r.from.changelog)
+	case r.from.generation > r.lost.generation:
+		r.lose("the folders were filled from %s, and the application has moved to %s since: its work there and the unread messages of %s are lost",
+			r.lost.changelog, r.from.changelog, r.from.mailbox)
 	}
 	return nil
 }

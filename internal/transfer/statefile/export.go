@@ -60,12 +60,13 @@ func export(ctx context.Context, c Config, s Selection, w writer) (*Report, erro
 
 type exporter struct {
 	*offline.Application
-	report    *Report
-	selection Selection
-	store     *state.Store
-	now       time.Time
-	mailbox   string
-	kinds     map[task.RowKind]int64 // of the rows, and of the unread messages of the mailbox
+	report     *Report
+	selection  Selection
+	store      *state.Store
+	now        time.Time
+	mailbox    string
+	generation int
+	kinds      map[task.RowKind]int64 // of the rows, and of the unread messages of the mailbox
 }
 
 func (e *exporter) run(ctx context.Context, w writer) error {
@@ -84,7 +85,7 @@ func (e *exporter) run(ctx context.Context, w writer) error {
 	}
 	// The end of the mailbox is taken first, so that only messages count that were there when the changelog was read.
 	unread, uncounted := e.Spans(ctx, e.mailbox, partitions, nil)
-	if err := e.load(ctx, partitions); err != nil {
+	if err := e.loadWhole(ctx, partitions); err != nil {
 		return err
 	}
 	if uncounted == nil {
@@ -121,16 +122,31 @@ func (e *exporter) find(ctx context.Context) (partitions int32, err error) {
 		return 0, err
 	}
 	e.report.Changelog, e.mailbox = topics.ChangelogOf(id, g.Current), topics.MailboxOf(id, g.Current)
+	e.generation = g.Current
 	found, is := g.Topics[e.report.Changelog]
 	switch {
 	case g.Importing:
 		return 0, wording.Errorf("the import of a savepoint into application %s is incomplete: run the same statefun-kafka state import --savepoint again", id)
 	case g.Rescaling:
 		return 0, wording.Errorf("a rescale or a restore of application %s is incomplete: run the same command again, or undo it with statefun-kafka rescale --abort", id)
-	case g.Current == 0 || !is:
+	case g.Current == 0:
 		return 0, wording.Errorf("there is no application %s on this cluster: it has no topic %s", id, topics.Changelog(id))
+	case !is:
+		return 0, topics.LostChangelog("topic %s was deleted, unless the first start was interrupted: only topic %s exists", e.report.Changelog, e.mailbox)
 	}
 	return found.Partitions, nil
+}
+
+// loadWhole is load, and refuses a changelog that has lost its records.
+func (e *exporter) loadWhole(ctx context.Context, partitions int32) error {
+	offsets, err := e.Witnesses(ctx, e.generation, partitions)
+	if err != nil {
+		return err
+	}
+	if err := e.load(ctx, partitions); err != nil {
+		return err
+	}
+	return e.CheckWhole(ctx, e.store, e.generation, partitions, offsets)
 }
 
 // load reads the changelog into the store.
