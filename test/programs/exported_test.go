@@ -35,10 +35,7 @@ func TestAliasesKeepTheirFieldsAndMethods(t *testing.T) {
 			}
 			then := exported(t, filesOf(t, release).ofPackage(folder))
 			if moved := exported(t, filesOf(t, release).ofPackage(inside)); len(moved) > 0 {
-				maps.DeleteFunc(then, func(name, _ string) bool { return aliases[name] != "" })
-				if len(then) > 0 {
-					t.Errorf("these aliases of package %s of %s are gone: %v", folder, release, then)
-				}
+				requireAliases(t, folder+" of "+release, then, aliases)
 				then = moved
 			}
 			maps.DeleteFunc(then, func(name, _ string) bool {
@@ -46,6 +43,15 @@ func TestAliasesKeepTheirFieldsAndMethods(t *testing.T) {
 				return aliases[of] == ""
 			})
 			t.Run(folder+" of "+release, func(t *testing.T) { compare(t, then, now) })
+		}
+	}
+}
+
+func requireAliases(t *testing.T, where string, then, now names) {
+	t.Helper()
+	for name := range then {
+		if now[name] == "" {
+			t.Errorf("the alias %s in %s is gone", name, where)
 		}
 	}
 }
