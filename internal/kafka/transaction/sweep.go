@@ -71,9 +71,12 @@ func (f *Finisher) Sweep(ctx context.Context, abandoned Abandoned) {
 	}
 }
 
+// errNotListed marks a failure that concerns no transaction in particular. Other parts of a worker report brokers and groups that are away.
+var errNotListed = errors.New("the abandoned ids are not known")
+
 // warn logs the first reason that is more than a transaction on its way. The worker's status shows the warning if it lasts.
 func (f *Finisher) warn(left []error) {
-	first := slices.IndexFunc(left, func(err error) bool { return !isBusy(err) })
+	first := slices.IndexFunc(left, func(err error) bool { return !isBusy(err) && !errors.Is(err, errNotListed) })
 	if first < 0 {
 		return
 	}
@@ -88,7 +91,7 @@ func (f *Finisher) warn(left []error) {
 func (f *Finisher) sweepOnce(ctx context.Context, abandoned Abandoned, finished map[string]cluster.Status) (left []error) {
 	ids, err := f.abandonedIDs(ctx, abandoned)
 	if err != nil {
-		left = append(left, err)
+		left = append(left, fmt.Errorf("%w: %w", errNotListed, err))
 	} else {
 		maps.DeleteFunc(finished, func(id string, _ cluster.Status) bool { return !slices.Contains(ids, id) })
 	}
