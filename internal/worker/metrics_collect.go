@@ -84,6 +84,7 @@ func (l *lagGauges) measure(partitions partitions) {
 // lookForEnds fetches the topics' end offsets periodically, until ctx is done. The readers learn end offsets too, but only while they fetch:
 // theirs are stale as soon as a topic is paused, which is when the lag matters.
 func (w *runningWorker) lookForEnds(ctx context.Context) {
+	missing := 0
 	for wait := endOffsetsRetry; backoff.Sleep(ctx, wait); {
 		wait = endOffsetsRetry
 		read := map[string][]int32{}
@@ -95,7 +96,11 @@ func (w *runningWorker) lookForEnds(ctx context.Context) {
 			return
 		}
 		ends := w.endsOf(ctx, read)
-		if len(ends) == len(read) && len(read) > 0 {
+		if len(read)-len(ends) > missing { // a reader gets no error for a topic that was deleted before its first fetch
+			w.discoveries.lookSoon()
+		}
+		missing = len(read) - len(ends)
+		if missing == 0 && len(read) > 0 {
 			wait = endOffsetsEvery
 		}
 		w.background.post(func() { w.lags.ends = ends })
