@@ -66,55 +66,7 @@ func (r report) writeText(w io.Writer) error {
 		}
 	}
 	fmt.Fprintf(t, "all\t%d\t\n\nCHECKED\t\t\n", total)
-	f := r.Totals
-	for _, line := range []struct {
-		what string
-		n    int
-	}{
-		{"inputs, each with its effects exactly once", f.Inputs},
-		{"pairs of messages of one sender and target in order", f.Orders},
-		{"cancelled messages that stayed away", f.Cancelled},
-		{"cancellations too late to tell", f.Undecided},
-		{"appends that were told to be durable, among the inputs", f.Appended},
-		{"appends of which nobody knows, there or not", f.Doubtful},
-		{"appends that were refused, and stayed away", f.Refused},
-		{"changes by an operator, each made once", f.Changes},
-		{"changes that were refused, and not made", f.Denied},
-		{"changes of which nobody knows, made or not", f.Open},
-		{"dead letters replayed, each once", f.Replayed},
-		{"dead letters dropped, and never processed", f.Dropped},
-		{"deliveries to the sink, each entry in order and under one id", f.Delivered},
-		{"deliveries that came again", f.Again},
-		{"requests to an HTTP service, each with one effect and one answer, in order", f.Asked},
-		{"effects of requests that came again, under the same key", f.AskedAgain},
-		{"requests of web clients, each with one effect and the answer that was committed", f.Web},
-		{"answers to web clients that were asked for again, and were the same", f.WebAgain},
-		{"requests of web clients that were refused, and stayed away", f.WebRefused},
-		{"runs of a workflow, each with one result", f.Trips},
-		{"tickets of its first version, each with its seats", f.OldTickets},
-		{"tickets of its second version, each with its seats", f.NewTickets},
-		{"charges, each made once", f.Charges},
-		{"of these, refunded after a cancellation", f.Refunds},
-		{"requests to the bank that came again, under the same key", f.BankAgain},
-		{"calls that the first version refused, for runs of the second", f.Misfits},
-		{"ingress records that their log has lost, done once or not at all", f.CutOff},
-		{"rows of states after transfers, each there and the same", f.Carried},
-		{"commit markers that Kafka left out, and workers had written", f.Commits},
-		{"abort markers that Kafka left out, and workers had written", f.Aborts},
-		{"kills of workers", f.Kills},
-		{"workers that others removed from the group", f.Removed},
-		{"of these, workers that lived", f.Mistaken},
-		{"function processes that took many calls in one request", f.Shared},
-		{"changelog records", f.Rows},
-		{"states in the changelog against functions", f.States},
-		{"partitions on disks against the changelog", f.Stores},
-		{"rows on disks against the changelog", f.Stored},
-		{"rows restored on an empty disk against the folders", f.Restored},
-		{"changes of leader of the application's partitions", f.Moved},
-		{"changes of leader of Kafka's own partitions", f.Internal},
-	} {
-		fmt.Fprintf(t, "%s\t%d\t\n", line.what, line.n)
-	}
+	r.writeChecked(t)
 	r.writeBrokers(t)
 	if err := t.Flush(); err != nil {
 		return err
@@ -163,5 +115,58 @@ func (o *outcome) writeBad(w io.Writer) {
 			break
 		}
 		fmt.Fprintf(w, "  %s: %s\n", v.Rule, v.Text)
+	}
+}
+
+// writeChecked adds a row to the table for each thing that the audits have counted.
+func (r report) writeChecked(t io.Writer) {
+	f := r.Totals
+	for _, line := range []struct {
+		what string
+		n    int
+	}{
+		{"inputs, each with its effects exactly once", f.Inputs},
+		{"pairs of messages of one sender and target in order", f.Orders},
+		{"cancelled messages that stayed away", f.Cancelled},
+		{"cancellations too late to tell", f.Undecided},
+		{"appends that were told to be durable, among the inputs", f.Appended},
+		{"appends of which nobody knows, there or not", f.Doubtful},
+		{"appends that were refused, and stayed away", f.Refused},
+		{"changes by an operator, each made once", f.Changes},
+		{"changes that were refused, and not made", f.Denied},
+		{"changes of which nobody knows, made or not", f.Open},
+		{"dead letters replayed, each once", f.Replayed},
+		{"dead letters dropped, and never processed", f.Dropped},
+		{"deliveries to the sink, each entry in order and under one id", f.Delivered},
+		{"deliveries that came again", f.Again},
+		{"requests to an HTTP service, each with one effect and one answer, in order", f.Asked},
+		{"effects of requests that came again, under the same key", f.AskedAgain},
+		{"requests of web clients, each with one effect and the answer that was committed", f.Web},
+		{"answers to web clients that were asked for again, and were the same", f.WebAgain},
+		{"requests of web clients that were refused, and stayed away", f.WebRefused},
+		{"runs of a workflow, each with one result", f.Trips},
+		{"tickets of its first version, each with its seats", f.OldTickets},
+		{"tickets of its second version, each with its seats", f.NewTickets},
+		{"charges, each made once", f.Charges},
+		{"of these, refunded after a cancellation", f.Refunds},
+		{"requests to the bank that came again, under the same key", f.BankAgain},
+		{"calls that the first version refused, for runs of the second", f.Misfits},
+		{"ingress records that their log has lost, done once or not at all", f.CutOff},
+		{"rows of states after transfers, each there and the same", f.Carried},
+		{"commit markers that Kafka left out, and workers had written", f.Commits},
+		{"abort markers that Kafka left out, and workers had written", f.Aborts},
+		{"kills of workers", f.Kills},
+		{"workers that others removed from the group", f.Removed},
+		{"of these, workers that lived", f.Mistaken},
+		{"function processes that took many calls in one request", f.Shared},
+		{"changelog records", f.Rows},
+		{"states in the changelog against functions", f.States},
+		{"partitions on disks against the changelog", f.Stores},
+		{"rows on disks against the changelog", f.Stored},
+		{"rows restored on an empty disk against the folders", f.Restored},
+		{"changes of leader of the application's partitions", f.Moved},
+		{"changes of leader of Kafka's own partitions", f.Internal},
+	} {
+		fmt.Fprintf(t, "%s\t%d\t\n", line.what, line.n)
 	}
 }

@@ -89,7 +89,8 @@ func (f *Finisher) finish(ctx context.Context, s cluster.Status, found findings)
 		commit, known = OutcomeOf(s, h.Epoch, support.EndRaisesEpoch)
 		if !known {
 			return cluster.PartitionError{
-				TopicPartition: module.TopicPartition{Topic: h.Topic, Partition: h.Partition}, Err: fmt.Errorf("the transaction at offset %d: %w", h.From, ErrOutcomeErased),
+				TopicPartition: module.TopicPartition{Topic: h.Topic, Partition: h.Partition},
+				Err:            fmt.Errorf("the transaction at offset %d: %w", h.From, ErrOutcomeErased),
 			}
 		}
 	}
