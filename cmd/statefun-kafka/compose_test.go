@@ -128,7 +128,7 @@ func testTheDemoShowsItsConsole(t *testing.T) {
 		}) {
 			t.Fatalf("the console does not show three partitions of each worker:\n%s", page)
 		}
-		has(t, open(console, nil), "greeter runs on 2 workers")
+		wait.Until(t, "both workers in the overview", func() bool { return strings.Contains(open(console, nil), "greeter runs on 2 workers") })
 		// Prometheus and the health check have no token.
 		has(t, newBrowser(t)(console+"/metrics", nil), "statefun_worker_partitions")
 		wait.Until(t, "the health check", func() bool { status, _ := get(t, console+"/readyz"); return status == http.StatusOK })
