@@ -34,7 +34,7 @@ func NewType[T any](name TypeName, codec Codec[T]) Type[T] { return Type[T]{name
 //
 // A message may also be spelled as other programs spell it, wherever that has one meaning: orderId for the field order_id or OrderID,
 // "1200" and 1200.0 for an integer, "NaN" for a float, a date for a [time.Time], "1.5s" for a [time.Duration]. A number that would have
-// to be rounded makes the message invalid. In a value of type any, such a number is a [json.Number]. The page docs/write/json.md has all rules.
+// to be rounded makes the message invalid. In a value of type any, such a number is a [json.Number]. The page docs/reference/json.md has all rules.
 func JSON[T any](name TypeName) Type[T] { return NewType[T](name, jsonCodec[T]{}) }
 
 // Protobuf makes the type of a protobuf message, under the name that the SDKs of all languages give it:

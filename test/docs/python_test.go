@@ -169,13 +169,19 @@ func readerOf(t *testing.T, path string) (*page, *reader) {
 	t.Helper()
 	p, r := find(t, path), newReader(t)
 	r.activate()
+	r.saveAll(p)
+	return p, r
+}
+
+// saveAll writes the files that a page shows.
+func (r *reader) saveAll(p *page) {
+	r.t.Helper()
 	for _, b := range p.blocks {
 		if b.language == "python" && !fileName.MatchString(b.text) {
-			t.Errorf("%s:%d has no name of a file, so nothing runs it", p.path, b.line)
+			r.t.Errorf("%s:%d has no name of a file, so nothing runs it", p.path, b.line)
 		}
 		r.save(b)
 	}
-	return p, r
 }
 
 func TestTheFirstStepsInPythonRunAsWritten(t *testing.T) {
@@ -214,6 +220,8 @@ func TestPythonRunsInProductionAsWritten(t *testing.T) {
 
 func TestTheOtherPythonProgramsWorkAsWritten(t *testing.T) {
 	_, r := pythonReader(t)
+	r.saveAll(find(t, "docs/write/from-official-python.md"))
+	r.saveAll(find(t, "docs/reference/python.md"))
 	r.enter(`python -c 'import old, server
 from statefun_kafka.testing import TestKit
 TestKit(old.functions).send("example/printer", "ada", "hello")

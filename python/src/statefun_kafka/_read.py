@@ -1,4 +1,4 @@
-"""Reads a message from JSON into a class of the program. docs/write/json.md has the rules.
+"""Reads a message from JSON into a class of the program. docs/reference/json.md has the rules.
 
 Most messages are written as the class declares them, and go straight to msgspec or pydantic. The others are rewritten first.
 """

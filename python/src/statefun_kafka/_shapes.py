@@ -1,4 +1,4 @@
-"""Rewrites a value of JSON as the annotation of its field needs it. docs/write/json.md has the rules.
+"""Rewrites a value of JSON as the annotation of its field needs it. docs/reference/json.md has the rules.
 
 A Shape stands for an annotation. It renames keys and replaces other spellings of values; msgspec or pydantic then checks the result and
 makes the objects. Only what msgspec cannot read, a union of classes and whatever holds one, is made here.

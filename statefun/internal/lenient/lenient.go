@@ -1,4 +1,4 @@
-// Package lenient reads the JSON of a message into a Go value, as docs/write/json.md describes it.
+// Package lenient reads the JSON of a message into a Go value, as docs/reference/json.md describes it.
 //
 // It reads what package encoding/json reads, and also other spellings of names and values that have only one meaning. It walks objects
 // and arrays itself, because encoding/json has no hook for names or for built-in types. Every value that it has no rule for goes to
