@@ -10,6 +10,9 @@ import (
 // an SDK sets too, for runtimes that do not know the header. The header is meant for the worker, which does not deliver it.
 const DueKey = "statefun.kafka/due"
 
+// MicrosKey is the header in which the Python SDK keeps the time of a message that is no whole millisecond, in microseconds since 1970.
+const MicrosKey = "statefun.kafka/micros"
+
 // lastDue is the last millisecond of the year 9999, after which a time has no form in JSON or in Python.
 const lastDue = 253_402_300_799_999
 

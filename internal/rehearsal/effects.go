@@ -113,11 +113,11 @@ func partsOf(argument []byte) map[string]any {
 	return parts
 }
 
-// headersOf leaves out the trace, which a rehearsed call does not have, and the date, which is a part of its own.
+// headersOf leaves out the trace, which a rehearsed call does not have, and the date, which is a part of its own. Times are compared in milliseconds.
 func headersOf(headers []protocol.KafkaHeader) map[string]any {
 	tree := map[string]any{}
 	for _, h := range headers {
-		if h.Key == protocol.TraceParent || h.Key == protocol.TraceState || h.Key == protocol.DueKey {
+		if h.Key == protocol.TraceParent || h.Key == protocol.TraceState || h.Key == protocol.DueKey || h.Key == protocol.MicrosKey {
 			continue
 		}
 		var value any

@@ -109,7 +109,7 @@ func (t *Task) TakeDelayed(nowMillis int64, limit int) (fired []protocol.Envelop
 			return fired, fmt.Errorf("partition %d: delayed message: %w", t.Partition, err)
 		}
 		if live {
-			fired = append(fired, e)
+			fired = append(fired, e.Fired(ref.fireAt, nowMillis))
 		}
 		if len(t.delays.near) == 0 {
 			if err := t.loadDelays(); err != nil {
