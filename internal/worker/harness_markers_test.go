@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"io"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,12 +21,18 @@ type lostMarkers struct {
 	lost    bool
 	over    bool // a later end has reached the broker
 	stalled bool // later ends are refused
+
+	claims     map[string]int32            // their time-outs. The embedded broker creates no id for a request with a wrong producer id, as Kafka does
+	mutesClaim bool                        // the answer that creates a claim is lost
+	delaysInit bool                        // the next InitProducerId of the id is held back, and its connection is closed
+	delayed    *kmsg.InitProducerIDRequest // that request. It arrives at the worst moment: just before the next EndTxn
+	aborting   bool                        // the delayed request has arrived, so nothing is committed any more
 }
 
 // loseMarkers takes the next transaction that commits offsets. If commit is false, its offsets are refused, so that the worker aborts it.
 func (l *lab) loseMarkers(commit bool) *lostMarkers {
 	l.settled()
-	m := &lostMarkers{commit: commit}
+	m := &lostMarkers{commit: commit, claims: map[string]int32{}}
 	l.cluster.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		l.cluster.KeepControl()
 		m.mu.Lock()
@@ -32,10 +40,54 @@ func (l *lab) loseMarkers(commit bool) *lostMarkers {
 		if m.over {
 			return nil, nil, false
 		}
+		if m.closesConnection(r) {
+			return nil, io.EOF, true
+		}
 		answer := m.answer(r)
 		return answer, nil, answer != nil
 	})
 	return m
+}
+
+func isClaim(r *kmsg.InitProducerIDRequest) bool {
+	return r.TransactionalID != nil && strings.Contains(*r.TransactionalID, "-claim.")
+}
+
+func (m *lostMarkers) closesConnection(request kmsg.Request) bool {
+	switch r, is := request.(*kmsg.InitProducerIDRequest); {
+	case !is || r.TransactionalID == nil:
+	case m.mutesClaim && isClaim(r):
+		m.mutesClaim = false
+		m.claim(r)
+		return true
+	case m.delaysInit && *r.TransactionalID == m.status.TransactionalID:
+		m.delaysInit, m.delayed = false, r
+		return true
+	}
+	return false
+}
+
+func (m *lostMarkers) claim(r *kmsg.InitProducerIDRequest) kmsg.Response {
+	answer := r.ResponseKind().(*kmsg.InitProducerIDResponse)
+	if _, exists := m.claims[*r.TransactionalID]; exists && r.ProducerID >= 0 {
+		answer.ErrorCode = kerr.ProducerFenced.Code
+	} else {
+		m.claims[*r.TransactionalID] = r.TransactionTimeoutMillis
+	}
+	return answer
+}
+
+func (m *lostMarkers) describe(r *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	id, status := r.TransactionalIDs[0], m.status
+	if timeout, is := m.claims[id]; is {
+		status = kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, State: cluster.StateEmpty, TimeoutMillis: timeout}
+	}
+	if !m.lost || id != status.TransactionalID {
+		return nil
+	}
+	answer := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+	answer.TransactionStates = append(answer.TransactionStates, status)
+	return answer
 }
 
 // answer returns nil for a request that goes on to the broker.
@@ -50,12 +102,11 @@ func (m *lostMarkers) answer(request kmsg.Request) kmsg.Response {
 	case *kmsg.AddOffsetsToTxnRequest:
 		m.begin(r.TransactionalID)
 	case *kmsg.DescribeTransactionsRequest:
-		if m.lost && r.TransactionalIDs[0] == id {
-			answer := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-			answer.TransactionStates = append(answer.TransactionStates, m.status)
-			return answer
-		}
+		return m.describe(r)
 	case *kmsg.InitProducerIDRequest:
+		if isClaim(r) {
+			return m.claim(r)
+		}
 		if r.TransactionalID != nil && *r.TransactionalID == id {
 			return m.initialize(r)
 		}
@@ -104,6 +155,10 @@ func (m *lostMarkers) end(r *kmsg.EndTxnRequest) kmsg.Response {
 	case !m.lost:
 		m.lost, m.status.State = true, map[bool]string{true: cluster.StateCompleteCommit, false: cluster.StateCompleteAbort}[r.Commit]
 		answer.ProducerID, answer.ProducerEpoch = r.ProducerID, r.ProducerEpoch
+	case m.aborting:
+		m.status.State, answer.ErrorCode = cluster.StateCompleteAbort, kerr.ProducerFenced.Code
+	case m.delayed != nil:
+		m.aborting, answer.ErrorCode = true, kerr.ConcurrentTransactions.Code
 	case m.stalled:
 		answer.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 	default:

@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // markersLab has a worker that has put out 1:a, and may not write markers itself. No transaction ends by its time-out.
 func markersLab(t *testing.T, version string) *lab {
-	l := newLab(t, setting{partitions: 1, version: version, change: func(c *Config) { c.TransactionTimeout = 10 * time.Minute }}, echo)
+	l := newLab(t, setting{partitions: 1, version: version, change: func(c *Config) { c.TransactionTimeout = 15 * time.Minute }}, echo)
 	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
 	l.up()
 	l.put("in", 0, "K", "a")
@@ -104,6 +105,77 @@ func TestTheNextOwnerEndsACommitWithoutMarkers(t *testing.T) {
 			})
 		}
 	}
+}
+
+// delayNote holds back the InitProducerId with which the worker begins to write a missing commit marker.
+func (l *lab) delayNote() *lostMarkers {
+	m := l.commitWithoutMarkers()
+	m.do(func() { m.delaysInit = true })
+	l.until("the request is held back", func() (is bool) {
+		m.do(func() { is = m.delayed != nil })
+		return is
+	})
+	return m
+}
+
+func TestALateInitProducerIDIsWaitedFor(t *testing.T) {
+	for name, successor := range map[string]string{"by its sender": "", "after a restart": "w1", "by another worker": "w2"} {
+		t.Run(name, func(t *testing.T) {
+			bothProtocols(t, func(t *testing.T, version string) {
+				l := markersLab(t, version)
+				m := l.delayNote()
+				if successor != "" {
+					l.kill()
+					l = l.beside(successor)
+					l.start()
+				}
+				time.Sleep(2 * patience)
+				m.do(func() {
+					if m.aborting {
+						t.Fatal("the late request has aborted committed records")
+					}
+				})
+				l.reports("could not make sure that a transaction has ended")
+				l.says("InitProducerId may still be on its way", "Alter on the cluster")
+				m.do(func() {
+					m.initialize(m.delayed)
+					m.delayed = nil
+				})
+				l.put("in", 0, "K", "c")
+				l.expect("K", "1:a", "2:b", "3:c")
+			})
+		})
+	}
+}
+
+func TestALostInitProducerIDIsRepeatedWhenBrokersHaveClosedItsConnection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := markersLab(t, "v4.1")
+		m := l.delayNote()
+		time.Sleep(11 * time.Minute)
+		m.do(func() { m.delayed = nil })
+		time.Sleep(2 * time.Minute)
+		l.expect("K", "1:a", "2:b")
+	})
+}
+
+func TestAWorkerKnowsItsClaimWithoutAnAnswer(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		m := l.commitWithoutMarkers()
+		m.do(func() { m.mutesClaim = true })
+		l.expect("K", "1:a", "2:b")
+	})
+}
+
+// No claim holds back an earlier version, or a request that was sent before the commit.
+func TestAnAbortOfCommittedRecordsIsLogged(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		m := l.commitWithoutMarkers()
+		m.do(func() { m.delayed = kmsg.NewPtrInitProducerIDRequest() })
+		l.says("level=ERROR", "committed records are lost", "topic=", "partition=0", "offset=")
+	})
 }
 
 func TestAnOutcomeThatWasErasedIsNotGuessed(t *testing.T) {

@@ -57,6 +57,15 @@ func (c *Client) Status(ctx context.Context, id string) (Status, error) {
 	return Status{id, t.State, t.ProducerID, t.ProducerEpoch, time.Duration(t.TimeoutMillis) * time.Millisecond, t.StartTimestamp}, nil
 }
 
+// CoordinatorOf returns the coordinator of a transactional id. Unlike the client, it never repeats a request.
+func (c *Client) CoordinatorOf(ctx context.Context, id string) (kmsg.Requestor, error) {
+	found, is := c.admin.FindTxnCoordinators(ctx, id)[id]
+	if !is || found.Err != nil {
+		return nil, fmt.Errorf("find the coordinator of the transactional id %s: %w", id, orMissing(found.Err))
+	}
+	return c.Requests.Broker(int(found.NodeID)), nil
+}
+
 // TransactionalIDs lists the transactional ids of the cluster. With an error, the list has those of the brokers that have answered.
 func (c *Client) TransactionalIDs(ctx context.Context) ([]string, error) {
 	listed, err := c.admin.ListTransactions(ctx, nil, nil)

@@ -24,9 +24,12 @@ import (
 const (
 	commitNote = 993 * time.Millisecond
 	abortNote  = 991 * time.Millisecond
-	// notePause lets the InitProducerId of another process arrive that has found the same missing marker. Later, it would abort the transaction.
+	// notePause lets the InitProducerId of another process arrive that has seen the transaction still running (see Finisher.abort).
 	notePause = 500 * time.Millisecond
 )
+
+// endTries bounds the repetitions of EndTxn at a busy coordinator. They keep the transaction short, and show an abort that was just being stored.
+const endTries = 20
 
 // noteTimeouts are tried in this order until the brokers allow one. The time-out would abort what was committed, so it is as long as possible.
 var noteTimeouts = []time.Duration{899 * time.Second, 299 * time.Second, 59 * time.Second, 9 * time.Second}
@@ -58,7 +61,7 @@ func (f *Finisher) endAgain(ctx context.Context, s cluster.Status, open []cluste
 		return err
 	}
 	defer client.Close()
-	if s, err = f.note(ctx, s, commit); err != nil {
+	if s, err = f.noteOutcome(ctx, s, open, commit); err != nil {
 		return err
 	}
 	if len(open) > 0 && !isWritingMarkers(s) && !backoff.Sleep(ctx, notePause) {
@@ -70,6 +73,9 @@ func (f *Finisher) endAgain(ctx context.Context, s cluster.Status, open []cluste
 	// The transaction is ended also if its partitions are in doubt, so that it is not left to its time-out.
 	added := addPartitions(ctx, client, s, slices.DeleteFunc(slices.Clone(open), func(h cluster.Hanging) bool { return h.Topic == topics.OffsetsTopic }))
 	ended := endTransaction(ctx, client, s, commit)
+	for tries := 1; isBusy(ended) && tries <= endTries && backoff.Sleep(ctx, backoff.After(tries, time.Millisecond, 100*time.Millisecond)); tries++ {
+		ended = endTransaction(ctx, client, s, commit)
+	}
 	if commit && added == nil && len(open) > 0 && errors.Is(ended, kerr.ProducerFenced) {
 		f.log.Error("the transaction for a missing commit marker was fenced: unless another worker has written the marker, committed records are lost",
 			"transactional_id", s.ID, "topic", open[0].Topic, "partition", open[0].Partition, "offset", open[0].From, "partitions", len(open))
@@ -77,22 +83,38 @@ func (f *Finisher) endAgain(ctx context.Context, s cluster.Status, open []cluste
 	return errors.Join(added, ended)
 }
 
-// note stores the outcome at the coordinator, unless it is there, and returns the status after that.
-func (f *Finisher) note(ctx context.Context, s cluster.Status, commit bool) (_ cluster.Status, err error) {
-	if _, is := noted(s.Timeout); is {
+// noteOutcome stores the outcome at the coordinator, unless it is there, and returns the status after that. It takes a claim only where an abort
+// would lose something.
+func (f *Finisher) noteOutcome(ctx context.Context, s cluster.Status, open []cluster.Hanging, commit bool) (cluster.Status, error) {
+	switch _, is := noted(s.Timeout); {
+	case is:
 		return s, nil
+	case !commit:
+		return note(ctx, f.cluster.Requests, s, abortNote)
+	case len(open) == 0:
+		return note(ctx, f.cluster.Requests, s, commitNote)
 	}
-	note := abortNote
-	if commit {
-		note = commitNote
+	s, err := f.noteOnce(ctx, s)
+	if err != nil {
+		return s, cluster.PartitionError{TopicPartition: module.TopicPartition{Topic: open[0].Topic, Partition: open[0].Partition}, Err: err}
 	}
-	for _, timeout := range noteTimeouts {
-		r := initRequest(s.ID, timeout+note)
+	return s, nil
+}
+
+func note(ctx context.Context, to kmsg.Requestor, s cluster.Status, outcome time.Duration) (cluster.Status, error) {
+	return initializeWithin(ctx, to, func(limit time.Duration) *kmsg.InitProducerIDRequest {
+		r := initRequest(s.ID, limit+outcome)
 		r.ProducerID, r.ProducerEpoch = s.Producer, s.Epoch // compared with those of the id, unless a transaction runs
-		var after cluster.Status
-		after, err = f.initialize(ctx, r)
+		return r
+	})
+}
+
+// initializeWithin sends the request for each of noteTimeouts, until the brokers allow its time-out.
+func initializeWithin(ctx context.Context, to kmsg.Requestor, request func(limit time.Duration) *kmsg.InitProducerIDRequest) (s cluster.Status, err error) {
+	for _, limit := range noteTimeouts {
+		s, err = initialize(ctx, to, request(limit))
 		if !errors.Is(err, kerr.InvalidTransactionTimeout) {
-			return after, err
+			break
 		}
 	}
 	return s, err

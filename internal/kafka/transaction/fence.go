@@ -71,7 +71,7 @@ func (f *Finisher) tryFence(ctx context.Context, id string, scope Scope) error {
 	}
 	// If a late record has begun a transaction by now, InitProducerId aborts that and fails. The next try then looks for its markers.
 	for {
-		if s, err := f.initialize(ctx, initRequest(id, fencedTimeout)); err != nil || s.Epoch < lastEpoch {
+		if s, err := initialize(ctx, f.cluster.Requests, initRequest(id, fencedTimeout)); err != nil || s.Epoch < lastEpoch {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ func (f *Finisher) abort(ctx context.Context, s cluster.Status) error {
 	} else {
 		r := initRequest(s.ID, fencedTimeout)
 		r.ProducerID, r.ProducerEpoch = s.Producer, s.Epoch // the abort raises the epoch, so a second request is refused and erases nothing
-		_, err = f.initialize(ctx, r)
+		_, err = initialize(ctx, f.cluster.Requests, r)
 	}
 	if err == nil || isBusy(err) || errors.Is(err, kerr.InvalidTxnState) || errors.Is(err, kerr.ProducerFenced) {
 		return nil
@@ -135,8 +135,8 @@ func initRequest(id string, timeout time.Duration) *kmsg.InitProducerIDRequest {
 }
 
 // initialize sends InitProducerId. A producer repeats that until it succeeds, and so erases the outcome of the abort that its first request has caused.
-func (f *Finisher) initialize(ctx context.Context, r *kmsg.InitProducerIDRequest) (cluster.Status, error) {
-	answer, err := r.RequestWith(ctx, f.cluster.Requests)
+func initialize(ctx context.Context, to kmsg.Requestor, r *kmsg.InitProducerIDRequest) (cluster.Status, error) {
+	answer, err := r.RequestWith(ctx, to)
 	if err != nil {
 		return cluster.Status{}, err
 	}

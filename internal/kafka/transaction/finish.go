@@ -20,7 +20,7 @@ import (
 // id is neither used nor initialized until its last transaction has ended everywhere.
 //
 // A user with the right Alter on the cluster writes a missing marker itself, in one step. Any other user runs a transaction without records, under
-// the same producer id and with the same outcome. That is second best, because a late InitProducerId aborts whichever transaction runs.
+// the same producer id and with the same outcome. That is second best, because a late InitProducerId aborts whichever transaction runs: see claim.go.
 type Finisher struct {
 	cluster *cluster.Client
 	kafka   kafka.Settings // opens the client that writes missing markers
@@ -30,11 +30,14 @@ type Finisher struct {
 	inUse  sync.Map      // the transactional ids for which senders of this process are responsible
 	denied sync.Map      // by topic, when the brokers last refused to describe its producers
 	wake   chan struct{} // see SweepSoon
+
+	claiming sync.Mutex
+	claims   map[string]*claim // by their ids; missing markers are too rare for the map to need pruning
 }
 
 // NewFinisher returns a Finisher for transactions that commit offsets of a consumer group.
 func NewFinisher(brokers *cluster.Client, producing kafka.Settings, group string, log *slog.Logger) *Finisher {
-	return &Finisher{cluster: brokers, kafka: producing, group: group, log: log, wake: make(chan struct{}, 1)}
+	return &Finisher{cluster: brokers, kafka: producing, group: group, log: log, wake: make(chan struct{}, 1), claims: map[string]*claim{}}
 }
 
 var (
@@ -71,10 +74,8 @@ func (f *Finisher) finish(ctx context.Context, s cluster.Status, found findings)
 	if _, is := noted(s.Timeout); len(open) == 0 && s.State == cluster.StateEmpty && !is {
 		return nil // whoever has initialized the id had all answers
 	}
-	if now, err := f.cluster.Status(ctx, s.ID); err != nil {
+	if err := f.checkUnchanged(ctx, s); err != nil {
 		return err
-	} else if now != s {
-		return errChanged
 	}
 	if len(open) == 0 && !isWritingMarkers(s) && !found.mayHoldOffsets(s) {
 		return found.Unanswered
@@ -102,6 +103,15 @@ func (f *Finisher) finish(ctx context.Context, s cluster.Status, found findings)
 			"transactional_id", s.ID, "topic", h.Topic, "partition", h.Partition, "offset", h.From, "committed", commit)
 	}
 	return errChanged
+}
+
+// checkUnchanged returns errChanged if the id no longer has the status s.
+func (f *Finisher) checkUnchanged(ctx context.Context, s cluster.Status) error {
+	now, err := f.cluster.Status(ctx, s.ID)
+	if err == nil && now != s {
+		return errChanged
+	}
+	return err
 }
 
 func (f *Finisher) writeMarkers(ctx context.Context, s cluster.Status, open []cluster.Hanging, commit bool) error {

@@ -54,7 +54,7 @@ func TestNoCommitChangesTheProducerID(t *testing.T) {
 		settings := start(t, "")
 		f := finisher(t, settings)
 		for range lastEpoch - 4 {
-			if _, err := f.initialize(t.Context(), initRequest("app-w-0", time.Second)); err != nil {
+			if _, err := initialize(t.Context(), f.cluster.Requests, initRequest("app-w-0", time.Second)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -8,6 +8,7 @@
 //	committers.go  the transactional ids of workers, and who has committed last
 //	finish.go      why an id waits for its last transaction, and how a marker is written that Kafka has left out
 //	again.go       the transaction without records that writes such a marker
+//	claim.go       lets only one InitProducerId precede that transaction
 //	markers.go     a producer looks for the markers of its commit
 //	fence.go       takes an id from another producer, without erasing the outcome of its transaction
 //	scope.go       where a transaction can be open
