@@ -114,7 +114,7 @@ func (w *runningWorker) cut() {
 	next.since, next.lastCut = time.Time{}, w.now
 	w.committing, w.writers.commit = tx, tx.ended
 	w.metrics.effects.Observe(float64(tx.effectCount))
-	w.background.run(func() {
+	w.committer.Start(func() {
 		began := time.Now()
 		aborted, err := w.committer.Commit(w.background.ctx, &tx.Transaction)
 		ended := time.Now()

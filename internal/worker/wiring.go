@@ -173,6 +173,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.background.run(func() { w.discoveries.watch(running, w.config.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
+	w.background.run(func() { w.committer.Run(w.background.done) })
 	w.background.run(func() { w.self.Finisher.Sweep(running, w.self.Abandoned) })
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })

@@ -21,8 +21,8 @@ const (
 	markersPatience = time.Second
 	// deniedFor is how long a topic is not asked about after the brokers have refused to describe its producers. They log each refusal.
 	deniedFor = 10 * time.Second
-	// longestCheckDelay bounds the time between a commit and the first look at its markers.
-	longestCheckDelay = 20 * time.Millisecond
+	// checkDelay is the time between a commit and the first look at its markers, if no transaction follows sooner.
+	checkDelay = 20 * time.Millisecond
 	// offsetsCheckDelay is how long an id must be unused before the marker of the group's offsets is looked at.
 	offsetsCheckDelay = time.Second
 )
@@ -110,38 +110,63 @@ func (f *Finisher) noteDenied(topics []string) {
 	}
 }
 
-// markerCheck looks for the markers of a commit in the background, while the worker's other id runs the next transaction.
+// markerCheck looks for the markers of each commit of a producer in the background, while the worker's other id runs the next transaction. Nobody
+// else may use the producer between begin and the return of await.
+//
+// A wake-up of the process is dear, and so is a new goroutine, which has to grow its stack. So one goroutine makes all checks, and
+// in a busy worker neither timer ever fires. Whoever stops a timer in time decides what becomes of its look.
 type markerCheck struct {
-	needed chan struct{} // closed when the id is to begin again
-	result chan error
-	cancel context.CancelFunc
+	records, offsets *time.Timer   // until the look at the markers of each
+	now              chan struct{} // takes the place of records
+	passed           chan struct{} // gets one for each look that finds all markers; closed when the goroutine has ended
+	cancel           context.CancelFunc
+	begun            bool
 }
 
-// checkMarkers starts a markerCheck. Nobody else may use the producer until the check has given its result. The markers take about as long as a
-// request of the transaction did, so an earlier look would only have to be repeated.
-func (p *Producer) checkMarkers(delay time.Duration) *markerCheck {
+func newMarkerCheck(p *Producer) *markerCheck {
 	ctx, cancel := context.WithCancel(p.client.Context())
-	c := &markerCheck{needed: make(chan struct{}), result: make(chan error, 1), cancel: cancel}
-	go func() { // markerCheck.await waits for it
-		defer cancel()
-		err := c.run(ctx, p, min(delay, longestCheckDelay))
-		if err != nil && ctx.Err() == nil {
-			p.Finisher.abandon(p.ID) // the worker may stay idle, while readers wait for the marker
-		}
-		c.result <- err
-	}()
+	c := &markerCheck{records: stoppedTimer(), offsets: stoppedTimer(), now: make(chan struct{}, 1), passed: make(chan struct{}, 2), cancel: cancel}
+	go c.run(ctx, p) // markerCheck.close waits for it
 	return c
 }
 
-// run looks at the offsets only if the id stays unused, which saves requests for each transaction. While the partition of the offsets has no
+func stoppedTimer() *time.Timer {
+	timer := time.NewTimer(time.Hour)
+	timer.Stop()
+	return timer
+}
+
+// run ends with the first look that fails.
+func (c *markerCheck) run(ctx context.Context, p *Producer) {
+	defer close(c.passed)
+	for c.look(ctx, p) == nil {
+		c.passed <- struct{}{}
+	}
+	if ctx.Err() == nil {
+		p.Finisher.abandon(p.ID) // the worker may stay idle, while readers wait for the marker
+	}
+}
+
+// look waits until a look is due, and makes it.
+//
+// The offsets are looked at only if the id stays unused, which saves requests for each transaction. While the partition of the offsets has no
 // leader, no transaction gets through, so the id does stay unused. If that is over sooner, a later abort can take the offsets of this commit with it.
 // No result changes by that, because the positions in the changelog count.
-func (c *markerCheck) run(ctx context.Context, p *Producer, delay time.Duration) error {
-	c.unusedFor(delay)
-	if err := p.AwaitMarkers(ctx); err != nil {
-		return err
+func (c *markerCheck) look(ctx context.Context, p *Producer) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-c.offsets.C:
+		return p.checkOffsetsMarker(ctx)
+	case <-c.records.C:
+	case <-c.now:
 	}
-	if !c.unusedFor(offsetsCheckDelay) || errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
+	defer c.offsets.Reset(offsetsCheckDelay)
+	return p.AwaitMarkers(ctx)
+}
+
+func (p *Producer) checkOffsetsMarker(ctx context.Context) error {
+	if errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
 		return nil
 	}
 	found := p.Finisher.search(ctx, p.scope)
@@ -151,25 +176,42 @@ func (c *markerCheck) run(ctx context.Context, p *Producer, delay time.Duration)
 	return p.stillOpen(found.Open)
 }
 
-func (c *markerCheck) unusedFor(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-c.needed:
-		return false
-	case <-timer.C:
-		return true
+// begin follows a commit.
+func (c *markerCheck) begin() {
+	c.begun = true
+	c.records.Reset(checkDelay)
+}
+
+// hurry starts the look at the last commit, unless it has started.
+func (c *markerCheck) hurry() {
+	if c.records.Stop() {
+		c.now <- struct{}{}
 	}
 }
 
-// await returns the result of the check. It may be called once.
-func (c *markerCheck) await(ctx context.Context) error {
-	close(c.needed)
+// await reports whether the producer may begin again. If not, the check must be closed.
+func (c *markerCheck) await(ctx context.Context) bool {
+	if !c.begun {
+		return true
+	}
+	c.begun = false
+	c.hurry()
+	return c.awaitLook(ctx) && (c.offsets.Stop() || c.awaitLook(ctx))
+}
+
+func (c *markerCheck) awaitLook(ctx context.Context) (passed bool) {
 	select {
-	case err := <-c.result:
-		return err
+	case _, passed = <-c.passed:
 	case <-ctx.Done():
-		c.cancel()
-		return <-c.result
+	}
+	return passed
+}
+
+// close gives up the check, and waits for its goroutine. Whoever takes the id next looks again.
+func (c *markerCheck) close() {
+	c.cancel()
+	c.begun = false
+	for running := true; running; {
+		_, running = <-c.passed
 	}
 }

@@ -58,10 +58,30 @@ type Committer struct {
 	*Senders
 	slot  int          // the index of the sender that was used last
 	spare []kgo.Record // empty memory for the records of rows, to which no client refers
+	jobs  chan func()
 }
 
 // New returns a Committer that uses the open senders.
-func New(s *Senders, c Config) *Committer { return &Committer{Config: c, Senders: s} }
+func New(s *Senders, c Config) *Committer {
+	return &Committer{Config: c, Senders: s, jobs: make(chan func(), 1)}
+}
+
+// Run is the committer's goroutine. It runs the jobs of Start until done is closed. On a new goroutine, each commit would first grow the stack.
+func (c *Committer) Run(done <-chan struct{}) {
+	for {
+		select {
+		case job := <-c.jobs:
+			job()
+		case <-done:
+			return
+		}
+	}
+}
+
+// Start hands Run a job that calls Commit. It does not block if the Commit of the job before has returned.
+func (c *Committer) Start(job func()) { c.jobs <- job }
+
+func (c *Committer) nextSlot() int { return (c.slot + 1) % c.slots }
 
 // Commit writes tx to Kafka and then to the store. It has three outcomes:
 //
@@ -72,7 +92,7 @@ func New(s *Senders, c Config) *Committer { return &Committer{Config: c, Senders
 // The order of the phases matters. Offsets BEFORE the records are flushed would commit a position without its effects. The store BEFORE EndTxn
 // would keep the effects of a transaction that is then aborted.
 func (c *Committer) Commit(ctx context.Context, tx *Transaction) (aborted, err error) {
-	c.slot = (c.slot + 1) % c.slots
+	c.slot = c.nextSlot()
 	s := c.all[c.slot]
 	if err := c.phase("markers", func() error { return s.Ready(ctx) }); err != nil {
 		return nil, err
@@ -103,6 +123,7 @@ func (c *Committer) commitToKafka(ctx context.Context, s *transaction.Sender, tx
 		}
 		return err
 	}
+	c.all[c.nextSlot()].Prepare()
 	member := func() (transaction.Member, error) { return c.Member(tx.Token) }
 	if err := c.phase("offsets", func() error { return s.CommitOffsets(try, member, tx.ID, c.offsets(tx)) }); err != nil {
 		return err
