@@ -23,6 +23,7 @@ type lostMarkers struct {
 	stalled bool // later ends are refused
 
 	claims     map[string]int32            // their time-outs. The embedded broker creates no id for a request with a wrong producer id, as Kafka does
+	hasRival   bool                        // another process creates each claim a moment sooner
 	mutesClaim bool                        // the answer that creates a claim is lost
 	delaysInit bool                        // the next InitProducerId of the id is held back, and its connection is closed
 	delayed    *kmsg.InitProducerIDRequest // that request. It arrives at the worst moment: just before the next EndTxn
@@ -69,6 +70,9 @@ func (m *lostMarkers) closesConnection(request kmsg.Request) bool {
 
 func (m *lostMarkers) claim(r *kmsg.InitProducerIDRequest) kmsg.Response {
 	answer := r.ResponseKind().(*kmsg.InitProducerIDResponse)
+	if m.hasRival {
+		m.claims[*r.TransactionalID] = r.TransactionTimeoutMillis + 1
+	}
 	if _, exists := m.claims[*r.TransactionalID]; exists && r.ProducerID >= 0 {
 		answer.ErrorCode = kerr.ProducerFenced.Code
 	} else {

@@ -89,6 +89,7 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
 		Finisher: transaction.NewFinisher(r.group.Cluster, w.clients.producing, r.config.ApplicationID, w.log),
 	}
+	r.self.Finisher.OnMarker = w.metrics.markers.Inc
 	err = r.awaitRights(ctx, w, "starting: it asks the coordinator of its group whether its name is free", func() error {
 		return r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir) // before the producers: opening them fences whoever has the name
 	})

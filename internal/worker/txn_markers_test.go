@@ -36,6 +36,7 @@ func TestAnIdleWorkerEndsACommitWithoutMarkers(t *testing.T) {
 		l.commitWithoutMarkers()
 		l.expect("K", "1:a", "2:b")
 		l.says("left out the marker", "topic=out", "committed=true")
+		l.until("the markers of output and changelog are counted", func() bool { return l.metric("statefun_worker_missing_markers_total") == 2 })
 	})
 }
 
@@ -165,6 +166,16 @@ func TestAWorkerKnowsItsClaimWithoutAnAnswer(t *testing.T) {
 		m := l.commitWithoutMarkers()
 		m.do(func() { m.mutesClaim = true })
 		l.expect("K", "1:a", "2:b")
+	})
+}
+
+func TestAWorkerThatLosesTheClaimSendsNoInitProducerID(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := markersLab(t, version)
+		m := l.commitWithoutMarkers()
+		m.do(func() { m.hasRival = true })
+		l.says("InitProducerId may still be on its way")
+		l.until("the id is untouched", m.reports(cluster.StateCompleteCommit))
 	})
 }
 

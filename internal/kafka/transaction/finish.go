@@ -22,6 +22,9 @@ import (
 // A user with the right Alter on the cluster writes a missing marker itself, in one step. Any other user runs a transaction without records, under
 // the same producer id and with the same outcome. That is second best, because a late InitProducerId aborts whichever transaction runs: see claim.go.
 type Finisher struct {
+	// OnMarker is called for each missing marker that was asked for again. It may be replaced before the Finisher is used.
+	OnMarker func()
+
 	cluster *cluster.Client
 	kafka   kafka.Settings // opens the client that writes missing markers
 	group   string
@@ -37,7 +40,7 @@ type Finisher struct {
 
 // NewFinisher returns a Finisher for transactions that commit offsets of a consumer group.
 func NewFinisher(brokers *cluster.Client, producing kafka.Settings, group string, log *slog.Logger) *Finisher {
-	return &Finisher{cluster: brokers, kafka: producing, group: group, log: log, wake: make(chan struct{}, 1), claims: map[string]*claim{}}
+	return &Finisher{OnMarker: func() {}, cluster: brokers, kafka: producing, group: group, log: log, wake: make(chan struct{}, 1), claims: map[string]*claim{}}
 }
 
 var (
@@ -99,6 +102,7 @@ func (f *Finisher) finish(ctx context.Context, s cluster.Status, found findings)
 		return fmt.Errorf("write the markers that Kafka has left out: %w", err)
 	}
 	for _, h := range open {
+		f.OnMarker()
 		f.log.Warn("Kafka has left out the marker of a transaction, and was asked for it again",
 			"transactional_id", s.ID, "topic", h.Topic, "partition", h.Partition, "offset", h.From, "committed", commit)
 	}
