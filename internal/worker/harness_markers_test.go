@@ -104,6 +104,9 @@ func (m *lostMarkers) answer(request kmsg.Request) kmsg.Response {
 		}
 		m.begin(r.TransactionalID)
 	case *kmsg.AddOffsetsToTxnRequest:
+		if m.aborting && r.TransactionalID == id { // on Kafka the records are gone, so there is no second try
+			return &kmsg.AddOffsetsToTxnResponse{Version: r.Version, ErrorCode: kerr.ProducerFenced.Code}
+		}
 		m.begin(r.TransactionalID)
 	case *kmsg.DescribeTransactionsRequest:
 		return m.describe(r)
