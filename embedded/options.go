@@ -70,6 +70,10 @@ type Options struct {
 	StandbyReplicas int
 	// CommitInterval is the least time between two commits; 0: commit as soon as it pays.
 	CommitInterval time.Duration
+	// TimersWait is how long delayed messages wait for earlier records in a topic that cannot be read; 0: a minute. If it is negative, they fire by the clock.
+	TimersWait time.Duration
+	// TimersWaitFor is function, the default, or application if records reach a function with timers through other functions.
+	TimersWaitFor string
 	// GroupProtocol is classic, the default, or consumer for KIP-848.
 	GroupProtocol string
 	// Limits bound memory and disk; of those that are 0 the default holds.
@@ -81,12 +85,13 @@ type Options struct {
 // application makes the application document of the options; nil when none of them is set, so that a module file can have the
 // document.
 func (o *Options) application(at module.Position) *module.Application {
-	if o.Partitions == 0 && o.StandbyReplicas == 0 && o.CommitInterval == 0 && o.GroupProtocol == "" && o.Limits == nil && o.Recording == nil {
+	if o.Partitions == 0 && o.StandbyReplicas == 0 && o.CommitInterval == 0 && o.GroupProtocol == "" && o.Limits == nil && o.Recording == nil &&
+		o.TimersWait == 0 && o.TimersWaitFor == "" {
 		return nil
 	}
 	a := &module.Application{
 		Partitions: o.Partitions, StandbyReplicas: o.StandbyReplicas, CommitInterval: o.CommitInterval,
-		GroupProtocol: o.GroupProtocol, Recording: o.Recording, Position: at,
+		GroupProtocol: o.GroupProtocol, Recording: o.Recording, TimersWait: o.TimersWait, TimersWaitFor: o.TimersWaitFor, Position: at,
 	}
 	if o.Limits != nil {
 		a.Limits = *o.Limits

@@ -2,6 +2,7 @@ package module
 
 import (
 	"cmp"
+	"time"
 )
 
 // deadLetterEnd ends the name of the dead-letter topic that the worker makes of the application's id.
@@ -14,6 +15,8 @@ func (r *reader) application(o *object) {
 	a.Brokers = read(o, "brokers", "", parseBrokers)
 	a.Partitions = int(o.number("partitions", 0))
 	a.CommitInterval = o.duration("commitInterval", 0)
+	a.TimersWait = read(o, "timersWait", 0, parseTimersWait)
+	a.TimersWaitFor = o.oneOf("timersWaitFor", "", timersWaitFor)
 	a.StandbyReplicas = int(o.number("standbyReplicas", 0))
 	a.GroupProtocol = o.oneOf("groupProtocol", GroupClassic, groupProtocols)
 	a.Limits = r.limits(o.child("limits"))
@@ -23,6 +26,13 @@ func (r *reader) application(o *object) {
 	}
 	a.Recording = r.recording(o.child("recording"))
 	r.declareApplication(a)
+}
+
+var timersWaitFor = []string{TimersWaitForFunction, TimersWaitForApplication}
+
+func parseTimersWait(text string) (time.Duration, error) {
+	wait, err := ParseDuration(text)
+	return cmp.Or(wait, -1), err
 }
 
 // declareApplication takes in an application, of a file or of the program.
@@ -55,6 +65,7 @@ func (r *reader) programApplication(a Application) {
 	blame("partitions", CheckNumber("partitions", int64(a.Partitions)))
 	blame("standbyReplicas", CheckNumber("standbyReplicas", int64(a.StandbyReplicas)))
 	blame("commitInterval", checkTime(a.CommitInterval))
+	blame("timersWaitFor", checkWord(cmp.Or(a.TimersWaitFor, TimersWaitForFunction), timersWaitFor))
 	a.GroupProtocol = cmp.Or(a.GroupProtocol, GroupClassic)
 	blame("groupProtocol", checkWord(a.GroupProtocol, groupProtocols))
 	a.Limits = a.Limits.complete()

@@ -59,6 +59,11 @@ type Application struct {
 	Partitions int
 	// CommitInterval is a lower bound for the time between two commits; 0: commit as soon as it pays.
 	CommitInterval time.Duration
+	// TimersWait is how long delayed messages wait for a partition of a topic that cannot be read; 0: DefaultTimersWait. If it is negative, they
+	// wait for no record and fire by the clock, which module.yaml writes as 0s.
+	TimersWait time.Duration
+	// TimersWaitFor is TimersWaitForFunction, which is the default, or TimersWaitForApplication.
+	TimersWaitFor string
 	// StandbyReplicas is how many workers beside its owner keep a copy of a partition's state on their disks.
 	StandbyReplicas int
 	// GroupProtocol is GroupClassic or GroupConsumer.
@@ -69,6 +74,15 @@ type Application struct {
 	Recording *Recording
 	Position
 }
+
+// DefaultTimersWait is the default of Application.TimersWait.
+const DefaultTimersWait = time.Minute
+
+// The earlier records for which a delayed message waits.
+const (
+	TimersWaitForFunction    = "function"    // those of the topics that feed its function
+	TimersWaitForApplication = "application" // those of all topics, and the messages that functions send for them
+)
 
 // The protocols of the consumer group.
 const (

@@ -134,6 +134,8 @@ type printedApplication struct {
 	Brokers         printed       `json:"brokers,omitempty"`
 	Partitions      int           `json:"partitions"`
 	CommitInterval  printed       `json:"commitInterval"`
+	TimersWait      printed       `json:"timersWait,omitempty"`
+	TimersWaitFor   printed       `json:"timersWaitFor,omitempty"`
 	StandbyReplicas int           `json:"standbyReplicas"`
 	GroupProtocol   printed       `json:"groupProtocol"`
 	Limits          printedLimits `json:"limits"`
@@ -170,6 +172,10 @@ func (m *Module) printApplication() Document {
 			TransactionBytes: printMemory(l.TransactionBytes), TransactionEffects: l.TransactionEffects, InFlight: l.InFlight,
 			BatchBytes: printMemory(l.BatchBytes), OutboxRows: l.OutboxRows, Outbox: printMemory(l.OutboxBytes), StateCache: printMemory(l.StateCacheBytes),
 		},
+	}
+	spec.TimersWaitFor = printed(a.TimersWaitFor)
+	if a.TimersWait != 0 { // a default is left out, so that older workers in the group print the same module
+		spec.TimersWait = printDuration(max(a.TimersWait, 0))
 	}
 	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
 	d := Document{Kind: kindApplication}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -11,6 +13,13 @@ import (
 //
 //	key    the target's id, so that its partition is the one Kafka's default partitioner gives it
 //	value  the stored envelope
+//	header "delayed", without a value, if it is a delayed message whose time has come. Older workers ignore it
+
+const delayedHeader = "delayed"
+
+// IsDelayed reports whether a record of the mailbox has a delayed message. After a take-over, its receiver reads the mailbox and the ingress topics in any
+// order, and has to keep the message behind the earlier records itself.
+func IsDelayed(r *kgo.Record) bool { return len(r.Headers) > 0 && r.Headers[0].Key == delayedHeader }
 
 // Encode returns the mailbox record of e. Its partition is Partition(e.Target.ID, n).
 func Encode(e protocol.Envelope) (key, value []byte) {

@@ -79,6 +79,7 @@ type receiver struct {
 type sent struct {
 	from int32
 	protocol.Envelope
+	delayed bool
 }
 
 type way uint8
@@ -117,29 +118,42 @@ func (s *Sender) Drop(partition int32) { delete(s.receivers, partition) }
 // Send lets a message of one partition travel, and reports whether it goes through the topic. Within one partition it
 // always goes straight into the task.
 func (s *Sender) Send(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
+	return s.send(sent{from: from, Envelope: e}, now)
+}
+
+// SendDelayed is Send for a delayed message whose time has come. See IsDelayed.
+func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
+	return s.send(sent{from: from, Envelope: e, delayed: true}, now)
+}
+
+func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 	to := Partition(e.Target.ID, s.Partitions)
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
 	switch {
-	case r != nil && (to == from || r.way == direct):
-		r.task.Deliver(e, now.UnixMilli())
+	case r != nil && (to == e.from || r.way == direct):
+		r.task.Deliver(e.Envelope, now.UnixMilli())
 	case r != nil && r.way == switching:
-		r.held = append(r.held, sent{from, e})
+		r.held = append(r.held, e)
 	default:
-		s.write(from, to, e)
+		s.write(to, e)
 		return true
 	}
 	return false
 }
 
-func (s *Sender) write(from, to int32, e protocol.Envelope) {
-	key, value := Encode(e)
-	s.Collect(from, &kgo.Record{Topic: s.Topic, Partition: to, Key: key, Value: value})
+func (s *Sender) write(to int32, e sent) {
+	r := &kgo.Record{Topic: s.Topic, Partition: to}
+	r.Key, r.Value = Encode(e.Envelope)
+	if e.delayed {
+		r.Headers = []kgo.RecordHeader{{Key: delayedHeader}}
+	}
+	s.Collect(e.from, r)
 	s.Written.Inc()
 }
 
 func (s *Sender) writeHeld(to int32, r *receiver) {
 	for _, e := range r.held {
-		s.write(e.from, to, e.Envelope)
+		s.write(to, e)
 	}
 	r.held = nil
 }

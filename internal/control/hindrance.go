@@ -15,11 +15,13 @@ const (
 	HindranceRetrying        = "retrying"         // the worker fails at something again and again
 	HindranceClientsWait     = "clients-wait"     // web clients wait long for their answers
 	HindranceClientsFail     = "clients-fail"     // the worker refuses or fails requests of web clients
+	HindranceTimersWait      = "timers-wait"      // delayed messages are due, and wait for earlier records
+	HindranceTimersOvertake  = "timers-overtake"  // delayed messages no longer wait for some records
 )
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,retrying,clients-wait,clients-fail,stopped"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

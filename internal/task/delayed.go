@@ -20,11 +20,23 @@ func (a delayRef) before(b delayRef) bool {
 	return a.fireAt < b.fireAt || a.fireAt == b.fireAt && a.seq < b.seq
 }
 
-// delays has the delayed messages that fire first. All rows below the horizon are in near; those at and above it
+func (a delayRef) key() []byte { return state.TimerKey(a.fireAt, a.seq) }
+
+func firstOf(a, b delayRef) delayRef {
+	if b.before(a) {
+		return b
+	}
+	return a
+}
+
+// endOfDelays lies behind all rows.
+var endOfDelays = delayRef{fireAt: math.MaxInt64, seq: math.MaxUint64}
+
+// delays goes through delayed messages in the order in which they fire. The rows below unread are in near; the others
 // are only in the store and in the overlay.
 type delays struct {
-	near    delayHeap
-	horizon delayRef
+	near   delayHeap
+	unread delayRef
 }
 
 type delayHeap []delayRef
@@ -59,16 +71,23 @@ func (t *Task) delay(c *Call, d *Delayed, now time.Time) error {
 	if due.IsZero() {
 		due = now.Add(d.Delay)
 	}
-	ref := delayRef{fireAt: due.UnixMilli(), seq: t.nextSeq()}
-	t.put(state.TimerKey(ref.fireAt, ref.seq), state.AppendTimer(nil, state.Timer{Sender: c.Target.ID, Token: d.Token, Envelope: d.Envelope}))
-	if d.Token != "" {
-		t.put(state.TokenKey(c.Target.ID, d.Token), state.AppendToken(nil, state.Token{FireAtMs: ref.fireAt, Seq: ref.seq}))
+	if err := t.takeToken(c.Target.ID, d.Token); err != nil {
+		return err
 	}
-	if ref.before(t.delays.horizon) {
+	t.addDelayed(due.UnixMilli(), state.Timer{Sender: c.Target.ID, Token: d.Token, Envelope: d.Envelope})
+	return nil
+}
+
+func (t *Task) addDelayed(fireAt int64, timer state.Timer) {
+	ref := delayRef{fireAt: fireAt, seq: t.nextSeq()}
+	t.put(ref.key(), state.AppendTimer(nil, timer))
+	if timer.Token != "" {
+		t.put(state.TokenKey(timer.Sender, timer.Token), state.AppendToken(nil, state.Token{FireAtMs: ref.fireAt, Seq: ref.seq}))
+	}
+	if ref.before(t.delays.unread) {
 		heap.Push(&t.delays.near, ref)
 		t.delays.shorten(t.limits.delays)
 	}
-	return nil
 }
 
 // shorten lets go of the far half of the near ones once there are too many; their rows stay.
@@ -80,44 +99,161 @@ func (ts *delays) shorten(limit int) {
 	for range limit {
 		sorted = append(sorted, heap.Pop(&ts.near).(delayRef))
 	}
-	ts.near, ts.horizon = sorted, ts.near[0]
+	ts.near, ts.unread = sorted, ts.near[0]
+}
+
+// tokenRef returns the place of the delayed message that has a token.
+func (t *Task) tokenRef(id, token string) (ref delayRef, live bool, err error) {
+	row, err := t.lookup(state.TokenKey(id, token))
+	if err != nil || row == nil {
+		return ref, false, err
+	}
+	stored, err := state.ParseToken(row)
+	if err != nil {
+		return ref, false, fmt.Errorf("partition %d: cancellation token %q of id %q: %w", t.Partition, token, id, err)
+	}
+	return delayRef{stored.FireAtMs, stored.Seq}, true, nil
 }
 
 // cancel drops the delayed message of a token; a token that is not live is no fault.
 func (t *Task) cancel(id, token string) error {
-	key := state.TokenKey(id, token)
-	row, err := t.lookup(key)
-	if err != nil || row == nil {
+	ref, live, err := t.tokenRef(id, token)
+	if live {
+		t.put(state.TokenKey(id, token), nil)
+		t.put(ref.key(), nil)
+	}
+	return err
+}
+
+// takeToken frees a token whose message is due and still waits, as firing would have done. The message stays.
+func (t *Task) takeToken(id, token string) error {
+	if token == "" || !t.hasOverdue() {
+		return nil
+	}
+	ref, live, err := t.tokenRef(id, token)
+	if !live {
 		return err
 	}
-	ref, err := state.ParseToken(row)
-	if err != nil {
-		return fmt.Errorf("partition %d: cancellation token %q of id %q: %w", t.Partition, token, id, err)
+	m, live, err := t.readDelayed(ref)
+	if live {
+		m.Token = ""
+		t.put(ref.key(), state.AppendTimer(nil, m.Timer))
 	}
-	t.put(key, nil)
-	t.put(state.TimerKey(ref.FireAtMs, ref.Seq), nil)
+	return err
+}
+
+// delayedMessage is the row of a delayed message, decoded.
+type delayedMessage struct {
+	state.Timer
+	ref     delayRef
+	message protocol.Envelope
+}
+
+func parseDelayed(ref delayRef, row []byte) (m delayedMessage, err error) {
+	m.ref = ref
+	if m.Timer, err = state.ParseTimer(row); err == nil {
+		m.message, err = protocol.ParseEnvelope(m.Envelope)
+	}
+	return m, err
+}
+
+// readDelayed reads a delayed message. It is not live if it was cancelled or has fired, so a place may be visited twice.
+func (t *Task) readDelayed(ref delayRef) (m delayedMessage, live bool, err error) {
+	row, err := t.lookup(ref.key())
+	if err != nil || row == nil {
+		return m, false, err
+	}
+	m, err = parseDelayed(ref, row)
+	return m, err == nil, err
+}
+
+// firing is one call of TakeDelayed.
+type firing struct {
+	*Task
+	gate  Gate
+	now   int64
+	left  int // how many more messages it may handle
+	fired []protocol.Envelope
+}
+
+// TakeDelayed gives at most limit delayed messages whose time has come and which the gate lets pass, in the order they fire. Their rows are gone with
+// the next cut, which also carries the messages. With a nil gate only the clock counts.
+func (t *Task) TakeDelayed(nowMillis int64, limit int, gate Gate) ([]protocol.Envelope, error) {
+	t.dueUpTo = nowMillis
+	f := firing{Task: t, gate: gate, now: nowMillis, left: limit}
+	err := f.takeUnparked()
+	if err == nil {
+		err = f.takeHeld()
+	}
+	if err == nil {
+		err = f.takeDue()
+	}
+	if err != nil {
+		err = fmt.Errorf("partition %d: delayed message: %w", t.Partition, err)
+	}
+	return f.fired, err
+}
+
+// takeDue handles the messages that have just become due.
+func (f *firing) takeDue() error {
+	for f.left > 0 && len(f.delays.near) > 0 && f.delays.near[0].fireAt <= f.now {
+		m, live, err := f.readDelayed(f.delays.near[0])
+		if live {
+			f.left--
+		}
+		if live && !f.holdBack(&m) && !f.park(&m) {
+			err = f.fire(&m)
+		}
+		if err == nil {
+			err = f.nextDelay()
+		}
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// TakeDelayed gives at most limit delayed messages whose time has come, in the order they fire. Their rows are gone with
-// the next cut, which also carries the messages.
-func (t *Task) TakeDelayed(nowMillis int64, limit int) (fired []protocol.Envelope, err error) {
-	for len(fired) < limit && len(t.delays.near) > 0 && t.delays.near[0].fireAt <= nowMillis {
-		ref := heap.Pop(&t.delays.near).(delayRef)
-		e, live, err := t.fireOne(ref)
-		if err != nil {
-			return fired, fmt.Errorf("partition %d: delayed message: %w", t.Partition, err)
+func (f *firing) fire(m *delayedMessage) error {
+	f.fired = append(f.fired, m.message.Fired(m.ref.fireAt, f.now))
+	f.put(m.ref.key(), nil)
+	if m.Token == "" {
+		return nil
+	}
+	ref, live, err := f.tokenRef(m.Sender, m.Token)
+	if live && ref == m.ref {
+		f.put(state.TokenKey(m.Sender, m.Token), nil)
+	}
+	return err
+}
+
+// nextDelay leaves the first of the near messages behind.
+func (t *Task) nextDelay() error {
+	heap.Pop(&t.delays.near)
+	if len(t.delays.near) > 0 {
+		return nil
+	}
+	return t.loadDelays(&t.delays, endOfDelays, nil)
+}
+
+// NextDelayed returns when the next delayed message becomes due. It may have been cancelled.
+func (t *Task) NextDelayed() (millis int64, is bool) { return t.delays.next() }
+
+// Upcoming returns the function of the next delayed message, if that is due by the given time. It passes over some cancelled messages.
+func (t *Task) Upcoming(byMillis int64) (fn protocol.TypeName, is bool, err error) {
+	for range t.limits.swept {
+		if at, is := t.delays.next(); !is || at > byMillis {
+			break
 		}
-		if live {
-			fired = append(fired, e.Fired(ref.fireAt, nowMillis))
+		m, live, err := t.readDelayed(t.delays.near[0])
+		if live || err != nil {
+			return m.message.Target.Type, live, err
 		}
-		if len(t.delays.near) == 0 {
-			if err := t.loadDelays(); err != nil {
-				return fired, err
-			}
+		if err := t.nextDelay(); err != nil {
+			return fn, false, err
 		}
 	}
-	return fired, nil
+	return fn, false, nil
 }
 
 // wasDelayed is the number of a message that was delayed. It came with no record, whose number would stand
@@ -155,73 +291,42 @@ func (c *Call) CarriesDelayed() bool {
 	return false
 }
 
-func (t *Task) fireOne(ref delayRef) (e protocol.Envelope, live bool, err error) {
-	key := state.TimerKey(ref.fireAt, ref.seq)
-	row, err := t.lookup(key)
-	if err != nil || row == nil { // nil: cancelled
-		return e, false, err
-	}
-	timer, err := state.ParseTimer(row)
-	if err != nil {
-		return e, false, err
-	}
-	if e, err = protocol.ParseEnvelope(timer.Envelope); err != nil {
-		return e, false, err
-	}
-	t.put(key, nil)
-	if timer.Token == "" {
-		return e, true, nil
-	}
-	tokenKey := state.TokenKey(timer.Sender, timer.Token)
-	row, err = t.lookup(tokenKey)
-	if err != nil || row == nil {
-		return e, true, err
-	}
-	token, err := state.ParseToken(row)
-	if err == nil && token.FireAtMs == ref.fireAt && token.Seq == ref.seq {
-		t.put(tokenKey, nil)
-	}
-	return e, true, err
-}
-
-// loadTimers brings the next delayed messages into memory: those of the store from the horizon on, and those of
-// the overlay that lie among them.
-func (t *Task) loadDelays() error {
-	from := t.delays.horizon
-	last := delayRef{fireAt: math.MaxInt64, seq: math.MaxUint64}
-	if from == last {
+// loadDelays brings the next delayed messages before end into memory: those of the store, and those of the overlay that lie among them. If wanted is
+// not nil, it selects the rows.
+func (t *Task) loadDelays(d *delays, end delayRef, wanted func(delayRef, []byte) (bool, error)) error {
+	from := d.unread
+	if !from.before(end) {
 		return nil
 	}
-	_, to := state.KindRange(state.KindTimer)
 	n := 0
-	var read delayRef
-	err := t.Store.Scan(state.TimerKey(from.fireAt, from.seq), to, t.limits.delays, func(key, _ []byte) (err error) {
-		read.fireAt, read.seq, err = state.ParseTimerKey(key)
-		t.delays.near = append(t.delays.near, read)
+	var ref delayRef
+	visit := func(key, row []byte) (err error) {
 		n++
+		ref.fireAt, ref.seq, err = state.ParseTimerKey(key)
+		keep := err == nil && !ref.before(from) && ref.before(end)
+		if keep && wanted != nil {
+			keep, err = wanted(ref, row)
+		}
+		if keep {
+			d.near = append(d.near, ref)
+		}
 		return err
-	})
-	if err != nil {
-		return fmt.Errorf("partition %d: read delayed messages: %w", t.Partition, err)
 	}
-	t.delays.horizon = last
+	err := t.Store.Scan(from.key(), end.key(), t.limits.delays, visit)
 	if n == t.limits.delays {
-		t.delays.horizon = delayRef{read.fireAt, read.seq + 1}
+		end = delayRef{ref.fireAt, ref.seq + 1}
 	}
-	for _, l := range []*layer{&t.committing, &t.collecting} {
-		for i := range l.rows {
-			if l.rows[i].Value == nil || l.rows[i].Key[0] != state.KindTimer {
-				continue
-			}
-			ref := delayRef{}
-			if ref.fireAt, ref.seq, err = state.ParseTimerKey(l.rows[i].Key); err != nil {
-				return fmt.Errorf("partition %d: %w", t.Partition, err)
-			}
-			if !ref.before(from) && ref.before(t.delays.horizon) {
-				t.delays.near = append(t.delays.near, ref)
+	for _, rows := range [][]state.Row{t.committing.rows, t.collecting.rows} {
+		for i := 0; i < len(rows) && err == nil; i++ {
+			if rows[i].Value != nil && rows[i].Key[0] == state.KindTimer {
+				err = visit(rows[i].Key, rows[i].Value)
 			}
 		}
 	}
-	heap.Init(&t.delays.near)
+	if err != nil {
+		return fmt.Errorf("partition %d: read delayed messages: %w", t.Partition, err)
+	}
+	d.unread = end
+	heap.Init(&d.near)
 	return nil
 }

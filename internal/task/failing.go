@@ -111,7 +111,7 @@ func (t *Task) Resume(nowMillis int64, most int) {
 // NextMillis is when the task has something to do by itself: a failing address or a delayed message. It is 0 when
 // there is nothing.
 func (t *Task) NextMillis() int64 {
-	if len(t.retryNow.waiting) > 0 {
+	if len(t.retryNow.waiting) > 0 || t.releases() {
 		return 1
 	}
 	next := int64(0)

@@ -24,7 +24,7 @@ func TestEachKindOfKeyIsAKindOfRow(t *testing.T) {
 func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 	writers := map[string][]RowKind{ // one kind for each place in the file
 		"task/answer.go":             {RowState},
-		"task/delayed.go":            {RowTimer},
+		"task/delayed.go":            {RowTimer, RowTimer},
 		"task/keys.go":               {RowPending},
 		"task/operator.go":           {RowState, RowState},
 		"task/pause.go":              {RowAddressPause, RowFunctionPause},

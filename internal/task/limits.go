@@ -6,6 +6,8 @@ type limits struct {
 	// delays is how many delayed messages have their time kept in memory; up to twice as many may be there. Those
 	// that fire later are found in the store when the near ones are used up.
 	delays int
+	// parked is how many delayed messages may wait for the earlier messages of their addresses. Further ones fire, and cannot be cancelled any more.
+	parked int
 	// restored is how many pending messages of an address are read at a restore, and restoredBytes is how much heap
 	// they take together: the messages of a long backlog do not fit. The rest follow when their turn comes.
 	restored      int
@@ -24,4 +26,4 @@ type limits struct {
 	swept int
 }
 
-var defaultLimits = limits{delays: 8192, restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, swept: 256}
+var defaultLimits = limits{delays: 8192, parked: 100_000, restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, swept: 256}

@@ -435,7 +435,7 @@ func (s *schedule) clock(t *rapid.T) {
 func (s *schedule) fire(t *rapid.T) { s.fireUpTo(t, rapid.IntRange(1, 4).Draw(t, "limit")) }
 
 func (s *schedule) fireUpTo(t *rapid.T, limit int) {
-	fired, err := s.task.TakeDelayed(s.millis(), limit)
+	fired, err := s.task.TakeDelayed(s.millis(), limit, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,12 @@
 package worker
 
 import (
+	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -15,15 +19,61 @@ const (
 	resumedAtOnce = 2000
 )
 
+func (w *runningWorker) newGate() *horizon.Gate {
+	return horizon.New(horizon.Config{
+		Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions, Log: w.log, Dispatch: w.dispatcher.Hurry, Throttled: w.readers.Throttled, Look: w.look,
+		Direct: w.messages.Direct, Waiting: w.metrics.timersWaiting, Ignored: w.metrics.timersIgnored,
+	})
+}
+
+// resetGate must follow each change of the running partitions, of their tasks and of the module's topics.
+func (w *runningWorker) resetGate() {
+	m := w.module.get()
+	var topics []horizon.Topic
+	for i := range m.Ingresses {
+		in := &m.Ingresses[i]
+		for j := range in.Topics {
+			topics = append(topics, horizon.Topic{Name: in.SourceName(in.Topics[j].Topic), Feeds: reading.Targets(in, &in.Topics[j])})
+		}
+	}
+	var tasks []*task.Task
+	for p := range w.partitions.running() {
+		tasks = append(tasks, p.task)
+	}
+	if err := w.gate.Reset(&m.Application, topics, tasks, w.now); err != nil {
+		w.shutdown.fail(err)
+	}
+}
+
+// look asks Kafka in the background for what the gate needs to know.
+func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
+	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), func(name string) bool { return w.gone.Gone(name) != nil }) // no record of them will come
+	asked := horizon.Clusters{Group: w.group, Sources: w.sources}
+	for _, in := range w.dedicated.list {
+		if in.away != nil {
+			asked.Away = append(asked.Away, in.Separate)
+		}
+	}
+	w.background.run(func() {
+		answer := asked.Ask(w.background.ctx, q)
+		w.background.post(func() {
+			stalled, _ := w.stall.Why()
+			answer.Outage = answer.Outage || stalled != "" || w.owned.groupErr != nil
+			done(answer)
+		})
+	})
+}
+
 // wakeTasks fires delayed messages whose time has come, and returns when the next ones are due.
 func (w *runningWorker) wakeTasks() (again time.Time) {
 	again = w.now.Add(idle)
+	w.gate.Begin(w.now)
 	now, full := w.now.UnixMilli(), w.next.fullForDue() // fullForDue visits every task, so it is called again only after firing
 	for _, p := range w.partitions {
 		if p.stage != running || w.shutdown.stopping() || w.shutdown.failure != nil {
 			continue
 		}
-		if next := p.task.NextMillis(); next > 0 && next <= now {
+		if next := p.task.NextMillis(); next > 0 && next <= now || p.task.HoldsDelayed() {
 			if err := w.wakeTask(p, full); err != nil {
 				w.shutdown.fail(err)
 				return again
@@ -33,6 +83,13 @@ func (w *runningWorker) wakeTasks() (again time.Time) {
 		if next := p.task.NextMillis(); next > 0 && !full { // if full, due messages wait for the commit, which wakes the loop
 			again = earlier(again, time.UnixMilli(next))
 		}
+	}
+	if w.shutdown.stopping() {
+		return again
+	}
+	again, err := w.gate.Proceed(again)
+	if err != nil {
+		w.shutdown.fail(err)
 	}
 	return again
 }
@@ -45,10 +102,10 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	if full {
 		return nil
 	}
-	due, err := p.task.TakeDelayed(now, timersAtOnce)
+	due, err := p.task.TakeDelayed(now, timersAtOnce, w.gate.ForTasks())
 	for _, e := range due {
-		if w.messages.Send(p.id, e, w.now) {
-			continue // the message went through the mailbox topic, so its receiver cannot tell that it was delayed
+		if w.messages.SendDelayed(p.id, e, w.now) {
+			continue // the message went through the mailbox topic
 		}
 		if to := w.partitions[router.Partition(e.Target.ID, w.plan.Partitions)]; to.task != nil {
 			if m := to.task.Hasten(e.Target); m != nil {

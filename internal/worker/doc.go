@@ -41,6 +41,8 @@
 //   - a worker does not read its own mailbox while twice the read budget is used. Waiting messages then go to disk, whether or not functions answer;
 //   - a commit waits for brokers, and for the group while it rebalances. Workers that give partitions up wait for their own commits only.
 //
+// Delayed messages do wait until other workers have read their topics. That makes no circle, because no reading waits for a delayed message.
+//
 // An entry for each waiting address stays in memory, even if its messages are on disk. The entry records the address's turn, its failures, and that its rows on
 // disk come before new messages. Without the entry each message would need a disk read. TestAFanOutStormStaysInBoundedTransactions and the benchmark's scenario
 // storm test all this with a million messages from one record.
@@ -49,6 +51,7 @@
 //
 //	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store; connecting the parts
 //	loop, housekeeping, schedule        the loop's steps; periodic jobs; the ticks of the module's schedules
+//	delayed                             delayed messages fire, as far as package horizon lets them
 //	reload, password                    switching to a new version of the module, and to its new password
 //	reading, sources*                   records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
 //	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary

@@ -82,7 +82,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 	}
 	list = append(list, w.recorder.Hindrances(w.self.Name)...)
 	return slices.Concat(list, w.retries.Hindrances(w.self.Name, w.now), w.openTransactions.Hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
-		w.skipping(), w.failures.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name))
+		w.skipping(), w.failures.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name), w.gate.Hindrances(w.self.Name))
 }
 
 // skipping returns a hindrance for each topic with a partition whose records are all skipped as invalid. No backlog or dead letter would show that.

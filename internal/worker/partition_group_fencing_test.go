@@ -298,28 +298,18 @@ func TestAClockThatJumpsFiresEachDelayedMessageOnce(t *testing.T) {
 		l.put("in", 0, "K", "delay:d0")
 		l.put("in", 0, "K", "delay:d1")
 		l.expect("K", "1:delay:d0", "2:delay:d1")
-		jump := func(d time.Duration) {
-			l.loop(func(w *runningWorker) {
-				now := w.now
-				w.now = now.Add(d)
-				if err := w.wakeTask(w.partitions[0], w.next.fullForDue()); err != nil {
-					t.Error(err)
-				}
-				w.now = now
-			})
-		}
-		jump(2 * time.Hour)
+		l.jump(2 * time.Hour)
 		l.expect("K", "1:delay:d0", "2:delay:d1", "3:d0", "4:d1")
-		jump(-2 * time.Hour)
-		jump(4 * time.Hour)
+		l.jump(-2 * time.Hour)
+		l.jump(4 * time.Hour)
 		l.put("in", 0, "K", "delay:d2")
 		l.expect("K", "1:delay:d0", "2:delay:d1", "3:d0", "4:d1", "5:delay:d2")
 		l.kill()
 		l.up()
-		jump(-2 * time.Hour)
+		l.jump(-2 * time.Hour)
 		l.put("in", 0, "K", "r")
 		l.expect("K", "1:delay:d0", "2:delay:d1", "3:d0", "4:d1", "5:delay:d2", "6:r")
-		jump(2 * time.Hour)
+		l.jump(2 * time.Hour)
 		l.expect("K", "1:delay:d0", "2:delay:d1", "3:d0", "4:d1", "5:delay:d2", "6:r", "7:d2")
 		if n := l.metric("statefun_worker_losses_total"); n > 0 {
 			t.Errorf("the partitions were lost %v times", n)

@@ -115,6 +115,7 @@ func (l *readingAdapter) Fail(err error) { l.w.shutdown.fail(err) }
 // start offset is committed, because after a crash another start offset could be found.
 func (w *runningWorker) replaceReaders() {
 	w.heedPauses()
+	w.resetGate()
 	w.housekeeping.leaving = true // a take-over under the previous module may have brought removed sources
 	if w.shutdown.stopping() {
 		w.readers.Replace(partitions{}.committedSources())
@@ -146,6 +147,8 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 	if b.Dropped() {
 		return
 	}
+	w.gate.Read(b.Feed.Task, b.Feed.Source, w.now)
+	b.Feed.Source.Behind = b.End < b.Readable
 	if w.readers.Overflows(b.Feed) {
 		w.deadLetterBatch(b)
 		return
@@ -157,6 +160,10 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 		r := &b.Records[i]
 		envelopes := rest[:r.Messages]
 		rest = rest[r.Messages:]
+		if r.Delayed && r.Messages == 1 && w.gate.Holds(t, envelopes[0].Target, w.now) {
+			t.ArriveDelayed(s, r.Offset, envelopes[0], now)
+			continue
+		}
 		if r.Messages > 0 && r.Target == p.id {
 			t.Arrive(s, r.Offset, envelopes, now)
 			s.WaitsSince(r.Offset, r.Written, now)

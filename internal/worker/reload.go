@@ -177,6 +177,9 @@ func (v *moduleVersion) Apply() {
 	w.heedPauses()
 	v.applyIngresses()
 	v.applyRecording()
+	if before, after := &v.before.Application, &v.after.Application; before.TimersWait != after.TimersWait || before.TimersWaitFor != after.TimersWaitFor {
+		w.resetGate()
+	}
 	if v.before.Application.StandbyReplicas != v.after.Application.StandbyReplicas {
 		w.owned.member.Redistribute()
 	}

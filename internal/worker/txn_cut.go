@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -102,7 +103,7 @@ func (w *runningWorker) cut() {
 	tx.switches = w.messages.Cut(w.now) // must precede the cut of the partitions, because it may give them rows
 	for _, p := range w.partitions {
 		if p.task != nil && p.task.Touched() {
-			tx.addPartition(p)
+			tx.addPartition(p, w.gate)
 		}
 	}
 	w.cutRecorded(tx)
@@ -126,13 +127,14 @@ func (w *runningWorker) cut() {
 }
 
 // addPartition cuts the task and the outbox of a partition, and adds its rows and offsets to the transaction.
-func (tx *cutTransaction) addPartition(p *partition) {
+func (tx *cutTransaction) addPartition(p *partition, gate *horizon.Gate) {
 	p.cutAt = tx.CutAt
 	part := commit.Part{Partition: p.id, Rows: p.task.Cut(tx.ID, tx.CutAt).Rows}
 	p.outbox.Cut()
+	gate.Cut(p.task)
 	for _, s := range p.task.Sources() {
 		if !module.HasIngressID(s.Topic) { // the group has no offsets for a dedicated ingress
-			part.Offsets = append(part.Offsets, transaction.Offset{Topic: s.Topic, Partition: s.Partition, Offset: s.Written()})
+			part.Offsets = append(part.Offsets, transaction.Offset{Topic: s.Topic, Partition: s.Partition, Offset: s.Written(), Reading: gate.Reading(p.task, s)})
 		}
 	}
 	tx.Parts, tx.tasks = append(tx.Parts, part), append(tx.tasks, p.task)

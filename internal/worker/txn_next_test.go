@@ -58,14 +58,7 @@ func testWhatIsDueFindsRoomInAFullTransaction(t *testing.T) {
 	}
 	ordinary := collected()
 	// The clock is turned once: a message that is fired stays so.
-	l.loop(func(w *runningWorker) {
-		now := w.now
-		w.now = now.Add(2 * time.Hour)
-		if err := w.wakeTask(w.partitions[0], w.next.fullForDue()); err != nil {
-			t.Error(err)
-		}
-		w.now = now
-	})
+	l.jump(2 * time.Hour)
 	l.until("a delayed message has come", func() bool { return reminded.Load() > 0 })
 	l.until("its effects are collected", func() bool { return collected() > ordinary })
 	if n := reminded.Load(); n == reminders {
@@ -73,14 +66,7 @@ func testWhatIsDueFindsRoomInAFullTransaction(t *testing.T) {
 	}
 	release()
 	l.until("all that is due is done", func() bool {
-		l.loop(func(w *runningWorker) {
-			now := w.now
-			w.now = now.Add(2 * time.Hour)
-			if err := w.wakeTask(w.partitions[0], w.next.fullForDue()); err != nil {
-				t.Error(err)
-			}
-			w.now = now
-		})
+		l.jump(2 * time.Hour)
 		return reminded.Load() == reminders && len(l.outputs()) == 2*reminders+records+1
 	})
 }
@@ -120,14 +106,7 @@ func testAnAddressWithWhatIsDueDoesNotWaitForAllOthers(t *testing.T) {
 	l.until("a call is in flight", func() bool { return g.held() == 1 })
 	l.putMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), "x" })
 	l.until("all wait", func() bool { return l.metric("statefun_endpoint_ready_addresses") == ids })
-	l.loop(func(w *runningWorker) {
-		now := w.now
-		w.now = now.Add(2 * time.Hour)
-		if err := w.wakeTask(w.partitions[0], w.next.fullForDue()); err != nil {
-			t.Error(err)
-		}
-		w.now = now
-	})
+	l.jump(2 * time.Hour)
 	g.open()
 	l.until("all are done", func() bool { return len(l.outputs()) == ids+1 })
 	mu.Lock()

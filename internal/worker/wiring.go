@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
@@ -59,6 +60,7 @@ type loop struct {
 	httpEgresses *httpEgresses
 	outbox       *outbox.Partitions
 	messages     *router.Sender // sends messages between partitions
+	gate         *horizon.Gate  // keeps delayed messages behind earlier records
 	epoch        epoch
 
 	next             nextTransaction
@@ -128,6 +130,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 
 	w.connectTakeovers()
 	w.readers = w.newReaders()
+	w.gate = w.newGate()
 	w.housekeeping = w.newHousekeeping()
 	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.updateReadiness}
 	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.config.LookEvery), w.newWaits()

@@ -18,7 +18,10 @@ type Metadata struct {
 	// Recording is the run in which the calls of the partition's last transaction were recorded (package recording); empty: they were not.
 	// It stands in the producer's word too, before Admin, which version 3fec4ed reads to the end of the word.
 	Recording string
-	Guess     bool // written with a barrier, before the progress rows were known; never compared
+	// Reading says how far the owner has read beyond the offset (package horizon). It stands in the producer's word too, first. It has no space and no
+	// semicolon, and no hyphen, at which released versions split that word.
+	Reading string
+	Guess   bool // written with a barrier, before the progress rows were known; never compared
 }
 
 // metadataVersion is the first word. A later version that changes the meaning changes the number.
@@ -29,16 +32,20 @@ const (
 
 const (
 	adminMark     = ";admin="
+	readingMark   = ";read="
 	recordingMark = ";recording="
 )
 
-// String writes: version transaction producer[;recording=run][;admin=URL] sure|guess
+// String writes: version transaction producer[;read=…][;recording=run][;admin=URL] sure|guess
 func (m Metadata) String() string {
 	sure := "sure"
 	if m.Guess {
 		sure = "guess"
 	}
 	producer := m.Producer
+	if m.Reading != "" {
+		producer += readingMark + m.Reading
+	}
 	if m.Recording != "" {
 		producer += recordingMark + m.Recording
 	}
@@ -60,7 +67,8 @@ func ParseMetadata(s string) (m Metadata, ours bool, err error) {
 	}
 	producer, admin, _ := strings.Cut(words[2], adminMark)
 	producer, run, _ := strings.Cut(producer, recordingMark)
-	return Metadata{Transaction: words[1], Producer: producer, Admin: admin, Recording: run, Guess: words[3] == "guess"}, true, nil
+	producer, reading, _ := strings.Cut(producer, readingMark)
+	return Metadata{Transaction: words[1], Producer: producer, Admin: admin, Recording: run, Reading: reading, Guess: words[3] == "guess"}, true, nil
 }
 
 // StampOf reads from the metadata of an offset which transaction has changed its partition last, and in which run of recording. What cannot be

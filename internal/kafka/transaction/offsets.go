@@ -23,6 +23,7 @@ type Offset struct {
 	Offset    int64
 	Guess     bool   // see Metadata
 	Recording string // likewise
+	Reading   string // likewise
 }
 
 // Member is a member of the consumer group, in its current generation.
@@ -124,7 +125,8 @@ func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []
 			topics = append(topics, t)
 		}
 		q := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		if m := (Metadata{Transaction: transaction, Producer: p.ID, Admin: p.Admin, Recording: o.Recording, Guess: o.Guess}); m != last || text == nil {
+		m := Metadata{Transaction: transaction, Producer: p.ID, Admin: p.Admin, Recording: o.Recording, Reading: o.Reading, Guess: o.Guess}
+		if m != last || text == nil {
 			written := m.String()
 			last, text = m, &written
 		}

@@ -18,6 +18,8 @@ type Batch struct {
 	End       int64               // the source was read up to here
 	Bytes     int                 // of the records as decoded, or of their keys and values if those have more
 
+	Readable int64 // the last stable offset of the source, as the fetch has told it
+
 	highWatermark int64       // of the source, as the fetch has told it
 	wait          *schemaWait // the schema for which the batch ends before a record; nil: there is none
 	full          bool        // it ends before a record because of its weight
@@ -67,6 +69,7 @@ type Record struct {
 	Written    int64 // to its topic, in milliseconds; 0 or less: not known
 	Messages   int
 	Target     int32       // partition of all its envelopes, or ManyPartitions
+	Delayed    bool        // see router.IsDelayed
 	DeadLetter *kgo.Record // that an invalid record becomes; nil: none
 }
 

@@ -24,7 +24,7 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 		return nil
 	}
 	b := spareBatches.Get().(*Batch)
-	b.Feed, b.End, b.highWatermark = f, p.Records[len(p.Records)-1].Offset+1, p.HighWatermark
+	b.Feed, b.End, b.Readable, b.highWatermark = f, p.Records[len(p.Records)-1].Offset+1, p.LastStableOffset, p.HighWatermark
 	b.Records, b.Envelopes = slices.Grow(b.Records, len(p.Records)), slices.Grow(b.Envelopes, len(p.Records))
 	for rest := p.Records; len(rest) > 0; {
 		var left bool
@@ -140,7 +140,7 @@ func (r *reader) accept(b *Batch, record *kgo.Record, before int, err error) boo
 		rs.Post(func() { rs.Fail(newer) })
 		return false
 	}
-	taken := Record{Offset: record.Offset, Written: record.Timestamp.UnixMilli()}
+	taken := Record{Offset: record.Offset, Written: record.Timestamp.UnixMilli(), Delayed: f.IsMailbox() && router.IsDelayed(record)}
 	if err == nil {
 		if large := rs.Sizes.Anew(rs.ctx, func() error { return rs.Sizes.CheckEnvelopes(b.Envelopes[before:]) }); large != nil {
 			err = &ingress.Invalid{Reason: ingress.TooLarge, Detail: large}

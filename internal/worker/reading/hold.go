@@ -111,6 +111,17 @@ func (rs *Readers) Waiting() (n int) {
 	return n
 }
 
+// Throttled returns the sources that could be read, and wait because the worker has enough to do.
+func (rs *Readers) Throttled() map[*task.Source]bool {
+	all := map[*task.Source]bool{}
+	for f := range rs.Feeds() {
+		if f.waits != SchemaMissing && (f.Waits() != NoReason || f.reader.valve.shut()) {
+			all[f.Source] = true
+		}
+	}
+	return all
+}
+
 // holdFor notes why a source waits, and stops its fetching or lets it go on.
 //
 // For memory the whole reader waits if all that it reads is for the same functions: it goes on as soon as there is room, with what

@@ -268,7 +268,7 @@ func (rs *Readers) ingressFeed(t *task.Task, s *task.Source) *Feed {
 }
 
 func (rs *Readers) feedOf(t *task.Task, s *task.Source, in *module.Ingress, topic *module.IngressTopic) *Feed {
-	f := &Feed{Task: t, Source: s, decoder: rs.decoder(in, topic), routed: in.Routed, targets: targets(in, topic), invalid: topic.Invalid}
+	f := &Feed{Task: t, Source: s, decoder: rs.decoder(in, topic), routed: in.Routed, targets: Targets(in, topic), invalid: topic.Invalid}
 	f.ahead = rs.readAheadOf(f.targets)
 	if client := rs.Registries[topic.Registry]; client != nil && !in.Routed {
 		f.schemas = &schemaFinder{client: client}

@@ -32,8 +32,8 @@ func CheckRoutes(m *module.Module, routes map[protocol.TypeName]ingress.Route) e
 	return errors.Join(problems...)
 }
 
-// targets are the functions that the records of a topic go to, nil when only the records say so.
-func targets(in *module.Ingress, t *module.IngressTopic) []protocol.TypeName {
+// Targets are the functions that the records of a topic go to, nil when only the records say so.
+func Targets(in *module.Ingress, t *module.IngressTopic) []protocol.TypeName {
 	if in.Routed {
 		return in.RoutesTo
 	}

@@ -16,6 +16,7 @@ const atStart = "a worker reads it when it starts: restart the workers one after
 var live = map[string]bool{
 	"commitInterval": true, "standbyReplicas": true, "limits.recordsPerSource": true, "limits.pending": true, "limits.pendingFull": true,
 	"limits.transactionBytes": true, "limits.transactionEffects": true, "limits.inFlight": true, "limits.batchBytes": true,
+	"timersWait": true, "timersWaitFor": true,
 }
 
 // fixed are those for which a restart does not do, or not in the usual way.

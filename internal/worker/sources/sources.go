@@ -145,6 +145,15 @@ func (s *Sources) Names() (names []string) {
 	return names
 }
 
+// Count returns how many partitions the topic of a source is known to have. That is 0 until another cluster has been reached.
+func (s *Sources) Count(name string) int32 {
+	if separate := s.SeparateOf(name); separate != nil {
+		t, _ := separate.Topic(name)
+		return t.Partitions
+	}
+	return s.sizes.of(name)
+}
+
 // PartitionsOf are the partitions of an ingress topic that belong to a partition of the application. The first one is among
 // them also before the topic has it.
 func (s *Sources) PartitionsOf(topic string, id int32) []int32 {

@@ -1,0 +1,110 @@
+package horizon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// askTimeout bounds each request of a look.
+const askTimeout = 5 * time.Second
+
+// UnknownEnd stands for the end of a partition that could not be listed.
+const UnknownEnd = math.MaxInt64
+
+// Question says what a look asks for.
+type Question struct {
+	Topics     []string // by the names of their sources
+	Mailbox    string
+	Partitions int32 // of the application
+	OfGroup    bool  // also how far the owners have read
+	Processed  bool  // records count as read when they are processed
+}
+
+// Answer is what a look has found.
+type Answer struct {
+	Read map[module.TopicPartition]Position // as it was committed BEFORE the ends were listed
+	Ends map[module.TopicPartition]int64    // of all partitions of the topics and of the mailbox
+	Err  error                              // why an end is unknown
+	// Outage says that the application's cluster does not work, so that no single partition is to blame.
+	Outage bool
+}
+
+// Clusters are what a look asks.
+type Clusters struct {
+	Group   *cluster.Group
+	Sources *sources.Sources
+	Away    []*sources.Separate // not asked, because each look would wait for the time-out
+}
+
+var errAway = errors.New("its cluster cannot be reached")
+
+// Ask makes one look. Any goroutine may call it.
+func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
+	a := &Answer{Ends: map[module.TopicPartition]int64{}}
+	expect := func(name string, partitions int32) {
+		for p := range partitions {
+			a.Ends[module.TopicPartition{Topic: name, Partition: p}] = UnknownEnd
+		}
+	}
+	expect(q.Mailbox, q.Partitions)
+	own, _ := c.Sources.ClusterOf(q.Mailbox)
+	names := map[*cluster.Client]map[string][]string{own: {q.Mailbox: {q.Mailbox}}} // the sources of each topic of each cluster
+	for _, name := range q.Topics {
+		count := c.Sources.Count(name)
+		expect(name, max(count, 1))
+		if count == 0 || slices.Contains(c.Away, c.Sources.SeparateOf(name)) {
+			a.Err = errAway
+			continue
+		}
+		at, topic := c.Sources.ClusterOf(name)
+		if names[at] == nil {
+			names[at] = map[string][]string{}
+		}
+		names[at][topic] = append(names[at][topic], name)
+	}
+	if q.OfGroup {
+		c.fetch(ctx, q, a)
+	}
+	for at, topics := range names {
+		if !a.list(ctx, at, topics) && at == own {
+			a.Outage = true
+		}
+	}
+	return a
+}
+
+// fetch reads how far the owners have come. A stale coordinator has older offsets, which only delays the proof.
+func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	all := slices.Collect(maps.Keys(a.Ends))
+	offsets, err := c.Group.Offsets(ctx, slices.DeleteFunc(slices.Clone(all), func(tp module.TopicPartition) bool { return module.HasIngressID(tp.Topic) }))
+	if err != nil {
+		a.Err, a.Outage = err, !kafka.Denied(err)
+	}
+	a.Read = positions(q, all, offsets)
+}
+
+// list adds the ends of one cluster, and reports whether it has found any.
+func (a *Answer) list(ctx context.Context, at *cluster.Client, topics map[string][]string) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	ends, err := at.KnownEnds(ctx, slices.Collect(maps.Keys(topics)))
+	a.Err = cmp.Or(a.Err, err)
+	for tp, end := range ends {
+		for _, name := range topics[tp.Topic] {
+			a.Ends[module.TopicPartition{Topic: name, Partition: tp.Partition}] = end
+		}
+	}
+	return len(ends) > 0
+}

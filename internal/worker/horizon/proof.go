@@ -1,0 +1,178 @@
+package horizon
+
+import (
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// mostProofs bounds the proofs that a lane has under way. In a lasting backlog, its horizon moves in steps of about this part of the lag.
+const mostProofs = 32
+
+// moment is when a look began.
+type moment struct {
+	at   time.Time
+	seqs map[int32]uint64 // Task.Seq of each of the worker's partitions
+}
+
+// goal is an offset up to which a topic partition has to be read.
+type goal struct {
+	module.TopicPartition
+	end int64
+}
+
+// proof has what is left to show that all records from before a moment have arrived.
+type proof struct {
+	*moment
+	committed []goal // for the group's offsets
+	rounds    int    // how often all mailboxes become such goals afterwards
+	own       []goal // for this worker's sources; its mailboxes are added when nothing is left for the group
+}
+
+// look begins a proof.
+func (g *Gate) look(l *lane) {
+	p := &proof{moment: &moment{at: g.now, seqs: make(map[int32]uint64, len(g.tasks))}}
+	for _, t := range g.tasks {
+		p.seqs[t.Partition] = t.Seq()
+	}
+	q := Question{Topics: l.topics, Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: !g.isAlone(), Processed: g.processed != nil}
+	if !q.OfGroup { // The group's offsets are not asked for any more.
+		l.proofs = slices.DeleteFunc(l.proofs, func(p *proof) bool { return len(p.committed) > 0 })
+	}
+	l.looking, l.lookedAt = true, g.now
+	g.Look(q, func(a *Answer) {
+		l.looking = false
+		if slices.Contains(g.lanes, l) { // otherwise the gate was reset
+			g.looked(l, p, q, a)
+		}
+	})
+}
+
+func (g *Gate) looked(l *lane, p *proof, q Question, a *Answer) {
+	var mailboxes []goal
+	for tp, end := range a.Ends {
+		_, own := p.seqs[tp.Partition%g.Partitions]
+		switch {
+		case tp.Topic != g.Mailbox:
+			if q.OfGroup {
+				p.committed = append(p.committed, goal{tp, end})
+			}
+			if own {
+				p.own = append(p.own, goal{tp, end})
+			}
+		case own || q.Processed:
+			mailboxes = append(mailboxes, goal{tp, end})
+		default:
+			delete(a.Ends, tp)
+		}
+	}
+	if q.OfGroup && q.Processed {
+		p.rounds = hops
+	}
+	l.ignores = g.noteStalls(a, q, p.at, time.Now())
+	l.proofs = slices.DeleteFunc(l.proofs, func(old *proof) bool { return !lower(old.committed, a) || !lower(old.own, a) })
+	for _, old := range l.proofs {
+		if len(old.committed) > 0 {
+			g.advance(old, a, mailboxes)
+		}
+	}
+	g.advance(p, a, mailboxes)
+	l.add(p)
+	g.complete(l)
+}
+
+// lower replaces ends by later ones that are lower, because a log was cut off. It reports false if an answer without a goal's end has made the proof, and this
+// answer has it: partitions may have been missing then. A proof is also given up when one of its topics has gone.
+func lower(goals []goal, a *Answer) bool {
+	for i := range goals {
+		end, is := a.Ends[goals[i].TopicPartition]
+		if !is || goals[i].end == UnknownEnd && end != UnknownEnd {
+			return false
+		}
+		goals[i].end = min(goals[i].end, end)
+	}
+	return true
+}
+
+// advance drops the goals that the group has reached. The ends of the mailboxes were listed AFTER the group's offsets, so they include what the owners
+// have sent with those commits.
+func (g *Gate) advance(p *proof, a *Answer, mailboxes []goal) {
+	reached := func(to goal) bool {
+		return a.Read[to.TopicPartition].Offset >= to.end || g.isIgnored(to.TopicPartition)
+	}
+	for {
+		p.committed = slices.DeleteFunc(p.committed, reached)
+		if len(p.committed) > 0 {
+			return
+		}
+		if p.rounds == 0 {
+			break
+		}
+		p.committed, p.rounds = slices.Clone(mailboxes), p.rounds-1
+	}
+	for _, to := range mailboxes {
+		if _, own := p.seqs[to.Partition]; own {
+			p.own = append(p.own, to)
+		}
+	}
+}
+
+// add appends a proof. If there are too many, the one whose neighbours are closest in time goes.
+func (l *lane) add(p *proof) {
+	l.proofs = append(l.proofs, p)
+	if len(l.proofs) <= mostProofs {
+		return
+	}
+	gap := func(i int) time.Duration { return l.proofs[i+1].at.Sub(l.proofs[i-1].at) }
+	least := 1
+	for i := 2; i < mostProofs; i++ {
+		if gap(i) < gap(least) {
+			least = i
+		}
+	}
+	l.proofs = slices.Delete(l.proofs, least, least+1)
+}
+
+// complete moves the horizon to the last proof that has no goal left.
+func (g *Gate) complete(l *lane) {
+	for len(l.proofs) > 0 && len(l.proofs[0].committed) == 0 {
+		p := l.proofs[0]
+		for ; len(p.own) > 0; p.own = p.own[1:] {
+			to := p.own[0]
+			if s, _ := g.source(to.TopicPartition); g.readTo(s) < to.end && !g.isIgnored(to.TopicPartition) {
+				return
+			}
+		}
+		l.proven, l.proofs = p.moment, l.proofs[1:]
+	}
+}
+
+// source returns the reading of a topic partition. It is nil if the partition is not this worker's, or the worker has not discovered it yet.
+func (g *Gate) source(tp module.TopicPartition) (s *task.Source, own bool) {
+	at := slices.IndexFunc(g.tasks, func(t *task.Task) bool { return t.Partition == tp.Partition%g.Partitions })
+	if at < 0 {
+		return nil, false
+	}
+	for _, s := range g.tasks[at].Sources() {
+		if s.Partition == tp.Partition && s.Topic == tp.Topic {
+			return s, true
+		}
+	}
+	return nil, true
+}
+
+// readTo returns the offset below which the records of a source count as read.
+func (g *Gate) readTo(s *task.Source) int64 {
+	switch {
+	case s == nil:
+		return 0
+	case g.processed == nil:
+		return s.Next()
+	}
+	if offset, is := g.processed.done[s]; is {
+		return offset
+	}
+	return nothingYet
+}

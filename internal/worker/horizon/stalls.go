@@ -1,0 +1,178 @@
+package horizon
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// This file finds the topic partitions for which timers stop waiting, and tells operators of both.
+
+const (
+	// restorePatience multiplies timersWait for a partition that is being taken over. A large state takes minutes, and its owner commits nothing meanwhile.
+	restorePatience = 10
+	// A stall counts only while it is watched. Its time begins anew after a longer pause between two looks, or after a look that has outlasted its time-outs.
+	longestPause = 4 * slowestLooks
+	longestLook  = 6 * askTimeout
+)
+
+// stall is a topic partition that is behind its end.
+type stall struct {
+	sighting
+	since, seenAt time.Time
+	err           error // why the end is unknown
+	ignored       bool
+}
+
+// sighting is what a look has seen of a topic partition. If it differs from the last one, the partition has moved.
+type sighting struct {
+	unknown        bool // the end could not be listed. Nothing else counts then, because no progress would end the wait
+	own, committed int64
+	alive          string // the last commit of an owner that is throttled
+}
+
+func (g *Gate) isIgnored(tp module.TopicPartition) bool {
+	return g.stalls[tp] != nil && g.stalls[tp].ignored
+}
+
+// noteStalls reports whether a partition of the answer is ignored.
+func (g *Gate) noteStalls(a *Answer, q Question, began, now time.Time) (ignores bool) {
+	throttled := g.throttled()
+	for tp, end := range a.Ends {
+		s, own := g.source(tp)
+		var read Position
+		seen := sighting{own: g.readTo(s)}
+		behind := own && seen.own < end
+		if q.OfGroup && (tp.Topic != g.Mailbox || q.Processed) {
+			read = a.Read[tp]
+			seen.committed, behind = read.Offset, behind || read.Offset < end
+		}
+		if read.Throttled {
+			seen.alive = read.Commit
+		}
+		if end == UnknownEnd {
+			seen = sighting{unknown: true}
+		}
+		if !behind || a.Outage || throttled[s] && !seen.unknown {
+			g.endStall(tp)
+			continue
+		}
+		st := g.stalls[tp]
+		if st == nil || st.sighting != seen || !st.ignored && (began.Sub(st.seenAt) > longestPause || now.Sub(began) > longestLook) {
+			g.endStall(tp)
+			st = &stall{sighting: seen, since: now}
+			g.stalls[tp] = st
+		}
+		st.seenAt, st.err = now, a.Err
+		waited := now.Sub(st.since)
+		if !st.ignored && waited >= g.wait && (!read.Restoring || waited/restorePatience >= g.wait) {
+			st.ignored = true
+			g.Log.Warn("timers no longer wait for a partition, and may overtake its records", "topic", tp.Topic, "partition", tp.Partition, "why", st.why())
+		}
+		ignores = ignores || st.ignored
+	}
+	maps.DeleteFunc(g.stalls, func(tp module.TopicPartition, _ *stall) bool { // the topic has gone, or the mailbox is another worker's now
+		_, listed := a.Ends[tp]
+		return !listed && (tp.Topic == g.Mailbox || slices.Contains(q.Topics, tp.Topic))
+	})
+	g.countIgnored()
+	return ignores
+}
+
+func (g *Gate) endStall(tp module.TopicPartition) {
+	if g.isIgnored(tp) {
+		g.Log.Info("timers wait for a partition again", "topic", tp.Topic, "partition", tp.Partition)
+	}
+	delete(g.stalls, tp)
+}
+
+// forgetStalls drops the stalls that no look will see again. The others outlive a reset, or frequent rebalances would let timers wait without end.
+func (g *Gate) forgetStalls(topics []Topic) {
+	maps.DeleteFunc(g.stalls, func(tp module.TopicPartition, _ *stall) bool {
+		return g.wait == 0 || len(g.tasks) == 0 || tp.Topic != g.Mailbox && !slices.ContainsFunc(topics, func(t Topic) bool { return t.Name == tp.Topic })
+	})
+	g.countIgnored()
+}
+
+func (g *Gate) ignored() (all []module.TopicPartition) {
+	for tp, st := range g.stalls {
+		if st.ignored {
+			all = append(all, tp)
+		}
+	}
+	return all
+}
+
+func (g *Gate) countIgnored() {
+	_, partitions := g.givenUp()
+	g.Ignored.Set(float64(len(g.ignored()) + partitions))
+}
+
+func (st *stall) why() string {
+	if st.unknown {
+		return fmt.Sprintf("its end offset is unknown: %v", st.err)
+	}
+	return "it has records that are not read, and its reading stands still"
+}
+
+// Hindrances tells operators of timers that have waited for long, and of those that no longer wait.
+func (g *Gate) Hindrances(worker string) (list []control.Hindrance) {
+	for _, l := range g.lanes {
+		waited, behind := l.waited(g.now), g.awaitedBy(l)
+		if waited < min(control.LongWait, g.wait/2) || waited == 0 || len(behind) == 0 {
+			continue
+		}
+		list = append(list, control.Hindrance{
+			Kind: control.HindranceTimersWait, What: fmt.Sprintf("timers on worker %s wait for earlier records in %s", worker, name(behind)),
+			Since: new(g.now.Add(-waited)), Advice: "They fire when these records are read; statefun-kafka backlog shows what waits",
+		})
+	}
+	if ignored := g.ignored(); len(ignored) > 0 {
+		first := g.stalls[slices.MinFunc(ignored, compare)]
+		list = append(list, control.Hindrance{
+			Kind: control.HindranceTimersOvertake, What: fmt.Sprintf("timers on worker %s no longer wait for %s, and may overtake records", worker, name(ignored)),
+			Why: first.why(), Since: new(first.since), Advice: "Remove what keeps the topic from being read. To let timers wait for longer, raise timersWait",
+		})
+	}
+	if addresses, _ := g.givenUp(); addresses > 0 {
+		list = append(list, control.Hindrance{
+			Kind: control.HindranceTimersOvertake, What: fmt.Sprintf("timers no longer wait for the messages of %d of the addresses on worker %s", addresses, worker),
+			Why: "these addresses have processed nothing for timersWait", Advice: "Correct or resume their functions; statefun-kafka backlog shows what waits",
+		})
+	}
+	return list
+}
+
+// awaitedBy returns the partitions for which the oldest proof of a lane waits.
+func (g *Gate) awaitedBy(l *lane) (all []module.TopicPartition) {
+	if len(l.proofs) == 0 {
+		return nil
+	}
+	for _, to := range l.proofs[0].committed {
+		all = append(all, to.TopicPartition)
+	}
+	for _, to := range l.proofs[0].own {
+		if s, _ := g.source(to.TopicPartition); g.readTo(s) < to.end && !g.isIgnored(to.TopicPartition) && !slices.Contains(all, to.TopicPartition) {
+			all = append(all, to.TopicPartition)
+		}
+	}
+	return all
+}
+
+func compare(a, b module.TopicPartition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+func name(all []module.TopicPartition) string {
+	first := slices.MinFunc(all, compare)
+	text := fmt.Sprintf("topic %s partition %d", first.Topic, first.Partition)
+	if len(all) > 1 {
+		text += fmt.Sprintf(" and %d more", len(all)-1)
+	}
+	return text
+}
