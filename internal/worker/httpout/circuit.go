@@ -21,10 +21,6 @@ const (
 	refusedLately = time.Minute
 	// forgetFailures is after how long the failures of requests that have ended say nothing about the service any more.
 	forgetFailures = time.Minute
-	// patience is how long an attempt waits for a place in a full window.
-	patience = time.Second
-	// widest is how many attempts at once show that a service has recovered.
-	widest = 64
 	// lateness is what a late timer may catch up with, so that a high rate is reached.
 	lateness = 10 * time.Millisecond
 )
@@ -52,13 +48,7 @@ type circuit struct {
 	probe time.Time // when the next probe begins; zero while the circuit is closed
 	pause time.Duration
 
-	// After an outage or a refusal of all requests, attempts are made one by one at first. Each success doubles the window. If the service has
-	// asked for a pause, a success adds only one to the window: such a service takes some requests, and has to refuse the rest.
-	window   int       // the number of attempts at once; 0: as many as usual
-	gentle   bool      // a success adds one to the window
-	era      int       // counts how often the window was set to one
-	inFlight int       // the attempts that have begun in this era and have not ended
-	latest   time.Time // when the last attempt began
+	window window
 
 	refused [2]refusal // the latest refusals of two different senders, the latest first
 }
@@ -71,21 +61,35 @@ type refusal struct {
 // next is when an attempt may begin.
 func (c *circuit) next() time.Time {
 	next := c.rate
-	for _, at := range []time.Time{c.held, c.probe} {
+	for _, at := range []time.Time{c.held, c.probe, c.window.next()} {
 		if at.After(next) {
 			next = at
 		}
 	}
-	if at := c.latest.Add(patience); c.window > 0 && c.inFlight >= c.window && at.After(next) {
-		return at // unless one of those before ends: each may hang
-	}
 	return next
 }
 
-// pace shortens the wait for the next attempt if the worker's share of perSecond has grown since the last one.
-func (c *circuit) pace(perSecond float64) {
+// age notes the attempts that the service has accepted without an answer yet. Such an attempt shows that
+// the service is no longer busy. It does not end an outage, because a service that is down may hang.
+func (c *circuit) age(now time.Time) {
+	if !c.acceptsAt().IsZero() && c.window.age(now) && c.open {
+		c.clearFailures()
+	}
+}
+
+// acceptsAt is when age has something to do; the zero time: not before an attempt begins or ends.
+func (c *circuit) acceptsAt() time.Time {
+	if c.open && !c.window.busy {
+		return time.Time{}
+	}
+	return c.window.acceptsAt()
+}
+
+// pace takes over the worker's share of the limits. It shortens the wait for the next attempt if the share of perSecond has grown since the last one.
+func (c *circuit) pace(atOnce int, perSecond float64) {
+	c.window.most = float64(atOnce)
 	if perSecond > 0 {
-		c.rate = earlier(c.rate, c.latest.Add(interval(perSecond)))
+		c.rate = earlier(c.rate, c.window.latest.began.Add(interval(perSecond)))
 	}
 }
 
@@ -93,10 +97,8 @@ func interval(perSecond float64) time.Duration {
 	return time.Duration(float64(time.Second) / perSecond)
 }
 
-// begun notes the start of an attempt, and returns the era to pass to ended. perSecond limits the attempts; 0 means no limit.
-func (c *circuit) begun(now time.Time, perSecond float64) (era int) {
-	c.inFlight++
-	c.latest = now
+// begun notes the start of an attempt, and returns the ticket to pass to ended. perSecond limits the attempts; 0 means no limit.
+func (c *circuit) begun(now time.Time, perSecond float64) ticket {
 	if c.open {
 		c.pause = backoff.Next(c.pause, firstPause, longestProbe)
 		c.probe = now.Add(c.pause)
@@ -107,16 +109,13 @@ func (c *circuit) begun(now time.Time, perSecond float64) (era int) {
 		}
 		c.rate = c.rate.Add(interval(perSecond))
 	}
-	return c.era
+	return c.window.begin(now)
 }
 
 // ended notes the outcome of an attempt; addresses is the number of addresses that have requests. It reports whether a failure is the request's own,
-// because a failure that the request shares with others does not count for maxAttempts.
-func (c *circuit) ended(began, now time.Time, of protocol.Address, o *outcome, era, addresses int) (own bool) {
-	current := era == c.era
-	if current {
-		c.inFlight--
-	}
+// and not one that it shares with others.
+func (c *circuit) ended(t ticket, now time.Time, of protocol.Address, o *outcome, addresses int) (own bool) {
+	began, pending := t.began, c.window.remove(t)
 	own = !o.unsent
 	if !o.made() || o.canceled {
 		return own
@@ -131,11 +130,12 @@ func (c *circuit) ended(began, now time.Time, of protocol.Address, o *outcome, e
 	case o.throttled:
 		own = c.refuse(now, of)
 	case !o.transient():
-		c.healthy(now, current)
+		c.healthy(now, pending)
 		return true
 	case o.status/100 == 4:
 		return true // the service works, and has something against this request
 	}
+	c.window.failed(o.throttled || o.holdsAll(), now.Sub(began))
 	if began.Before(c.success) {
 		return own // others had answers meanwhile
 	}
@@ -152,7 +152,7 @@ func (c *circuit) hold(now time.Time, hold time.Duration) {
 		c.held = until
 	}
 	c.lastAsked = now
-	c.narrow(true)
+	c.window.narrow()
 }
 
 // lift ends the pause that the service has asked for.
@@ -169,25 +169,14 @@ func (c *circuit) clearFailures() {
 	c.failing, c.unsent, c.open, c.probe = c.failing[:0], 0, false, time.Time{}
 }
 
-// narrow begins an era in which attempts are made one by one.
-func (c *circuit) narrow(gentle bool) { c.window, c.gentle, c.inFlight, c.era = 1, gentle, 0, c.era+1 }
-
 // holds reports whether all attempts wait now, so that a request needs no pause of its own.
 func (c *circuit) holds(now time.Time) bool { return c.open || c.held.After(now) }
 
-func (c *circuit) healthy(now time.Time, current bool) {
+func (c *circuit) healthy(now time.Time, pending bool) {
 	c.success = now
 	c.clearFailures()
-	if c.window == 0 || !current {
-		return
-	}
-	if c.gentle {
-		c.window++
-	} else {
-		c.window *= 2
-	}
-	if c.window > widest {
-		c.window = 0
+	if pending {
+		c.window.grow()
 	}
 }
 
@@ -204,7 +193,7 @@ func (c *circuit) fail(now time.Time, of protocol.Address, o *outcome, addresses
 	}
 	if !c.open && (c.unsent >= unreachableToOpen || len(c.failing) >= min(failingToOpen, max(addresses, 2))) {
 		c.open, c.pause, c.probe = true, firstPause, now.Add(firstPause)
-		c.narrow(false)
+		c.window.narrow()
 	}
 }
 

@@ -24,10 +24,9 @@
 //
 // # Whose fault a failure is
 //
-// A request that always fails has to end, and an outage must fail none. So an attempt counts for maxAttempts only if the request is alone with
-// its failure. It does not if nothing was sent, if several addresses fail in a row with no success between, or if the service refuses others as
-// too many too. While a service is down or wants to be left alone, one request at a time tries for all; see circuit.
+// A request that always fails has to end, and one that the service cannot take has to wait. So an attempt that has reached the service always
+// counts for maxAttempts; see reached. One that was not sent never counts. A refusal, such as 429 or 503, counts only if the request is alone
+// with it: not if several addresses fail in a row with no success between, or if the service refuses others as too many too.
 //
-// The price: a few requests that always fail, with no other traffic, look like an outage. They are tried until giveUpAfter, or until another
-// request succeeds.
+// While a service is down or wants to be left alone, one request at a time tries for all; see circuit. Afterwards a window brings back the pace.
 package httpout

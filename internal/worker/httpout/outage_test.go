@@ -50,22 +50,22 @@ func TestAnOutageFailsNoRequestAndIsNotMadeWorse(t *testing.T) {
 	}
 }
 
-// Each of a few requests is tried more often than maxAttempts says.
+// Each of a few requests is tried more often than maxAttempts says, because the service has worked on none of the attempts.
 func TestAnOutageFailsNoneOfAFewRequests(t *testing.T) {
-	began := time.Time{}
-	inTime(t, usual, func(*server, *loop) { began = time.Now() }, func(w http.ResponseWriter, _ *http.Request, _ int) {
-		if time.Since(began) < 10*time.Minute {
-			w.WriteHeader(500)
-		}
-	}, func(b *server, l *loop) {
-		for i := range 3 {
-			l.send(fmt.Sprint("c", i), `{"tag":1}`)
-		}
-		pass(10*time.Minute + longestProbe + time.Second)
-		if got := l.got("c0") + l.got("c1") + l.got("c2"); got != "1=2001=2001=200" || b.calls() < 40 {
-			t.Errorf("after %d calls the answers are %s", b.calls(), got)
-		}
-	})
+	for _, status := range []int{429, 502, 503, 529} {
+		began := time.Time{}
+		inTime(t, usual, func(*server, *loop) { began = time.Now() }, func(w http.ResponseWriter, _ *http.Request, _ int) {
+			if time.Since(began) < 10*time.Minute {
+				w.WriteHeader(status)
+			}
+		}, func(b *server, l *loop) {
+			l.sendFromMany(3)
+			pass(10*time.Minute + longestProbe + time.Second)
+			if got := l.got("c0") + l.got("c1") + l.got("c2"); got != "1=2001=2001=200" || b.calls() < 40 {
+				t.Errorf("after %d calls with status %d the answers are %s", b.calls(), status, got)
+			}
+		})
+	}
 }
 
 // It waits also with no more than one attempt, since nothing of it was sent.

@@ -35,6 +35,15 @@ func (o *outcome) turnedAway() bool {
 	return o.unsent || o.throttled || o.denied() || o.status == http.StatusServiceUnavailable && o.wait > 0
 }
 
+// statusOverloaded is what some services answer in place of 503.
+const statusOverloaded = 529
+
+// reached reports whether a failed attempt has got as far as the service's work, which may cost money each time. With 502 and 503, the service
+// or a proxy says that nobody is there to do the work.
+func (o *outcome) reached() bool {
+	return !o.turnedAway() && o.status != http.StatusBadGateway && o.status != http.StatusServiceUnavailable && o.status != statusOverloaded
+}
+
 // inconclusive reports whether an outcome is only about its own attempt. It looks like a refusal, but does not tell what became of an earlier
 // attempt: a service answers 409 while that one still runs, and checks credentials and limits before it looks at the key.
 func (o *outcome) inconclusive() bool {

@@ -19,7 +19,8 @@ type run struct {
 	open      bool // it counts for perAddress
 
 	attempts int       // all
-	own      int       // those that count
+	counted  int       // those that count for maxAttempts
+	alone    bool      // the last one failed while the service worked for others
 	last     outcome   // of the last one, without headers and body
 	doubt    *outcome  // of an attempt that may have acted, or inheritedDoubt; nil: there was none
 	taken    time.Time // when the worker took its partition over, if the doubt is inherited
@@ -65,7 +66,7 @@ func (r *run) result() outcome {
 }
 
 // attempted takes what has become of an attempt.
-func (s *Service) attempted(r *run, o outcome, era int) {
+func (s *Service) attempted(r *run, o outcome, t ticket) {
 	now := time.Now()
 	s.calling--
 	if r.retrying {
@@ -76,7 +77,7 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 		o = *r.outcome
 	}
 	before := s.circuit.open
-	own := s.circuit.ended(r.began, now, r.sender.address(), &o, era, s.addresses)
+	own := s.circuit.ended(t, now, r.sender.address(), &o, s.addresses)
 	s.logService(before)
 	if r.outcome != nil {
 		return
@@ -84,10 +85,11 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 	r.note(&o)
 	// Such a conflict is probably the answer, and must not hold the address for long. But time proves nothing, so the outcome stays unknown.
 	lasting := r.doubt == inheritedDoubt && o.ordinaryConflict() && r.began.Sub(r.taken) >= s.lastOwnersTime()
-	own = s.counts(r, &o, own)
-	if own {
-		r.own++
+	counts := s.counts(r, &o, own)
+	if counts {
+		r.counted++
 	}
+	r.alone = own && counts
 	r.due = now.Add(pauseAfter(r.attempts))
 	if asked := now.Add(o.wait); !o.holdsAll() && asked.After(r.due) {
 		r.due = asked
@@ -96,7 +98,7 @@ func (s *Service) attempted(r *run, o outcome, era int) {
 	if at := s.circuit.next(); at.After(next) {
 		next = at
 	}
-	if lasting || !o.repeats(r.doubt) || own && r.own >= s.Egress.MaxAttempts || s.expired(r.since, next) {
+	if lasting || !o.repeats(r.doubt) || r.counted >= s.Egress.MaxAttempts || s.expired(r.since, next) {
 		s.finish(r, o)
 		return
 	}
@@ -130,7 +132,7 @@ func (s *Service) counts(r *run, o *outcome, own bool) bool {
 	case o.renewed, o.status == http.StatusConflict && r.doubt != nil: // nobody knows for how long the earlier attempt runs
 		return false
 	}
-	return own
+	return own || o.reached()
 }
 
 // finish ends a request. Once an attempt may have acted, the function gets that attempt's outcome in place of a refusal of a later one.

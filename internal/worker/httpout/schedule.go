@@ -66,7 +66,8 @@ func (s *Service) step(now time.Time) time.Time {
 		next = earlier(next, s.pauses[0].due)
 	}
 	next = earlier(next, s.expire(now))
-	return earlier(next, s.begin(now))
+	next = earlier(next, s.begin(now))
+	return earlier(next, s.circuit.acceptsAt())
 }
 
 // earlier is the first of two times; the zero time is never.
@@ -79,7 +80,7 @@ func earlier(a, b time.Time) time.Time {
 
 // lineUp lets a request that has begun wait for its turn.
 func (s *Service) lineUp(r *run) {
-	if r.own > 0 {
+	if r.alone {
 		s.failed.push(r)
 	} else {
 		s.again.push(r)
@@ -118,7 +119,10 @@ func (s *Service) share() (atOnce int, perSecond float64) {
 // begin makes attempts for as long as there is room.
 func (s *Service) begin(now time.Time) (next time.Time) {
 	atOnce, perSecond := s.share()
-	s.circuit.pace(perSecond)
+	s.circuit.pace(atOnce, perSecond)
+	wasOpen := s.circuit.open
+	s.circuit.age(now)
+	s.logService(wasOpen)
 	for s.calling < atOnce && s.hasRoom() {
 		if at := s.circuit.next(); at.After(now) {
 			if s.fresh.empty() && s.again.empty() && s.failed.empty() {
@@ -246,12 +250,12 @@ func (s *Service) attempt(r *run, now time.Time, perSecond float64) {
 	ctx, end := context.WithCancel(s.ctx)
 	r.calling, r.began, r.end = true, now, end
 	s.calling++
-	era := s.circuit.begun(now, perSecond)
+	t := s.circuit.begun(now, perSecond)
 	feed := r.request.address.feed
 	s.tasks.Go(func() {
 		defer end()
 		o := s.make(ctx, feed, r)
-		s.post(func() { s.attempted(r, o, era) })
+		s.post(func() { s.attempted(r, o, t) })
 	})
 }
 

@@ -220,7 +220,7 @@ func (s *Service) describe(reason Reason, last string) (detail, advice string) {
 		if s.circuit.noLogin {
 			return last, "repair the log-in or its token server; the requests are kept until giveUpAfter"
 		}
-		return "the service fails for everybody: " + last, "start or repair the service; the requests are kept until giveUpAfter"
+		return "the service fails for everybody: " + last, "start or repair the service; the requests are kept until giveUpAfter or maxAttempts"
 	case ReasonRetryAfter:
 		return last, "wait, or retry one request with statefun-kafka requests ID --retry: if the service takes it, all requests go on"
 	case ReasonUnauthorized:

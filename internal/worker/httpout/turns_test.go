@@ -87,6 +87,8 @@ func TestTheRepeatsOfAShareHaveOneTurn(t *testing.T) {
 		l.sendMany("flood", "big", 30)
 		pass(time.Millisecond)
 		l.sendMany("other", "small", 1)
+		pass(time.Second)
+		l.workers.Store(32) // one request at a time, so that they arrive in the order in which they begin
 		pass(time.Minute)
 		if repeats := strings.Fields(b.paths())[31:]; len(repeats) != 31 || !slices.Contains(repeats[:3], "/other") {
 			t.Errorf("the repeats are %v, want the other share among the first three", repeats)
