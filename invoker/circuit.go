@@ -26,8 +26,10 @@ const (
 	// probePatience is when another probe may begin beside one that has had no answer yet: a message that hangs must
 	// not keep the circuit open for as long as a call may take.
 	probePatience = 10 * time.Second
-	// rampEnd is how many calls at once end the ramp; from there on the caller's own limit grows as usual.
-	rampEnd = 64
+	// rampStart is how many calls at once a ramp begins with at least.
+	rampStart = 2
+	// rampEnd is how many answers end the ramp, with that of the probe; from there on only the caller's own limit holds.
+	rampEnd = 63
 )
 
 // CircuitState is what a circuit lets through.
@@ -38,7 +40,7 @@ const (
 	CircuitClosed CircuitState = iota
 	// CircuitOpen lets through one probe at a time.
 	CircuitOpen
-	// CircuitRamping lets through twice as many calls after each round of answers.
+	// CircuitRamping lets through half of the former calls, and twice as many after each round of answers.
 	CircuitRamping
 )
 
@@ -61,6 +63,8 @@ type Circuit struct {
 	faults   map[uint64]bool // addresses that failed since the last answer; true: the endpoint was not reached
 	troubled int             // calls under way that have failed once or more
 	allowed  int             // calls at once while ramping
+	answers  int             // since the ramp began
+	pace     int             // see SetPace
 	pause    time.Duration   // before the next probe
 	next     time.Time       // when it may begin
 	probe    time.Time       // when the latest one began that has not ended; zero: there is none
@@ -141,6 +145,13 @@ func (c *Circuit) Retire() {
 	c.changed = nil
 }
 
+// SetPace says how many calls at once the endpoint takes while it is well. After an outage, the first answer brings back half of them.
+func (c *Circuit) SetPace(calls int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pace = calls
+}
+
 // Open tells whether only probes are let through.
 func (c *Circuit) Open() bool {
 	if !c.alarmed.Load() {
@@ -218,11 +229,12 @@ func (c *Circuit) alive(began, now time.Time) {
 		c.alarmed.Store(c.troubled > 0)
 	case began.Before(c.since): // a server that goes down may still answer what it has
 	case c.state == CircuitOpen:
-		c.allowed = 2
+		c.allowed, c.answers = max(c.allowed/2, rampStart), 1 // an endpoint that each ramp brings down gets fewer calls each time
 		c.enter(CircuitRamping, now, nil)
 	default:
 		c.allowed++
-		if c.allowed >= rampEnd {
+		c.answers++
+		if c.answers >= rampEnd {
 			c.enter(CircuitClosed, now, nil)
 		}
 	}
@@ -335,7 +347,7 @@ func (c *Circuit) enter(s CircuitState, now time.Time, cause *Error) {
 	switch s {
 	case CircuitOpen:
 		if c.state == CircuitClosed {
-			c.downFrom = now
+			c.downFrom, c.allowed = now, c.pace
 		}
 		if c.opened != nil {
 			close(c.opened)

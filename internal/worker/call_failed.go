@@ -69,7 +69,7 @@ func (f *callFailures) failed(c *calls.Call, err error, now time.Time) {
 			return
 		}
 	}
-	if isDown(err) && !cutOffAgain(c, err) {
+	if isDown(err) && !cutOffAgain(c, err) && !f.timedOutTooOften(c, err) {
 		f.book.Ended(c.Target) // The endpoint is at fault, not the address, and its circuit reports that.
 		c.Return()
 		return
@@ -102,6 +102,18 @@ func reachOf(err error) invoker.Reach {
 func cutOffAgain(c *calls.Call, err error) bool {
 	call, is := errors.AsType[*invoker.Error](err)
 	return is && c.Queue.Excused() && (call.Reach == invoker.ReachedPartly || call.Kind == invoker.KindClosed)
+}
+
+// timedOutTooOften counts a call that the function has not answered in time while the circuit is open, and reports whether maxAttempts is used up.
+// Messages that take too long open the circuit themselves, and the function would work on them for ever. A function that hangs looks the same,
+// so this holds only for dead letters, which can be replayed.
+func (f *callFailures) timedOutTooOften(c *calls.Call, err error) bool {
+	call, is := errors.AsType[*invoker.Error](err)
+	if !is || c.Spec.MaxAttempts == 0 || c.Spec.OnFailure != module.FailureDeadLetter || errors.Is(err, invoker.ErrNoRoom) {
+		return false
+	}
+	timedOut := call.Kind == invoker.KindCallTimeout || call.Kind == invoker.KindReadTimeout
+	return timedOut && call.Reach == invoker.ReachedAlways && f.dispatcher.TimedOut(&c.Call, call.Attempts)
 }
 
 // park makes the address of a failed call wait for a retry, with a backoff.

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -16,6 +17,24 @@ type outage struct {
 	// suspects are ready addresses that failed themselves. They are probes only when there is no other: a few poisoned
 	// ones may have opened the circuit, and one that is well would wait for the failures of all of them.
 	suspects queue
+
+	timeOuts map[protocol.Address]int // the attempts of each address in calls that have timed out; see TimedOut
+}
+
+// TimedOut counts the attempts of a call that has timed out while the circuit is open, and reports whether its address has used up maxAttempts.
+// Each probe is a new call, so the attempts of a call bound nothing then.
+func (d *Dispatcher) TimedOut(c *Call, attempts int) (usedUp bool) {
+	o := &c.endpoint.outage
+	attempts += o.timeOuts[c.Target]
+	if attempts >= c.Spec.MaxAttempts {
+		delete(o.timeOuts, c.Target)
+		return true
+	}
+	if o.timeOuts == nil {
+		o.timeOuts = map[protocol.Address]int{}
+	}
+	o.timeOuts[protocol.Address{Type: c.Target.Type, ID: strings.Clone(c.Target.ID)}] = attempts
+	return false
 }
 
 // add notes an address that became ready.
@@ -59,13 +78,13 @@ func (d *Dispatcher) HoldOutages(now time.Time, mayFind func(protocol.TypeName) 
 			for _, r := range e.throttle.waiting {
 				o.waiting = append(o.waiting, r.queue)
 			}
-			// What the function could do at once before says nothing about what it can do when it comes back.
-			// Calls that were allowed in a silence may have been too many for it.
-			e.limit = newLimit(e.limit.most)
-			e.limit.silence = silence{}
-		case !down && (o.on || len(o.suspects.waiting) > 0):
+			e.limit.outageBegan(now)
+		case !down && (o.on || len(o.suspects.waiting) > 0 || o.timeOuts != nil):
 			e.queues[other].waiting = append(e.queues[other].waiting, o.suspects.waiting...)
 			*o = outage{}
+			e.limit.outageEnded()
+		case !down:
+			e.circuit.SetPace(e.limit.proven())
 		}
 		e.holdRefused(now, mayFind)
 		messages := 0

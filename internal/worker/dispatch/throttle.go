@@ -59,6 +59,9 @@ type throttle struct {
 	places      places
 	fits        fits
 
+	latest   time.Time     // when the last call was refused
+	beside   int           // the calls in flight then
+	eased    bool          // an address that was refused has been accepted since then
 	answered time.Time     // last call that was; at first when refusals began
 	took     time.Duration // an answered call, smoothed
 	swept    time.Time
@@ -169,6 +172,7 @@ func (t *throttle) refuse(m *task.Queue, started, now time.Time, flight, limit i
 	if r.times > 0 && t.answered.After(r.last) {
 		r.singledOut += now.Sub(r.last)
 	}
+	t.latest, t.beside, t.eased = now, flight, false
 	r.times, r.last, r.probes = r.times+1, now, false
 	return r
 }
@@ -220,9 +224,29 @@ func (t *throttle) serve(m *task.Queue, started, now time.Time, flight int) {
 	t.took += (took - t.took) / 8
 	t.answered = now
 	t.places.answered(flight)
+	t.accepted(m, now, flight)
 	if t.refused[m] != nil {
 		t.refusedRate -= t.refusedRate / 16
 		delete(t.refused, m)
+	}
+}
+
+// stalled notes a call that has lasted for StalledAfter. The endpoint has accepted it, unless its refusals take about as long.
+func (t *throttle) stalled(m *task.Queue, now time.Time, flight int) {
+	if t.places.quick < StalledAfter*3/4 {
+		t.accepted(m, now, flight)
+	}
+}
+
+// accepted notes a call that the endpoint has not refused, while flight others are in flight. If its address was refused before, and the refusals
+// seem to be over, the other refused addresses follow quickly. Otherwise they would come back one or two in each round trip.
+//
+// A call that has only taken the place of an answered one shows nothing, because an endpoint that takes only so many calls accepts it too.
+func (t *throttle) accepted(m *task.Queue, now time.Time, flight int) {
+	calm := now.Sub(t.latest)
+	if t.refused[m] != nil && (calm >= StalledAfter && flight >= t.beside || calm >= probePatience) {
+		t.refusedRate, t.next, t.eased = t.refusedRate/4, now, true
+		t.places.wake(now)
 	}
 }
 
@@ -241,8 +265,8 @@ func (t *throttle) release(now time.Time, flight, ready int) *task.Queue {
 	if called := len(t.refused) - len(t.waiting); nobody && ready > 0 || t.refusedRate > mostlyRefused && called > flight/2 {
 		return nil
 	}
-	if flight > 0 {
-		t.places.postpone(now, now.Add(t.took))
+	if flight > 0 && !t.eased {
+		t.places.postpone(now, now.Add(min(t.took, longestRefusal)))
 	}
 	r := heaps.Pop(&t.waiting).(*refusal)
 	r.waits = false
@@ -252,7 +276,7 @@ func (t *throttle) release(now time.Time, flight, ready int) *task.Queue {
 		t.next = now.Add(probePatience)
 	} else { // where they are mostly refused again, their calls are a quarter of those that are answered
 		interval := 4 * t.took / time.Duration(max(flight, 1))
-		t.next = now.Add(time.Duration(t.refusedRate * float64(max(interval, retryShare))))
+		t.next = now.Add(min(time.Duration(t.refusedRate*float64(max(interval, retryShare))), probePatience))
 	}
 	return r.queue
 }
