@@ -13,7 +13,6 @@ const maxGuideWords = 1800
 
 // longGuides are the guides that have yet to be divided.
 var longGuides = []string{
-	"docs/write/call-another-service.md",
 	"docs/write/workflows.md",
 }
 

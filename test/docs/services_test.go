@@ -10,15 +10,27 @@ import (
 )
 
 const (
-	servicesPage  = "docs/write/call-another-service.md"
-	clientsPage   = "docs/write/web-clients.md"
-	otherSDKsPage = "docs/write/other-sdks.md"
+	servicesPage    = "docs/write/call-another-service.md"
+	ownRequestsPage = "docs/write/own-requests.md"
+	clientsPage     = "docs/write/web-clients.md"
+	otherSDKsPage   = "docs/write/other-sdks.md"
 )
 
 // TestAnotherServiceIsCalledAsWritten follows the page up to the receipt, which the bank gives only after a failure and two delays.
 func TestAnotherServiceIsCalledAsWritten(t *testing.T) {
 	p, r := readerOf(t, servicesPage)
 	r.follow(p, section(t, p, "## An example"))
+}
+
+func TestAFunctionMakesItsOwnRequestsAsWritten(t *testing.T) {
+	p, r := readerOf(t, ownRequestsPage)
+	r.follow(p, section(t, p, "## An example"))
+}
+
+func TestTenantsGetSharesAsWritten(t *testing.T) {
+	p, r := readerOf(t, "docs/write/tenants.md")
+	r.enterAll(p, "## An example")
+	r.compare("1 passed")
 }
 
 func TestStatusSaysWhyRequestsWaitAsWritten(t *testing.T) {
@@ -95,7 +107,7 @@ func TestPartsOfExamplesAreShownAsTheyAre(t *testing.T) {
 		files       map[string]string // by the language of the block
 	}{
 		{otherSDKsPage, "## Call a service", map[string]string{"go": "payments-go/main.go", "yaml": "payments/module.yaml"}},
-		{servicesPage, "## Requests that a function makes itself", map[string]string{"yaml": "own-requests/module.yaml"}},
+		{ownRequestsPage, "## What such a function needs", map[string]string{"yaml": "own-requests/module.yaml"}},
 		{otherSDKsPage, "## Answer web clients", map[string]string{"python": "accounts-python/accounts.py", "yaml": "accounts-python/module.yaml"}},
 	} {
 		compared += compareParts(t, find(t, part.page), part.title, part.files)
