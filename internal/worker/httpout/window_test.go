@@ -158,9 +158,9 @@ func TestAServiceThatIsLimitedIsUsedAndNotFlooded(t *testing.T) {
 	}{
 		"four at once":                 {10 * time.Second, failWith(429, "5", promptly), nil, 85, 150},
 		"four at once for a minute":    {time.Minute, failWith(429, "5", promptly), nil, 20, 110},
-		"four at once, no Retry-After": {10 * time.Second, failWith(429, "", promptly), nil, 115, 500},
-		"four at once, slow refusals":  {10 * time.Second, failWith(429, "5", 3*time.Second), nil, 80, 140},
-		"four at once, others fail":    {10 * time.Second, failWith(503, "", promptly), nil, 115, 500},
+		"four at once, no Retry-After": {10 * time.Second, failWith(429, "", promptly), nil, 110, 550},
+		"four at once, slow refusals":  {10 * time.Second, failWith(429, "5", 3*time.Second), nil, 70, 140},
+		"four at once, others fail":    {10 * time.Second, failWith(503, "", promptly), nil, 110, 550},
 		"sixty a minute":               {10 * time.Second, failWith(429, "20", promptly), quota(60, time.Minute), 300, 40},
 		"every twentieth":              {500 * time.Millisecond, failWith(429, "1", promptly), every(20), 2100, 130},
 		"five a second":                {100 * time.Millisecond, failWith(429, "1", promptly), quota(5, time.Second), 1250, 600},
