@@ -10,6 +10,7 @@ import pytest
 
 import statefun_kafka as sf
 from statefun_kafka._answer import write_call
+from statefun_kafka._messages import MessageInfo
 from statefun_kafka._wire import address, fields, function_head, read_headers
 from statefun_kafka.testing import TestKit
 
@@ -53,7 +54,7 @@ def test_a_message_arrives_at_its_date_and_never_before(seed):
     assert rings(kit) == []
     kit.advance(timedelta(milliseconds=1))
     (seen,) = rings(kit)
-    assert timedelta() <= seen - at < timedelta(milliseconds=1)
+    assert seen == at
 
 
 def test_the_clock_of_the_kit_runs_evenly_when_summer_time_begins():
@@ -125,3 +126,104 @@ def test_the_header_of_a_timestamp_is_refused_with_what_to_write():
 
     with pytest.raises(ValueError, match=r"write ctx.publish\(…, timestamp=…\)"):
         TestKit(app).send(stamp, "x", 1)
+
+
+@dataclass
+class Trial:
+    due: datetime | None = None
+
+
+@pytest.mark.parametrize("start", [START, START.replace(microsecond=999_999)])
+@pytest.mark.parametrize(
+    "when",
+    [
+        datetime(2030, 1, 1, microsecond=123_456, tzinfo=UTC),
+        datetime(9000, 12, 31, 23, 59, 59, 999_999, tzinfo=UTC),
+        datetime(2027, 10, 31, 2, 30, 0, 1, tzinfo=ZoneInfo("Europe/Berlin"), fold=1),
+        SECOND / 3,
+        timedelta(microseconds=1),
+    ],
+)
+def test_the_time_of_a_timer_comes_back_equal_and_is_passed_on(start, when):
+    app = sf.App("test")
+
+    @app.function
+    def trial(ctx: sf.Context[Trial], message: str | Ring) -> None:
+        if isinstance(message, Ring):
+            ctx.publish("equal", str(ctx.state.due == ctx.now()))
+            ctx.send(witness, ctx.id, message)
+            ctx.forward(witness, ctx.id)
+        elif isinstance(when, datetime):
+            ctx.state.due = when
+            ctx.send(trial, ctx.id, Ring(), at=when)
+        else:
+            ctx.state.due = ctx.now() + when
+            ctx.send(trial, ctx.id, Ring(), after=when)
+
+    @app.function
+    def witness(ctx: sf.Context, message: Ring) -> None:
+        assert ctx.message.headers == []
+        ctx.publish("rings", ctx.now().isoformat())
+
+    kit = TestKit(app, now=start, repeat=True)
+    kit.send(trial, "a", "set")
+    kit.advance(when - start if isinstance(when, datetime) else when)
+    assert [record.value for record in kit.published("equal")] == ["True"]
+    assert rings(kit) == [kit.now, kit.now]
+
+
+@pytest.mark.parametrize("outdated", ["micros", "timestamp"])
+def test_a_message_that_another_sdk_has_passed_on_for_a_date_has_that_date(outdated):
+    info = MessageInfo("test/clock", b"", [(f"statefun.kafka/{outdated}", b"1234"), ("statefun.kafka/sent", b"946684800000")])
+    assert info.timestamp == START
+
+
+def test_the_timestamp_of_a_record_comes_back_equal_from_the_kit():
+    app, moment = sf.App("t"), datetime(2260, 1, 1, microsecond=1000, tzinfo=UTC)
+    moments = [moment + each * SECOND / 1000 for each in range(10)]
+
+    @app.function
+    def stamp(ctx: sf.Context, message: int) -> None:
+        ctx.publish("out", "x", timestamp=moments[message])
+
+    kit = TestKit(app)
+    kit.send_all(stamp, "x", *range(10))
+    assert [record.timestamp for record in kit.published("out")] == moments
+
+
+def test_seeds_give_all_orders_in_which_a_timer_overtakes_no_earlier_record():
+    app = sf.App("t")
+
+    @app.function
+    def log(ctx: sf.Context, message: str) -> None:
+        if message == "set":
+            ctx.send(log, ctx.id, "T", after=SECOND)
+        else:
+            ctx.publish("out", message)
+
+    def order(seed):
+        kit = TestKit(app, seed=seed)
+        kit.send(log, "x", "set")
+        with kit.hold(log):
+            kit.send(log, "x", "a", topic="one")
+            kit.send(log, "x", "b", topic="two")
+            kit.advance(2 * SECOND)
+            kit.send(log, "x", "c", topic="one")
+        return "".join(record.value for record in kit.published("out"))
+
+    assert order(None) == "abTc"
+    assert set(map(order, range(100))) == {"abTc", "abcT", "acbT", "baTc", "bacT"}
+
+
+@pytest.mark.parametrize(("written", "counts"), [(SECOND / 2, {0}), (2 * SECOND, {0, 1})])
+def test_in_a_backlog_an_earlier_record_cancels_a_timer_and_a_later_one_may(written, counts):
+    def count(seed):
+        kit = TestKit(alarm(after=SECOND, token="ring"), seed=seed)
+        kit.send("test/clock", "a", "set")
+        with kit.hold("test/clock"):
+            kit.advance(written)
+            kit.send("test/clock", "a", "cancel")
+            kit.advance(SECOND)
+        return len(rings(kit))
+
+    assert set(map(count, [None, *range(30)])) == counts

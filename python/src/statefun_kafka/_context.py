@@ -11,7 +11,20 @@ from typing import TYPE_CHECKING, Any, Generic
 import msgspec
 
 from ._json import Unfit, exact_json
-from ._messages import CALL, MILLISECOND, REPLY_TO, RESERVED, TIMESTAMP, Address, Headers, MessageInfo, Request, due_time, milliseconds
+from ._messages import (
+    CALL,
+    MICROSECOND,
+    REPLY_TO,
+    RESERVED,
+    TIMESTAMP,
+    Address,
+    Headers,
+    MessageInfo,
+    Request,
+    due_time,
+    milliseconds,
+    rounded_up,
+)
 from ._sent import encode_message, json_for_registry, readable_tag
 from ._service import Service
 from ._wire import Message, Stored, address, answer, field, header, length, read_address, typed_value, value_head
@@ -153,7 +166,7 @@ class Context(Generic[S]):
         delay, due = _delay(after, at)
         content = self._value(message, receiver, headers, delay, due)
         content = (
-            (b"\x08" + length(delay) if delay else b"")
+            (b"\x08" + length(delay // 1000) if delay >= 1000 else b"")
             + field(b"\x12", address(head, id))
             + field(b"\x1a", content)
             + (field(b"\x5a", token.encode()) if token else b"")
@@ -200,7 +213,7 @@ class Context(Generic[S]):
     ) -> None:
         """Writes a record. A text is written as it is, bytes too, and all else as JSON.
 
-        Without a key, the record has the id of the address; with an empty one, none.
+        Without a key, the record has the id of the address; with an empty one, none. Kafka keeps whole milliseconds of the timestamp.
         """
         effects = self._open()
         data = value.encode() if isinstance(value, str) else bytes(value) if isinstance(value, _BYTES) else self._json(topic, value, egress)
@@ -245,17 +258,17 @@ class Context(Generic[S]):
 
 
 def _delay(after: timedelta | None, at: datetime | None) -> tuple[int, int | None]:
-    """The delay of a message and its date, in milliseconds. A date has a delay too, for workers that do not know dates."""
+    """The delay of a message and its date, in microseconds. A date has a delay too, for workers that do not know dates."""
     if at is not None:
         if after is not None:
             raise ValueError("a message has a delay (after=…) or a date (at=…): leave one of them out")
         due = due_time(at)
-        return max(0, due - time.time_ns() // 1_000_000), due
+        return max(0, rounded_up(due) - time.time_ns() // 1_000_000) * 1000, due
     if not isinstance(after, timedelta):
         raise TypeError(f"after={after!r} is no timedelta: write, for example, after=timedelta(minutes=5), or use at= for a datetime")
     if after < timedelta():
         raise ValueError(f"the delay {after} is below zero")
-    return after // MILLISECOND, None
+    return after // MICROSECOND, None
 
 
 def encode_headers(headers: Headers) -> bytes:

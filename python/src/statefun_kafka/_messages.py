@@ -21,6 +21,7 @@ RESERVED = "statefun.kafka/"
 ID = RESERVED + "id"
 SENT = RESERVED + "sent"
 DUE = RESERVED + "due"  # set by the sender of a message for a date
+MICROS = RESERVED + "micros"  # the exact time, if that is no whole millisecond
 TIMESTAMP = RESERVED + "timestamp"
 TOPIC = RESERVED + "topic"
 PARTITION = RESERVED + "partition"
@@ -30,6 +31,7 @@ OFFSET = RESERVED + "offset"
 CALL = "statefun.workflow/call"
 REPLY_TO = "statefun.workflow/reply-to"
 WAITING = "statefun.workflow/waiting"
+FIRED = "statefun.workflow/fired"  # the worker tells when a timer of a workflow was due, and when it fired
 _HIDDEN = (RESERVED, "statefun.workflow/")
 
 Headers = Mapping[str, str | bytes | None] | Iterable[tuple[str, str | bytes | None]]
@@ -37,6 +39,7 @@ Headers = Mapping[str, str | bytes | None] | Iterable[tuple[str, str | bytes | N
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MILLISECOND = timedelta(milliseconds=1)
+MICROSECOND = timedelta(microseconds=1)
 LAST_DATE = (datetime.max.replace(tzinfo=UTC) - EPOCH) // MILLISECOND
 
 FORWARD = "set forwardHeaders: true for its ingress, as the module that statefun-kafka module writes has it"
@@ -74,7 +77,15 @@ class MessageInfo:
         return None
 
     def _moment(self) -> str | None:
-        return self._reserved(TIMESTAMP) or self._reserved(SENT)
+        return self._reserved(SENT) or self._reserved(TIMESTAMP)  # a record that was passed on for a date has both
+
+    def _microseconds(self) -> int | None:
+        """The exact time. Another SDK may have passed the message on for another time, and then the header MICROS is outdated."""
+        moment = self._moment()
+        if moment is None:
+            return None
+        rounded, exact = int(moment) * 1000, self._reserved(MICROS)
+        return int(exact) if exact and abs(int(exact) - rounded) < 1000 else rounded
 
     def _find_id(self) -> str | None:
         if self._id is None:
@@ -100,21 +111,24 @@ class MessageInfo:
     def next_message(self, delay: int, due: int | None = None) -> bytes:
         """The headers of a message that comes of this one: the time for which it is sent, and an id that a repeated call gives again.
 
-        If this message has no id, neither has the next one.
+        The delay and the date are in microseconds. If this message has no id, neither has the next one.
         """
-        id, moment, headers = self._find_id(), self._moment(), b""
+        id, moment, headers = self._find_id(), self._microseconds(), b""
         if id is not None:
             if len(id) > _LONGEST_ID:
                 id = blake2b(id.encode(), digest_size=16).hexdigest()
             headers = header(ID, f"{id}.{self._sent}".encode())
             self._sent += 1
         if due is not None:
-            return headers + header(SENT, b"%d" % due) + header(DUE, b"%d" % due)
-        return headers if id is None or moment is None else headers + header(SENT, b"%d" % (int(moment) + delay))
+            date = b"%d" % rounded_up(due)
+            return headers + exact_time(due) + header(SENT, date) + header(DUE, date)
+        if id is None or moment is None:
+            return headers
+        return headers + exact_time(moment + delay) + header(SENT, b"%d" % ((moment + delay) // 1000))
 
     def passed_on(self) -> bytes:
         """All headers of the message, for another address: with an id of its own."""
-        return b"".join(header(*each) for each in self._headers if each[0] not in (ID, SENT, DUE)) + self.next_message(0)
+        return b"".join(header(*each) for each in self._headers if each[0] not in (ID, SENT, DUE, MICROS)) + self.next_message(0)
 
     @property
     def headers(self) -> list[tuple[str, bytes | None]]:
@@ -145,25 +159,40 @@ class MessageInfo:
     @property
     def timestamp(self) -> datetime:
         """The time of the record, or that for which a function sent the message."""
-        value = self._moment()
+        value = self._microseconds()
         if value is None:
             raise LookupError(f"the message has no timestamp: {FORWARD}")
-        return EPOCH + timedelta(milliseconds=int(value))
+        return EPOCH + value * MICROSECOND
+
+
+def microseconds(moment: datetime) -> int:
+    """The time since 1970. One without a time zone is local time, as everywhere in Python."""
+    return (moment.astimezone(UTC) - EPOCH) // MICROSECOND
 
 
 def milliseconds(moment: datetime) -> int:
-    """The time since 1970, as Kafka has it. One without a time zone is local time, as everywhere in Python."""
-    return (moment.astimezone(UTC) - EPOCH) // MILLISECOND
+    """The time since 1970, as Kafka has it."""
+    return microseconds(moment) // 1000
+
+
+def rounded_up(micros: int) -> int:
+    """A date in milliseconds, as a worker keeps it. It is rounded up, so that the message is never early."""
+    return -(-micros // 1000)
+
+
+def exact_time(micros: int) -> bytes:
+    """The header that a time needs if it is no whole millisecond. Without it, ctx.now() would not equal the date that was sent."""
+    return header(MICROS, b"%d" % micros) if micros % 1000 else b""
 
 
 def due_time(at: datetime) -> int:
-    """The date of a message in milliseconds since 1970. It is rounded up, so that the message is never early."""
+    """The date of a message in microseconds since 1970."""
     if not isinstance(at, datetime):
         raise TypeError(f"at={at!r} is no datetime: write, for example, at=datetime(2030, 1, 1, tzinfo=UTC), or use after= for a timedelta")
     if at.utcoffset() is None:
         raise ValueError(f'at={at.isoformat()} has no time zone: give it one, such as tzinfo=UTC or tzinfo=ZoneInfo("Europe/Berlin")')
-    due = -((EPOCH - at) // MILLISECOND)
-    if not 0 <= due <= LAST_DATE:
+    due = (at - EPOCH) // MICROSECOND
+    if not 0 <= rounded_up(due) <= LAST_DATE:
         raise ValueError(f"at={at.isoformat()} is not within the years 1970 to 9999 in UTC")
     return due
 

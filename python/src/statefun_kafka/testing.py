@@ -13,7 +13,6 @@ The functions are called by the code that serves them, with requests as a worker
 from __future__ import annotations
 
 import asyncio
-import random
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -34,10 +33,12 @@ from ._invalid import complaint
 from ._json import exact_json
 from ._messages import (
     EPOCH,
+    FIRED,
     ID,
     MILLISECOND,
     OFFSET,
     PARTITION,
+    REPLY_TO,
     RESERVED,
     SENT,
     TIMESTAMP,
@@ -49,8 +50,11 @@ from ._messages import (
     Request,
     Tick,
     WebRequest,
+    exact_time,
+    microseconds,
     milliseconds,
 )
+from ._queues import Queued, Queues, Way
 from ._refusals import WEB_CLIENTS, Refused, check_answer, check_answer_size, check_message, check_states, record_parts, request_in, within
 from ._refusals import Deployment as Deployment
 from ._service import Service
@@ -63,8 +67,11 @@ M = TypeVar("M")
 # Functions that send to each other for ever end a test after so many calls.
 _MOST_CALLS = 100_000
 
-# The largest batch that a seed makes.
-_LARGEST_BATCH = 8
+# The type of the timers of workflows.
+_WAKE = b"statefun.workflow/Wake"
+
+# The topic of a record for which the test names none.
+_TOPIC = "test"
 
 
 @dataclass
@@ -124,8 +131,9 @@ class _State:
 class TestKit:
     """Functions with all that a worker does for them: state, messages, timers and output.
 
-    As with a worker, messages keep their order from one sender to one receiver only, functions with the same id share their tokens, and
-    state expires. An answer that a worker would refuse has no effect, and raises an AssertionError.
+    As with a worker, messages keep their order from one sender or topic to one receiver only, and a delayed message does not overtake an
+    earlier record. Functions with the same id share their tokens, and state expires. An answer that a worker would refuse has no effect,
+    and raises an AssertionError.
     """
 
     __test__ = False  # it is no test of pytest's
@@ -150,13 +158,12 @@ class TestKit:
         # In a zone such as Europe/Berlin, Python adds to the wall clock, and a delay of 24 hours would have 23 in spring.
         self.now = now if (offset := now.utcoffset()) is None else now.astimezone(timezone(offset))
         self._serve(app)
-        self._random = None if seed is None else random.Random(seed)
         self._repeat = repeat
         self._deployment = deployment or Deployment()
         self._keeps_dead_letters = keep_dead_letters
         self._dead_letters: list[DeadLetter] = []
         self._held: set[bytes] = set()
-        self._queues: dict[tuple[bytes, bytes], list[tuple[int, bytes]]] = {}  # by receiver and sender, with the order of sending
+        self._queues = Queues(seed)
         self._waiting: list[_Waiting] = []
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
@@ -185,12 +192,16 @@ class TestKit:
         *,
         headers: Headers | None = None,
         sender: Address | None = None,
+        topic: str | None = None,
     ) -> None:
         """Sends a message, as a record of a topic or from another function, and delivers it and all that comes of it.
 
+        The function sees the topic as ctx.message.topic. With a seed, the records of different topics have no order.
         If a function raises, so does this, and the call has no effect. An invalid message fails alone, not with its batch.
         """
-        self._put(to, id, message, headers, sender)
+        if sender and topic:
+            raise ValueError("a message comes from a function (sender=…) or from a topic (topic=…): leave one of them out")
+        self._put(to, id, message, headers, sender, topic=topic or _TOPIC)
         self._deliver()
 
     def send_all(self, to: Function[M] | str, id: str, *messages: M) -> None:
@@ -330,7 +341,14 @@ class TestKit:
         return SimpleNamespace(**values)
 
     def _put(
-        self, to: Target[Any] | str, id: str, message: Any, headers: Headers | None, sender: Address | None, message_id: str | None = None
+        self,
+        to: Target[Any] | str,
+        id: str,
+        message: Any,
+        headers: Headers | None,
+        sender: Address | None,
+        message_id: str | None = None,
+        topic: str = _TOPIC,
     ) -> None:
         """Queues a message. One without a sender and without an id of its own is a record."""
         head = self._app._head(to)
@@ -345,27 +363,28 @@ class TestKit:
             check_message(self._deployment, id, value)
         self._count += 1
         moment = str(milliseconds(self.now))
-        place = {TOPIC: "test", PARTITION: "0", OFFSET: str(self._count - 1), TIMESTAMP: moment}
+        place = {TOPIC: topic, PARTITION: "0", OFFSET: str(self._count - 1), TIMESTAMP: moment}
         if sender or message_id:
             place = {ID: message_id or f"test/{self._count}", SENT: moment}
-        value += b"".join(header(name, text.encode()) for name, text in place.items())
-        caller = address(function_head(sender.function), sender.id) if sender else b""
-        self._queue(address(head, id), caller, value)
+        value += b"".join(header(name, text.encode()) for name, text in place.items()) + exact_time(microseconds(self.now))
+        target = address(head, id)
+        self._queue(Way(target, address(function_head(sender.function), sender.id)) if sender else Way(target, topic=topic), value)
 
-    def _queue(self, target: bytes, sender: bytes, value: bytes) -> None:
+    def _queue(self, way: Way, value: bytes, timer: _Waiting | None = None) -> None:
         self._count += 1
-        self._queues.setdefault((target, sender), []).append((self._count, value))
+        token = timer.message.token if timer and read_address(way.sender)[1] == read_address(way.target)[1] else ""
+        self._queues.put(way, Queued(self._count, way.sender, value, timer.due if timer else None, token))
 
     def _release(self, waiting: _Waiting) -> None:
         self._waiting.remove(waiting)
-        self._route(waiting.sender, waiting.message.target, waiting.message.value)
+        self._route(waiting.sender, waiting.message.target, waiting.message.value, waiting)
 
-    def _route(self, sender: bytes, target: bytes, value: bytes) -> None:
+    def _route(self, sender: bytes, target: bytes, value: bytes, timer: _Waiting | None = None) -> None:
         """Queues a message, or keeps it for the test if the function is somebody else's."""
         function, id = read_address(target)
         head = function_head(function)
         if head in self._own:
-            self._queue(target, sender, value)
+            self._queue(Way(target, sender), value, timer)
         elif function.startswith(f"{WEB_CLIENTS}/request-"):
             self._respond(target, _web.reply(*read_value(value)))
         else:
@@ -390,22 +409,19 @@ class TestKit:
     def _deliver(self) -> None:
         """Calls functions until there is nothing to deliver at this time."""
         for _ in range(_MOST_CALLS):
-            ready = [key for key, queue in self._queues.items() if queue and self._head_of(key[0]) not in self._held]
-            if not ready:
+            taken = self._queues.take(lambda target: self._head_of(target) not in self._held)
+            if taken is None:
                 return
-            target, sender = min(ready, key=lambda key: self._queues[key][0]) if self._random is None else self._random.choice(ready)
-            batch = [(sender, self._queues[target, sender].pop(0)[1])]
-            if self._random is not None:
-                for _ in range(self._random.randrange(_LARGEST_BATCH)):
-                    senders = [key[1] for key, queue in self._queues.items() if key[0] == target and queue]
-                    if not senders:
-                        break
-                    sender = self._random.choice(senders)
-                    batch.append((sender, self._queues[target, sender].pop(0)[1]))
-            self._queues = {key: queue for key, queue in self._queues.items() if queue}
-            if errors := self._process(target, batch):
+            target, batch = taken
+            if errors := self._process(target, [(each.sender, self._delivered(each)) for each in batch]):
                 raise errors[0]
         raise RecursionError(f"after {_MOST_CALLS} calls there are still messages: functions send to each other for ever")
+
+    def _delivered(self, message: Queued) -> bytes:
+        """The value of a message. As a worker does, the kit tells a workflow when its timer was due and when it fired."""
+        if message.due is None or read_value(message.value)[0] != _WAKE:
+            return message.value
+        return message.value + header(FIRED, b"%d %d" % (milliseconds(message.due), milliseconds(self.now)))
 
     def _process(self, target: bytes, batch: list[tuple[bytes, bytes]]) -> list[Exception]:
         """Delivers a batch, and returns the errors of its invalid messages. As a worker does, it halves the batch to find them."""
@@ -476,6 +492,9 @@ class TestKit:
         """Does what an answer asks for. The tokens are looked at first, because a worker rejects the whole answer."""
         waiting = self._timers(target, answer)
         self._waiting = waiting
+        for delayed in answer.delayed:
+            if not delayed.target:
+                self._queues.cancel(target, delayed.token)
         for name, (_, expiration) in specs.items():
             state = self._states.get((target, name))
             if expiration.mode == 2 and state is not None and self._stored(target, name) is not None:
@@ -490,7 +509,7 @@ class TestKit:
         message: Sent
         for message in answer.messages:
             self._route(target, message.target, message.value)
-        for past in sorted(each for each in waiting if each.message.due is not None and each.due <= self.now):
+        for past in sorted(each for each in waiting if each.due <= self.now and _needs_no_advance(each.message)):
             self._release(past)
         for egress, output in answer.outputs:
             self._write(target, egress, output)
@@ -512,7 +531,7 @@ class TestKit:
                     "waits: a worker rejects the call. Cancel the token first"
                 )
             self._count += 1
-            due = self.now + delayed.milliseconds * MILLISECOND if delayed.due is None else EPOCH + delayed.due * MILLISECOND
+            due = self.now + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
             waiting.append(_Waiting(due, self._count, target, delayed))
         return waiting
 
@@ -534,9 +553,19 @@ class TestKit:
             key.decode(),
             _text_or_bytes(content),
             [each for each in headers if not each[0].startswith(RESERVED)],
-            datetime.fromtimestamp(int(moment) / 1000, UTC) if moment else None,
+            EPOCH + int(moment) * MILLISECOND if moment else None,
         )
         self._records.setdefault(topic, []).append(record)
+
+
+def _date(due: int, value: bytes) -> datetime:
+    """The date of a message with its microseconds, so that a test which advances to that date gets the message."""
+    return MessageInfo("", b"", [(SENT, b"%d" % due), *read_headers(value)]).timestamp
+
+
+def _needs_no_advance(message: Delayed) -> bool:
+    """Whether a message that is due when it is sent comes at once. That holds for a date, and for the probe of a workflow."""
+    return message.due is not None or REPLY_TO in dict(read_headers(message.value))
 
 
 def _identified(answer: CallAnswer, first: MessageInfo) -> CallAnswer:
@@ -544,7 +573,7 @@ def _identified(answer: CallAnswer, first: MessageInfo) -> CallAnswer:
 
     def identified(value: bytes, delay: int) -> bytes:
         kept = b"".join(header(*each) for each in read_headers(value) if each[0] != ID)
-        return typed_value(*read_value(value)) + kept + first.next_message(delay)
+        return typed_value(*read_value(value)) + kept + first.next_message(delay * 1000)
 
     return answer._replace(
         messages=[each._replace(value=identified(each.value, 0)) for each in answer.messages],

@@ -13,11 +13,12 @@ from .._calls import failures, log
 from .._context import Context, Effects
 from .._invalid import InvalidMessage, WrongType
 from .._json import to_json
-from .._messages import CALL, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
+from .._messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
 from .._types import Value
 from .._wire import Message, Stored, answer, read_address
 from . import _inbox, _journal
 from ._journal import FORMAT, NO_JSON, Caller, Ended, Inbox, Journal, Packed, Wake, digest
+from ._late import Firing, passed_timer
 from ._messages import Cancel, Cancelled, Done, Failure, Result, Status
 from ._run import Run, key_of
 from ._states import States
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
 _WEB = "statefun.http/"
 _FAILURE = "statefun.workflow/Failure"
+_WAKE = "statefun.workflow/Wake"
 _ROUND = timedelta(seconds=5)
 _LONGEST_REASON = 10_000
 _MOST_RUNS = 10_000  # that begin for one message
@@ -45,6 +47,7 @@ class Call:
         self.key, self.at = "", 0
         self.caller: Caller | None = None
         self._run: Run | None = None
+        self._firing = Firing()  # what the message at hand says about the signals that wait
 
     def answer(self, messages: list[Message]) -> bytes:
         """The answer of the call."""
@@ -89,6 +92,10 @@ class Call:
         if waiting and not (sender and waiting.endswith(digest("/".join(sender).encode()))):  # a function has forwarded the header
             waiting = ""
         self.caller = sender and Caller(*sender, self.key, info._reserved(CALL) or "", waiting)
+        self._firing = Firing()
+        if typename == _WAKE and sender == (self.definition.name, self.id) and (timer := info._reserved(REPLY_TO)):
+            self._take_probe(Firing.of(info._reserved(FIRED), timer))
+            return
         if sender and not waiting and not sender.function.startswith(_WEB) and self._reply(sender, info, typename, message[2]):
             return
         self._handle(self.definition.decode(message), message)
@@ -102,7 +109,7 @@ class Call:
         if isinstance(value, Wake | Answer):
             if asker:
                 raise WrongType(f"only the worker sends a {message[1].decode()}")
-            self._wake(value)
+            self._wake(value, message)
         elif isinstance(value, Status):
             self._note()
             self._tell(self.caller, Packed("statefun.workflow/Status", msgspec.Raw(states.status_json())))
@@ -120,7 +127,7 @@ class Call:
             states.ended.unread += 1
             self._fail(asker, "the run has ended", 409)
         else:
-            self._keep(packed)
+            self._keep(msgspec.structs.replace(packed, at=self.at))
             self._tell(asker, None)
 
     def _refuse(self, reason: str, status: int) -> None:
@@ -171,16 +178,41 @@ class Call:
             self._warn(f"a {typename} of {sender.function}, which is no signal, and for which no call waits")
         return True
 
-    def _wake(self, value: Wake | Answer) -> None:
+    def _wake(self, value: Wake | Answer, message: Message) -> None:
         states = self.states
         if isinstance(value, Answer):
             if (step := self._open_step(value.tag)) is not None:
                 self._finish(step, pack(msgspec.structs.replace(value, tag=None), self.namespace))
         elif value.signal is None:
-            if (step := self._open_step(value.step)) is not None:
-                self._finish(step, None)
+            self._end_timer(value.step, message)
         elif states.inbox and states.inbox.id == value.inbox:  # else its run has ended, or the inbox has expired
             self._keep(value.signal, value.number)
+
+    def _end_timer(self, name: str, message: Message) -> None:
+        """Ends a timer, after the run has got the signals that were written in time."""
+        if self.states.inbox and self._open_step(name) is not None:
+            at, self._firing = self.at, Firing.of(MessageInfo(self.definition.name, message[3])._reserved(FIRED), None)
+            self._past_start(self._go_on)
+            self.at, self._firing = at, Firing()
+        if (step := self._open_step(name)) is not None:
+            self._finish(step, None)
+
+    def _take_probe(self, firing: Firing) -> None:
+        if self.states.inbox:
+            self.states.inbox.probing, self._firing = False, firing
+            if self.states.journal:
+                self._resumed(self.states.journal)
+
+    def _send_probe(self, inbox: Inbox, timer: str) -> None:
+        """The probe names the timer as a reply would. An older SDK drops such a reply, and then hands out the signals that wait.
+
+        The probe has a token because the timers have one: a worker lets delayed messages with a token wait longer than others.
+        """
+        if not inbox.probing:
+            inbox.probing = True
+            ctx, token = self._context(f"{self.key}/probe"), f"wf-probe-{self.definition.address(self.id)}"
+            ctx.cancel(token)
+            ctx.send(self.definition.name, self.id, Wake(), after=timedelta(), token=token, headers={REPLY_TO: timer})
 
     def _cancel(self, cancel: Cancel, asker: Caller | None) -> None:
         journal = self.states.journal
@@ -259,13 +291,18 @@ class Call:
                 pass
             if run and run.root.end._done:
                 self._conclude(run)
-            elif (
-                self.states.journal is None and self.definition.queue and (start := _inbox.take(self.states.inbox, self.definition.starts))
-            ):
+            elif start := self._next_start():
                 self._begin_queued(start)
             else:
                 return
         raise RecursionError(f"{self.definition.name} restarts for ever, and never waits")
+
+    def _next_start(self) -> Packed | None:
+        """Takes the start out of the inbox whose turn has come."""
+        inbox = self.states.inbox
+        if inbox and self.states.journal is None and self.definition.queue and (start := _inbox.oldest(inbox, self.definition.starts)):
+            return _inbox.remove(inbox, start)
+        return None
 
     def _begin_queued(self, start: Packed) -> None:
         """The message of a start that has waited is gone. So if the code calls it invalid, its run fails, and has no effect."""
@@ -282,13 +319,21 @@ class Call:
             self._end(self.states.journal, "failed", str(error))
 
     def _receive(self, run: Run) -> bool:
-        if not self.states.inbox:
+        """Gives the run its next signal, unless that may have overtaken a timer."""
+        inbox = self.states.inbox
+        if not inbox:
             return False
         steps = run.receivers()
-        signal = _inbox.take(self.states.inbox, steps)
-        if signal:
-            run.finish(steps[signal.type], self.at, signal)
-        return signal is not None
+        signal = _inbox.oldest(inbox, steps, self._firing.skipped())
+        if signal is None:
+            return False
+        if (timer := passed_timer(run.journal, signal)) is not None and not self._firing.clears(signal, run.journal, timer):
+            self._send_probe(inbox, f"{run.journal.run}.{timer}")
+            return False
+        if signal.at:  # which an older SDK has not noted
+            self.at = max(signal.at, run.now)
+        run.finish(steps[signal.type], self.at, _inbox.remove(inbox, signal))
+        return True
 
     def _conclude(self, run: Run) -> None:
         journal, value, error = run.journal, run.root.end._value, run.root.end._error

@@ -50,6 +50,7 @@ class Packed(msgspec.Struct, omit_defaults=True, gc=False):
     data: bytes = msgspec.field(default=b"", name="bytes")
     run: str = ""  # of a start that waits for its turn
     caller: Caller | None = None  # of such a start too
+    at: int = 0  # the time of a signal, while it is in the inbox
 
     def size(self) -> int:
         """About how many bytes it takes."""
@@ -98,6 +99,7 @@ class Inbox(msgspec.Struct, omit_defaults=True):
     left: dict[str, int] = {}  # by type, how many were sent round as delayed messages
     back: dict[str, int] = {}  # how many of those were taken in, which happens in their order
     away: int = 0  # the bytes of the others
+    probing: bool = False  # a signal waits for a probe, which is on its way
 
     def count(self) -> int:
         """How many wait, here or on their way round."""
@@ -117,7 +119,7 @@ class Ended(msgspec.Struct, omit_defaults=True):
 
 @typename("statefun.workflow/Wake")
 class Wake(msgspec.Struct, omit_defaults=True):
-    """What a workflow sends to itself: the end of a timer, or a signal for which the inbox had no room."""
+    """What a workflow sends to itself: the end of a timer, a probe, or a signal for which the inbox had no room."""
 
     step: str = ""
     inbox: str = ""

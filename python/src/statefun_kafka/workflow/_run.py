@@ -164,7 +164,7 @@ class Run:
         def effect(ctx: Context[Any], step: str) -> None:
             self.journal.steps[-1].due, to, token = due, self.definition.name, ctx.message.id
             if isinstance(time, datetime):
-                ctx.send(to, self.id, Wake(step), at=EPOCH + due * MILLISECOND, token=token)
+                ctx.send(to, self.id, Wake(step), at=max(time, EPOCH + MILLISECOND), token=token)
             else:
                 ctx.send(to, self.id, Wake(step), after=(due - self.now) * MILLISECOND, token=token)
 
