@@ -27,10 +27,10 @@ type Expiration struct {
 	after time.Duration
 }
 
-// ExpireAfterWrite forgets a value that long after it was written last.
+// ExpireAfterWrite forgets a value that long after it was written last. The time is rounded down to a millisecond.
 func ExpireAfterWrite(d time.Duration) Expiration { return Expiration{protocol.ExpireAfterWrite, d} }
 
-// ExpireAfterInvoke forgets a value that long after its instance was called last.
+// ExpireAfterInvoke forgets a value that long after its instance was called last. The time is rounded down to a millisecond.
 func ExpireAfterInvoke(d time.Duration) Expiration { return Expiration{protocol.ExpireAfterInvoke, d} }
 
 // Value describes a state of a type that every StateFun SDK knows: Value[int64]("visits"). At most one

@@ -74,3 +74,26 @@ func TestPastDatesAreDueAtOnceInTheirOrder(t *testing.T) {
 		t.Errorf("what waits is %+v", d)
 	}
 }
+
+func TestATimerWaitsForTheRecordsThatAreThere(t *testing.T) {
+	for seed := range uint64(30) {
+		var got []string
+		f := statefun.Function{Type: "shop/order", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+			word, err := statefun.String.From(m)
+			got = append(got, word)
+			switch word {
+			case "place":
+				ctx.SendAtWithToken(ctx.Now().Add(-time.Hour), ctx.Self(), statefun.String.Of("unpaid"), "late")
+				ctx.SendAt(ctx.Now().Add(-time.Hour), ctx.Self(), statefun.String.Of("close"))
+			case "pay":
+				ctx.Cancel("late")
+			}
+			return err
+		}}
+		h := statefuntest.NewWith(t, []statefun.Function{f}, statefuntest.Seed(seed))
+		h.SendAll(f.Type.At("o-1"), statefun.String.Of("place"), statefun.String.Of("change"), statefun.String.Of("pay"))
+		if strings.Join(got, " ") != "place change pay close" {
+			t.Errorf("with the seed %d, the function got %q", seed, got)
+		}
+	}
+}

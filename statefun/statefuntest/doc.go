@@ -25,7 +25,7 @@
 // # Time
 //
 // The clock stands still until [Harness.Advance] turns it. On the way, delayed messages are delivered, each at its time,
-// and state expires. [statefun.Context.Now] reads this clock.
+// and state expires. [statefun.Context.Now] reads this clock. A delayed message overtakes no record that waits.
 //
 // # Order
 //

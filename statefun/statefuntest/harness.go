@@ -59,7 +59,8 @@ func Seed(seed uint64) Option {
 	return func(h *Harness) { h.random = rand.New(rand.NewPCG(seed, seed)) }
 }
 
-// StartAt sets the clock; without it a test begins at the first second of the year 2000, UTC.
+// StartAt sets the clock; without it a test begins at the first second of the year 2000, UTC. Give a whole millisecond: a date is
+// rounded up to one, so otherwise a message for an hour from now is not quite due after an hour.
 func StartAt(now time.Time) Option { return func(h *Harness) { h.now = now } }
 
 // New makes a harness for functions. Without a test, such as in an example, t is nil: failures panic then.

@@ -42,8 +42,11 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 	return target, batch
 }
 
-// fire queues the delayed messages whose time has come.
+// fire queues the delayed messages whose time has come. As in a worker, they wait for the records that are there, which can still cancel them.
 func (h *Harness) fire() {
+	if len(h.queue) > 0 && h.queue[0].caller == nil { // records are queued before all messages that come of them
+		return
+	}
 	due := 0
 	for due < len(h.timers) && !h.timers[due].at.After(h.now) {
 		h.route(h.timers[due].message)
