@@ -65,6 +65,25 @@ def test_an_outage_leaves_out_no_month_and_delays_no_later_one():
     assert ledger(kit) == ["closed"]
 
 
+@pytest.mark.parametrize("seed", range(5))
+def test_usage_in_a_backlog_is_billed_in_its_own_month(seed):
+    kit = subscribed(seed=seed)
+    with kit.hold(subscription):
+        for month in 1, 2, 3:
+            kit.send(subscription, "acme:ada", Usage(f"e-{month}", month))
+            until(kit, month)
+    assert [record.json()["units"] for record in kit.published("ledger")] == [1, 2, 3]
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_cancellation_after_an_outage_leaves_out_no_month(seed):
+    kit = subscribed(seed=seed)
+    with kit.hold(subscription):
+        until(kit, 3, early=timedelta(days=10))
+        kit.post(subscription, "acme:ada", Cancel())
+    assert ledger(kit) == ["closed"] * 3
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_usage_is_paid_once(seed):
     kit = subscribed(seed=seed)

@@ -19,6 +19,7 @@ class Subscription:
     zone: str = "UTC"
     due: datetime | None = None
     units: int = 0
+    later: dict[datetime, int] = field(default_factory=dict)  # units of later periods, by the end of the period
     invoices: int = 0
     unpaid: dict[str, int] = field(default_factory=dict)
     paid: int = 0
@@ -36,7 +37,7 @@ async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe
     match message:
         case Usage(event, units) if event not in state.seen:
             state.seen = [*state.seen[-19:], event]
-            state.units += units
+            count(ctx, units)
             ctx.send(reports.tenant, tenant_of(ctx.id), message)
         case Subscribe(plan, zone) if plan not in PLANS or zone not in ZONES:
             ctx.reply(sf.Answer(status=422, json={"error": "unknown plan or zone"}))
@@ -44,11 +45,13 @@ async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe
             ctx.reply(sf.Answer(status=409, json={"error": "already subscribed"}))
         case Subscribe(plan, zone):
             state.plan, state.zone = plan, zone
-            begin_period(ctx)
+            begin_period(ctx, ctx.now())
             ctx.publish("mails", {"kind": "welcome"})
             ctx.reply(sf.Answer(status=201, json={"plan": plan}))
         case Cancel() if state.plan:
+            end_past_periods(ctx, state.plan)  # after an outage, the cancellation may come before their timers
             ctx.cancel("end")
+            state.units, state.later = state.units + sum(state.later.values()), {}
             end_period(ctx, state.plan)
             state.plan = state.due = None
             ctx.publish("mails", {"kind": "goodbye"})
@@ -56,8 +59,7 @@ async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe
         case Cancel():
             ctx.reply(sf.Answer(status=404, json={"error": "not subscribed"}))
         case EndPeriod(due) if state.plan and due == state.due:  # a message that was due already arrives although it is cancelled
-            end_period(ctx, state.plan)
-            begin_period(ctx)
+            end_past_periods(ctx, state.plan)
         case InvoiceChanged(invoice, status, cents):
             state.unpaid.pop(invoice, None)
             if status in ("open", "uncollectible"):
@@ -66,10 +68,33 @@ async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe
             ctx.publish("customers", {"unpaid": sum(state.unpaid.values()), "paid": state.paid})  # for questions over all customers
 
 
-def begin_period(ctx: sf.Context[Subscription]) -> None:
-    """After an outage, ctx.now() of an EndPeriod is still its date, so no month is left out."""
-    now = ctx.now().astimezone(ZoneInfo(ctx.state.zone))
-    ctx.state.due = due = datetime(now.year + now.month // 12, now.month % 12 + 1, 1, tzinfo=now.tzinfo)
+def count(ctx: sf.Context[Subscription], units: int) -> None:
+    """In a backlog, the usage of later months comes before the timer that ends this month."""
+    state = ctx.state
+    if state.due and state.due <= ctx.now():
+        end = end_of_month(ctx.now(), state.zone)
+        state.later[end] = state.later.get(end, 0) + units
+    else:
+        state.units += units
+
+
+def end_of_month(time: datetime, zone: str) -> datetime:
+    day = time.astimezone(ZoneInfo(zone))
+    return datetime(day.year + day.month // 12, day.month % 12 + 1, 1, tzinfo=day.tzinfo)
+
+
+def end_past_periods(ctx: sf.Context[Subscription], plan: str) -> None:
+    """Each period begins where the one before has ended, so an outage leaves out no month."""
+    while (due := ctx.state.due) and due <= ctx.now():
+        end_period(ctx, plan)
+        begin_period(ctx, due)
+
+
+def begin_period(ctx: sf.Context[Subscription], start: datetime) -> None:
+    state = ctx.state
+    state.due = due = end_of_month(start, state.zone)
+    state.units += state.later.pop(due, 0)
+    ctx.cancel("end")
     ctx.send(subscription, ctx.id, EndPeriod(due), at=due, token="end")
 
 
