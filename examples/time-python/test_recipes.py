@@ -1,0 +1,109 @@
+"""Each recipe gives the output of a plain calculation over all records, live and in a backlog."""
+
+import random
+from collections import Counter
+from contextlib import nullcontext
+from datetime import UTC, datetime, timedelta
+from itertools import pairwise, product
+from typing import Any, NamedTuple
+
+import deadline
+import debounce
+import join
+import statefun_kafka as sf
+import window
+from statefun_kafka.testing import TestKit
+
+START = datetime(2027, 1, 1, tzinfo=UTC)
+DAY = timedelta(days=1)
+SEEDS = range(100)
+
+
+class Written(NamedTuple):
+    topic: str
+    time: datetime
+    value: str
+
+
+def history(seed: int, topics: list[str], span: timedelta) -> list[Written]:
+    """Random records of one key. Many are at the very edge of the span."""
+    chance, time, records = random.Random(seed), START, []
+    tiny = timedelta(milliseconds=1)
+    for number in range(chance.randint(1, 12)):
+        time += chance.choice([timedelta(), tiny, span / 3, span - tiny, span, span + tiny, 3 * span])
+        records.append(Written(chance.choice(topics), time, f"r{number}"))
+    return records
+
+
+def play(seed: int, app: sf.App, function: sf.Function[Any], records: list[Written]) -> TestKit:
+    """Writes the records at their times. The function is down now and then, and gets each backlog in an order that the seed chooses."""
+    chance, kit = random.Random(f"outages {seed}"), TestKit(app, seed=seed, repeat=True, now=START)
+    while records:
+        size = chance.randint(1, len(records))
+        part, records = records[:size], records[size:]
+        with kit.hold(function) if chance.random() < 0.7 else nullcontext():
+            for record in part:
+                kit.advance(record.time - kit.now)
+                kit.send(function, "key", record.value, topic=record.topic)
+            kit.advance(chance.choice([0, 1]) * (records[0].time - kit.now if records else DAY))
+    kit.advance(DAY)
+    return kit
+
+
+def values(kit: TestKit, topic: str) -> list[str | bytes]:
+    return [record.value for record in kit.published(topic)]
+
+
+def test_an_outage_changes_the_result_of_no_order() -> None:
+    for seed in SEEDS:
+        kit = TestKit(deadline.app, seed=seed)
+        kit.send(deadline.order, "early", "tea", topic="orders")
+        kit.send(deadline.order, "late", "tea", topic="orders")
+        with kit.hold(deadline.order):
+            kit.advance(timedelta(minutes=14))
+            kit.send(deadline.order, "early", "card", topic="payments")
+            kit.advance(timedelta(minutes=2))
+            kit.send(deadline.order, "late", "card", topic="payments")
+        results = sorted((record.key, record.value) for record in kit.published("results"))
+        assert results == [("early", "paid"), ("late", "refund"), ("late", "unpaid")], seed
+
+
+def test_deadline() -> None:
+    for seed in SEEDS:
+        records = history(seed, ["orders", "payments"], deadline.LIMIT)
+        first = {each.topic: each.time for each in reversed(records)}
+        wanted = ["unpaid"] if "orders" in first else []
+        if len(first) == 2:
+            wanted = ["paid"] if first["payments"] - first["orders"] < deadline.LIMIT else ["unpaid", "refund"]
+        assert values(play(seed, deadline.app, deadline.order, records), "results") == wanted, seed
+
+
+def test_window() -> None:
+    for seed in SEEDS:
+        records = history(seed, ["visits"], window.SIZE)
+        wanted = Counter(f"{each.time:%Y-%m-%dT%H:%M}:00Z" for each in records)
+        kit = play(seed, window.app, window.page, records)
+        assert [each.json() for each in kit.published("counts")] == [{"start": start, "visits": n} for start, n in wanted.items()], seed
+        assert kit.state(window.page, "key") == window.Windows()
+
+
+def test_debounce() -> None:
+    for seed in SEEDS:
+        records = history(seed, ["edits"], debounce.QUIET)
+        wanted = [one.value for one, following in pairwise(records) if following.time - one.time >= debounce.QUIET]
+        kit = play(seed, debounce.app, debounce.document, records)
+        assert values(kit, "saved") == [*wanted, records[-1].value], seed
+        assert kit.state(debounce.document, "key") == debounce.Draft()
+
+
+def test_join() -> None:
+    for seed in SEEDS:
+        records = history(seed, ["clicks", "purchases"], join.WITHIN)
+        wanted = [
+            (click.value, purchase.value)
+            for click, purchase in product(records, records)
+            if (click.topic, purchase.topic) == ("clicks", "purchases") and abs(click.time - purchase.time) < join.WITHIN
+        ]
+        kit = play(seed, join.app, join.customer, records)
+        assert sorted((each.json()["click"], each.json()["purchase"]) for each in kit.published("pairs")) == sorted(wanted), seed
+        assert kit.state(join.customer, "key") == join.Recent()
