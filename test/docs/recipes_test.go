@@ -44,7 +44,7 @@ func (r *reader) writeBacklog(records []oldRecord) {
 	}
 }
 
-// timedPrograms has a workflow with a time-out, and a timer whose date has microseconds.
+// timedPrograms has workflows whose signals race with timers, and a timer whose date has microseconds.
 const timedPrograms = `
 from dataclasses import dataclass
 from datetime import timedelta
@@ -65,6 +65,14 @@ async def refund(wf: Workflow, reason: str) -> None:
             wf.publish("results", (await wf.receive(Approval)).by)
     except Timeout:
         wf.publish("results", "nobody")
+
+@app.workflow(topic="watches", signal_topics={"beats": Approval})
+async def watch(wf: Workflow, reason: str) -> None:
+    times = []
+    for _ in range(5):
+        await wf.first(wf.receive(Approval), wf.sleep(wf.now() + timedelta(minutes=1)))
+        times.append(f"{wf.now():%M:%S}")
+    wf.publish("results", ",".join(times))
 
 @app.function(topic="trials")
 async def trial(ctx: sf.Context, message: str) -> None:
@@ -93,8 +101,8 @@ var backlogs = []struct {
 		[]string{`a={"click":"1","purchase":"tea"}`, `a={"click":"2","purchase":"rum"}`}},
 	{"timed.py", "results",
 		[]oldRecord{{0, "refunds", "a", "torn"}, {0, "refunds", "b", "torn"}, {59, "approvals", "a", `{"by":"ada"}`}, {60, "approvals", "b", `{"by":"ada"}`},
-			{0, "trials", "c", "begins"}},
-		[]string{"a=ada", "b=nobody", "c=00.123456"}},
+			{0, "trials", "c", "begins"}, {0, "watches", "d", "begins"}, {30, "beats", "d", `{"by":"ada"}`}, {200, "beats", "d", `{"by":"ada"}`}},
+		[]string{"a=ada", "b=nobody", "c=00.123456", "d=00:30,01:30,02:30,03:20,04:20"}},
 }
 
 func TestResultsThatDependOnTimeAreRightInABacklog(t *testing.T) {
