@@ -122,6 +122,11 @@ func (s *sim) arrived() (n int) {
 
 // undelivered says what still waits for a target; it is empty when nothing does.
 func (s *sim) undelivered() string {
+	if s.timed != nil {
+		if missing := s.timed.Check().Missing; len(missing) > 0 {
+			return missing[0]
+		}
+	}
 	all := s.arrivals()
 	for _, a := range all {
 		if a.count() < len(s.want) {

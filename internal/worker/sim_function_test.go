@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
 
 // The function under test: what a message sends is a pure function of its id, so every message that must be processed
@@ -68,6 +69,9 @@ func children(id string, self int) (cs []child) {
 var errFlaky = errors.New("the function is unwell")
 
 func (s *sim) function(ctx context.Context, fn protocol.TypeName, request []byte) ([]byte, error) {
+	if fn.Namespace == timed.Namespace {
+		return s.timed.call(ctx, request)
+	}
 	call, err := parseCall(request)
 	if err != nil {
 		return nil, err

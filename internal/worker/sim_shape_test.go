@@ -33,6 +33,8 @@ type shape struct {
 	recorded bool // calls are
 	ticks    bool // the module has schedules
 	gaps     bool // but not by all workers, or not all the time
+	timed    bool // there are deadlines and windows
+	whole    bool // timers wait for the records of all functions
 }
 
 func shapeOf(seed uint64) shape {
@@ -44,6 +46,8 @@ func shapeOf(seed uint64) shape {
 	s.live = !s.sink && !s.own           // these are no parts of module files
 	s.recorded, s.gaps = seed%5 != 0, seed%5 != 0 && seed%3 == 1
 	s.ticks = (seed%6 == 3 || seed%6 == 5) && virtual.Enabled() // such a world lasts for minutes
+	s.timed = !s.ticks && seed%5 < 3
+	s.whole = s.timed && seed%5 == 0
 	switch seed % 8 {
 	case 1, 6:
 		s.kind, s.workers = "one worker", 1
@@ -113,6 +117,12 @@ func (s shape) String() string {
 	}
 	if s.ticks {
 		also = append(also, "schedules")
+	}
+	if s.timed {
+		also = append(also, "deadlines and windows")
+	}
+	if s.whole {
+		also = append(also, "timers that wait for the application")
 	}
 	if s.recorded {
 		also = append(also, "recorded calls")

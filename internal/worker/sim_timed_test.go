@@ -1,0 +1,69 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
+)
+
+// simTimed are the deadlines and windows of a world. Their results must be those of a run without faults.
+type simTimed struct {
+	*timed.Load
+	functions *statefun.Handler
+	calls     atomic.Int64
+}
+
+func newSimTimed(s *sim) *simTimed {
+	functions, err := statefun.NewHandler(timed.Function("test/out", ""))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	// The producer finds a moved leader quickly, so that its records are still in time.
+	client := manualProducer(s.t.T, s.cluster.ListenAddrs(), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+	load := timed.NewLoad(client, "", simPartitions, s.seed)
+	load.WholeApplication = s.shape.whole
+	return &simTimed{Load: load, functions: functions}
+}
+
+// addTo adds the deadlines and windows to the text of a module.
+func (d *simTimed) addTo(text string) string {
+	return strings.Replace(text, "  id: app\n", "  id: app\n"+d.ModuleSettings(), 1) + `---
+kind: io.statefun.endpoints.v2/http
+spec: {functions: timed/*, urlPathTemplate: http://localhost:1/}
+---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: timed/in
+  address: localhost:1
+  consumerGroupId: app
+  startupPosition: {type: earliest}
+  topics:
+` + timed.ModuleTopics("")
+}
+
+// call fails now and then, so that timers also meet records that wait for another attempt.
+func (d *simTimed) call(ctx context.Context, request []byte) ([]byte, error) {
+	if d.calls.Add(1)%23 == 0 {
+		return nil, errFlaky
+	}
+	return d.functions.Invoke(ctx, request)
+}
+
+func (d *simTimed) check(s *sim) {
+	s.eachRecord(timed.Results, d.Add)
+	report := d.Check()
+	for _, finding := range slices.Concat(report.Overtaken, report.Wrong, report.Missing, report.Unproven) {
+		s.t.Errorf("%s", finding)
+	}
+	s.tally["deadlines and windows: with records in time"] = report.Proven
+	s.tally["deadlines and windows: written too late to tell"] = report.Late
+	s.tally["deadlines and windows: without a payment"] = report.Unpaid
+}
