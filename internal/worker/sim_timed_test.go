@@ -7,7 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
@@ -55,6 +58,22 @@ func (d *simTimed) call(ctx context.Context, request []byte) ([]byte, error) {
 		return nil, errFlaky
 	}
 	return d.functions.Invoke(ctx, request)
+}
+
+// stallInCalm stalls a worker of a group that has settled, between some orders and their payments, and keeps one topic from being fetched.
+// During the other faults partitions move so often that a worker seldom has reason to believe that nothing is behind.
+func (d *simTimed) stallInCalm(s *sim) {
+	const cases = 12
+	for range cases {
+		d.Begin(s.t.Context())
+	}
+	time.Sleep(30 * time.Millisecond) // in which most orders set their timers; nothing depends on it
+	s.count("stall in a group that has settled")
+	s.processes[s.rng.IntN(len(s.processes))].stall(simSession*2/3, s.rng.IntN(3) > 0) // a lost session would undo what it does meanwhile
+	unfetched := s.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: timed.Payments, Err: kerr.NotLeaderForPartition, Count: -1})
+	time.Sleep(1500 * time.Millisecond) // by then most cases are due
+	unfetched.Remove()
+	d.Finish(s.t.Context())
 }
 
 func (d *simTimed) check(s *sim) {
