@@ -85,7 +85,7 @@ var families = strings.NewReplacer(
 	"waiting-all", waitingNames(),
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
 	"saga-all", "saga-hand,saga-workflow,saga-replay",
-	"promises-all", "restart,timers,hang,states,stop,stop-stalled",
+	"promises-all", "restart,timers,timers-aligned,timers-crossing,hang,states,stop,stop-stalled",
 	"ten-all", tenNames(),
 	"scaling-all", "scaling-1,scaling-2,scaling-4")
 

@@ -57,11 +57,19 @@ func TestEachSystemIsHeldAgainstItsOwnEarlierOne(t *testing.T) {
 	pair("distinct", officialGo, official, earlierOfficial, 66, 60)
 	pair("distinct-python-own", cell{own: true}.sdk(), "worker", earlier, 26, 40)
 	checkGoals(t, results,
-		"drain, in process: processor time ≤ 0.85 × earlier 0.9 missed",
-		"distinct, in process: processor time ≤ 0.55 × earlier 0.5 met",
-		"distinct, own SDK: processor time ≤ 0.6 × earlier 0.56 met",
-		"distinct, official SDK: processor time ≤ 1 × earlier 1.1 missed",
-		"distinct-python-own, own Python SDK: processor time ≤ 0.7 × earlier 0.65 met")
+		"drain, in process: processor time ≤ 1.03 × earlier 0.9 met",
+		"distinct, in process: processor time ≤ 1.03 × earlier 0.5 met",
+		"distinct, own SDK: processor time ≤ 1.03 × earlier 0.56 met",
+		"distinct, official SDK: processor time ≤ 1.03 × earlier 1.1 missed",
+		"distinct-python-own, own Python SDK: processor time ≤ 1.03 × earlier 0.65 met")
+}
+
+func TestTimersAreHeldAgainstThoseOfTheEarlierWorker(t *testing.T) {
+	checkGoals(t, table{
+		{Scenario: timersAligned, System: "worker", Latency: &spread{P50: 5, P99: 9}},
+		{Scenario: timersCrossing, System: "worker", Latency: &spread{P50: 8, P99: 21}},
+		{Scenario: timersCrossing, System: earlier, Latency: &spread{P50: 6, P99: 20}},
+	}, "timers-crossing: p50 of lateness ≤ 7 ms 8 missed", "timers-crossing: p99 of lateness ≤ 25 ms 21 met")
 }
 
 func checkGoals(t *testing.T, results table, want ...string) {

@@ -48,7 +48,7 @@ func scenarios(o options) []scenario {
 	}
 	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
 	return slices.Concat(one, formats(o), webs(o), reads(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)},
-		pressures(o), waitings(o), pythons(o), sagas(o), tens(o), promises(o), []scenario{restartOnStates(o)})
+		pressures(o), waitings(o), pythons(o), sagas(o), tens(o), promises(o), punctuality(o), []scenario{restartOnStates(o)})
 }
 
 // startUp is what a system costs before its first output.

@@ -5,7 +5,7 @@
 // bench/sleeper counts too and sleeps before it answers, bench/work spends on each input the time that --work gives, and
 // bench/neighbour0 to 8 count like bench/counter. bench/storm0 sends one message to each of many bench/storm1,
 // each of which does so to bench/storm2, which counts. bench/web counts and answers its caller. bench/order counts
-// orders in JSON.
+// orders in JSON. bench/reminder counts a record when the timer arrives that it has set for it.
 package main
 
 import (
@@ -170,6 +170,20 @@ func (m *meter) fanning(next string, fanOut uint64) statefun.StatefulFunctionPoi
 	}
 }
 
+// reminding returns the function that sets a timer for each record, and hands the timer to due.
+func reminding(due statefun.StatefulFunctionPointer) statefun.StatefulFunctionPointer {
+	return func(ctx statefun.Context, message statefun.Message) error {
+		if ctx.Caller() != nil {
+			return due(ctx, message)
+		}
+		value, err := record.Reminder(message.RawValue())
+		if err == nil {
+			ctx.SendAfter(record.ReminderDelay, statefun.MessageBuilder{Target: ctx.Self(), Value: value, ValueType: recordType})
+		}
+		return err
+	}
+}
+
 // options are the command's flags but the address.
 type options struct {
 	topic  string // that the last of each chain writes to
@@ -182,14 +196,15 @@ type options struct {
 func functions(m *meter, o options) map[string]statefun.StatefulFunctionPointer {
 	out := toEgress(o.topic)
 	all := map[string]statefun.StatefulFunctionPointer{
-		"bench/counter": m.counting(out),
-		"bench/order":   m.countingAs(record.OfOrder, out),
-		"bench/sleeper": m.counting(sleepy(o.sleep, out)),
-		"bench/work":    m.counting(withServiceTime(o.work, out)),
-		"bench/web":     m.counting(toCaller),
-		"bench/storm0":  m.fanning("bench/storm1", o.fanOut),
-		"bench/storm1":  m.fanning("bench/storm2", o.fanOut),
-		"bench/storm2":  m.counting(out),
+		"bench/counter":  m.counting(out),
+		"bench/order":    m.countingAs(record.OfOrder, out),
+		"bench/sleeper":  m.counting(sleepy(o.sleep, out)),
+		"bench/work":     m.counting(withServiceTime(o.work, out)),
+		"bench/web":      m.counting(toCaller),
+		"bench/reminder": reminding(m.counting(out)),
+		"bench/storm0":   m.fanning("bench/storm1", o.fanOut),
+		"bench/storm1":   m.fanning("bench/storm2", o.fanOut),
+		"bench/storm2":   m.counting(out),
 	}
 	for n := range neighbours {
 		all["bench/neighbour"+strconv.Itoa(n)] = m.counting(out)

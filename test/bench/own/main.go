@@ -81,6 +81,20 @@ func (m *meter) fanning(name, next statefun.TypeName, fanOut uint64) statefun.Fu
 	}}
 }
 
+// reminding returns the function that sets a timer for each record, and hands the timer to due.
+func reminding(due statefun.Function) statefun.Function {
+	return statefun.Function{Type: due.Type, States: due.States, Invoke: func(ctx *statefun.Context, message statefun.Message) error {
+		if _, isTimer := ctx.Caller(); isTimer {
+			return due.Invoke(ctx, message)
+		}
+		value, err := record.Reminder(message.Bytes())
+		if err == nil {
+			ctx.SendAfter(record.ReminderDelay, ctx.Self(), values.Of(value))
+		}
+		return err
+	}}
+}
+
 // options are the command's flags but the address.
 type options struct {
 	topic  string // that the last of each chain writes to
@@ -114,7 +128,8 @@ func functions(m *meter, o options) []statefun.Function {
 		out(ctx, value)
 	}
 	all := []statefun.Function{
-		function("bench/counter", out), function("bench/web", answer), function("bench/sleeper", sleepy), function(hopName(lastHop), out),
+		function("bench/counter", out),
+		reminding(function("bench/reminder", out)), function("bench/web", answer), function("bench/sleeper", sleepy), function(hopName(lastHop), out),
 		{Type: "bench/order", States: []statefun.State{count}, Invoke: m.counting(record.OfOrder, out)},
 		{Type: "bench/work", States: []statefun.State{count}, Invoke: m.counting(o.spend, out)},
 		m.fanning("bench/storm0", "bench/storm1", o.fanOut), m.fanning("bench/storm1", "bench/storm2", o.fanOut), function("bench/storm2", out),

@@ -64,5 +64,17 @@ func Parse(b []byte) (Parsed, error) {
 	}, nil
 }
 
+// ReminderDelay is the delay of the timers of bench/reminder.
+const ReminderDelay = time.Second
+
+// Reminder returns the value of a timer that is set now for the input b. Its time is the due time, so the latency of its output is its lateness.
+func Reminder(b []byte) ([]byte, error) {
+	p, err := Parse(b)
+	if err != nil {
+		return nil, err
+	}
+	return New(p.Seq, time.Now().Add(ReminderDelay)), nil
+}
+
 // ID is the key of the id with this number.
 func ID(n uint32) string { return "id-" + strconv.FormatUint(uint64(n), 10) }
