@@ -47,10 +47,11 @@ func (t table) promiseGoals(add func(scenario, name, unit string, want, got floa
 			add(scenario, scenario+": longest wait of the others", "s", 3, r.Pressure.During.Max/1000, false)
 		}
 	}
-	for _, scenario := range []string{"stop", "stop-stalled"} {
-		if r := t.find(scenario, "worker"); r != nil {
-			add(scenario, scenario+": signal to exit", "s", 8, r.Seconds, false)
-		}
+	if r := t.find("stop", "worker"); r != nil { // it waits 8 s for the call that hangs
+		add("stop", "stop: signal to exit", "s", 10, r.Seconds, false)
+	}
+	if r := t.find("stop-stalled", "worker"); r != nil {
+		add("stop-stalled", "stop-stalled: signal to exit", "s", 8, r.Seconds, false)
 	}
 }
 

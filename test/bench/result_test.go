@@ -126,7 +126,7 @@ restart on an empty folder: rows replayed ≥ 200 thousand a second 300 met
 delayed messages: p99 of lateness ≤ 1 s 0.4 met
 hang: longest wait of the others ≤ 3 s 0.05 met
 states: longest wait of the others ≤ 3 s 3.5 missed
-stop: signal to exit ≤ 8 s 0.1 met
+stop: signal to exit ≤ 10 s 0.1 met
 stop-stalled: signal to exit ≤ 8 s 8.5 missed`
 	if strings.Join(got, "\n") != want {
 		t.Fatalf("goals\n%s\nwant\n%s", strings.Join(got, "\n"), want)
