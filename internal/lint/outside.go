@@ -28,9 +28,10 @@ var openers = []opener{
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
 		[]string{
 			"invoker", "internal/kafka", "internal/admin", "internal/admin/adminapi", "internal/admin/client", "internal/cli", "internal/doctor",
-			"internal/worker/httpout",
+			"internal/worker/httpout", "internal/kafka/broker",
 		},
-		"connections are opened by invoker, httpout, kafka, admin, adminapi and its client; doctor and the command line only look whether they could be"},
+		"connections are opened by invoker, httpout, kafka, admin, adminapi and its client, and by the broker to itself; " +
+			"doctor and the command line only look whether they could be"},
 	{"crypto/tls", []string{"Dial", "DialWithDialer", "Dialer"}, []string{"invoker", "internal/kafka", "internal/admin/adminapi", "internal/doctor"},
 		"connections are opened by invoker, kafka and adminapi; doctor only looks whether they could be"},
 }
@@ -90,7 +91,7 @@ var starts = map[string]int{
 	"internal/admin":              2, // the HTTP server, and the samples for its charts
 	"internal/admin/adminapi":     5, // questions to all workers, followers of their events, and whether the request is still allowed: it waits for them; a timer
 	"internal/admin/capacity":     1, // closes a connection that has to give way; nobody waits for it, since it ends with the reads and writes that it stops
-	"internal/kafka/broker":       1, // the retention timer
+	"internal/kafka/broker":       2, // the retention timer, and the heartbeats for a member that joins; Close waits for both
 	"internal/kafka/devregistry":  1, // the HTTP server, which Close waits for
 	"internal/control/events":     1, // the timer that sums up events that are alike
 	"invoker":                     3, // the pool; one for each address of a name, until a connection is made
