@@ -36,7 +36,8 @@ PATIENT = """
 from statefun_kafka import _server
 
 _server._LAST = 3600
-_server.Server.close.__defaults__ = (3600,)
+_close = _server.Server.close
+_server.Server.close = lambda server, drain: _close(server, 3600)
 """
 
 FUNCTIONS = """
@@ -154,6 +155,7 @@ def test_the_module_has_the_schema_registry_of_the_application(folder):
         (["module", "two.py"], "two has several applications, choose one: two.py:a, two.py:b"),
         (["module", "cart.py:os"], "os of cart is no statefun_kafka.App"),
         (["serve", "cart.py", "--processes", "0"], "--processes is below 1"),
+        (["serve", "cart.py", "--drain", "30"], "'30' is no duration: write a number and a unit"),
         (["serve", "cart.py", "--host", "127.0.0.1", "--port", "PORT"], "cannot listen at 127.0.0.1:PORT: Address already in use"),
     ],
 )
@@ -374,6 +376,73 @@ def test_functions_end_their_calls_before_the_server_stops(folder):
     assert b"done" in answers[0]
 
 
+GATED = """
+import asyncio, os, time
+import statefun_kafka as sf
+
+app = sf.App("shop")
+
+
+@app.function
+async def slow(ctx: sf.Context, message: str) -> None:
+    print("begins", flush=True)
+    while not os.path.exists("gate"):
+        time.sleep(0.02) if message == "block" else await asyncio.sleep(0.02)
+    ctx.publish("out", "done")
+"""
+
+
+@contextlib.contextmanager
+def draining(folder, message, *flags):
+    """A server that has got SIGTERM during a call, which ends when the file gate exists, and the connection of that call."""
+    from statefun_kafka._answer import write_call
+    from statefun_kafka._types import STRING
+    from statefun_kafka._wire import address, function_head
+
+    (folder / "slow.py").write_text(GATED)
+    command = Command("serve", "slow.py", "--port", str(port := free_port()), *flags)
+    try:
+        command.wait_for(" at http://")
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as connection:
+            body = write_call(address(function_head("shop/slow"), "x"), {}, [(b"", STRING.typed(STRING.encode(message)))])
+            connection.request("POST", "/", body)
+            command.wait_for("begins")
+            command.process.terminate()
+            yield command, connection
+    finally:
+        (folder / "gate").touch()
+        command.stop()
+
+
+@pytest.mark.parametrize("processes", ["1", "2"])
+def test_calls_get_the_drain_time(folder, monkeypatch, processes):
+    monkeypatch.setenv("STATEFUN_DRAIN", "59min30s")
+    with draining(folder, "wait", "--processes", processes) as (command, connection):
+        command.wait_for("get up to 3570 seconds")
+        (folder / "gate").touch()
+        assert b"done" in connection.getresponse().read()
+        assert command.process.wait(PATIENCE) == 0
+
+
+@pytest.mark.parametrize("processes", ["1", "2"])
+def test_calls_are_cut_off_after_the_drain_time(folder, processes):
+    with draining(folder, "wait", "--processes", processes, "--drain", "50ms") as (command, _):
+        command.wait_for("cut off after 0.05 seconds")
+        assert command.process.wait(PATIENCE) == 0
+
+
+@pytest.mark.parametrize("processes", ["1", "2"])
+def test_a_second_signal_ends_the_drain_of_a_function_that_blocks(folder, processes):
+    with draining(folder, "block", "--processes", processes, "--drain", "1h") as (command, connection):
+        for _ in range(5 * PATIENCE):  # two signals that are handled within a moment count as one
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                command.process.wait(0.2)
+            command.process.terminate()
+        assert command.process.returncode == 128 + signal.SIGTERM
+        with pytest.raises(ConnectionError):
+            connection.getresponse()
+
+
 def test_a_process_whose_function_never_returns_is_ended(folder, monkeypatch):
     """Also one that was replaced: it would use a core for ever, and outlive the command."""
     (folder / "cart.py").write_text(FUNCTIONS + "import threading\nthreading.Thread(target=threading.Event().wait).start()\n")
@@ -381,7 +450,7 @@ def test_a_process_whose_function_never_returns_is_ended(folder, monkeypatch):
     workers = []
 
     async def run():
-        pool = _processes.Pool(_processes.Job("cart.py"), workers.append)
+        pool = _processes.Pool(_processes.Job("cart.py", drain=0), workers.append)
         assert await pool.grow()
         assert await pool.replace()
         await pool.close()

@@ -21,11 +21,11 @@ from ._app import App
 from ._calls import log, shortened
 from ._load import NotFound, load
 from ._module import Addresses, write
-from ._server import Server
+from ._server import DRAIN, Server
 from ._tokens import Tokens
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
-_END = 12.0  # seconds after which a process that is to end is killed: its calls get ten
+_END = 2.0  # seconds beyond the drain time, after which a process that is to end is killed
 
 
 class Job(NamedTuple):
@@ -34,6 +34,7 @@ class Job(NamedTuple):
     target: str
     token_file: str | None = None
     addresses: Addresses | None = None  # of the module that it is to generate
+    drain: float = DRAIN  # seconds for the calls that run when it is to end
 
 
 class Worker:
@@ -49,18 +50,24 @@ class Worker:
         """Hands a connection over. An OSError says that the process is gone."""
         socket.send_fds(self._channel, [b"c"], [connection.fileno()])
 
-    async def end(self) -> None:
+    async def end(self, drain: float) -> None:
         """Lets the process end the calls that run. It takes no signals, and never ends if a function blocks it, so then it is killed."""
         self._channel.close()
+        limit = drain + _END
         try:
-            await asyncio.wait_for(self.process.wait(), _END)
+            await asyncio.wait_for(self.process.wait(), limit)
         except TimeoutError:
-            if not self._killed:  # a second kill may take the exit code away from asyncio, which then reports 255
-                self._killed = True
-                log.warning("a process with functions has not ended after %g seconds and is killed: the worker repeats its calls", _END)
-                with contextlib.suppress(ProcessLookupError):
-                    self.process.kill()
+            if not self._killed:
+                log.warning("a process with functions has not ended after %g seconds and is killed: the worker repeats its calls", limit)
+            self.kill()
             await self.process.wait()
+
+    def kill(self) -> None:
+        """Ends the process at once."""
+        if not self._killed:  # a second kill may take the exit code away from asyncio, which then reports 255
+            self._killed = True
+            with contextlib.suppress(ProcessLookupError):
+                self.process.kill()
 
 
 async def start(job: Job) -> Worker | None:
@@ -113,7 +120,7 @@ class Pool:
             if worker in self._workers:  # it may have ended meanwhile
                 self._workers.remove(worker)
                 self._replaced.add(worker)
-                self._keep(worker.end())
+                self._keep(worker.end(self._job.drain))
         return True
 
     def is_replaced(self) -> bool:
@@ -142,10 +149,16 @@ class Pool:
 
     async def close(self) -> None:
         """Ends all processes."""
-        workers, self._workers = [*self._workers, *self._replaced], []
-        await asyncio.gather(*(worker.end() for worker in workers))
+        self._replaced.update(self._workers)
+        self._workers = []
+        await asyncio.gather(*(worker.end(self._job.drain) for worker in self._replaced))
         for task in self._watches:
             task.cancel()
+
+    def kill(self) -> None:
+        """Ends all processes at once."""
+        for worker in [*self._workers, *self._replaced]:
+            worker.kill()
 
     def _keep(self, work: Any) -> None:
         task = asyncio.ensure_future(work)
@@ -179,7 +192,7 @@ def about(job: Job) -> tuple[Any, dict[str, Any]]:
     return handler, {"files": own, "module": module, "id": id}
 
 
-async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None) -> None:
+async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, drain: float) -> None:
     """Serves the connections that come through the channel, until the parent closes it."""
     server, stop = Server(handler, tokens=tokens), asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -206,7 +219,7 @@ async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None) ->
     loop.add_reader(channel, take)
     await stop.wait()
     await asyncio.gather(*adopting)
-    await server.close()
+    await server.close(drain)
 
 
 def main(job_in_json: str, descriptor: str) -> None:
@@ -229,7 +242,7 @@ def main(job_in_json: str, descriptor: str) -> None:
         sys.exit(1)
     channel.sendall(json.dumps(facts).encode() + b"\n")
     with contextlib.suppress(KeyboardInterrupt):
-        asyncio.run(_serve(handler, channel, tokens))
+        asyncio.run(_serve(handler, channel, tokens, job.drain))
 
 
 def log_to_terminal() -> None:

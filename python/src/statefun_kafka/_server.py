@@ -8,23 +8,26 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-import signal
 import socket
+from datetime import timedelta
 from http import HTTPStatus
 from typing import NamedTuple, cast
 
 from ._calls import Handler, ManyCalls, Outcome, begin, log
 from ._frames import CONTENT_TYPE, MAX_BYTES, read_calls
+from ._signals import stop_on_signal
 from ._tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
 MAX_REQUEST = 64 << 20
 """The largest request. The worker sends smaller batches after the answer 413."""
 
+DRAIN = 10.0
+"""The seconds that running calls get by default when the server is to stop."""
+
 _HEXADECIMAL = re.compile(rb"[0-9A-Fa-f]{1,16}")
 _MAX_HEAD = 64 << 10
 _IDLE = 60.0  # seconds without a byte, after which half a request is dropped
 _LAST = 1.0  # seconds that a connection stays open for what may be on its way, when it is to end
-_GRACE = 10.0  # seconds for calls that run when the server is to stop
 
 _PLAIN = b"Content-Type: application/octet-stream\r\n"
 _TEXT = b"Content-Type: text/plain; charset=utf-8\r\n"
@@ -143,6 +146,10 @@ class Connection(asyncio.Protocol):
     def _leave(self) -> None:
         if not self._busy:
             self._transport.close()
+
+    def is_busy(self) -> bool:
+        """Whether a request is being answered."""
+        return self._busy
 
     def is_stuck(self, since: float) -> bool:
         """Whether half a request has not grown since then."""
@@ -333,18 +340,23 @@ class Server:
             connection.end()
         self._watch = self.loop.call_later(_IDLE / 4, self._look)
 
-    async def close(self, grace: float = _GRACE) -> None:
-        """Lets the calls that run end, for some time. The worker repeats the others."""
+    async def close(self, drain: float = DRAIN) -> None:
+        """Lets the calls that run end, for so many seconds. The worker repeats the others."""
         self._watch.cancel()
         for connection in list(self.connections):
             connection.end()
+        if busy := self._busy():
+            log.info("stopping: the calls of %d requests still run, and get up to %g seconds", busy, drain)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(grace):
+            async with asyncio.timeout(drain):
                 while self.connections:
                     self._left.clear()
                     await self._left.wait()
-        if self.connections:
-            log.warning("%d calls still run after %g seconds and are cut off: the worker repeats them", len(self.connections), grace)
+        if busy := self._busy():
+            log.warning("the calls of %d requests are cut off after %g seconds, and the worker repeats them: raise --drain", busy, drain)
+
+    def _busy(self) -> int:
+        return sum(connection.is_busy() for connection in self.connections)
 
     def lost(self, connection: Connection) -> None:
         """Forgets a connection that has ended."""
@@ -352,7 +364,7 @@ class Server:
         self._left.set()
 
 
-async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, tokens: Tokens | None) -> None:
+async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, tokens: Tokens | None, drain: float = DRAIN) -> None:
     """Serves functions until the event, and ends when the last call has."""
     server = Server(handler, tokens=tokens)
     listening = await server.loop.create_server(server.connection, sock=listener)
@@ -360,22 +372,29 @@ async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, to
     log.info("%s: served at http://%s:%d", ", ".join(server.names), f"[{host}]" if ":" in host else host, port)
     await stop.wait()
     listening.close()
-    await server.close()
+    await server.close(drain)
 
 
-def serve(handler: Handler, host: str = "127.0.0.1", port: int = 8000, *, token_file: TokenFile | None = None) -> None:
+def serve(
+    handler: Handler,
+    host: str = "127.0.0.1",
+    port: int = 8000,
+    *,
+    token_file: TokenFile | None = None,
+    drain: timedelta = timedelta(seconds=DRAIN),
+) -> None:
     """Serves functions until the program is interrupted or told to end. ``statefun-kafka serve FILE`` can use more processes.
 
-    With a token file, a call needs one of its tokens, which stand one on each line.
+    With a token file, a call needs one of its tokens, which stand one on each line. Drain is how long running calls may take
+    after the signal. A second signal ends the process.
     """
+    if not isinstance(drain, timedelta) or drain < timedelta():
+        raise ValueError(f"drain is {drain!r}: give a timedelta that is not negative")
     tokens = None if token_file is None else Tokens(token_file)
 
     async def main() -> None:
-        stop = asyncio.Event()
-        for number in (signal.SIGINT, signal.SIGTERM):
-            with contextlib.suppress(NotImplementedError):  # on Windows, an interrupt ends the program at once
-                asyncio.get_running_loop().add_signal_handler(number, stop.set)
-        await run(handler, listen(host, port), stop, tokens)
+        stop = stop_on_signal()
+        await run(handler, listen(host, port), stop, tokens, drain.total_seconds())
 
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.run(main())

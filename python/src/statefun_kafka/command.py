@@ -9,11 +9,11 @@ import gzip
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import traceback
+from datetime import timedelta
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -23,12 +23,15 @@ from ._json import to_json
 from ._load import NotFound, load
 from ._module import Addresses, write
 from ._processes import Job, Pool, Worker, log_to_terminal
-from ._server import listen, serve
+from ._server import DRAIN, listen, serve
+from ._signals import exit_now, stop_on_signal
 from .workflow._check import check, table
 
 _FILE = re.compile(r".+\.py(:\w+)?|[A-Za-z_][\w.]*:[A-Za-z_]\w*")
 _EXECUTABLE = "statefun-kafka.exe" if os.name == "nt" else "statefun-kafka"
 _PORT = 8000
+_UNITS = {"ms": 0.001, "s": 1, "min": 60, "m": 60, "h": 3600}
+_QUANTITY = re.compile(rf"(\d+(?:\.\d+)?)({'|'.join(_UNITS)})")
 
 # Programs of PATH that were taken for the runtime. One that leads back here, such as a shim of pyenv, is not started again.
 _TRIED = "_STATEFUN_KAFKA_TRIED"
@@ -105,28 +108,42 @@ def _parser(command: str, text: str) -> argparse.ArgumentParser:
     return parser
 
 
+def _seconds(text: str) -> float:
+    """Reads a duration as the runtime's flags do."""
+    if text != "0" and (not text or _QUANTITY.sub("", text)):
+        raise argparse.ArgumentTypeError(f"{text!r} is no duration: write a number and a unit, such as 30s or 2m")
+    return sum(float(number) * _UNITS[unit] for number, unit in _QUANTITY.findall(text))
+
+
 def _serve(arguments: list[str]) -> None:
     parser = _parser("serve", "Serve functions to workers.")
     parser.add_argument("--host", default="127.0.0.1", help="address to listen at, 0.0.0.0 for all (default %(default)s)")
     parser.add_argument("--port", type=int, default=_PORT, help="port to listen at (default %(default)s)")
     parser.add_argument("--processes", type=int, default=1, help="processes that share the calls: one uses one core (default %(default)s)")
     parser.add_argument("--token-file", metavar="FILE", help="demand one of the tokens in this file, one on each line, of every call")
+    text = "how long running calls may take after SIGTERM (default %(default)s, or $STATEFUN_DRAIN)"
+    parser.add_argument("--drain", metavar="DURATION", type=_seconds, default=os.environ.get("STATEFUN_DRAIN") or f"{DRAIN:g}s", help=text)
     given = parser.parse_args(arguments)
     log_to_terminal()
     if given.processes < 1:
         parser.error("--processes is below 1")
     if given.processes == 1:
-        serve(_load(given.file), given.host, given.port, token_file=given.token_file)
+        serve(_load(given.file), given.host, given.port, token_file=given.token_file, drain=timedelta(seconds=given.drain))
         return
     if os.name == "nt":
         parser.error("--processes does not work on Windows: start several servers, each with its own --port, behind a load balancer")
-    sys.exit(asyncio.run(_serve_many(Job(given.file, given.token_file), given.host, given.port, given.processes)))
+    sys.exit(asyncio.run(_serve_many(Job(given.file, given.token_file, drain=given.drain), given.host, given.port, given.processes)))
 
 
 async def _serve_many(job: Job, host: str, port: int, processes: int) -> int:
-    stop = _stop()
+    pool = Pool(job)
+
+    def end_now(number: int) -> None:
+        pool.kill()
+        exit_now(number)
+
+    stop = stop_on_signal(end_now, hangup=True)
     with listen(host, port) as listener:
-        pool = Pool(job)
         for _ in range(processes):
             if not await pool.grow():
                 await pool.close()
@@ -138,16 +155,6 @@ async def _serve_many(job: Job, host: str, port: int, processes: int) -> int:
         await asyncio.wait([accepting])
     await pool.close()
     return 0
-
-
-def _stop() -> asyncio.Event:
-    """Is set when the program is interrupted or told to end, or loses its terminal."""
-    stop = asyncio.Event()
-    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
-        asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, stop.set)
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    return stop
 
 
 def _add_web_address(parser: argparse.ArgumentParser) -> None:
@@ -216,7 +223,8 @@ def _dev(arguments: list[str]) -> None:
 
 
 async def _develop(target: str, port: int | None, web: str, flags: list[str]) -> int:
-    stop, binary = _stop(), _binary()
+    hurry, loop = asyncio.Event(), asyncio.get_running_loop()
+    stop, binary = stop_on_signal(lambda _: loop.call_soon_threadsafe(hurry.set), hangup=True), _binary()
     async with contextlib.AsyncExitStack() as stack:
         listener = stack.enter_context(listen("127.0.0.1", port or 0))
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="statefun-kafka-"))
@@ -250,11 +258,14 @@ async def _develop(target: str, port: int | None, web: str, flags: list[str]) ->
         )
         reloading = asyncio.create_task(_reload(pool, files))
         ending = asyncio.create_task(runtime.wait())
-        await asyncio.wait([ending, asyncio.create_task(stop.wait())], return_when=asyncio.FIRST_COMPLETED)
-        reloading.cancel()
-        if not ending.done():
-            with contextlib.suppress(ProcessLookupError):
-                runtime.terminate()
+        for signalled in (stop, hurry):  # the runtime gets both signals, and the second one ends its drain
+            await asyncio.wait([ending, asyncio.create_task(signalled.wait())], return_when=asyncio.FIRST_COMPLETED)
+            reloading.cancel()
+            if not ending.done():
+                with contextlib.suppress(ProcessLookupError):
+                    runtime.terminate()
+        if hurry.is_set():
+            stack.callback(pool.kill)
         return await ending
 
 
