@@ -17,7 +17,9 @@ replicaCount: 2
 standbyReplicas: 0
 # Restart the workers, one after the other, when `module` changes
 restartOnChange: true
-# Time between SIGTERM and SIGKILL. A worker needs up to 10 seconds
+# How long a stop or a rebalance waits for calls and requests under way, such as `90s` or `2m`; empty: as the module says, else 8 seconds
+drain: ""
+# Least time between SIGTERM and SIGKILL. The chart raises it to 7 seconds more than `drain`, or than the key `drain` in `module`
 terminationGracePeriodSeconds: 15
 # Lowest level to log: `debug`, `info`, `warn` or `error`
 logLevel: info

@@ -306,6 +306,21 @@ func TestAlertsAndDashboardsArriveWhole(t *testing.T) {
 	}
 }
 
+func TestTheGracePeriodFollowsTheDrain(t *testing.T) {
+	for set, want := range map[string]int64{
+		"drain=0s": 15, "drain=90s": 97, "drain=2m": 127, "drain=2min,terminationGracePeriodSeconds=300": 300,
+		"module=spec:\n  drain: 1 min\n": 67, "module=spec:\n  # drain: 1min\n": 15, "drain=20s,module=spec:\n  drain: 1min\n": 27,
+	} {
+		pod := workers(t, install(t, set)).Spec.Template.Spec
+		if got := *pod.TerminationGracePeriodSeconds; got != want {
+			t.Errorf("--set %q: workers have %d seconds to stop, want %d", set, got, want)
+		}
+		if value, _, _ := strings.Cut(set, ","); strings.HasPrefix(value, "drain=") && !slices.Contains(pod.Containers[0].Args, "--"+value) {
+			t.Errorf("--set %q: the arguments are %v", set, pod.Containers[0].Args)
+		}
+	}
+}
+
 func TestMistakesAreNamed(t *testing.T) {
 	for set, want := range map[string]string{
 		"module=":                         "--set-file module=module.yaml",

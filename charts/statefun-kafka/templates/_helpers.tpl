@@ -93,6 +93,19 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
+{{/* The seconds between SIGTERM and SIGKILL. A worker ends within 2 seconds after its drain, and 5 more are to spare. */}}
+{{- define "statefun-kafka.gracePeriod" -}}
+{{- $inModule := regexFind `(?m)^([^#\n]*[ {,"])?drain"?: *["']?[0-9]+ ?[a-z]+` (default "" .Values.module) }}
+{{- $drain := regexFind `[0-9]+ ?[a-z]+$` (default $inModule .Values.drain) }}
+{{- $units := dict "s" 1 "sec" 1 "secs" 1 "second" 1 "seconds" 1 "m" 60 "min" 60 "minute" 60 "minutes" 60 "h" 3600 "hour" 3600 "hours" 3600 }}
+{{- $number := atoi (regexFind `[0-9]+` $drain) }}
+{{- $seconds := div $number 1000 }}
+{{- with get $units (regexFind `[a-z]+` $drain) }}
+{{- $seconds = mul $number . }}
+{{- end }}
+{{- max .Values.terminationGracePeriodSeconds (add $seconds 7) }}
+{{- end }}
+
 {{/* The keys of the ConfigMap that is mounted as the module's folder. */}}
 {{- define "statefun-kafka.moduleFiles" -}}
 {{- $files := dict "module.yaml" .Values.module }}

@@ -60,7 +60,7 @@ spec:
       securityContext:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ include "statefun-kafka.gracePeriod" . }}
       containers:
         - name: worker
           image: {{ include "statefun-kafka.image" . | quote }}
@@ -72,6 +72,9 @@ spec:
             - --module=/etc/statefun-kafka
             - --state-dir=/var/lib/statefun-kafka/state
             - --admin-addr=:9090
+            {{- with .Values.drain }}
+            - --drain={{ . }}
+            {{- end }}
             {{- if .Values.admin.tokensSecret }}
             - --admin-tokens=/run/admin/tokens/tokens
             {{- end }}
