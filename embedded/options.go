@@ -39,6 +39,9 @@ type Options struct {
 	// AcceptOffsetReset goes on although the offsets of the application's consumer group were changed, records were deleted
 	// unread, or the changelog lost state; without it Run ends with an error that says so.
 	AcceptOffsetReset bool
+	// Drain is how long calls and HTTP requests under way may take when Run is to end, or when their partition moves to another worker. Only
+	// then does the context of a call end. 0: as the module says, else 8 s; negative: nothing is waited for.
+	Drain time.Duration
 	// AdminAddr is the host:port of health, readiness, metrics and the admin API, with port 0 for a free one; the address is
 	// logged as admin=HOST:PORT. Empty: none.
 	AdminAddr string
@@ -97,6 +100,14 @@ func (o *Options) application(at module.Position) *module.Application {
 		a.Limits = *o.Limits
 	}
 	return a
+}
+
+// drain returns the worker's drain time, or nil if the module decides.
+func (o *Options) drain() *time.Duration {
+	if o.Drain == 0 {
+		return nil
+	}
+	return new(max(o.Drain, 0))
 }
 
 func (o *Options) logger() *slog.Logger {

@@ -19,6 +19,7 @@ func (r *reader) application(o *object) {
 	a.TimersWaitFor = o.oneOf("timersWaitFor", "", timersWaitFor)
 	a.StandbyReplicas = int(o.number("standbyReplicas", 0))
 	a.GroupProtocol = o.oneOf("groupProtocol", GroupClassic, groupProtocols)
+	a.Drain = read(o, "drain", nil, parseDrain)
 	a.Limits = r.limits(o.child("limits"))
 	if d := o.child("deadLetter"); d != nil {
 		a.DeadLetter.Topic = d.checked("topic", "", CheckTopic)
@@ -68,6 +69,9 @@ func (r *reader) programApplication(a Application) {
 	blame("timersWaitFor", checkWord(cmp.Or(a.TimersWaitFor, TimersWaitForFunction), timersWaitFor))
 	a.GroupProtocol = cmp.Or(a.GroupProtocol, GroupClassic)
 	blame("groupProtocol", checkWord(a.GroupProtocol, groupProtocols))
+	if a.Drain != nil {
+		blame("drain", CheckDrain(*a.Drain))
+	}
 	a.Limits = a.Limits.complete()
 	a.Limits.check(blame)
 	a.Recording = a.Recording.complete(blame)

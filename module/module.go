@@ -66,6 +66,8 @@ type Application struct {
 	TimersWaitFor string
 	// StandbyReplicas is how many workers beside its owner keep a copy of a partition's state on their disks.
 	StandbyReplicas int
+	// Drain is how long a worker waits for calls and HTTP requests under way before it stops or gives their partition away; nil: DefaultDrain.
+	Drain *time.Duration
 	// GroupProtocol is GroupClassic or GroupConsumer.
 	GroupProtocol string
 	Limits        Limits

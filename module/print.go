@@ -138,6 +138,7 @@ type printedApplication struct {
 	TimersWaitFor   printed       `json:"timersWaitFor,omitempty"`
 	StandbyReplicas int           `json:"standbyReplicas"`
 	GroupProtocol   printed       `json:"groupProtocol"`
+	Drain           printed       `json:"drain,omitempty"`
 	Limits          printedLimits `json:"limits"`
 	DeadLetter      struct {
 		Topic printed `json:"topic"`
@@ -178,6 +179,9 @@ func (m *Module) printApplication() Document {
 		spec.TimersWait = printDuration(max(a.TimersWait, 0))
 	}
 	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
+	if a.Drain != nil {
+		spec.Drain = printDuration(*a.Drain)
+	}
 	d := Document{Kind: kindApplication}
 	var notes []string
 	if len(m.Candidates) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -12,7 +13,7 @@ import (
 // its group.
 const duplicateSignalWindow = 100 * time.Millisecond
 
-// StopOnSignal returns a context that the first SIGINT or SIGTERM cancels, for a clean stop. A second signal calls exit at once: its sender does not
+// StopOnSignal returns a context that the first SIGINT or SIGTERM cancels, for a clean stop. A second signal calls exit: its sender does not
 // want to wait, and nothing is lost either way.
 func StopOnSignal(parent context.Context, exit func(int)) (ctx context.Context, release func()) {
 	signals := make(chan os.Signal, 2)
@@ -24,9 +25,44 @@ func StopOnSignal(parent context.Context, exit func(int)) (ctx context.Context, 
 	}
 }
 
+// OnSecondSignal lets f, which must be brief, run before a second signal ends the process. Once f has begun, remove waits for the end of the process,
+// so that the exit code is always that of the signal. Nothing happens unless ctx comes from StopOnSignal.
+func OnSecondSignal(ctx context.Context, f func()) (remove func()) {
+	second, is := ctx.Value(secondSignalKey{}).(*secondSignal)
+	if !is {
+		return func() {}
+	}
+	second.set(f)
+	return func() { second.set(nil) }
+}
+
+type secondSignalKey struct{}
+
+// secondSignal holds the function of OnSecondSignal.
+type secondSignal struct {
+	mu         sync.Mutex
+	beforeExit func()
+}
+
+func (s *secondSignal) set(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.beforeExit = f
+}
+
+func (s *secondSignal) handle(exit func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.beforeExit != nil {
+		s.beforeExit()
+	}
+	exit()
+}
+
 // stopOn is StopOnSignal for the signals of a channel.
 func stopOn(parent context.Context, signals <-chan os.Signal, exit func(int)) (ctx context.Context, release func()) {
-	ctx, cancel := context.WithCancel(parent)
+	second := &secondSignal{}
+	ctx, cancel := context.WithCancel(context.WithValue(parent, secondSignalKey{}, second))
 	done := make(chan struct{})
 	go func() {
 		select {
@@ -40,7 +76,7 @@ func stopOn(parent context.Context, signals <-chan os.Signal, exit func(int)) (c
 			select {
 			case s := <-signals:
 				if time.Since(first) > duplicateSignalWindow {
-					exit(128 + int(s.(syscall.Signal)))
+					second.handle(func() { exit(128 + int(s.(syscall.Signal))) })
 					return
 				}
 			case <-done:

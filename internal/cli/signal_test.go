@@ -46,3 +46,19 @@ func TestFirstSignalStopsAndTheSecondEndsTheProcess(t *testing.T) {
 		})
 	}
 }
+
+func TestTheSecondSignalRunsItsFunctionBeforeTheExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		signals, order := make(chan os.Signal), ""
+		ctx, release := stopOn(t.Context(), signals, func(int) { order += "exit" })
+		defer release()
+		defer OnSecondSignal(ctx, func() { order += "hurry, " })()
+		signals <- syscall.SIGTERM
+		time.Sleep(2 * duplicateSignalWindow)
+		signals <- syscall.SIGTERM
+		synctest.Wait()
+		if order != "hurry, exit" {
+			t.Errorf("the order is %q", order)
+		}
+	})
+}

@@ -95,11 +95,11 @@ func (w *runningWorker) newCalls() *calls.Calls {
 	}, w.background.done)
 }
 
-// awaitCalls waits until all calls have ended; their contexts must be done. An in-process function that ignores its context is left running once
-// stopTimeout has passed, because its answer would be dropped anyway.
-func (w *runningWorker) awaitCalls() {
-	if !w.calls.Wait(w.shutdown.began().Add(stopTimeout)) {
-		w.log.Error("functions in process ignore the end of their context: the worker does not wait for them, and drops their answers", "after", stopTimeout.String())
+// awaitCalls waits until all calls have ended; their contexts must be done. An in-process function that ignores its context is left running at
+// the deadline, because its answer would be dropped anyway.
+func (w *runningWorker) awaitCalls(deadline time.Time) {
+	if !w.calls.Wait(deadline) {
+		w.log.Error("functions in process ignore the end of their context: the worker does not wait for them, and drops their answers")
 	}
 }
 
@@ -118,6 +118,9 @@ func (w *runningWorker) dispatch() {
 		return
 	}
 	w.dispatcher.HandOut(w.now, func(e *dispatch.Endpoint, m *task.Queue) {
+		if len(w.drains) > 0 && w.heldByDrain(e, m) {
+			return
+		}
 		c := w.calls.Spare()
 		begun, err := w.dispatcher.Begin(w.epoch.ctx, &c.Call, e, m, w.now)
 		switch {

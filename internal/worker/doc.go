@@ -39,7 +39,7 @@
 //   - the mailbox of another worker is a topic, so the receiver need not be there. Messages within a worker are always accepted, and go to disk
 //     if memory is short;
 //   - a worker does not read its own mailbox while twice the read budget is used. Waiting messages then go to disk, whether or not functions answer;
-//   - a commit waits for brokers, and for the group while it rebalances. Workers that give partitions up wait for their own commits only.
+//   - a commit waits for brokers, and for the group while it rebalances. Workers that give partitions up wait for their own drain and commits only.
 //
 // Delayed messages do wait until other workers have read their topics. That makes no circle, because no reading waits for a delayed message.
 //
@@ -57,6 +57,7 @@
 //	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary
 //	txn_*                               the next transaction, its mailbox records and dead letters, its cut, and the handling of commit and abort
 //	partition*                          a partition starts and is lost; the group gives and takes partitions; take-overs and standbys
+//	drain                               calls and requests under way finish before a stop, and before a partition is handed over
 //	stops                               which errors end the worker, and which stop only a partition or an ingress
 //	health, metrics*, log               why the worker is not ready, and the worker's metrics and log
 //	outbox, httpin, recorder, operate   the loop's side of the package with that name; outbox also of httpout, operate also of view

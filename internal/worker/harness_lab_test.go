@@ -248,7 +248,7 @@ func (l *lab) over() error {
 	l.t.Helper()
 	select {
 	case l.err = <-l.ended:
-	case <-time.After(patience):
+	case <-time.After(l.worker.StopTimeout()):
 		l.t.Fatal("the worker does not end")
 	}
 	l.worker = nil

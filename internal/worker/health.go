@@ -23,7 +23,7 @@ import (
 func (w *runningWorker) updateReadiness() {
 	w.web.Moved() // Partitions may have come or gone.
 	w.httpEgresses.setShare(len(w.partitions), w.plan.Partitions)
-	if w.shutdown.stopping() {
+	if w.shutdown.asked() {
 		return
 	}
 	waiting, stopped := 0, 0
@@ -73,7 +73,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
-	list = slices.Concat(list, w.stops.Hindrances(w.self.Name), w.discoveries.hindrances(w.self.Name, w.now))
+	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.hindrances(w.self.Name, w.now))
 	if w.loginFailure != "" { // The worker stays ready, or the outage of a token server would take all workers out of a load balancer.
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceRetrying, What: "a log-in of worker " + w.self.Name + " has no token", Why: w.loginFailure,

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
@@ -128,10 +127,6 @@ func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.
 	w.deadLetters.addRecord(partition, w.deadLetters.OfRow(deadletter.Target{Name: target, Cluster: cluster}, r))
 }
 
-// drainTimeout is how long a stop or a hand-over of partitions waits for HTTP requests in flight. The rest of lastCommitTimeout is for the
-// commit of their answers.
-const drainTimeout = 4 * time.Second
-
 // httpEgresses are the HTTP egresses of the module. Each request is a row of the outbox, and its answer is a message in the transaction that
 // removes the row. Only the loop touches full and holds; all never changes, and share is atomic.
 type httpEgresses struct {
@@ -184,60 +179,6 @@ func (s *httpEgresses) setShare(partitions int, all int32) {
 	for _, one := range s.all {
 		one.Wake()
 	}
-}
-
-// drain waits until the requests in flight have ended and their answers are committed, for the services and partitions that leaves selects. It
-// gives up when the loop ends or after lastCommitTimeout. These partitions start no more requests, and must be closed before ctx ends.
-func (s *httpEgresses) drain(ctx context.Context, loopEnded <-chan struct{}, leaves func(*httpout.Service, int32) bool) {
-	var all []<-chan struct{}
-	for _, one := range s.all {
-		all = append(all, one.Drain(ctx, func(partition int32) bool { return leaves(one, partition) }, time.Now().Add(drainTimeout)))
-	}
-	late := time.After(lastCommitTimeout)
-	for _, drained := range all {
-		select {
-		case <-drained:
-		case <-loopEnded:
-			return
-		case <-late:
-			return
-		}
-	}
-}
-
-// stopOutbox ends all deliveries of a stopping worker, once the HTTP requests in flight have their answers.
-func (w *runningWorker) stopOutbox() {
-	if len(w.httpEgresses.all) == 0 {
-		w.outbox.Stop()
-		return
-	}
-	w.shutdown.draining = true
-	w.background.run(func() {
-		w.httpEgresses.drain(w.background.ctx, w.background.done, func(*httpout.Service, int32) bool { return true })
-		w.background.post(func() {
-			w.shutdown.draining = false
-			w.outbox.Stop()
-		})
-	})
-}
-
-// drainAndRelease hands revoked partitions over, but first waits for their at-most-once requests, which the next owner must not repeat. Other
-// requests do not delay a rebalance.
-func (w *runningWorker) drainAndRelease(r *revocation) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(w.httpEgresses.all)), (*httpout.Service).AtMostOnce) {
-		w.release(r)
-		return
-	}
-	leaves := func(s *httpout.Service, partition int32) bool {
-		return s.AtMostOnce() && slices.Contains(r.partitions, partition)
-	}
-	ctx, handedOver := context.WithCancel(w.background.ctx)
-	w.background.run(func() {
-		defer handedOver()
-		w.httpEgresses.drain(ctx, w.background.done, leaves)
-		w.background.post(func() { w.release(r) })
-		w.background.await([]chan struct{}{r.handedOver})
-	})
 }
 
 // close cancels the requests in flight. Their rows stay in the outbox for the partition's next owner.

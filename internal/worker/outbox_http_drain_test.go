@@ -30,7 +30,7 @@ func TestACleanRestartRepeatsNoRequest(t *testing.T) {
 		want     string
 	}{
 		"the stop waits":              {10, time.Second, "a=201"},
-		"its only attempt takes long": {1, 2 * drainTimeout, "a=0timeout"},
+		"its only attempt takes long": {1, 2 * module.DefaultDrain, "a=0timeout"},
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
 			l, service := asking(t, setting{}, func(e *module.HTTPEgress) { e.MaxAttempts, e.Timeout = c.attempts, time.Minute })
@@ -56,7 +56,8 @@ func TestARebalanceDoesNotRepeatTheOnlyAttempt(t *testing.T) {
 		change := l.change
 		l.change = func(c *Config) {
 			change(c)
-			c.SessionTimeout = 2 * drainTimeout // the embedded broker ends the session of a member that waits for a rebalance
+			c.Drain = new(4 * time.Second)
+			c.SessionTimeout = 2 * *c.Drain // the embedded broker ends the session of a member that waits for a rebalance
 		}
 		answer := make(chan struct{})
 		service.becomes(func(string) int { <-answer; return http.StatusCreated })

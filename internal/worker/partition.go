@@ -142,6 +142,7 @@ func (w *runningWorker) losePartitions(why string) {
 	for _, p := range w.partitions {
 		w.closePartition(p)
 	}
+	w.loseDrainedRequests()
 	w.owned.handOver() // nothing is left to commit for them
 	w.replaceReaders()
 	w.standbys.follow()

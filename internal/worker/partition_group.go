@@ -30,7 +30,7 @@ import (
 // join makes this worker a member of the consumer group.
 func (w *runningWorker) join() (*membership.Member, error) {
 	return membership.Join(w.clients.ctx, membership.MemberConfig{
-		Worker: w.self, Listener: groupListener{w}, Watch: w.watch, Settings: w.clients.settings, Admin: w.admin,
+		Worker: w.self, Listener: groupListener{w}, Watch: w.watch, Settings: w.clients.settings, Admin: w.admin, Drain: *w.config.Drain,
 		Rack: rackOf(w.self.Name, w.control.Admin(), w.topics.ChangelogID()), Partitions: w.plan.Partitions, Store: w.store,
 		ChangelogID: w.topics.ChangelogID, Standbys: func() int { return w.module.get().Application.StandbyReplicas },
 	})
@@ -80,7 +80,7 @@ type ownership struct {
 	member          *membership.Member  // this worker in the group
 	takeOver        func(ids []int32)   // starts the take-over of partitions that have none yet
 	lose            func(why string)    // gives up every partition
-	release         func(r *revocation) // hands partitions over after a last commit
+	release         func(r *revocation) // hands partitions over after a drain and a last commit
 	updateReadiness func()
 
 	assigned        map[int32]bool
@@ -395,10 +395,28 @@ func (w *runningWorker) askMembers(ctx context.Context) (list []membership.Peer,
 	if err != nil {
 		return nil, err
 	}
+	addMovingPartitions(live, admins)
 	for _, m := range live {
 		list = append(list, membership.Peer{Member: m, Admin: adminOf(m, admins, w.topics.ChangelogID())})
 	}
 	return list, nil
+}
+
+// addMovingPartitions gives each partition for which the group names no owner to the live worker that has committed it last. The group names none for
+// a partition that is being handed over, and none at all while it waits for a member to join. With a drain that lasts long, and the workers work on.
+func addMovingPartitions(live []cluster.Member, beside map[int32]transaction.Metadata) {
+	moving := maps.Clone(beside)
+	for _, m := range live {
+		for _, p := range m.Owns {
+			delete(moving, p)
+		}
+	}
+	for p, last := range moving {
+		worker, _, _ := strings.Cut(last.Transaction, "/")
+		if i := slices.IndexFunc(live, func(m cluster.Member) bool { return m.Name == worker }); i >= 0 {
+			live[i].Owns = append(live[i].Owns, p)
+		}
+	}
 }
 
 // rackPrefix marks a rack that is an admin address.

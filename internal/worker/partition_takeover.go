@@ -301,7 +301,7 @@ func (s *standbys) warming() bool {
 
 // requestRebalance makes the group distribute the partitions again, because a warm-up partition of this worker has caught up.
 func (s *standbys) requestRebalance() {
-	if s.shutdown.stopping() || time.Since(s.requestedAt) < rebalanceRequestGap || !s.warming() {
+	if s.shutdown.asked() || time.Since(s.requestedAt) < rebalanceRequestGap || !s.warming() {
 		return
 	}
 	s.requestedAt = time.Now()

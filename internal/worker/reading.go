@@ -70,7 +70,7 @@ func (l *readingAdapter) Runs(t *task.Task) bool { return l.w.partitions.runs(t)
 // Idle reports whether the function's endpoint could take more calls than it has ready addresses.
 func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
 	e := l.w.dispatcher.Endpoint(fn)
-	return e != nil && e.Lacks(l.w.now, quietAfter)
+	return e != nil && e.Lacks(l.w.now, quietAfter) && !l.w.heldByStop(fn)
 }
 
 // Ready counts the ready addresses of the function's endpoint. It counts none while the endpoint is in trouble or held back.

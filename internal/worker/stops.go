@@ -8,6 +8,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
@@ -19,12 +20,17 @@ import (
 // name. For whatever else it finds on the cluster an exit would not help: the next owner of the partition would find the same, until no worker is left.
 type shutdown struct {
 	started  bool      // the worker's first partitions have all run, or the group had none for it
-	since    time.Time // when the worker was told to stop; zero: it was not
-	draining bool      // the stop waits for requests to HTTP services
+	commitBy time.Time // when a clean stop gives its last commit up; zero: the worker was not told to stop
+	endBy    time.Time // when a clean stop has to be over, even after the whole drain time
+	drained  bool      // the drain of the stop is over
 	failure  error     // the error that ends the loop
 }
 
-func (e *shutdown) stopping() bool { return !e.since.IsZero() }
+// asked reports whether the worker was told to stop. It works on during the drain.
+func (e *shutdown) asked() bool { return !e.commitBy.IsZero() }
+
+// stopping reports whether only the last commit of a stop is left.
+func (e *shutdown) stopping() bool { return e.drained }
 
 // fail ends the loop for one of the reasons above. An error that may come from the cluster goes to survives instead. Only the first error is kept.
 func (e *shutdown) fail(err error) {
@@ -44,12 +50,14 @@ func (e *shutdown) survives(err error, atStart bool) bool {
 	return true
 }
 
-// began returns when the worker was told to stop, or the current time if the loop ended by a failure alone.
-func (e *shutdown) began() time.Time {
-	if e.stopping() {
-		return e.since
+// deadlines returns, when the loop has ended, until when the worker waits for the brokers, and until when for functions in process.
+func (e *shutdown) deadlines() (brokers, functions time.Time) {
+	commitBy := time.Now().Add(lastCommitTimeout)
+	if !e.asked() {
+		return commitBy.Add(membership.LeaveTimeout), commitBy.Add(stopTimeout - lastCommitTimeout)
 	}
-	return time.Now()
+	commitBy = earlier(commitBy, e.commitBy)
+	return earlier(commitBy.Add(membership.LeaveTimeout), e.endBy.Add(-closeAfterDrain)), earlier(commitBy.Add(stopTimeout-lastCommitTimeout), e.endBy)
 }
 
 // takeoverFailed stops the partition of a take-over. If there are several, each gets a take-over of its own, which shows whose error it was.

@@ -65,7 +65,7 @@ func (w *runningWorker) maybeCut() (again time.Time) {
 func (w *runningWorker) cutTime() time.Time {
 	next := &w.next
 	interval := next.lastCut.Add(w.module.get().Application.CommitInterval)
-	if w.shutdown.stopping() || len(next.barriers) > 0 || next.full() || next.bulk.full() {
+	if w.shutdown.stopping() || len(w.drains) > 0 || len(next.barriers) > 0 || next.full() || next.bulk.full() {
 		return w.now
 	}
 	switch chains := next.waitForChainsUntil(w.now); {

@@ -126,6 +126,7 @@ func abortReason(err error) string {
 // failed transaction, and so do the calls that saw them. All partitions are affected, because an abort of only some would keep one half of a message between two
 // partitions.
 func (w *runningWorker) dropUncommitted() {
+	w.warnOfDroppedDrains()
 	w.epoch.renew(w.background.ctx)
 	w.book.Keep()
 	w.next.drop()

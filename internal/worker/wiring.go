@@ -77,6 +77,7 @@ type loop struct {
 	now              time.Time
 	housekeeping     housekeeping
 	unblocked        time.Time // when the messages of removed sources were last spilled to disk
+	drains           []*drain
 	shutdown         shutdown
 }
 
@@ -135,7 +136,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.updateReadiness}
 	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.config.LookEvery), w.newWaits()
 	w.owned = ownership{
-		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.losePartitions, release: w.drainAndRelease,
+		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.losePartitions, release: w.drainForHandOver,
 		updateReadiness: w.updateReadiness, assigned: map[int32]bool{},
 	}
 	if w.owned.member, err = w.join(); err != nil {
@@ -192,14 +193,15 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.web.End()
 	cancel()
 	w.epoch.cancel()
-	defer time.AfterFunc(time.Until(w.shutdown.began().Add(lastCommitTimeout+membership.LeaveTimeout)), w.clients.cancel).Stop()
+	forBrokers, forFunctions := w.shutdown.deadlines()
+	defer time.AfterFunc(time.Until(forBrokers), w.clients.cancel).Stop()
 	w.owned.member.Leave(err == nil)
 	if err == nil {
 		w.control.Leave()
 	}
 	w.background.work.Wait()
 	w.endEvents(err)
-	w.awaitCalls()
+	w.awaitCalls(forFunctions)
 	return err
 }
 

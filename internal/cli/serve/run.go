@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,9 +19,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// stopTimeout limits the wait for a worker that was told to stop. It is below the ten seconds that supervisors are promised, and above the worker's
-// own limit.
-const stopTimeout = 9 * time.Second
+const (
+	// stopMargin is how much longer than the worker's own limit the command waits for a stop. The sum stays below what supervisors are promised.
+	stopMargin = 300 * time.Millisecond
+	// leastStopWait gives a worker with a short drain time more of the ten seconds, which a busy machine may need.
+	leastStopWait = 9 * time.Second
+	// hurriedStop is how long a worker gets to commit and to leave the group after a second signal has ended its drain.
+	hurriedStop = time.Second
+)
 
 // workerFlags are the flags for the worker that run and dev share.
 type workerFlags struct {
@@ -29,6 +35,7 @@ type workerFlags struct {
 	workerID          string
 	acceptOffsetReset bool
 	watch             bool
+	drain             *time.Duration // nil: as the module says
 }
 
 func (f *workerFlags) add(flags *pflag.FlagSet, stateDir, stateDirUsage string, watch bool) {
@@ -38,6 +45,17 @@ func (f *workerFlags) add(flags *pflag.FlagSet, stateDir, stateDirUsage string, 
 	flags.StringVar(&f.workerID, "worker-id", "", "unique name of this worker, which it keeps after a restart; default: a name stored in the state folder")
 	flags.BoolVar(&f.acceptOffsetReset, "accept-offset-reset", false,
 		"start even if the group's offsets were changed, unread records were deleted, or the changelog lost state")
+	flags.Func("drain", "longest `duration` that a stop or a rebalance waits for calls and requests under way; default: from the module, else 8s", f.setDrain)
+}
+
+// setDrain accepts a duration as other flags write it, and as the module does. A bare number is refused: a module would take it for milliseconds.
+func (f *workerFlags) setDrain(text string) error {
+	d, err := time.ParseDuration(strings.Replace(text, "min", "m", 1))
+	if err != nil {
+		return errors.New("write a number and a unit, such as 30s or 2m")
+	}
+	f.drain = &d
+	return module.CheckDrain(d)
 }
 
 // NewRun returns the command run.
@@ -49,8 +67,8 @@ func NewRun(p *cli.Program) *cobra.Command {
 		Short: "Run a worker",
 		Long: `Run a worker until Ctrl-C or SIGTERM.
 
-The worker then commits finished work and leaves the consumer group. This takes less than ten seconds, because it does not wait for running
-functions. A second signal ends it at once. Nothing is lost either way.
+The worker then lets calls and HTTP requests under way finish for up to --drain, commits them, and leaves the consumer group. By default this takes
+less than ten seconds. A second signal ends the wait. Nothing is lost either way: the next owner of a partition repeats what is unfinished.
 
 The workers of an application share its partitions. Each worker needs its own state folder.
 
@@ -76,7 +94,7 @@ With --watch, the worker applies changes of its module files. Otherwise use stat
 // run runs a worker with its admin server, which answers until the worker has ended.
 func (f *workerFlags) run(ctx context.Context, p *cli.Program, mod *cli.ModuleFlags, c worker.Config) error {
 	watch := newModuleWatcher(mod.Paths, f.watch, watchInterval, p.Log)
-	c.StateDir, c.WorkerID, c.AcceptOffsetReset = f.stateDir, f.workerID, f.acceptOffsetReset
+	c.StateDir, c.WorkerID, c.AcceptOffsetReset, c.Drain = f.stateDir, f.workerID, f.acceptOffsetReset, f.drain
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	c.Logger, c.Registerer = p.Log, registry
@@ -105,10 +123,20 @@ func (f *workerFlags) run(ctx context.Context, p *cli.Program, mod *cli.ModuleFl
 	}()
 	go func() { worked <- w.Run(working) }()
 	watch.worker = w.Control()
-	go watch.run(working)
-	err = awaitStop(working, worked, stopTimeout)
+	go watch.run(serving) // also during the drain, or SIGHUP would end the process
+	defer cli.OnSecondSignal(ctx, func() { hurry(serving, w) })()
+	err = awaitStop(working, worked, max(w.StopTimeout()+stopMargin, leastStopWait))
 	endServing()
 	return errors.Join(err, <-served)
+}
+
+// hurry ends the drain of a worker, and waits briefly for running to be done, so that the other workers need not find out that this one is dead.
+func hurry(running context.Context, w *worker.Worker) {
+	ctx, cancel := context.WithTimeout(running, hurriedStop)
+	defer cancel()
+	if w.EndDrain(ctx) {
+		<-ctx.Done()
+	}
 }
 
 // awaitStop returns the error from ended. Once ctx is done, it waits only for limit.

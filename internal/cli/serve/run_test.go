@@ -22,3 +22,18 @@ func TestStopThatTakesTooLongIsGivenUp(t *testing.T) {
 		t.Fatalf("error %v, want the worker's own", err)
 	}
 }
+
+func TestTheDrainFlagTakesDurationsOfFlagsAndOfModules(t *testing.T) {
+	t.Parallel()
+	var f workerFlags
+	for text, want := range map[string]time.Duration{"0": 0, "1m30s": 90 * time.Second, "2min": 2 * time.Minute} {
+		if err := f.setDrain(text); err != nil || *f.drain != want {
+			t.Errorf("--drain %s is %v, %v", text, f.drain, err)
+		}
+	}
+	for text, want := range map[string]string{"30": "a unit", "-1s": "negative", "2h": "the longest drain time is 1h"} {
+		if err := f.setDrain(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--drain %s: error %v, want %q", text, err, want)
+		}
+	}
+}

@@ -17,6 +17,10 @@ const (
 	SkipsInARow = 3
 	// ReportSkipsFor is how long operators are told of skipped messages if no further one comes.
 	ReportSkipsFor = time.Minute
+	// SlowCall is the duration from which a call is not quick.
+	SlowCall = time.Second
+	// slowFor is how long a function counts as slow after a slow call. Many functions are slow only for some of their messages.
+	slowFor = time.Hour
 )
 
 // Progress finds the functions that get nothing done although none of their addresses is failing: they answer no call, or all their messages are skipped.
@@ -25,6 +29,7 @@ type Progress map[protocol.TypeName]*functionProgress
 type functionProgress struct {
 	answeredAt time.Time     // when the last call took effect
 	slowest    time.Duration // the longest duration among the latest calls
+	slowAt     time.Time     // when the last slow call took effect
 
 	skipped             int // messages that onFailure has dropped since that call
 	firstSkip, lastSkip time.Time
@@ -46,6 +51,15 @@ func (p Progress) of(fn protocol.TypeName) *functionProgress {
 func (p Progress) Answered(fn protocol.TypeName, took time.Duration, now time.Time) {
 	f := p.of(fn)
 	f.answeredAt, f.slowest, f.skipped = now, max(took, f.slowest-f.slowest/32), 0
+	if took >= SlowCall {
+		f.slowAt = now
+	}
+}
+
+// IsQuick reports whether a function is known to answer quickly.
+func (p Progress) IsQuick(fn protocol.TypeName) bool {
+	f := p[fn]
+	return f != nil && f.answeredAt.Sub(f.slowAt) > slowFor
 }
 
 // Skipped notes that the policy onFailure has dropped messages of a function.

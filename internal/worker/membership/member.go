@@ -23,8 +23,10 @@ const (
 	// heartbeatInterval is short because a partition that moves stands still until all members have joined again, and they learn of the
 	// rebalance with their next heartbeat. Ten small requests a second from each worker are few beside its transactions.
 	heartbeatInterval = 100 * time.Millisecond
-	// rebalanceTimeout bounds how long the other members wait for this worker's running commit when they join.
+	// rebalanceTimeout bounds how long the other members wait for this worker's drain and last commits when they join. After a long
+	// drain, they wait for lastCommits more.
 	rebalanceTimeout = 45 * time.Second
+	lastCommits      = 35 * time.Second
 	// LeaveTimeout bounds how long Leave waits for the group.
 	LeaveTimeout = time.Second
 
@@ -59,6 +61,7 @@ type MemberConfig struct {
 	Watch      *Watch         // is made to look at the group after each rebalance
 	Settings   kafka.Settings // of the member's own client
 	Admin      *kgo.Client    // tells the group of a clean stop, when the member's own client is closed
+	Drain      time.Duration  // how long Listener.Revoked may wait for work under way
 	Rack       string
 	Partitions int32        // of the application
 	Store      *state.Store // its positions tell the group's leader how warm this worker is
@@ -90,7 +93,7 @@ func Join(ctx context.Context, c MemberConfig) (*Member, error) {
 	client, err := c.Settings.Open(append(m.protocolOptions(),
 		kgo.WithContext(ctx), kgo.ConsumerGroup(c.Group.Name), kgo.ConsumeTopics(mailbox), kgo.DisableAutoCommit(),
 		kgo.ClientID(cluster.ClientID(c.Name, c.Store.Identity().Nonce)), kgo.Rack(c.Rack),
-		kgo.SessionTimeout(c.SessionTimeout), kgo.HeartbeatInterval(heartbeatInterval), kgo.RebalanceTimeout(rebalanceTimeout),
+		kgo.SessionTimeout(c.SessionTimeout), kgo.HeartbeatInterval(heartbeatInterval), kgo.RebalanceTimeout(max(rebalanceTimeout, c.Drain+lastCommits)),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, added map[string][]int32) {
 			c.Listener.Assigned(m.token(cl), m.knownPartitions(added[mailbox])) // BEFORE the watch looks

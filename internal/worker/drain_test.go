@@ -1,0 +1,344 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// paid is a function that counts how often it has begun each message. A message that is a duration takes that long, and "fail" fails.
+type paid struct {
+	mu    sync.Mutex
+	begun map[string]int // by id
+}
+
+func (p *paid) call(ctx context.Context, call *callOf, r *reply) error {
+	for _, a := range call.arguments {
+		p.mu.Lock()
+		p.begun[call.target.ID]++
+		p.mu.Unlock()
+		text, next, chain := strings.Cut(string(a), ">")
+		if d, err := time.ParseDuration(text); text == "fail" || err == nil && !backoff.Sleep(ctx, d) {
+			return errors.New("the call has failed")
+		}
+		if chain {
+			r.send(functionAt(next), "chained")
+		}
+	}
+	return echo(ctx, call, r)
+}
+
+func (p *paid) of(id string) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.begun[id]
+}
+
+// drainLab has the function paid as test/f for the topic in, and as test/quick for the topic quick.
+type drainLab struct {
+	*lab
+	paid *paid
+}
+
+func newDrainLab(t *testing.T, application ...string) drainLab {
+	p := &paid{begun: map[string]int{}}
+	text := replaced("  id: app", strings.Join(append([]string{"  id: app"}, application...), "\n  "),
+		"targets: [test/f]", "targets: [test/f]\n    - {topic: quick, valueType: test/command, targets: [test/quick]}")
+	return drainLab{newLab(t, setting{module: text, topics: []string{"quick"}, change: longSessions}, p.call), p}
+}
+
+// longSessions is needed because the lab's broker, unlike Kafka, ends the session of a member that waits for a rebalance.
+func longSessions(c *Config) { c.SessionTimeout = 2 * time.Minute }
+
+// begin sends a message to test/f, and waits until its call is under way.
+func (l drainLab) begin(partition int32, id, message string) {
+	l.t.Helper()
+	before := l.paid.of(id)
+	l.put("in", partition, id, message)
+	l.until(id+" is called", func() bool { return l.paid.of(id) > before })
+}
+
+func (l drainLab) calledFor(id string, want int) {
+	l.t.Helper()
+	if got := l.paid.of(id); got != want {
+		l.t.Errorf("%s was called %d times, want %d", id, got, want)
+	}
+}
+
+// stopsWithin stops the worker, or waits for a stop that has begun.
+func (l *lab) stopsWithin(most time.Duration) {
+	l.t.Helper()
+	began := time.Now()
+	if err := l.stop(); err != nil || time.Since(began) > most {
+		l.t.Errorf("the stop has ended after %v with %v, want %v at most", time.Since(began), err, most)
+	}
+}
+
+func (l *lab) reportsDrain(words string) {
+	l.t.Helper()
+	list, err := l.worker.Control().Hindrances(l.t.Context())
+	if !slices.ContainsFunc(list, func(h control.Hindrance) bool {
+		return h.Kind == control.HindranceDraining && strings.Contains(h.What, words)
+	}) {
+		l.t.Errorf("the status lacks %q: %+v, %v", words, list, err)
+	}
+}
+
+func TestAStopCommitsTheCallsUnderWayAndBeginsNoOthers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newDrainLab(t)
+		l.up()
+		l.begin(0, "A", "2s>chained")
+		l.begin(0, "B", "6s")
+		l.cancel()
+		l.says("stopping: waiting", "2 calls of test/f")
+		l.put("in", 0, "A", "later")
+		l.reportsDrain("worker w1 is stopping, and waits for 2 calls of test/f")
+		if err := l.worker.Ready(); err == nil || err.Error() != "stopping: it waits for 2 calls of test/f" {
+			t.Errorf("readiness says: %v", err)
+		}
+		l.stopsWithin(6 * time.Second)
+		l.calledFor("A", 1)
+		l.calledFor("chained", 0)
+		l.up()
+		l.expect("A", "1:2s>chained", "2:later")
+		l.expect("B", "1:6s")
+		l.expect("chained", "1:chained")
+		l.calledFor("A", 2)
+		l.calledFor("B", 1)
+	})
+}
+
+func TestARollingRestartWithADrainRepeatsNoCall(t *testing.T) {
+	for _, groups := range []string{module.GroupClassic, module.GroupConsumer} {
+		virtual.Subtest(t, groups, func(t *testing.T) {
+			l := newDrainLab(t, "drain: 1min", "groupProtocol: "+groups)
+			second := l.beside("w2")
+			l.up()
+			second.up()
+			var ids []string
+			load := func() {
+				for p := range int32(2) {
+					ids = append(ids, idIn(p, 2, len(ids)))
+					l.begin(p, ids[len(ids)-1], "55s") // longer than the usual time-out of a rebalance
+				}
+			}
+			for _, one := range []*lab{l.lab, second} {
+				l.until("each has a partition", func() bool { return l.ownsOne() && second.ownsOne() })
+				load()
+				one.stopsWithin(56 * time.Second)
+				load()
+				one.start()
+				time.Sleep(55 * time.Second)
+			}
+			for _, id := range ids {
+				l.expect(id, "1:55s")
+				l.calledFor(id, 1)
+			}
+		})
+	}
+}
+
+func TestADrainWaitsForSlowRequests(t *testing.T) {
+	restart := func(l *lab, takes time.Duration) { l.stopsWithin(takes + time.Second); l.up() }
+	scaleOut := func(l *lab, takes time.Duration) {
+		l.beside("w2").start()
+		l.says("handing partitions over: waiting", "requests to test/bank")
+		time.Sleep(takes)
+	}
+	both := func(l *lab, takes time.Duration) { scaleOut(l, time.Second); l.stopsWithin(takes) }
+	for name, c := range map[string]struct {
+		drain *time.Duration
+		takes time.Duration
+		move  func(*lab, time.Duration)
+	}{
+		"a stop by default":     {nil, 8 * time.Second, restart},
+		"a stop":                {new(time.Minute), 30 * time.Second, restart},
+		"a rebalance":           {new(time.Minute), 30 * time.Second, scaleOut},
+		"a stop in a rebalance": {new(time.Minute), 30 * time.Second, both},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			change := func(config *Config) { longSessions(config); config.Drain = c.drain }
+			l, service := asking(t, setting{change: change}, func(e *module.HTTPEgress) { e.Timeout = time.Minute })
+			service.becomes(takes(t, c.takes))
+			l.up()
+			for p := range int32(2) {
+				l.put("in", p, idIn(p, 2, 0), "a")
+			}
+			l.until("the service is asked", func() bool { return len(service.of("a")) == 2 })
+			c.move(l, c.takes)
+			for p := range int32(2) {
+				l.expect(idIn(p, 2, 0), "a=201")
+			}
+			if got := len(service.of("a")); got != 2 {
+				t.Errorf("two requests were made %d times", got)
+			}
+		})
+	}
+}
+
+func TestQuickFunctionsGoOnDuringADrainAndDoNotProlongIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newDrainLab(t, "drain: 1min")
+		l.up()
+		l.put("quick", 0, "Q", "before")
+		l.expect("Q", "1:before")
+		l.begin(0, "A", "20s")
+		l.cancel()
+		l.put("quick", 0, "Q", "during")
+		l.expect("Q", "1:before", "2:during")
+		sent := 0
+		for began := time.Now(); len(l.ended) == 0; sent++ {
+			if time.Since(began) > 21*time.Second {
+				t.Fatal("quick calls that overlap keep the worker from its stop")
+			}
+			l.put("quick", 0, fmt.Sprint("Q", sent), "500ms")
+			time.Sleep(300 * time.Millisecond)
+		}
+		l.stopsWithin(time.Second)
+		l.up()
+		for i := range sent {
+			l.expect(fmt.Sprint("Q", i), "1:500ms")
+			l.calledFor(fmt.Sprint("Q", i), 1)
+		}
+	})
+}
+
+func TestADrainCallsNoFunctionThatMayBeSlow(t *testing.T) {
+	for name, earlier := range map[string][]string{"it was never called": nil, "it is slow now and then": {"2s", "1ms"}} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newDrainLab(t)
+			l.up()
+			for _, message := range earlier {
+				l.put("quick", 0, message, message)
+				l.expect(message, "1:"+message)
+			}
+			l.begin(0, "A", "5s")
+			l.cancel()
+			l.says("stopping: waiting")
+			l.put("quick", 0, "Q", "x")
+			l.stopsWithin(5 * time.Second)
+			l.calledFor("Q", 0)
+		})
+	}
+}
+
+func TestDuringTheDrainOfARebalanceTheRestGoesOnAndOwnersAreKnown(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newDrainLab(t, "drain: 20s")
+		l.up()
+		l.put("quick", 0, "Q", "x")
+		l.expect("Q", "1:x")
+		for p := range int32(2) {
+			l.begin(p, idIn(p, 2, 0), "1h")
+		}
+		second := l.beside("w2")
+		second.start()
+		l.says("handing partitions over: waiting")
+		time.Sleep(2 * rebalanceRequestGap)
+		for p := range int32(2) {
+			l.put("quick", p, idIn(p, 2, 1), "x")
+			l.expect(idIn(p, 2, 1), "1:x")
+			l.put("in", p, idIn(p, 2, 2), "x")
+			if owner, err := second.worker.Control().Owner(t.Context(), functionAt(idIn(p, 2, 0))); err != nil || owner.Name != "w1" {
+				t.Errorf("partition %d has the owner %q: %v", p, owner.Name, err)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		if got := l.paid.of(idIn(0, 2, 2)) + l.paid.of(idIn(1, 2, 2)); got != 1 {
+			t.Errorf("the slow function was called in %d partitions, and one stays", got)
+		}
+		l.reportsDrain("worker w1 is handing partitions over, and waits for 1 call of test/f")
+		l.says("handing partitions over: the wait is over", `unfinished="1 call of test/f"`)
+		for p := range int32(2) {
+			l.expect(idIn(p, 2, 2), "1:x")
+		}
+	})
+}
+
+func TestADrainEndsWhenWaitingIsOfNoUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		drain, message string
+		then           func(l drainLab)
+		within         time.Duration
+		says           string
+	}{
+		"the function hangs": {"8s", "1h", nil, 9 * time.Second, `unfinished="1 call of test/f"`},
+		"it is turned off":   {"0s", "1h", nil, time.Second, `unfinished="1 call of test/f"`},
+		"the function fails": {"1min", "fail", nil, time.Second, "stopped"},
+		"a second signal":    {"1min", "1h", func(l drainLab) { l.worker.EndDrain(l.t.Context()) }, time.Second, `unfinished="1 call of test/f"`},
+		"the brokers go too": {"8s", "1h", func(l drainLab) { l.network.freeze(); l.put("quick", 0, "Q", "x") }, 9500 * time.Millisecond, "unfinished"},
+		"a loss":             {"1min", "1h", func(l drainLab) { l.loop((*runningWorker).takeOverAgain) }, time.Second, "may be repeated"},
+		"a commit fails": {"1min", "1h", func(l drainLab) {
+			blocked, release := l.blockEndTxn(kerr.TransactionAbortable)
+			l.put("quick", 0, "Q", "x")
+			<-blocked
+			release()
+		}, time.Second, "may be repeated"},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newDrainLab(t, "drain: "+c.drain)
+			l.up()
+			l.put("quick", 0, "Q", "x")
+			l.expect("Q", "1:x")
+			l.begin(0, "A", c.message)
+			l.cancel()
+			if c.then != nil {
+				l.says("stopping: waiting")
+				c.then(l)
+			}
+			l.stopsWithin(c.within)
+			l.says(c.says)
+			l.network.cut()
+			l.network.thaw()
+			l.become(echo)
+			l.up()
+			l.expect("A", "1:"+c.message)
+		})
+	}
+}
+
+func TestTroubleWhileADrainWaitsForARequest(t *testing.T) {
+	endDrain := func(l *lab) { l.worker.EndDrain(l.t.Context()) }
+	for name, c := range map[string]struct {
+		attempts int
+		then     func(l *lab)
+		within   time.Duration
+		want     string
+		made     int
+	}{
+		"a loss":                         {10, func(l *lab) { l.loop((*runningWorker).takeOverAgain) }, time.Second, "a=201", 2},
+		"a second signal":                {10, endDrain, time.Second, "a=201", 2},
+		"a second signal, one attempt":   {1, endDrain, time.Second, "a=0timeout", 1},
+		"the commit of the answer fails": {10, func(l *lab) { blocked, release := l.blockEndTxn(kerr.TransactionAbortable); <-blocked; release() }, time.Second, "a=201", 1},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l, service := asking(t, setting{}, func(e *module.HTTPEgress) { e.MaxAttempts = c.attempts })
+			service.becomes(takes(t, 5*time.Second))
+			l.up()
+			l.put("in", 0, "K", "a")
+			l.until("the service is asked", func() bool { return len(service.of("a")) == 1 })
+			l.cancel()
+			l.says("stopping: waiting", "requests to test/bank")
+			c.then(l)
+			l.stopsWithin(c.within)
+			l.up()
+			l.expect("K", c.want)
+			if got := len(service.of("a")); got != c.made {
+				t.Errorf("the service was asked %d times, want %d", got, c.made)
+			}
+		})
+	}
+}
