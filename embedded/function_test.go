@@ -137,7 +137,7 @@ func testAFunctionThatPanicsOrHangsHoldsItsOwnAddressOnly(t *testing.T) {
 	wait.Until(t, "both failures are counted", func() bool { return slices.Equal(failureKinds(t, registry), []string{"function", "panic"}) })
 	<-begun
 	<-begun
-	stop() // does not wait for the one that hangs
+	stop() // gives up the one that hangs
 	if !told.Load() {
 		t.Error("the function that looks at its context was not told of the end")
 	}
@@ -313,5 +313,33 @@ func TestTheBoundsOfACallAreThoseOfAModuleFile(t *testing.T) {
 		if err := run(t, app); err == nil || strings.Contains(err.Error(), "Max") || strings.Contains(err.Error(), "max") || !strings.Contains(err.Error(), "no ingress is declared") {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+func TestACallGetsTheDrainTimeWhenRunEnds(t *testing.T) {
+	for drain, finishes := range map[time.Duration]bool{-1: false, time.Second: false, 0: true} {
+		virtual.Subtest(t, drain.String(), func(t *testing.T) {
+			o := quiet(t)
+			o.Drain = drain
+			app := embedded.New("greeter", o)
+			names := embedded.Go("example/names", text, embedded.ByKey[[]byte](greeterType))
+			app.Ingress(names)
+			begun, finished := make(chan struct{}, 1), make(chan bool, 1)
+			app.Function(statefun.Function{Type: greeterType, Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+				begun <- struct{}{}
+				time.Sleep(5 * time.Second)
+				finished <- ctx.Err() == nil
+				return nil
+			}})
+			stop := start(t, app)
+			if err := names.Append(wait.Context(t), "Ada", nil); err != nil {
+				t.Fatal(err)
+			}
+			<-begun
+			stop()
+			if got := <-finished; got != finishes {
+				t.Errorf("the call could finish: %v, want %v", got, finishes)
+			}
+		})
 	}
 }

@@ -120,6 +120,7 @@ func (c Config) measure(ctx context.Context, partitions int32, load func(context
 	w, err := worker.New(worker.Config{
 		Module: m, Brokers: m.Brokers, StateDir: folder, WorkerID: "bench", Logger: c.Log, Registerer: registry,
 		ClientOptions: c.ClientOptions, Dial: c.Dial,
+		Drain: new(time.Duration(0)), // nobody repeats the calls of a measurement that is over
 	})
 	if err != nil {
 		return span{}, err

@@ -253,7 +253,7 @@ func testAFunctionThatIgnoresItsContextDoesNotKeepRun(t *testing.T) {
 	l.expect("stuck", "1:r0")
 }
 
-// A function that does end with its context ends Run at once.
+// A function that does end with its context lets Run end right after the drain.
 func TestAFunctionThatHeedsItsContextDoesNotDelayRun(t *testing.T) {
 	virtual.Test(t, testAFunctionThatHeedsItsContextDoesNotDelayRun)
 }

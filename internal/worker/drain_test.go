@@ -279,7 +279,6 @@ func TestADrainEndsWhenWaitingIsOfNoUse(t *testing.T) {
 		"it is turned off":   {"0s", "1h", nil, time.Second, `unfinished="1 call of test/f"`},
 		"the function fails": {"1min", "fail", nil, time.Second, "stopped"},
 		"a second signal":    {"1min", "1h", func(l drainLab) { l.worker.EndDrain(l.t.Context()) }, time.Second, `unfinished="1 call of test/f"`},
-		"the brokers go too": {"8s", "1h", func(l drainLab) { l.network.freeze(); l.put("quick", 0, "Q", "x") }, 9500 * time.Millisecond, "unfinished"},
 		"a loss":             {"1min", "1h", func(l drainLab) { l.loop((*runningWorker).takeOverAgain) }, time.Second, "may be repeated"},
 		"a commit fails": {"1min", "1h", func(l drainLab) {
 			blocked, release := l.blockEndTxn(kerr.TransactionAbortable)
@@ -301,13 +300,30 @@ func TestADrainEndsWhenWaitingIsOfNoUse(t *testing.T) {
 			}
 			l.stopsWithin(c.within)
 			l.says(c.says)
-			l.network.cut()
-			l.network.thaw()
 			l.become(echo)
 			l.up()
 			l.expect("A", "1:"+c.message)
 		})
 	}
+}
+
+func TestAStopWhoseDrainIsUsedUpIsInTimeWithoutBrokers(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newDrainLab(t)
+		l.change = patient
+		s := l.silenced()
+		l.up()
+		l.begin(0, "A", "1h")
+		l.begin(0, "B", "7s")
+		s.fall()
+		l.stopsWithin(9500 * time.Millisecond)
+		l.says("the last commit takes too long")
+		s.over(l.lab)
+		l.become(echo)
+		l.up()
+		l.expect("A", "1:1h")
+		l.expect("B", "1:7s")
+	})
 }
 
 func TestTroubleWhileADrainWaitsForARequest(t *testing.T) {

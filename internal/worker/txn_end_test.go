@@ -214,8 +214,8 @@ func TestARestartUnderTheSameNameHasItsPartitionsBackBeforeItsSessionEnds(t *tes
 }
 
 // A function hangs, a transaction runs, and another's effects are applied above it. A clean stop waits for the
-// transaction, commits what is applied in one more, does not wait for the function, and loses nothing.
-func TestACleanStopCommitsWhatIsAppliedAndWaitsForNoFunction(t *testing.T) {
+// transaction, commits what is applied in one more, gives the function up after the drain time, and loses nothing.
+func TestACleanStopCommitsWhatIsAppliedAndGivesUpAHangingFunction(t *testing.T) {
 	t.Parallel()
 	bothProtocols(t, func(t *testing.T, version string) {
 		g := newGate("X")
