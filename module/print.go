@@ -179,7 +179,7 @@ func (m *Module) printApplication() Document {
 		spec.TimersWait = printDuration(max(a.TimersWait, 0))
 	}
 	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
-	if a.Drain != nil {
+	if a.Drain != nil && *a.Drain != DefaultDrain { // workers of older versions refuse the key
 		spec.Drain = printDuration(*a.Drain)
 	}
 	d := Document{Kind: kindApplication}

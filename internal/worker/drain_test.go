@@ -314,6 +314,8 @@ func TestAStopWhoseDrainIsUsedUpIsInTimeWithoutBrokers(t *testing.T) {
 		s := l.silenced()
 		l.up()
 		l.begin(0, "A", "1h")
+		l.put("in", 0, "C", "x") // The first answer needs the brokers, to look its egress topic up.
+		l.expect("C", "1:x")
 		l.begin(0, "B", "7s")
 		s.fall()
 		l.stopsWithin(9500 * time.Millisecond)
