@@ -54,7 +54,6 @@ func (s *snapshot) writePartition(ctx context.Context, w *backup.Writer, p int32
 		if s.Meter.Add(1); s.Meter.Now.Done%1024 == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		unread := false
 		switch key[0] {
 		case state.KindBarrier:
 			return nil
@@ -62,12 +61,10 @@ func (s *snapshot) writePartition(ctx context.Context, w *backup.Writer, p int32
 			if topic, _, err := state.ParseProgressKey(key); err != nil || topic == s.from.mailbox {
 				return err
 			}
-		case state.KindPending:
-			_, seq, err := state.ParsePendingKey(key)
-			unread = seq >= unreadSeq
-			if err != nil || unread && isDone(int64(seq&^unreadSeq)) {
-				return err
-			}
+		}
+		offset, unread, err := unreadOffset(key)
+		if err != nil || unread && isDone(offset) {
+			return err
 		}
 		size := int64(len(key) + len(value))
 		if unread {

@@ -188,10 +188,30 @@ func (s *source) unread(records []*kgo.Record, finished []state.Run) (rows []sta
 			s.invalid = append(s.invalid, r)
 			continue
 		}
-		pending := state.AppendPending(nil, state.Pending{Arrived: r.Timestamp, Envelope: r.Value})
-		rows = append(rows, state.Row{Key: state.PendingKey(e.Target, unreadSeq|uint64(r.Offset)), Value: pending})
+		rows = append(rows, unreadRow(r, e.Target))
 	}
 	return rows, nil
+}
+
+// unreadRow makes a pending row of a message. A delayed message becomes a timer that is due, because a pending row would overtake the records that are read again.
+func unreadRow(r *kgo.Record, target protocol.Address) state.Row {
+	seq := unreadSeq | uint64(r.Offset)
+	if router.IsDelayed(r) {
+		return state.Row{Key: state.TimerKey(0, seq), Value: state.AppendTimer(nil, state.Timer{Sender: target.ID, Envelope: r.Value})}
+	}
+	return state.Row{Key: state.PendingKey(target, seq), Value: state.AppendPending(nil, state.Pending{Arrived: r.Timestamp, Envelope: r.Value})}
+}
+
+// unreadOffset returns the offset in the mailbox of a row that unreadRow has made.
+func unreadOffset(key []byte) (offset int64, unread bool, err error) {
+	var seq uint64
+	switch key[0] {
+	case state.KindPending:
+		_, seq, err = state.ParsePendingKey(key)
+	case state.KindTimer:
+		_, seq, err = state.ParseTimerKey(key)
+	}
+	return int64(seq &^ unreadSeq), seq >= unreadSeq, err
 }
 
 // survey counts what the source has and where it belongs among n partitions, once everything is in its place.

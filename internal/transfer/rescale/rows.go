@@ -41,7 +41,7 @@ type carried struct {
 	id     string // whose partition owns the row; not of progress and ingress rows
 	source int32  // of a progress row: the partition of its topic
 	row    state.Row
-	unread bool // a message of the mailbox that becomes a pending row
+	unread bool // a message of the mailbox that becomes a row
 	// same is what no rescale changes: the row without its number, with its place among those it has to stay in order with.
 	same []byte
 }
@@ -155,7 +155,7 @@ func (w *walker) timer(row state.Row) error {
 	same = binary.BigEndian.AppendUint64(same, w.senders[t.Sender])
 	same = append(same, row.Value...)
 	w.senders[t.Sender]++
-	if err := w.visit(&carried{kind: state.KindTimer, id: t.Sender, row: row, same: same}); err != nil || t.Token == "" {
+	if err := w.visit(&carried{kind: state.KindTimer, id: t.Sender, row: row, unread: seq >= unreadSeq, same: same}); err != nil || t.Token == "" {
 		return err
 	}
 	key := state.TokenKey(t.Sender, t.Token)
