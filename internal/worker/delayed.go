@@ -56,6 +56,9 @@ func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
 	}
 	w.background.run(func() {
 		answer := asked.Ask(w.background.ctx, q)
+		if answer.Grown {
+			w.discoveries.lookSoon()
+		}
 		w.background.post(func() {
 			stalled, _ := w.stall.Why()
 			answer.Outage = answer.Outage || stalled != "" || w.owned.groupErr != nil

@@ -299,3 +299,17 @@ func TestAPausedAddressHoldsTheTimersOfTheApplicationForABoundedTime(t *testing.
 		s.until("timers wait again", func() bool { return s.metric("statefun_timers_ignored_partitions") == 0 })
 	})
 }
+
+func TestADeadlineWaitsBrieflyForANewPartition(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newShop(t, "")
+		s.up()
+		due := s.order("A")
+		s.growTo("pay", 3)
+		s.put("pay", 2, "A", "pay")
+		if late := s.lateness("A", due); late > time.Second {
+			t.Errorf("the deadline is %v late", late)
+		}
+		s.expect("A", "1:order", "2:pay", "3:due")
+	})
+}

@@ -37,6 +37,8 @@ type Answer struct {
 	Err  error                              // why an end is unknown
 	// Outage says that the application's cluster does not work, so that no single partition is to blame.
 	Outage bool
+	// Grown says that a topic has partitions that the worker does not know yet.
+	Grown bool
 }
 
 // Clusters are what a look asks.
@@ -75,11 +77,13 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 	if q.OfGroup {
 		c.fetch(ctx, q, a)
 	}
+	expected := len(a.Ends)
 	for at, topics := range names {
 		if !a.list(ctx, at, topics) && at == own {
 			a.Outage = true
 		}
 	}
+	a.Grown = len(a.Ends) > expected
 	return a
 }
 

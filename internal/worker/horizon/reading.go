@@ -37,7 +37,7 @@ const (
 type Position struct {
 	Offset    int64
 	Throttled bool
-	Restoring bool   // the owner is taking the partition over
+	Restoring bool   // the owner is taking the partition over, or has not discovered it yet
 	Commit    string // the id of the owner's last transaction
 }
 
@@ -157,12 +157,12 @@ func positions(q Question, all []module.TopicPartition, offsets map[module.Topic
 			_, text, _ = strings.Cut(owner.Reading, nameOf(tp))
 		}
 		text, _, _ = strings.Cut(text, ",")
-		p := Position{Offset: max(offsets[tp].At, 0), Restoring: owner.Guess, Commit: owner.Transaction}
+		p := Position{Offset: max(offsets[tp].At, 0), Restoring: owner.Guess || offsets[tp].At < 0, Commit: owner.Transaction}
 		text, p.Throttled = strings.CutSuffix(text, throttledMark)
 		if offset, err := strconv.ParseInt(text, 10, 64); err == nil {
 			p.Offset = offset
 		}
-		if text == noneText || q.Processed && (p.Restoring || offsets == nil) { // records below the offset may wait as pending rows
+		if text == noneText || q.Processed && (owner.Guess || offsets == nil) { // records below the offset may wait as pending rows
 			p.Offset = nothingYet
 		}
 		found[tp] = p
