@@ -45,14 +45,13 @@ type heldLane struct {
 	lane        int
 	first, last delayRef // the next pass goes over these rows; first is endOfDelays if there are none
 
-	pass    *delays // nil between two passes
-	upTo    Horizon // of the last pass
+	pass    *delays  // nil between two passes
+	upTo    Horizon  // of the last pass
+	end     delayRef // likewise
 	began   int64
 	skipped int64
-	missed  bool // a message has come since the last pass began that is within its horizon
+	missed  bool // a message that the gate lets pass has come since the last pass began
 }
-
-func (l *heldLane) end() delayRef { return delayRef{fireAt: l.upTo.Millis + 1} }
 
 func (t *Task) heldIn(lane int) *heldLane {
 	for _, l := range t.held {
@@ -90,7 +89,7 @@ func (f *firing) holdBack(m *delayedMessage) bool {
 		l = &heldLane{lane: lane, first: m.ref, last: m.ref}
 		f.held = append(f.held, l)
 	}
-	l.first, l.missed = firstOf(l.first, m.ref), l.missed || passes && l.upTo.passes(m.ref)
+	l.first, l.missed = firstOf(l.first, m.ref), l.missed || passes
 	if l.last.before(m.ref) {
 		l.last = m.ref
 	}
@@ -127,9 +126,10 @@ func (f *firing) beginPass(l *heldLane) {
 		return
 	}
 	l.pass, l.upTo, l.began, l.skipped = &delays{unread: l.first}, h, f.now, 0
-	l.first = endOfDelays
-	if !l.last.before(l.end()) {
-		l.first = l.end()
+	l.end = firstOf(delayRef{fireAt: h.Millis + 1}, delayRef{l.last.fireAt, l.last.seq + 1})
+	l.first = l.end
+	if l.last.before(l.end) {
+		l.first = endOfDelays
 	}
 	if len(f.delays.near) > 0 { // an earlier date may not have been seen yet
 		l.pass.unread = firstOf(l.pass.unread, f.delays.near[0])
@@ -139,7 +139,7 @@ func (f *firing) beginPass(l *heldLane) {
 // continuePass reads the store once at most, so that the loop is not away for long.
 func (f *firing) continuePass(l *heldLane, limit int) (err error) {
 	if len(l.pass.near) == 0 {
-		err = f.loadDelays(l.pass, l.end(), func(ref delayRef, row []byte) (bool, error) { return f.belongsToPass(l, ref, row) })
+		err = f.loadDelays(l.pass, l.end, func(ref delayRef, row []byte) (bool, error) { return f.belongsToPass(l, ref, row) })
 	}
 	for ; err == nil && limit > 0 && f.left > 0 && len(l.pass.near) > 0; limit-- {
 		f.left--
@@ -149,7 +149,7 @@ func (f *firing) continuePass(l *heldLane, limit int) (err error) {
 			err = f.fire(&m)
 		}
 	}
-	if len(l.pass.near) == 0 && l.pass.unread == l.end() {
+	if len(l.pass.near) == 0 && l.pass.unread == l.end {
 		l.pass = nil
 	}
 	return err
