@@ -1,54 +1,88 @@
 package task
 
-// awaited counts down the messages that a task had at one moment, while new ones go on arriving.
-type awaited struct {
+import "github.com/statefun-kafka/statefun-kafka/internal/protocol"
+
+// Awaited counts down the messages that tasks had at one moment, while new ones go on arriving.
+//
+// A function in trouble gets new addresses all the time, and must not be waited for again with each of them. So after GiveUp, a function is left out until it
+// finishes a message. And for as long as one of its addresses stays given up, its other addresses are given up as soon as they fail.
+type Awaited struct {
 	left     map[*Queue]int
-	messages int             // the sum of left
-	stuck    map[*Queue]bool // given up, until the address finishes a message
+	messages int // the sum of left
+
+	givenUp  map[*Queue]bool            // until the address finishes a message
+	troubled map[protocol.TypeName]int  // how many of those each function has
+	silent   map[protocol.TypeName]bool // the functions that are left out
+	in       map[*Task]int              // how many given up addresses each task has
 }
 
-// Await begins to count down the messages that are not done now. It visits all addresses.
-func (t *Task) Await() {
-	a := &t.awaited
-	a.left, a.messages = map[*Queue]int{}, 0
-	for q := range t.all() {
-		if n := q.unfinished(); n > 0 && !a.stuck[q] {
-			a.left[q] = n
-			a.messages += n
+// NewAwaited awaits nothing yet.
+func NewAwaited() *Awaited {
+	return &Awaited{
+		left: map[*Queue]int{}, givenUp: map[*Queue]bool{}, troubled: map[protocol.TypeName]int{}, silent: map[protocol.TypeName]bool{}, in: map[*Task]int{},
+	}
+}
+
+// Add awaits the messages that a task has now. No earlier message of the task may be awaited. Add visits all addresses.
+func (a *Awaited) Add(t *Task) {
+	t.awaited = a
+	for fn, f := range t.functions {
+		if a.silent[fn] {
+			continue
+		}
+		for _, q := range f.queues {
+			if n := q.unfinished(); n > 0 && !a.givenUp[q] {
+				a.left[q] = n
+				a.messages += n
+			}
 		}
 	}
 }
 
-// Awaited returns how many of those messages are left, and how many addresses are given up.
-func (t *Task) Awaited() (messages, givenUp int) { return t.awaited.messages, len(t.awaited.stuck) }
+// Left returns how many messages are awaited.
+func (a *Awaited) Left() int { return a.messages }
 
-// GiveUpAwaited ends the count. Await leaves out the addresses that had messages left, until they finish one.
-func (t *Task) GiveUpAwaited() {
-	a := &t.awaited
-	if a.stuck == nil {
-		a.stuck = map[*Queue]bool{}
-	}
+// GivenUp counts the addresses that are given up, and their partitions.
+func (a *Awaited) GivenUp() (addresses, partitions int) { return len(a.givenUp), len(a.in) }
+
+// GiveUp ends the wait for all addresses that are left.
+func (a *Awaited) GiveUp() {
 	for q := range a.left {
-		a.stuck[q] = true
-	}
-	a.left, a.messages = nil, 0
-}
-
-func (a *awaited) finished(q *Queue) {
-	if a.messages > 0 || len(a.stuck) > 0 {
-		a.countDown(q)
+		a.silent[q.Type] = true
+		a.giveUp(q)
 	}
 }
 
-func (a *awaited) countDown(q *Queue) {
-	delete(a.stuck, q)
-	switch a.left[q] {
-	case 0:
-		return
-	case 1:
-		delete(a.left, q)
-	default:
-		a.left[q]--
+func (a *Awaited) giveUp(q *Queue) {
+	a.messages -= a.left[q]
+	delete(a.left, q)
+	a.givenUp[q] = true
+	a.troubled[q.Type]++
+	a.in[q.Task]++
+}
+
+func (a *Awaited) failed(q *Queue) {
+	if a.troubled[q.Type] > 0 && !a.givenUp[q] {
+		a.giveUp(q)
 	}
-	a.messages--
+}
+
+func (a *Awaited) finished(q *Queue) {
+	delete(a.silent, q.Type)
+	switch {
+	case a.givenUp[q]:
+		delete(a.givenUp, q)
+		countDown(a.troubled, q.Type)
+		countDown(a.in, q.Task)
+	case a.left[q] > 0:
+		countDown(a.left, q)
+		a.messages--
+	}
+}
+
+func countDown[K comparable](counts map[K]int, key K) {
+	counts[key]--
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
 }

@@ -313,3 +313,66 @@ func TestADeadlineWaitsBrieflyForANewPartition(t *testing.T) {
 		s.expect("A", "1:order", "2:pay", "3:due")
 	})
 }
+
+func TestFunctionsShareTheirLooksAndNoneIsMadeWithoutATimer(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newShop(t, "")
+		s.up()
+		var shared, single atomic.Int64
+		var last kmsg.Request // the broker asks once for each partition of a request
+		s.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Count: -1, Observe: true, When: func(r kmsg.Request) bool {
+			topics := map[string]bool{}
+			for _, topic := range r.(*kmsg.ListOffsetsRequest).Topics {
+				topics[topic.Topic] = true
+			}
+			switch {
+			case r == last:
+			case topics["app-mailbox"] && topics["pay"] && topics["other"]:
+				shared.Add(1)
+			case topics["app-mailbox"] && (topics["pay"] || topics["other"]):
+				single.Add(1)
+			}
+			last = r
+			return false
+		}})
+		for range 40 {
+			s.put("in", 0, idIn(0, 2, 0), "order")
+			s.put("other", 1, idIn(1, 2, 0), "order")
+			time.Sleep(70 * time.Millisecond)
+		}
+		if n := shared.Load() + single.Load(); n > 2 { // the worker also lists the ends for its metric of lag
+			t.Errorf("%d looks before a timer is near", n)
+		}
+		time.Sleep(toPay)
+		if shared.Load() < 40 || single.Load() > 4 {
+			t.Errorf("%d looks are shared, and %d are not", shared.Load(), single.Load())
+		}
+	})
+}
+
+func TestAFunctionInTroubleIsNotWaitedForAgainWithEachNewAddress(t *testing.T) {
+	for _, trouble := range []string{"hangs", "fails for some"} {
+		virtual.Subtest(t, trouble, func(t *testing.T) {
+			s := newShop(t, "  timersWaitFor: application\n  timersWait: 3s\n")
+			s.become(func(ctx context.Context, call *callOf, r *reply) error {
+				if call.target.Type.Name == "g" && trouble == "hangs" {
+					<-ctx.Done()
+				}
+				if string(call.arguments[0]) == "bad" {
+					return errors.New("bad")
+				}
+				return s.serve(ctx, call, r)
+			})
+			s.up()
+			due := s.order("A")
+			for i := 0; time.Now().Before(due); i++ {
+				s.put("other", 0, fmt.Sprint(i), []string{"bad", "fill", "fill", "fill"}[i%4])
+				time.Sleep(100 * time.Millisecond)
+			}
+			if late := s.lateness("A", due); late > 500*time.Millisecond {
+				t.Errorf("the deadline is %v late", late)
+			}
+			s.kill()
+		})
+	}
+}

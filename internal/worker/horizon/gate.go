@@ -39,7 +39,7 @@ const (
 	// lead is how long before a message is due the looks begin.
 	lead = Margin - lookEvery
 	// activeFor is how long after its last message a lane is expected to have another. Only the next message of each task is read ahead.
-	activeFor = 2 * time.Second
+	activeFor = 2 * Margin
 )
 
 // Config is what a Gate knows of its worker.
@@ -89,6 +89,7 @@ type lane struct {
 
 	checked, open bool // in this step of the loop: the proofs were checked; the horizon counts as the present
 	looking       bool
+	failed        bool // the last look has had an error
 	ignores       bool // the last look has left out a partition
 
 	lookedAt, usedAt, heldSince time.Time
@@ -101,7 +102,7 @@ func New(c Config) *Gate { return &Gate{Config: c, stalls: map[module.TopicParti
 func (g *Gate) Reset(a *module.Application, topics []Topic, tasks []*task.Task, now time.Time) error {
 	g.wait, g.tasks, g.processed = max(cmp.Or(a.TimersWait, module.DefaultTimersWait), 0), tasks, nil
 	if a.TimersWaitFor == module.TimersWaitForApplication && g.wait > 0 {
-		g.processed = &processed{unsettled: true}
+		g.processed = &processed{unsettled: true, messages: task.NewAwaited()}
 	}
 	g.makeLanes(topics)
 	g.forgetStalls(topics)
@@ -214,16 +215,34 @@ func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
 			l.heldSince = time.Time{}
 		}
 		longest = max(longest, l.waited(g.now))
-		switch at, wanted := g.nextLook(l); {
-		case !wanted || l.looking:
-		case at.After(g.now):
-			again = earlier(again, at)
-		default:
-			g.look(l)
-		}
 	}
 	g.Waiting.Set(longest.Seconds())
-	return g.processed.wakeAt(again), err
+	return g.processed.wakeAt(g.beginLooks(again)), err
+}
+
+// beginLooks lets all lanes that want a look share the first one that is due. A lane looks apart if its topics could delay or spoil the answer for the others.
+func (g *Gate) beginLooks(again time.Time) time.Time {
+	var sharing []*lane
+	due := false
+	for _, l := range g.lanes {
+		at, wanted := g.nextLook(l)
+		if !wanted || l.looking {
+			continue
+		}
+		if at.After(g.now) {
+			again = earlier(again, at)
+		}
+		switch {
+		case !l.failed && !slices.ContainsFunc(l.topics, module.HasIngressID):
+			sharing, due = append(sharing, l), due || !at.After(g.now)
+		case !at.After(g.now):
+			g.look([]*lane{l})
+		}
+	}
+	if due {
+		g.look(sharing)
+	}
+	return again
 }
 
 // readAhead finds the lanes whose messages are about to be due.

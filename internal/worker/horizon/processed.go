@@ -12,6 +12,7 @@ const hops = 3
 // processed finds the offsets below which all records are processed, together with the messages that they have led to within the worker. It notes how far the
 // sources are read, and then waits for all messages that the tasks have, once for each hop. Messages to other workers are followed by the rounds of a proof.
 type processed struct {
+	messages  *task.Awaited
 	done      map[*task.Source]int64
 	awaited   map[*task.Source]int64 // the next value of done; nil: nothing is awaited
 	unsettled bool                   // the sources were read on since awaited was noted
@@ -37,7 +38,7 @@ func (g *Gate) settle() {
 		if !p.unsettled && len(p.done) == g.countSources() || g.now.Sub(p.began) < lookEvery {
 			return
 		}
-		*p = processed{done: p.done, awaited: map[*task.Source]int64{}, rounds: hops, began: g.now, movedAt: g.now}
+		*p = processed{messages: p.messages, done: p.done, awaited: map[*task.Source]int64{}, rounds: hops, began: g.now, movedAt: g.now}
 		for _, t := range g.tasks {
 			for _, s := range t.Sources() {
 				p.awaited[s] = s.Next()
@@ -50,7 +51,7 @@ func (g *Gate) settle() {
 			return
 		}
 		for _, t := range g.tasks {
-			t.Await()
+			p.messages.Add(t)
 		}
 	}
 }
@@ -64,11 +65,7 @@ func (g *Gate) countSources() (n int) {
 
 // isRoundOver gives up the addresses that are left when none of them has finished a message for timersWait.
 func (g *Gate) isRoundOver() bool {
-	p, left := g.processed, 0
-	for _, t := range g.tasks {
-		messages, _ := t.Awaited()
-		left += messages
-	}
+	p, left := g.processed, g.processed.messages.Left()
 	if left != p.left {
 		p.left, p.movedAt = left, g.now
 	}
@@ -76,9 +73,7 @@ func (g *Gate) isRoundOver() bool {
 		return left == 0
 	}
 	g.Log.Warn("timers no longer wait for the addresses that process nothing, and may overtake their messages", "messages", left, "waited", g.wait)
-	for _, t := range g.tasks {
-		t.GiveUpAwaited()
-	}
+	p.messages.GiveUp()
 	p.left = 0
 	return true
 }
@@ -97,10 +92,8 @@ func (g *Gate) settled() {
 
 // givenUp counts the addresses whose messages are not awaited any more, and their partitions.
 func (g *Gate) givenUp() (addresses, partitions int) {
-	for _, t := range g.tasks {
-		if _, n := t.Awaited(); n > 0 && g.processed != nil {
-			addresses, partitions = addresses+n, partitions+1
-		}
+	if g.processed == nil {
+		return 0, 0
 	}
-	return addresses, partitions
+	return g.processed.messages.GivenUp()
 }

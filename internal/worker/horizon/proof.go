@@ -31,47 +31,64 @@ type proof struct {
 	own       []goal // for this worker's sources; its mailboxes are added when nothing is left for the group
 }
 
-// look begins a proof.
-func (g *Gate) look(l *lane) {
-	p := &proof{moment: &moment{at: g.now, seqs: make(map[int32]uint64, len(g.tasks))}}
+// look begins a proof in each of the lanes.
+func (g *Gate) look(lanes []*lane) {
+	began := &moment{at: g.now, seqs: make(map[int32]uint64, len(g.tasks))}
 	for _, t := range g.tasks {
-		p.seqs[t.Partition] = t.Seq()
+		began.seqs[t.Partition] = t.Seq()
 	}
-	q := Question{Topics: l.topics, Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: !g.isAlone(), Processed: g.processed != nil}
-	if !q.OfGroup { // The group's offsets are not asked for any more.
-		l.proofs = slices.DeleteFunc(l.proofs, func(p *proof) bool { return len(p.committed) > 0 })
+	q := Question{Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: !g.isAlone(), Processed: g.processed != nil}
+	for _, l := range lanes {
+		if !q.OfGroup { // The group's offsets are not asked for any more.
+			l.proofs = slices.DeleteFunc(l.proofs, func(p *proof) bool { return len(p.committed) > 0 })
+		}
+		l.looking, l.lookedAt, q.Topics = true, g.now, append(q.Topics, l.topics...)
 	}
-	l.looking, l.lookedAt = true, g.now
+	slices.Sort(q.Topics)
+	q.Topics = slices.Compact(q.Topics)
 	g.Look(q, func(a *Answer) {
-		l.looking = false
-		if slices.Contains(g.lanes, l) { // otherwise the gate was reset
-			g.looked(l, p, q, a)
+		if !slices.Contains(g.lanes, lanes[0]) { // the gate was reset
+			return
+		}
+		goals := map[string][]goal{}
+		for tp, end := range a.Ends {
+			if _, own := began.seqs[tp.Partition]; tp.Topic == g.Mailbox && !own && !q.Processed {
+				delete(a.Ends, tp)
+				continue
+			}
+			goals[tp.Topic] = append(goals[tp.Topic], goal{tp, end})
+		}
+		g.noteStalls(a, q, began.at, time.Now())
+		for _, l := range lanes {
+			g.looked(l, g.newProof(l, began, q, goals), a, goals[g.Mailbox])
 		}
 	})
 }
 
-func (g *Gate) looked(l *lane, p *proof, q Question, a *Answer) {
-	var mailboxes []goal
-	for tp, end := range a.Ends {
-		_, own := p.seqs[tp.Partition%g.Partitions]
-		switch {
-		case tp.Topic != g.Mailbox:
-			if q.OfGroup {
-				p.committed = append(p.committed, goal{tp, end})
+func (g *Gate) newProof(l *lane, began *moment, q Question, goals map[string][]goal) *proof {
+	p := &proof{moment: began}
+	for _, topic := range l.topics {
+		if q.OfGroup {
+			p.committed = append(p.committed, goals[topic]...)
+		}
+		for _, to := range goals[topic] {
+			if _, own := began.seqs[to.Partition%g.Partitions]; own {
+				p.own = append(p.own, to)
 			}
-			if own {
-				p.own = append(p.own, goal{tp, end})
-			}
-		case own || q.Processed:
-			mailboxes = append(mailboxes, goal{tp, end})
-		default:
-			delete(a.Ends, tp)
 		}
 	}
 	if q.OfGroup && q.Processed {
 		p.rounds = hops
 	}
-	l.ignores = g.noteStalls(a, q, p.at, time.Now())
+	return p
+}
+
+// looked moves the proofs of a lane on, and adds the new one.
+func (g *Gate) looked(l *lane, p *proof, a *Answer, mailboxes []goal) {
+	l.looking, l.failed = false, a.Err != nil
+	l.ignores = slices.ContainsFunc(g.ignored(), func(tp module.TopicPartition) bool {
+		return tp.Topic == g.Mailbox || slices.Contains(l.topics, tp.Topic)
+	})
 	l.proofs = slices.DeleteFunc(l.proofs, func(old *proof) bool { return !lower(old.committed, a) || !lower(old.own, a) })
 	for _, old := range l.proofs {
 		if len(old.committed) > 0 {

@@ -40,8 +40,8 @@ func (g *Gate) isIgnored(tp module.TopicPartition) bool {
 	return g.stalls[tp] != nil && g.stalls[tp].ignored
 }
 
-// noteStalls reports whether a partition of the answer is ignored.
-func (g *Gate) noteStalls(a *Answer, q Question, began, now time.Time) (ignores bool) {
+// noteStalls compares an answer with the earlier ones.
+func (g *Gate) noteStalls(a *Answer, q Question, began, now time.Time) {
 	throttled := g.throttled()
 	for tp, end := range a.Ends {
 		s, own := g.source(tp)
@@ -74,14 +74,12 @@ func (g *Gate) noteStalls(a *Answer, q Question, began, now time.Time) (ignores 
 			st.ignored = true
 			g.Log.Warn("timers no longer wait for a partition, and may overtake its records", "topic", tp.Topic, "partition", tp.Partition, "why", st.why())
 		}
-		ignores = ignores || st.ignored
 	}
 	maps.DeleteFunc(g.stalls, func(tp module.TopicPartition, _ *stall) bool { // the topic has gone, or the mailbox is another worker's now
 		_, listed := a.Ends[tp]
 		return !listed && (tp.Topic == g.Mailbox || slices.Contains(q.Topics, tp.Topic))
 	})
 	g.countIgnored()
-	return ignores
 }
 
 func (g *Gate) endStall(tp module.TopicPartition) {
