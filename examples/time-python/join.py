@@ -1,13 +1,14 @@
 """Pairs each click with each purchase that is less than ten minutes away from it. In both topics, the key is the customer."""
 
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 import statefun_kafka as sf
 
 app = sf.App("join")
 WITHIN = timedelta(minutes=10)
 GRACE = timedelta(seconds=5)
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass
@@ -19,7 +20,7 @@ class Event:
 
 @dataclass
 class Forget:
-    time: datetime
+    period: str
 
 
 @dataclass
@@ -28,14 +29,25 @@ class Recent:
 
 
 @app.function(topic=["clicks", "purchases"])
-async def customer(ctx: sf.Context[Recent], message: str | Forget) -> None:
-    if isinstance(message, Forget):  # only a timer shows that both topics have been read so far
-        ctx.state.events = [each for each in ctx.state.events if each.time != message.time]
+async def customer(ctx: sf.Context, message: str | Forget) -> None:
+    if isinstance(message, Forget):  # only a timer of this function shows that both topics have been read so far
+        ctx.send(period, message.period, message)
         return
-    new = Event(ctx.message.topic, ctx.now(), message)
+    own = (ctx.now() - EPOCH) // WITHIN
+    for number in [own] if ctx.message.topic == "clicks" else [own - 1, own, own + 1]:
+        id = f"{number}/{ctx.id}"
+        ctx.send(period, id, Event(ctx.message.topic, ctx.now(), message))
+        ctx.send(customer, ctx.id, Forget(id), at=EPOCH + (number + 2) * WITHIN + GRACE)
+
+
+@app.function
+async def period(ctx: sf.Context[Recent], message: Event | Forget) -> None:
+    """Has a customer's clicks of ten minutes, and the purchases around them."""
+    if isinstance(message, Forget):
+        ctx.state = Recent()
+        return
     for old in ctx.state.events:
-        if old.topic != new.topic and abs(new.time - old.time) < WITHIN:
-            click, purchase = (new, old) if new.topic == "clicks" else (old, new)
-            ctx.publish("pairs", {"click": click.value, "purchase": purchase.value})
-    ctx.state.events.append(new)
-    ctx.send(customer, ctx.id, Forget(new.time), at=new.time + WITHIN + GRACE)
+        if old.topic != message.topic and abs(message.time - old.time) < WITHIN:
+            click, purchase = (message, old) if message.topic == "clicks" else (old, message)
+            ctx.publish("pairs", {"click": click.value, "purchase": purchase.value}, key=ctx.id.partition("/")[2])
+    ctx.state.events.append(message)

@@ -106,4 +106,15 @@ def test_join() -> None:
         ]
         kit = play(seed, join.app, join.customer, records)
         assert sorted((each.json()["click"], each.json()["purchase"]) for each in kit.published("pairs")) == sorted(wanted), seed
-        assert kit.state(join.customer, "key") == join.Recent()
+        for each, shift in product(records, [-1, 0, 1]):
+            assert kit.state(join.period, f"{(each.time - join.EPOCH) // join.WITHIN + shift}/key") == join.Recent()
+
+
+def test_the_backlog_of_a_join_may_be_larger_than_a_state() -> None:
+    kit = TestKit(join.app)
+    with kit.hold(join.customer):
+        for _ in range(30):
+            kit.now += DAY  # unlike advance, this fires no timer
+            kit.send(join.customer, "a/b", random.randbytes(50_000).hex(), topic="clicks")
+            kit.send(join.customer, "a/b", "tea", topic="purchases")
+    assert [each.key for each in kit.published("pairs")] == ["a/b"] * 30
