@@ -16,9 +16,8 @@ from .._json import to_json
 from .._messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
 from .._types import Value
 from .._wire import Message, Stored, answer, read_address
-from . import _inbox, _journal
+from . import _inbox, _journal, _late
 from ._journal import FORMAT, NO_JSON, Caller, Ended, Inbox, Journal, Packed, Wake, digest
-from ._late import Firing, passed_timer
 from ._messages import Cancel, Cancelled, Done, Failure, Result, Status
 from ._run import Run, key_of
 from ._states import States
@@ -47,7 +46,8 @@ class Call:
         self.key, self.at = "", 0
         self.caller: Caller | None = None
         self._run: Run | None = None
-        self._firing = Firing()  # what the message at hand says about the signals that wait
+        self._probe: _late.Probe | None = None  # if the message at hand is one
+        self._by_arrival = False  # no signal waits for a probe
 
     def answer(self, messages: list[Message]) -> bytes:
         """The answer of the call."""
@@ -92,24 +92,24 @@ class Call:
         if waiting and not (sender and waiting.endswith(digest("/".join(sender).encode()))):  # a function has forwarded the header
             waiting = ""
         self.caller = sender and Caller(*sender, self.key, info._reserved(CALL) or "", waiting)
-        self._firing = Firing()
+        self._probe = None
         if typename == _WAKE and sender == (self.definition.name, self.id) and (timer := info._reserved(REPLY_TO)):
-            self._take_probe(Firing.of(info._reserved(FIRED), timer))
+            self._take_probe(_late.Probe(timer, _late.overdue(info._reserved(FIRED))))
             return
         if sender and not waiting and not sender.function.startswith(_WEB) and self._reply(sender, info, typename, message[2]):
             return
-        self._handle(self.definition.decode(message), message)
+        self._handle(self.definition.decode(message), message, info)
 
     def _asker(self) -> Caller | None:
         """The caller, if it waits for a reply to a start or a signal. A plain function would fail over a reply that it does not take."""
         return self.caller if self.caller and (self.caller.waiting or self.caller.function.startswith(_WEB)) else None
 
-    def _handle(self, value: Any, message: Message) -> None:
+    def _handle(self, value: Any, message: Message, info: MessageInfo) -> None:
         states, asker = self.states, self._asker()
         if isinstance(value, Wake | Answer):
             if asker:
                 raise WrongType(f"only the worker sends a {message[1].decode()}")
-            self._wake(value, message)
+            self._wake(value, info)
         elif isinstance(value, Status):
             self._note()
             self._tell(self.caller, Packed("statefun.workflow/Status", msgspec.Raw(states.status_json())))
@@ -119,7 +119,13 @@ class Call:
             self._cancel(value, asker)
         elif (packed := pack(value, self.namespace, message[2])).size() > _journal.MESSAGE_BYTES:
             self._refuse(f"a start or a signal may have {_journal.MESSAGE_BYTES} bytes: send where its data can be found", 413)
-        elif _inbox.is_full(states.inbox, packed.type) and (asker or self.caller is None):  # that of a plain function would be lost
+        else:
+            self._make_room(packed)
+            self._start_or_signal(value, packed, message, info)
+
+    def _start_or_signal(self, value: Any, packed: Packed, message: Message, info: MessageInfo) -> None:
+        states, asker = self.states, self._asker()
+        if _inbox.is_full(states.inbox, packed.type) and (asker or self.caller is None):  # that of a plain function would be lost
             self._refuse("too many signals and starts wait for this run: send it again later", 429)
         elif packed.type in self.definition.starts:
             self._start(packed, start_digests(value, packed, message[2]), asker)
@@ -127,7 +133,8 @@ class Call:
             states.ended.unread += 1
             self._fail(asker, "the run has ended", 409)
         else:
-            self._keep(msgspec.structs.replace(packed, at=self.at))
+            source = digest(message[0] or f"{info.topic}/{info.partition}".encode())
+            self._keep(msgspec.structs.replace(packed, at=self.at, source=source))
             self._tell(asker, None)
 
     def _refuse(self, reason: str, status: int) -> None:
@@ -154,7 +161,10 @@ class Call:
     def _finish(self, step: Step[Any], result: Packed | None) -> None:
         assert self.states.journal is not None
         run = self._resumed(self.states.journal)
-        self._past_start(lambda: run.finish(step, self.at, result))
+        if run.races_with_signal(step):
+            self._give_up_probe()
+        if self._run is run:  # else a signal has ended it
+            self._past_start(lambda: run.finish(step, self.at, result))
 
     def _reply(self, sender: Address, info: MessageInfo, typename: str, data: bytes) -> bool:
         """Takes the message of a function as a reply, if it is one. A reply that nobody waits for is dropped."""
@@ -178,30 +188,53 @@ class Call:
             self._warn(f"a {typename} of {sender.function}, which is no signal, and for which no call waits")
         return True
 
-    def _wake(self, value: Wake | Answer, message: Message) -> None:
+    def _wake(self, value: Wake | Answer, info: MessageInfo) -> None:
         states = self.states
         if isinstance(value, Answer):
             if (step := self._open_step(value.tag)) is not None:
                 self._finish(step, pack(msgspec.structs.replace(value, tag=None), self.namespace))
         elif value.signal is None:
-            self._end_timer(value.step, message)
+            self._past_start(lambda: self._end_timer(value.step, _late.overdue(info._reserved(FIRED))))
         elif states.inbox and states.inbox.id == value.inbox:  # else its run has ended, or the inbox has expired
             self._keep(value.signal, value.number)
 
-    def _end_timer(self, name: str, message: Message) -> None:
-        """Ends a timer, after the run has got the signals that were written in time."""
-        if self.states.inbox and self._open_step(name) is not None:
-            at, self._firing = self.at, Firing.of(MessageInfo(self.definition.name, message[3])._reserved(FIRED), None)
-            self._past_start(self._go_on)
-            self.at, self._firing = at, Firing()
-        if (step := self._open_step(name)) is not None:
-            self._finish(step, None)
+    def _end_timer(self, name: str, overdue: range) -> None:
+        """Ends a timer, after the run has got the signals that were written in time, and the earlier dates."""
+        at, inbox = self.at, self.states.inbox
+        while (step := self._open_step(name)) is not None and (run := self._run) and not run.root.end._done:
+            if inbox:
+                inbox.probing = False  # that probe may be lost, and an older SDK ignores one that names an ended timer
+            earlier = _late.earlier_date(run, overdue.start)
+            late = range(earlier.due, overdue.stop) if earlier else overdue
+            if inbox and (signal := _late.next_in_time(inbox, run.receivers(), late)):
+                self._hand_out(run, inbox, signal)
+            elif earlier:
+                self.at = earlier.due
+                self._context("").cancel(key_of(run.journal, earlier.name))
+                run.finish(run.steps[earlier.name], self.at)
+            else:
+                self.at = at
+                run.finish(step, at)
 
-    def _take_probe(self, firing: Firing) -> None:
+    def _take_probe(self, probe: _late.Probe) -> None:
         if self.states.inbox:
-            self.states.inbox.probing, self._firing = False, firing
+            self.states.inbox.probing, self._probe = False, probe
             if self.states.journal:
                 self._resumed(self.states.journal)
+
+    def _give_up_probe(self) -> None:
+        """Hands out the signals that wait for a probe, in the order of their arrival."""
+        if self.states.inbox and self.states.inbox.probing and self.states.journal:
+            self._resumed(self.states.journal)
+            at, self._by_arrival = self.at, True
+            self._past_start(self._go_on)
+            self.at, self._by_arrival = at, False
+
+    def _make_room(self, packed: Packed) -> None:
+        """The signals that wait for a probe must not make others go round, where timers overtake them, or become dead letters."""
+        if (inbox := self.states.inbox) and inbox.probing and not _inbox.fits(inbox, packed):
+            self._warn(f"the times of signals, because more than {_journal.INBOX_BYTES} bytes of them wait: late ones count as in time")
+            self._give_up_probe()
 
     def _send_probe(self, inbox: Inbox, timer: str) -> None:
         """The probe names the timer as a reply would. An older SDK drops such a reply, and then hands out the signals that wait.
@@ -215,6 +248,8 @@ class Call:
             ctx.send(self.definition.name, self.id, Wake(), after=timedelta(), token=token, headers={REPLY_TO: timer})
 
     def _cancel(self, cancel: Cancel, asker: Caller | None) -> None:
+        if not cancel.force:
+            self._give_up_probe()
         journal = self.states.journal
         if journal is None:
             self._fail(asker, "the run has ended" if self.states.ended else "there is no such run", 409 if self.states.ended else 404)
@@ -233,7 +268,7 @@ class Call:
         before = states.journal or states.ended
         if self.definition.queue and self._is_busy():
             if not self._is_deadlock(asker):
-                self._keep(start)
+                self._keep(msgspec.structs.replace(start, at=self.at))
         elif before is None or self.definition.queue:
             self._begin(start, asked)
         elif set(before.asked.split()) & set(asked.split()):
@@ -301,6 +336,7 @@ class Call:
         """Takes the start out of the inbox whose turn has come."""
         inbox = self.states.inbox
         if inbox and self.states.journal is None and self.definition.queue and (start := _inbox.oldest(inbox, self.definition.starts)):
+            self.at = max(self.at, start.at)  # in a backlog, the run before may have ended before this start was written
             return _inbox.remove(inbox, start)
         return None
 
@@ -323,17 +359,19 @@ class Call:
         inbox = self.states.inbox
         if not inbox:
             return False
-        steps = run.receivers()
-        signal = _inbox.oldest(inbox, steps, self._firing.skipped())
+        signal = _inbox.oldest(inbox, run.receivers())
         if signal is None:
             return False
-        if (timer := passed_timer(run.journal, signal)) is not None and not self._firing.clears(signal, run.journal, timer):
+        if not self._by_arrival and (timer := _late.passed_timer(run, signal, self._probe)) is not None:
             self._send_probe(inbox, f"{run.journal.run}.{timer}")
             return False
+        self._hand_out(run, inbox, signal)
+        return True
+
+    def _hand_out(self, run: Run, inbox: Inbox, signal: Packed) -> None:
         if signal.at:  # which an older SDK has not noted
             self.at = max(signal.at, run.now)
-        run.finish(steps[signal.type], self.at, _inbox.remove(inbox, signal))
-        return True
+        run.finish(run.receivers()[signal.type], self.at, _inbox.remove(inbox, signal))
 
     def _conclude(self, run: Run) -> None:
         journal, value, error = run.journal, run.root.end._value, run.root.end._error

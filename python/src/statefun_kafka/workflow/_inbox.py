@@ -17,7 +17,7 @@ def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | N
     The number is that of a signal which comes back, and else 0. The first of each type has more room, and always if the run awaits it,
     or signals that nobody receives would keep out the one that the run waits for.
     """
-    left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), len(to_json(_timeless(signal)))
+    left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), len(to_json(_bare(signal)))
     is_next = number == back + 1 if number else left == back
     has_room = inbox.size + size <= _journal.INBOX_BYTES or (
         (is_awaited or inbox.size + size <= 4 * _journal.INBOX_BYTES) and all(each.type != signal.type for each in inbox.signals)
@@ -40,22 +40,27 @@ def is_full(inbox: Inbox | None, type: str) -> bool:
     return inbox is not None and inbox.away >= _journal.AWAY_BYTES and type in going_round(inbox)
 
 
-def oldest(inbox: Inbox, types: Container[str], late: Container[int] = ()) -> Packed | None:
-    """The oldest signal that has one of the types, and whose time is not among the late ones."""
-    return next((each for each in inbox.signals if each.type in types and each.at not in late), None)
+def fits(inbox: Inbox, signal: Packed) -> bool:
+    """Whether the inbox has room for the signal, whatever its type is."""
+    return inbox.size + len(to_json(_bare(signal))) <= _journal.INBOX_BYTES
+
+
+def oldest(inbox: Inbox, types: Container[str]) -> Packed | None:
+    """The oldest signal that has one of the types."""
+    return next((each for each in inbox.signals if each.type in types), None)
 
 
 def remove(inbox: Inbox, signal: Packed) -> Packed:
     """Takes a signal out, and gives it as the journal stores it."""
     inbox.signals.remove(signal)
-    signal = _timeless(signal)
+    signal = _bare(signal)
     inbox.size -= len(to_json(signal))
     return signal
 
 
-def _timeless(signal: Packed) -> Packed:
-    """The time does not count towards the size of the inbox, because an older SDK drops the time."""
-    return msgspec.structs.replace(signal, at=0)
+def _bare(signal: Packed) -> Packed:
+    """The time and the source do not count towards the size of the inbox, because an older SDK drops them."""
+    return msgspec.structs.replace(signal, at=0, source="")
 
 
 def going_round(inbox: Inbox | None) -> set[str]:

@@ -50,7 +50,8 @@ class Packed(msgspec.Struct, omit_defaults=True, gc=False):
     data: bytes = msgspec.field(default=b"", name="bytes")
     run: str = ""  # of a start that waits for its turn
     caller: Caller | None = None  # of such a start too
-    at: int = 0  # the time of a signal, while it is in the inbox
+    at: int = 0  # the time of a signal or a start, while it is in the inbox
+    source: str = ""  # a digest of the sender or the partition of such a signal
 
     def size(self) -> int:
         """About how many bytes it takes."""

@@ -6,41 +6,62 @@ counts from wf.now(), which can be far behind the worker's clock, and the clock 
 So a signal whose time is past that of an open timer waits in the inbox, and the run sends itself a probe: a delayed message without a
 delay. Delayed messages keep the order of their times. If the probe comes first, the timer was not due, and the run gets the signal.
 If the timer comes first, it says when it was really due, and the run gets only the earlier signals before it.
+
+The wait must not harm a signal that was in time. So it ends when a Cancel or a racing reply would overtake the signal, and when the
+inbox is full. Then the order of arrival decides.
 """
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import NamedTuple
 
-from ._journal import Journal, Packed
+from ._journal import Entry, Inbox, Packed
+from ._run import Run
 
 
-def passed_timer(journal: Journal, signal: Packed) -> int | None:
+def overdue(header: str | None) -> range:
+    """From when a timer or a probe was due until it fired. A signal with a still later time has a wrong clock, because it has come already.
+
+    An older worker sets no header. Then no signal is late, and the order of arrival decides.
+    """
+    due, fired = map(int, header.split()) if header else (0, -1)
+    return range(due, fired + 1)
+
+
+class Probe(NamedTuple):
+    """A probe that has come back."""
+
+    timer: str  # the newest timer for which it was sent
+    overdue: range
+
+    def clears(self, signal: Packed, run: Run, timer: int) -> bool:
+        """Whether the signal comes before an open timer. A duration that began after the probe ends after it, but a date may be past."""
+        name, _, index = self.timer.partition(".")
+        is_known = timer not in run.dates or (name == run.journal.run and timer <= int(index))
+        return is_known and signal.at not in self.overdue[1:]
+
+
+def passed_timer(run: Run, signal: Packed, probe: Probe | None) -> int | None:
     """The index of the newest open timer that may have been due when the signal was written."""
-    steps = enumerate(journal.steps)
-    return max((index for index, each in steps if 0 < each.due <= signal.at and not each.done and not each.left), default=None)
+    passed = (index for index, each in enumerate(run.journal.steps) if 0 < each.due <= signal.at and not each.done and not each.left)
+    return max((index for index in passed if not (probe and probe.clears(signal, run, index))), default=None)
 
 
-class Firing(NamedTuple):
-    """What the arrival of a timer or a probe proves. The default is for other messages, and proves nothing."""
+def earlier_date(run: Run, due: int) -> Entry | None:
+    """The first open timer whose date is before a time. A run that catches up sets such timers after later ones have fired."""
+    entries = (run.journal.steps[index] for index in sorted(run.dates))
+    return min((each for each in entries if each.due < due and not each.done and not each.left), key=lambda each: each.due, default=None)
 
-    # From when the message was due until it fired. A signal with a still later time has come before that time, so its clock is wrong.
-    overdue: range = range(0)
-    probed: str | None = ""  # the timer that a probe names; None if the message is a timer itself
 
-    @classmethod
-    def of(cls, header: str | None, probed: str | None) -> Firing:
-        """An older worker sets no header. Then no signal is late, and the order of arrival decides."""
-        due, fired = map(int, header.split()) if header else (0, -1)
-        return cls(range(due, fired + 1), probed)
-
-    def skipped(self) -> range:
-        """The times of the signals that come after the timer at hand."""
-        return self.overdue if self.probed is None else range(0)
-
-    def clears(self, signal: Packed, journal: Journal, timer: int) -> bool:
-        """Whether a signal that is not skipped comes before an open timer. A probe knows nothing of timers and signals after its time."""
-        if self.probed is None:
-            return True
-        run, _, index = self.probed.partition(".")
-        return run == journal.run and timer <= int(index) and signal.at not in self.overdue[1:]
+def next_in_time(inbox: Inbox, types: Container[str], late: range) -> Packed | None:
+    """The next signal of the types that comes before a timer. The signals of one source keep their order, whatever their times are."""
+    first_late: dict[str, Packed] = {}
+    for signal in (each for each in inbox.signals if each.type in types):
+        if signal.at in late:
+            first_late.setdefault(signal.source, signal)
+        elif signal.source not in first_late:
+            return signal
+        elif signal.at < late.start:  # so those that were written before it were in time too
+            return first_late[signal.source]
+    return None

@@ -56,6 +56,7 @@ class Run:
         self.effects: Effects | None = None  # None while the journal is replayed
         self.steps: dict[str, Step[Any]] = {}
         self.receives: list[Step[Any]] = []
+        self.dates: set[int] = set()  # the timers whose due time in the journal is that of the worker too
         self.now = journal.began
         self.shown: Any = None
         self.restart: Packed | None = None
@@ -171,6 +172,8 @@ class Run:
         step = self.begin(name, NOTHING, effect)
         if self.effects is None and step._index >= 0 and self.journal.steps[step._index].due != due:
             self._refuse_swap(name, self.journal.steps[step._index], due)
+        elif isinstance(time, datetime):
+            self.dates.add(step._index)
         if name == "timeout":
             self._timeouts.add(step._index)
         return step
@@ -248,6 +251,10 @@ class Run:
         """For each type of signal that the code waits for, the step that gets the next one."""
         self.receives = [each for each in self.receives if not each._done]
         return {name: each for each in reversed(self.receives) if each._waiters and each._kinds for name in each._kinds.names}
+
+    def races_with_signal(self, step: Step[Any]) -> bool:
+        """Whether a branch waits for the first of this step and a signal."""
+        return any(step._waiters.keys() & each._waiters.keys() for each in self.receives)
 
     def awaited(self) -> list[str]:
         """The names of the steps that the code waits for."""
