@@ -270,6 +270,35 @@ def test_a_server_that_stops_fails_no_request():
     assert play(run()) == (None, 200, "close")
 
 
+def test_a_server_that_stops_begins_no_call_late_in_its_drain():
+    """The head of an answer in parts was sent before the stop, so the client uses the connection again."""
+
+    async def run():
+        slow, begun = sf.App("test"), []
+
+        @slow.function
+        async def talk(ctx: sf.Context, message: str) -> None:
+            begun.append(message)
+            if message == "slow":
+                await asyncio.sleep(1.3)
+
+        server = Server(slow)
+        listening = await server.loop.create_server(server.connection, "127.0.0.1", 0)
+        reader, writer = await asyncio.open_connection(*listening.sockets[0].getsockname())
+        writer.write(many("quick", "slow"))
+        await reader.readuntil(b"\r\n\r\n")
+        stopping = asyncio.create_task(server.close())
+        await reader.readuntil(b"\r\n0\r\n\r\n")
+        writer.write(post(call("late")))
+        status, headers, _ = await read(reader)
+        writer.close()
+        listening.close()
+        await stopping
+        return begun, status, headers.get("connection")
+
+    assert play(run()) == (["quick", "slow"], 429, "close")
+
+
 @pytest.mark.parametrize(
     ("request_", "status"),
     [

@@ -15,6 +15,7 @@ from typing import NamedTuple, cast
 
 from ._calls import Handler, ManyCalls, Outcome, begin, log
 from ._frames import CONTENT_TYPE, MAX_BYTES, read_calls
+from ._messages import Busy
 from ._signals import stop_on_signal
 from ._tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
@@ -312,6 +313,15 @@ def _begin(status: int) -> bytes:
     return line
 
 
+class _Stopped:
+    """Takes the place of the functions in a drain. A connection whose answer began before the stop brings one more request, perhaps much
+    later, and its calls would be cut off. The worker makes a refused call again, without counting an attempt."""
+
+    def call(self, _body: bytes, /) -> bytes:
+        """Refuses the call."""
+        raise Busy("the server is stopping")
+
+
 class Server:
     """Serves functions on connections that somebody accepts."""
 
@@ -343,6 +353,7 @@ class Server:
     async def close(self, drain: float = DRAIN) -> None:
         """Lets the calls that run end, for so many seconds. The worker repeats the others."""
         self._watch.cancel()
+        self.loop.call_later(_LAST, self._refuse_calls)
         for connection in list(self.connections):
             connection.end()
         if busy := self._busy():
@@ -354,6 +365,9 @@ class Server:
                     await self._left.wait()
         if busy := self._busy():
             log.warning("the calls of %d requests are cut off after %g seconds, and the worker repeats them: raise --drain", busy, drain)
+
+    def _refuse_calls(self) -> None:
+        self.handler = _Stopped()
 
     def _busy(self) -> int:
         return sum(connection.is_busy() for connection in self.connections)
