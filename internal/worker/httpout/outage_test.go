@@ -52,7 +52,7 @@ func TestAnOutageFailsNoRequestAndIsNotMadeWorse(t *testing.T) {
 
 // Each of a few requests is tried more often than maxAttempts says, because the service has worked on none of the attempts.
 func TestAnOutageFailsNoneOfAFewRequests(t *testing.T) {
-	for _, status := range []int{429, 502, 503, 529} {
+	for _, status := range []int{429, 502, 503, 521, 522, 523, 525, 526, 529, 530} {
 		began := time.Time{}
 		inTime(t, usual, func(*server, *loop) { began = time.Now() }, func(w http.ResponseWriter, _ *http.Request, _ int) {
 			if time.Since(began) < 10*time.Minute {

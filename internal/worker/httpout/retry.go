@@ -3,6 +3,7 @@ package httpout
 import (
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,13 +36,13 @@ func (o *outcome) turnedAway() bool {
 	return o.unsent || o.throttled || o.denied() || o.status == http.StatusServiceUnavailable && o.wait > 0
 }
 
-// statusOverloaded is what some services answer in place of 503.
-const statusOverloaded = 529
+// nobodyThere has the statuses by which a service or a proxy says that nobody is there to do the work. Some services answer 529 in place of 503.
+// The other numbers are Cloudflare's for a server to which it gets no connection.
+var nobodyThere = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 529, 530}
 
-// reached reports whether a failed attempt has got as far as the service's work, which may cost money each time. With 502 and 503, the service
-// or a proxy says that nobody is there to do the work.
+// reached reports whether a failed attempt has got as far as the service's work, which may cost money each time.
 func (o *outcome) reached() bool {
-	return !o.turnedAway() && o.status != http.StatusBadGateway && o.status != http.StatusServiceUnavailable && o.status != statusOverloaded
+	return !o.turnedAway() && !slices.Contains(nobodyThere, o.status)
 }
 
 // inconclusive reports whether an outcome is only about its own attempt. It looks like a refusal, but does not tell what became of an earlier
