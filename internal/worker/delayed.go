@@ -61,7 +61,7 @@ func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
 		}
 		w.background.post(func() {
 			stalled, _ := w.stall.Why()
-			answer.Outage = answer.Outage || stalled != "" || w.owned.groupErr != nil
+			answer.Outage = answer.Outage || stalled != "" || w.owned.groupErr != nil || w.rebalanceLasts()
 			done(answer)
 		})
 	})

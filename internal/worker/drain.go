@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // This file lets calls and HTTP requests finish before their partitions leave the worker, so that the next owner does not repeat them.
@@ -44,6 +46,7 @@ type drain struct {
 
 	calls  map[protocol.TypeName]int           // the calls in flight
 	slow   map[protocol.TypeName]bool          // functions with a call in flight that is slow, or older than the drain
+	older  bool                                // a call in flight is older than the drain
 	admits bool                                // quick functions are called, because the drain has to wait anyway
 	held   map[protocol.TypeName][]*task.Queue // ready addresses that were not called
 }
@@ -161,7 +164,8 @@ func (w *runningWorker) advanceDrains() {
 			continue
 		}
 		lasts := w.now.Sub(d.since) >= briefDrain
-		d.admits = lasts && len(d.slow)+len(d.egresses) > 0 && d.deadline.Sub(w.now) > health.SlowCall
+		// A call that the drain has admitted may turn out slow. It must not admit further ones, or no drain time would be long enough.
+		d.admits = lasts && (d.older || len(d.egresses) > 0) && d.deadline.Sub(w.now) > health.SlowCall
 		w.releaseHeld(d)
 		if lasts {
 			w.reportDrain(d)
@@ -173,6 +177,7 @@ func (w *runningWorker) advanceDrains() {
 func (w *runningWorker) countCalls(d *drain) {
 	clear(d.calls)
 	clear(d.slow)
+	d.older = false
 	for c := range w.dispatcher.Calls() {
 		if !d.covers(c.Task.Partition) || !w.partitions.runs(c.Task) || !c.Current() {
 			continue
@@ -183,7 +188,9 @@ func (w *runningWorker) countCalls(d *drain) {
 			continue
 		}
 		d.calls[c.Target.Type]++
-		if c.Started.Sub(d.since) < briefDrain || w.now.Sub(c.Started) >= health.SlowCall {
+		older := c.Started.Sub(d.since) < briefDrain
+		d.older = d.older || older
+		if older || w.now.Sub(c.Started) >= health.SlowCall {
 			d.slow[c.Target.Type] = true
 		}
 	}
@@ -268,6 +275,23 @@ func (w *runningWorker) releaseHeld(d *drain) {
 func (w *runningWorker) heldByStop(fn protocol.TypeName) bool {
 	d := w.stopDrain()
 	return d != nil && !w.admits(d, fn)
+}
+
+// heldByHandOver reports whether a partition is being handed over, and its drain admits none of these functions.
+func (w *runningWorker) heldByHandOver(partition int32, functions []protocol.TypeName) bool {
+	for _, d := range w.drains {
+		if d.revocation != nil && d.covers(partition) {
+			return !slices.ContainsFunc(functions, func(fn protocol.TypeName) bool { return w.admits(d, fn) })
+		}
+	}
+	return false
+}
+
+// rebalanceLasts reports whether the group has waited so long for a drain that timers would soon give up on a partition. With the classic protocol,
+// partitions that are given up meanwhile have no owner, but nothing is wrong with them.
+func (w *runningWorker) rebalanceLasts() bool {
+	wait := cmp.Or(w.module.get().Application.TimersWait, module.DefaultTimersWait)
+	return !w.group.Consumer && !w.owned.rebalanceBegan.IsZero() && w.now.Sub(w.owned.rebalanceBegan) > wait/2
 }
 
 // reportDrain tells readiness and the log what a drain waits for.

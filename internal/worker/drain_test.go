@@ -360,3 +360,107 @@ func TestTroubleWhileADrainWaitsForARequest(t *testing.T) {
 		})
 	}
 }
+
+// The call of test/quick is its first slow one. If the drain began calls for as long as that one runs, no drain time would be long enough.
+func TestADrainBeginsNoCallOnceTheWorkFromBeforeItHasEnded(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		p := &paid{begun: map[string]int{}}
+		text := strings.Replace(shopModule("  drain: 21s\n"), "pay, valueType: test/command, targets: [test/f]", "pay, valueType: test/command, targets: [test/quick]", 1)
+		l := drainLab{newLab(t, setting{module: text, topics: []string{"pay", "other"}}, p.call), p}
+		l.up()
+		for _, topic := range []string{"pay", "other"} {
+			l.put(topic, 0, topic, "x")
+			l.expect(topic, "1:x")
+		}
+		l.begin(0, "A", "10s")
+		l.cancel()
+		time.Sleep(8 * time.Second)
+		l.put("pay", 0, "B", "10s")
+		time.Sleep(8 * time.Second)
+		l.put("other", 0, "C", "10s")
+		l.stopsWithin(6 * time.Second)
+		l.up()
+		time.Sleep(10 * time.Second)
+		for _, id := range []string{"A", "B", "C"} {
+			l.expect(id, "1:10s")
+			l.calledFor(id, 1)
+		}
+	})
+}
+
+// The second worker gives a partition up at once, which then has no owner until the first worker has drained.
+func TestTimersWaitForAPartitionThatALongRebalanceLeavesWithoutAnOwner(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const partitions = 6
+		s := &shop{}
+		text := shopModule("  drain: 1min\n  timersWait: 4s\n")
+		s.lab = newLab(t, setting{partitions: partitions, module: text, topics: []string{"pay", "other"}, change: longSessions},
+			func(ctx context.Context, call *callOf, r *reply) error {
+				if call.target.Type.Name == "g" {
+					backoff.Sleep(ctx, 30*time.Second)
+				}
+				return s.serve(ctx, call, r)
+			})
+		runBy := func(l *lab) (ids []int32) {
+			l.loop(func(w *runningWorker) {
+				for p := range w.partitions.running() {
+					ids = append(ids, p.id)
+				}
+			})
+			return ids
+		}
+		second := s.beside("w2")
+		s.up()
+		second.up()
+		s.until("each has half", func() bool { return len(runBy(s.lab)) == 3 && len(runBy(second)) == 3 })
+		for _, p := range runBy(s.lab) {
+			s.put("other", p, idIn(p, partitions, 1), "x")
+		}
+		before := runBy(second)
+		s.beside("w3").start()
+		s.says("handing partitions over: waiting")
+		s.until("the second worker has given one up", func() bool { return len(runBy(second)) == 2 })
+		kept := runBy(second)
+		orphan := slices.DeleteFunc(before, func(p int32) bool { return slices.Contains(kept, p) })[0]
+		for _, p := range kept {
+			s.put("in", p, idIn(p, partitions, 0), "order")
+			s.put("pay", orphan, idIn(p, partitions, 0), "pay")
+		}
+		time.Sleep(30 * time.Second)
+		for _, p := range kept {
+			s.expect(idIn(p, partitions, 0), "1:order", "2:pay", "3:due")
+		}
+	})
+}
+
+func TestAPartitionThatLeavesDoesNotUseUpTheReadBudget(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		function := &paid{begun: map[string]int{}}
+		text := replaced("  id: app", "  id: app\n  drain: 1min\n  limits: {readBudget: 2MiB}")
+		l := drainLab{newLab(t, setting{module: text, change: longSessions}, function.call), function}
+		l.up()
+		for p := range int32(2) {
+			l.begin(p, idIn(p, 2, 0), "50s")
+		}
+		l.beside("w2").start()
+		l.says("handing partitions over: waiting")
+		var leaves int32
+		l.loop(func(w *runningWorker) { leaves = w.drains[0].revocation.partitions[0] })
+		const backlog = 100
+		for range backlog {
+			l.put("in", leaves, idIn(leaves, 2, 1), strings.Repeat("x", 40<<10))
+			time.Sleep(50 * time.Millisecond)
+		}
+		if read := l.metric("statefun_worker_records_total", "topic", "in"); read > backlog/4 {
+			t.Errorf("%v records were read, which is more than half of the budget", read)
+		}
+		for i := range 3 {
+			id := idIn(1-leaves, 2, 1+i)
+			l.putFor(id, "x")
+			l.expect(id, "1:x")
+		}
+		l.reportsDrain("handing partitions over")
+		time.Sleep(50 * time.Second)
+		l.until("the next owner works the backlog off", func() bool { return l.paid.of(idIn(leaves, 2, 1)) == backlog })
+	})
+}

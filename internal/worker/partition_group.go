@@ -86,6 +86,7 @@ type ownership struct {
 	assigned        map[int32]bool
 	memberToken     string        // the member's token, to which ownership is tied; empty: it has not joined yet
 	assignmentKnown bool          // the group has assigned a partition, or has none for this worker; see noticeSpare
+	rebalanceBegan  time.Time     // of the last revocation, with which each rebalance begins; zero once an assignment has followed
 	retakeAt        time.Time     // when retake is due; zero if it is not
 	refusals        int           // how often in a row the group has refused the worker's offsets
 	revocations     []*revocation // the revocations that wait for a last commit
@@ -98,6 +99,7 @@ type ownership struct {
 // them in between, which the Kafka client does not report.
 func (o *ownership) assign(token string, added []int32) {
 	defer o.updateReadiness() // takeOver skips the update if it has no partitions
+	o.rebalanceBegan = time.Time{}
 	ended := o.groupErr
 	o.groupReached()
 	for _, p := range added {
@@ -116,6 +118,7 @@ func (o *ownership) assign(token string, added []int32) {
 
 // revoke hands over the partitions that the group gives to other workers.
 func (o *ownership) revoke(token string, r *revocation) {
+	o.rebalanceBegan = time.Now()
 	o.remove(r.partitions)
 	if token != o.memberToken {
 		o.lose("the group knows this worker under a new member id")

@@ -99,6 +99,11 @@ func (l *readingAdapter) Down(fn protocol.TypeName) (down, untried bool) {
 // RefusesAll reports whether the function's endpoint refuses every call as one too many.
 func (l *readingAdapter) RefusesAll(fn protocol.TypeName) bool { return l.w.refusesAll(fn) }
 
+// LeftToNextOwner reports whether the drain of a hand-over holds back all of these functions in the partition of a task.
+func (l *readingAdapter) LeftToNextOwner(t *task.Task, functions []protocol.TypeName) bool {
+	return l.w.heldByHandOver(t.Partition, functions)
+}
+
 // OutboxUsedTo reports whether the outbox has used the given fraction of its limits.
 func (l *readingAdapter) OutboxUsedTo(part float64) bool { return l.w.outbox.Full(part) }
 

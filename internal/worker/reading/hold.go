@@ -21,7 +21,7 @@ const (
 	DiskFull                    // too many messages of its partition wait on disk
 	FunctionDown                // all functions that it feeds are down, and enough waits for them
 	SchemaMissing               // its next record needs a schema that the registry has not given yet
-	FarEnough                   // its functions have enough to do, and more records would make no batches; this is no limit
+	FarEnough                   // its functions have enough to do, and more records would make no batches or be left to the next owner; this is no limit
 )
 
 // String is the reason as metrics and logs name it.
@@ -184,6 +184,8 @@ func (rs *Readers) mustWait(f *Feed, part float64) Reason {
 		return DiskFull
 	case rs.feedsOutage(f, part):
 		return FunctionDown
+	case rs.Budget.UsedTo(part/outageShare) && rs.LeftToNextOwner(f.Task, f.targets): // the partitions that stay need the memory
+		return FarEnough
 	default:
 		if _, waits := rs.shares.Waits(f.targets, part); waits {
 			return BudgetUsed

@@ -86,6 +86,8 @@ type InLoop interface {
 	Down(fn protocol.TypeName) (down, untried bool)
 	// RefusesAll reports whether the endpoint of a function serves nobody because it refuses every call.
 	RefusesAll(fn protocol.TypeName) bool
+	// LeftToNextOwner reports whether the partition of a task is being handed over, and none of these functions is called there meanwhile.
+	LeftToNextOwner(t *task.Task, functions []protocol.TypeName) bool
 
 	// OutboxUsedTo reports whether records for other clusters use a part of the memory or the rows for them.
 	OutboxUsedTo(part float64) bool
