@@ -50,8 +50,8 @@ func TestThePaceOfASlowFunctionComesBack(t *testing.T) {
 	for _, c := range []struct {
 		status, ids int
 		roundTrip   time.Duration
-		before      time.Duration // round trips before the trouble; 0: the worker knows no former pace
-		half, all   time.Duration // round trips after it, beside a few seconds
+		before      int // round trips before the trouble; 0: the worker knows no former pace
+		half, all   int // round trips after it, beside a few seconds
 	}{
 		{503, 400, 10 * time.Second, 2, 1, 2},
 		{503, 400, time.Minute, 2, 1, 2},
@@ -67,14 +67,14 @@ func TestThePaceOfASlowFunctionComesBack(t *testing.T) {
 					s.status.Store(int64(c.status))
 				}
 				s.keepBusy(c.ids)
-				<-time.After(c.before * c.roundTrip)
+				<-time.After(time.Duration(c.before) * c.roundTrip)
 				s.status.Store(int64(c.status))
 				<-time.After(c.roundTrip + 20*time.Second)
 				s.status.Store(0)
 				half := s.timeUntil(c.ids * 45 / 100)
 				all := half + s.timeUntil(c.ids*9/10)
 				t.Logf("half of the pace after %v, all after %v", half, all)
-				if slack := 15 * time.Second; half > c.half*c.roundTrip+slack || all > c.all*c.roundTrip+slack {
+				if slack := 15 * time.Second; half > time.Duration(c.half)*c.roundTrip+slack || all > time.Duration(c.all)*c.roundTrip+slack {
 					t.Errorf("want half after %d round trips, and all after %d", c.half, c.all)
 				}
 			})

@@ -19,10 +19,17 @@ const (
 	resumedAtOnce = 2000
 )
 
+func newTimerMetrics(f factory) horizon.Metrics {
+	return horizon.Metrics{
+		Waiting: f.gauge("statefun_timers_waiting_seconds", "How long delayed messages that are due have waited for earlier records; 0 if none waits."),
+		Ignored: f.gauge("statefun_timers_ignored_partitions", "Partitions for whose records delayed messages no longer wait, after timersWait."),
+	}
+}
+
 func (w *runningWorker) newGate() *horizon.Gate {
 	return horizon.New(horizon.Config{
 		Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions, Log: w.log, Dispatch: w.dispatcher.Hurry, Throttled: w.readers.Throttled, Look: w.look,
-		Direct: w.messages.Direct, Waiting: w.metrics.timersWaiting, Ignored: w.metrics.timersIgnored,
+		Direct: w.messages.Direct, Metrics: w.metrics.timers,
 	})
 }
 

@@ -55,9 +55,12 @@ type Config struct {
 	// Dispatch gives an address an early turn.
 	Dispatch func(*task.Queue)
 
-	Waiting, Ignored prometheus.Gauge
-	Log              *slog.Logger
+	Metrics
+	Log *slog.Logger
 }
+
+// Metrics show for how many seconds messages have waited, and how many partitions are left out.
+type Metrics struct{ Waiting, Ignored prometheus.Gauge }
 
 // Topic is an ingress topic, by the name of its sources.
 type Topic struct {

@@ -99,7 +99,7 @@ func TestOneRefusalDoesNotSlowDownLaterRequests(t *testing.T) {
 func TestThePaceComesBackAfterTrouble(t *testing.T) {
 	for name, c := range map[string]struct {
 		refusal   http.HandlerFunc
-		half, all time.Duration // round trips, beside the wait for the next probe and a few seconds
+		half, all int // round trips, beside the wait for the next probe and a few seconds
 	}{
 		"429":                  {failWith(429, "", promptly), 0, 0},
 		"429 with Retry-After": {failWith(429, "5", promptly), 0, 0},
@@ -119,7 +119,7 @@ func TestThePaceComesBackAfterTrouble(t *testing.T) {
 					half := s.timeUntil(90)
 					all := half + s.timeUntil(190)
 					t.Logf("half of the pace after %v, all after %v", half, all)
-					if slack := longestProbe + 3*time.Second; half > c.half*roundTrip+slack || all > c.all*roundTrip+slack {
+					if slack := longestProbe + 3*time.Second; half > time.Duration(c.half)*roundTrip+slack || all > time.Duration(c.all)*roundTrip+slack {
 						t.Errorf("want half after %d round trips, and all after %d", c.half, c.all)
 					}
 				})
