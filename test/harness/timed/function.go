@@ -24,6 +24,7 @@ type Case struct {
 	Due      int64
 }
 
+// String names the case in a finding.
 func (c Case) String() string {
 	return fmt.Sprintf("%s/%s (due at %s)", c.Function, c.ID, time.UnixMilli(c.Due).Format("15:04:05.000"))
 }
