@@ -174,8 +174,10 @@ func (m *Module) printApplication() Document {
 			BatchBytes: printMemory(l.BatchBytes), OutboxRows: l.OutboxRows, Outbox: printMemory(l.OutboxBytes), StateCache: printMemory(l.StateCacheBytes),
 		},
 	}
-	spec.TimersWaitFor = printed(a.TimersWaitFor)
-	if a.TimersWait != 0 { // a default is left out, so that older workers in the group print the same module
+	if a.TimersWaitFor != TimersWaitForFunction {
+		spec.TimersWaitFor = printed(a.TimersWaitFor)
+	}
+	if a.TimersWait != 0 && a.TimersWait != DefaultTimersWait { // a default is left out, so that older workers in the group print the same module
 		spec.TimersWait = printDuration(max(a.TimersWait, 0))
 	}
 	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
