@@ -29,7 +29,7 @@ func newTimerMetrics(f factory) horizon.Metrics {
 func (w *runningWorker) newGate() *horizon.Gate {
 	return horizon.New(horizon.Config{
 		Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions, Log: w.log, Dispatch: w.dispatcher.Hurry, Throttled: w.readers.Throttled, Look: w.look,
-		Direct: w.messages.Direct, Metrics: w.metrics.timers,
+		Direct: w.messages.Direct, Preview: w.readers.PreviewMailboxes, Metrics: w.metrics.timers,
 	})
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -375,4 +377,41 @@ func TestAFunctionInTroubleIsNotWaitedForAgainWithEachNewAddress(t *testing.T) {
 			s.kill()
 		})
 	}
+}
+
+func TestTheBacklogOfAnotherFunctionInTheMailboxHoldsOnlyWhatLiesBehindIt(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s, open := newShop(t, "  limits: {readBudget: 1MiB}\n"), make(chan struct{})
+		s.become(func(ctx context.Context, call *callOf, r *reply) error {
+			if call.target.Type.Name != "g" {
+				return s.serve(ctx, call, r)
+			}
+			select {
+			case <-open:
+			case <-ctx.Done():
+			}
+			return nil
+		})
+		s.up()
+		free, behind := idIn(0, 2, 0), idIn(0, 2, 1)
+		due := s.order(free)
+		time.Sleep(2 * time.Second)
+		s.order(behind)
+		for i, put := 0, 0; put < 300; i++ { // long ids stay in memory, so the mailbox is not read on
+			to := protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "g"}, ID: fmt.Sprint(i, strings.Repeat("x", 30_000))}
+			if router.Partition(to.ID, 2) == 0 {
+				_, value := router.Encode(protocol.Envelope{Target: to, Invocation: protocol.AppendInvocation(nil, nil, command("fill"))})
+				s.put("app-mailbox", 0, "", string(value))
+				put++
+			}
+		}
+		if late := s.lateness(free, due); late > 10*time.Millisecond {
+			t.Errorf("the deadline is %v late", late)
+		}
+		s.mail(0, behind, "pay")
+		time.Sleep(toPay)
+		s.expect(behind, "1:order")
+		close(open)
+		s.expect(behind, "1:order", "2:pay", "3:due")
+	})
 }

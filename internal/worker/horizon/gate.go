@@ -11,7 +11,7 @@
 // A worker without delayed messages makes no look.
 //
 // A topic partition that does not move is left out after timersWait (stalls.go). With timersWaitFor: application, a record counts as read only when it is
-// processed (processed.go).
+// processed (processed.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
 //
 // Nothing is stored, and only the moment of firing changes. All methods of Gate belong to the worker's loop.
 package horizon
@@ -26,6 +26,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -52,6 +53,8 @@ type Config struct {
 	Direct func(partition int32) bool
 	// Throttled returns the sources that wait only because the worker has enough to do.
 	Throttled func() map[*task.Source]bool
+	// Preview is reading.Readers.PreviewMailboxes.
+	Preview func(from map[int32]int64, found func(reading.Preview)) (stop func())
 	// Dispatch gives an address an early turn.
 	Dispatch func(*task.Queue)
 
@@ -78,6 +81,7 @@ type Gate struct {
 	laneOf    map[protocol.TypeName]int
 	stalls    map[module.TopicPartition]*stall
 	telling   telling
+	preview   *preview // nil, unless a mailbox has a backlog
 
 	now         time.Time
 	readAheadAt time.Time // when the next messages of the tasks were read last
@@ -107,6 +111,7 @@ func (g *Gate) Reset(a *module.Application, topics []Topic, tasks []*task.Task, 
 	if a.TimersWaitFor == module.TimersWaitForApplication && g.wait > 0 {
 		g.processed = &processed{unsettled: true, messages: task.NewAwaited()}
 	}
+	g.endPreview()
 	g.makeLanes(topics)
 	g.forgetStalls(topics)
 	g.telling = telling{untold: map[*task.Task]time.Time{}}
@@ -209,6 +214,9 @@ func (g *Gate) Holds(t *task.Task, to protocol.Address, now time.Time) bool {
 func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
 	if g.wait == 0 || len(g.tasks) == 0 {
 		return latest, nil
+	}
+	if g.preview != nil && g.preview.isOver(g.now) {
+		g.endPreview()
 	}
 	again, err = g.readAhead(g.tell(latest))
 	var longest time.Duration

@@ -83,6 +83,9 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 			a.Outage = true
 		}
 	}
+	maps.DeleteFunc(a.Ends, func(tp module.TopicPartition, _ int64) bool {
+		return tp.Topic == q.Mailbox && tp.Partition >= q.Partitions
+	}) // added by mistake
 	a.Grown = len(a.Ends) > expected
 	return a
 }

@@ -58,7 +58,9 @@ func (g *Gate) look(lanes []*lane) {
 			}
 			goals[tp.Topic] = append(goals[tp.Topic], goal{tp, end})
 		}
-		g.noteStalls(a, q, began.at, time.Now())
+		throttled := g.throttled()
+		g.noteStalls(a, q, throttled, began.at)
+		g.beginPreview(goals[g.Mailbox], throttled)
 		for _, l := range lanes {
 			g.looked(l, g.newProof(l, began, q, goals), a, goals[g.Mailbox])
 		}
@@ -157,13 +159,18 @@ func (g *Gate) complete(l *lane) {
 	for len(l.proofs) > 0 && len(l.proofs[0].committed) == 0 {
 		p := l.proofs[0]
 		for ; len(p.own) > 0; p.own = p.own[1:] {
-			to := p.own[0]
-			if s, _ := g.source(to.TopicPartition); g.readTo(s) < to.end && !g.isIgnored(to.TopicPartition) {
+			if !g.hasRead(l, p.own[0]) {
 				return
 			}
 		}
 		l.proven, l.proofs = p.moment, l.proofs[1:]
 	}
+}
+
+// hasRead reports whether this worker has reached a goal, as far as a lane is concerned.
+func (g *Gate) hasRead(l *lane, to goal) bool {
+	s, _ := g.source(to.TopicPartition)
+	return g.readTo(s) >= to.end || g.isIgnored(to.TopicPartition) || to.Topic == g.Mailbox && g.preview.clears(l, s, to.end)
 }
 
 // source returns the reading of a topic partition. It is nil if the partition is not this worker's, or the worker has not discovered it yet.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -41,8 +42,8 @@ func (g *Gate) isIgnored(tp module.TopicPartition) bool {
 }
 
 // noteStalls compares an answer with the earlier ones.
-func (g *Gate) noteStalls(a *Answer, q Question, began, now time.Time) {
-	throttled := g.throttled()
+func (g *Gate) noteStalls(a *Answer, q Question, throttled map[*task.Source]bool, began time.Time) {
+	now := time.Now()
 	for tp, end := range a.Ends {
 		s, own := g.source(tp)
 		var read Position
@@ -155,7 +156,7 @@ func (g *Gate) awaitedBy(l *lane) (all []module.TopicPartition) {
 		all = append(all, to.TopicPartition)
 	}
 	for _, to := range l.proofs[0].own {
-		if s, _ := g.source(to.TopicPartition); g.readTo(s) < to.end && !g.isIgnored(to.TopicPartition) && !slices.Contains(all, to.TopicPartition) {
+		if !g.hasRead(l, to) && !slices.Contains(all, to.TopicPartition) {
 			all = append(all, to.TopicPartition)
 		}
 	}
