@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
 
 // rightsRevoked takes each right of the workers away for some seconds. No worker starts meanwhile, because a start without rights is refused.
 func rightsRevoked(h *hazard) {
 	r := h.run
+	ingresses := []string{r.topic("in"), r.topic("side"), r.topic(timed.Payments), r.topic(timed.Narrow)}
 	rights := []struct {
 		name      string
 		resources func() *kadm.ACLBuilder
@@ -20,7 +23,7 @@ func rightsRevoked(h *hazard) {
 		{"group", func() *kadm.ACLBuilder { return kadm.NewACLs().Groups(r.id) }, kadm.OpAll},
 		{"transactional ids", func() *kadm.ACLBuilder { return kadm.NewACLs().TransactionalIDs(r.id) }, kadm.OpAll},
 		// The suite is the same user as the workers, and goes on writing the ingress and reading the egress.
-		{"ingress", func() *kadm.ACLBuilder { return kadm.NewACLs().Topics(r.topic("in"), r.topic("side")) }, kadm.OpRead},
+		{"ingress", func() *kadm.ACLBuilder { return kadm.NewACLs().Topics(ingresses...) }, kadm.OpRead},
 		{"egress", func() *kadm.ACLBuilder { return kadm.NewACLs().Topics(r.out) }, kadm.OpWrite},
 	}
 	h.withAll(func(f *fleet, running []*slot) {

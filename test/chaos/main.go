@@ -59,6 +59,7 @@ embedded programs, also that each record that was told to be durable by Append c
 entry, in order and under one id. Where functions ask an HTTP service, that each committed request had one effect and one
 answer. Where web clients ask functions, that each request had one effect and the answer that was committed, also one without a key
 that was sent again after a 503. Where the log of an ingress was cut off, every record that is left in it must be done once.
+Each run has deadlines and windows, whose timers must not overtake a record that Kafka had acknowledged more than 250 ms before they were due.
 With workflows, that each run of a saga ended with one result, that each ticket was charged once, and that no seat is held without one.
 
   go run ./test/chaos                                        30 runs on all brokers

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
 
 // plan is all that is drawn from the seed of a run before it begins.
@@ -199,7 +201,7 @@ var longFaults = []fault{
 	{"coordinator-away", "transactions have no coordinator for 20 s, and a worker starts meanwhile", 1, coordinatorAway, 3},
 	{"leaderless-mailbox", "as leaderless-egress, for the mailbox", 1, leaderless("mailbox"), 3},
 	{"leaderless-offsets", "as leaderless-egress, for the group's offsets", 1, leaderless(offsetsTopic), 3},
-	{"leaderless-ingress", "as leaderless-egress, for ingress topics", 1, leaderless("in", "wide", "side"), 3},
+	{"leaderless-ingress", "as leaderless-egress, for ingress topics", 1, leaderless("in", "wide", "side", timed.Payments, timed.Narrow), 3},
 	{"below-min-isr", "SIGSTOP two brokers, so that nothing can be written, and then move the coordinators", 1, belowMinISR, 3},
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
 
 // The names of what an embedded program has beside the command's application.
@@ -125,9 +126,13 @@ func (p *program) app(appended *embedded.GoIngress[load.Command], sink *sink) *e
 	}
 	app.Ingress(appended)
 	functions := load.Functions{Egress: egressName, Topic: outTopic(p.id), Sink: sinkName, Service: p.service, FailureRate: failureRate, Repaired: repairedIn(p.dir), Now: time.Now}
-	for _, f := range functions.InProcess(ownFunctions...) {
+	for _, f := range append(functions.InProcess(ownFunctions...), timed.Function(egressName, p.id+"-")) {
 		f.Invoke = p.moody(f.Invoke)
 		app.Function(f, embedded.CallTimeout(callBudget))
+	}
+	for _, topic := range timed.Ingresses {
+		id := statefun.TypeName(timed.Namespace + "/" + topic)
+		app.Ingress(embedded.Topics(id, timed.Events, embedded.ByKey[timed.Event](timed.Targets(topic)...), p.id+"-"+topic).FromEarliest())
 	}
 	app.Remote(load.Namespace+"/*", p.url, embedded.CallTimeout(callBudget), embedded.ConnectTimeout(time.Second))
 	app.Egress(egressName)

@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
 
 // partitions is the number of partitions of the application under test.
@@ -50,6 +51,7 @@ type run struct {
 	operator   *operator
 	service    *httpService // nil: functions ask none
 	web        []*webClient
+	deadlines  *deadlines
 	trips      *trips       // nil: there are no workflows
 	balancer   *balancer    // before the function processes, where there are workflows
 	processes  atomic.Int64 // numbers the log files
@@ -89,22 +91,8 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 	}()
 	c.noMarkers.Store(p.NoMarkers)
 	r.out, r.ingresses = outTopic(r.id), ingresses(r.id)
-	topics := map[string]int32{r.out: 4}
-	cut := map[string]int32{}
-	for _, in := range r.ingresses {
-		if p.cuts() && len(in.Targets) == 1 && in.Topic != r.topic("wide") {
-			cut[in.Topic] = in.Partitions
-			continue
-		}
-		topics[in.Topic] = in.Partitions
-	}
-	if err := c.createTopics(ctx, topics); err != nil {
+	if err := r.createTopics(ctx); err != nil {
 		return nil, err
-	}
-	if p.cuts() {
-		if r.cut, err = newCutLogs(ctx, c, p.Seed, cut); err != nil {
-			return nil, err
-		}
 	}
 	program, err := os.Executable()
 	if err != nil {
@@ -125,6 +113,9 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 	if err := r.startFunctions(ctx, program, sink); err != nil {
 		return nil, err
 	}
+	if r.deadlines, err = newDeadlines(r); err != nil {
+		return nil, err
+	}
 	module := filepath.Join(dir, "module.yaml")
 	if err := os.WriteFile(module, []byte(r.moduleText(r.id, !p.embedded())), 0o644); err != nil {
 		return nil, fmt.Errorf("write the module: %w", err)
@@ -138,6 +129,25 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 	r.operator = newOperator(r)
 	r.web = newWebClients(r)
 	return r, nil
+}
+
+// createTopics creates the ingress and egress topics.
+func (r *run) createTopics(ctx context.Context) error {
+	topics := timed.Topics(r.topic(""), partitions)
+	topics[r.out] = 4
+	cut := map[string]int32{}
+	for _, in := range r.ingresses {
+		if r.plan.cuts() && len(in.Targets) == 1 && in.Topic != r.topic("wide") {
+			cut[in.Topic] = in.Partitions
+			continue
+		}
+		topics[in.Topic] = in.Partitions
+	}
+	err := r.cluster.createTopics(ctx, topics)
+	if err == nil && r.plan.cuts() {
+		r.cut, err = newCutLogs(ctx, r.cluster, r.plan.Seed, cut)
+	}
+	return err
 }
 
 // startFunctions starts the function process on the SDK that the options name, and what workflows need.
@@ -234,7 +244,7 @@ spec:
 			text += fmt.Sprintf("        - %s/%s\n", load.Namespace, target)
 		}
 	}
-	return text + r.trips.module()
+	return text + timed.ModuleTopics(r.topic("")) + r.trips.module() + r.deadlines.endpoint()
 }
 
 // settings are further lines of the application's document.
@@ -244,6 +254,9 @@ func (r *run) settings() (lines string) {
 	}
 	for _, s := range r.options.Settings {
 		lines += "  " + s + "\n"
+	}
+	if r.options.setsTimers() {
+		lines += r.deadlines.ModuleSettings()
 	}
 	return lines
 }
@@ -296,6 +309,9 @@ func (r *run) close() {
 	r.cut.close()
 	r.service.close()
 	r.trips.close()
+	if r.deadlines != nil {
+		r.deadlines.server.Close()
+	}
 	if r.balancer != nil {
 		r.balancer.Close()
 	}
@@ -329,6 +345,7 @@ func (r *run) play(ctx context.Context) error {
 	}
 	busy.Go(func() { r.operator.work(feeding, ctx) })
 	busy.Go(func() { r.trouble(ctx, r.service, r.plan.Seed) })
+	busy.Go(func() { r.deadlines.work(feeding, falling, ctx) })
 	busy.Go(func() { r.trips.work(feeding, ctx) })
 	for _, c := range r.web {
 		busy.Go(func() { c.work(feeding) })

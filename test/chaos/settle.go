@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -71,11 +72,15 @@ type figures struct {
 	Refunds    int `json:"refunds"`
 	BankAgain  int `json:"bankRequestsAgain"`
 	Misfits    int `json:"misfits"`
+	InTime     int `json:"deadlinesInTime"`
+	TooLate    int `json:"deadlinesUndecided"`
+	Unpaid     int `json:"deadlinesUnpaid"`
+	Punctual   int `json:"approvalsInTime"`
 }
 
 // short is for a line of progress.
 func (f *figures) short() string {
-	text := fmt.Sprintf("%d inputs, %d changes", f.Inputs, f.Changes)
+	text := fmt.Sprintf("%d inputs, %d changes, %d deadlines and windows", f.Inputs, f.Changes, f.InTime)
 	if f.Appended > 0 {
 		text += fmt.Sprintf(", %d appends, %d deliveries", f.Appended, f.Delivered)
 	}
@@ -138,6 +143,10 @@ func (f *figures) add(o figures) {
 	f.Refunds += o.Refunds
 	f.BankAgain += o.BankAgain
 	f.Misfits += o.Misfits
+	f.InTime += o.InTime
+	f.TooLate += o.TooLate
+	f.Unpaid += o.Unpaid
+	f.Punctual += o.Punctual
 }
 
 // settle waits until every input is done and nothing more can come, asks every address once more what it remembers,
@@ -153,7 +162,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	r.note("%d records of the load were cut off", gone)
-	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load")
+	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.deadlines.finish(ctx)
 	if complete {
 		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected(), r.began.Add(r.options.Load/2)).Add(lateSlack)))
 		for _, f := range r.plan.Faults {
@@ -273,11 +282,15 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 		a.MostTransactions++ // and so has the recovery
 	}
 	a.MostTransactions += r.fleet.countLines("continuing under another transactional id")
+	a.MostTransactions += r.fleet.countLines("claiming a missing commit marker")
 	const leftOut = "Kafka has left out the marker of a transaction, and was asked for it again"
 	f.Commits, f.Aborts = r.fleet.countLines(leftOut, `"committed":true`), r.fleet.countLines(leftOut, `"committed":false`)
 	r.operator.count(f)
 	for _, in := range r.ingresses {
 		a.Ingresses = append(a.Ingresses, in.Topic)
+	}
+	for _, topic := range timed.Ingresses {
+		a.Ingresses = append(a.Ingresses, r.topic(topic))
 	}
 	if r.plan.Workflows {
 		a.Ingresses = append(a.Ingresses, r.topic("trips"), r.topic("approvals"), r.topic("cancels"))
@@ -304,6 +317,9 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	}
 	f.Rows, f.States, f.Stores, f.Stored, f.Level = report.Rows, report.States, report.Stores, report.StoredRows, report.Level
 	if err := r.trips.check(ctx, a, report.OfTrips, f); err != nil {
+		return err
+	}
+	if err := r.deadlines.check(ctx, a, f); err != nil {
 		return err
 	}
 	r.progress()

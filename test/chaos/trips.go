@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/audit"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -28,29 +30,40 @@ const (
 	mostOpen     = 100                   // trips without a result; beyond it none begins, so that a slow machine can catch up
 	flights      = 20
 	signalParts  = 3 // not those of the application, so signals go through the mailbox and race with starts
+
+	// A punctual trip is approved, and would time out, so long after its booking.
+	punctualApproval, punctualLimit = 700 * time.Millisecond, 1500 * time.Millisecond
 )
 
-// tripKinds are those of the load; plain ones are twice as many.
-var tripKinds = []string{audit.Plain, audit.Plain, audit.Full, audit.Declined, audit.Approved, audit.ApprovedEarly, audit.Hurried, audit.Forgotten, audit.Cancelled}
+// tripKinds are those of the load; plain and punctual ones are twice as many.
+var tripKinds = []string{
+	audit.Plain, audit.Plain, audit.Full, audit.Declined, audit.Approved, audit.ApprovedEarly, audit.Hurried, audit.Forgotten, audit.Cancelled,
+	audit.Punctual, audit.Punctual,
+}
 
 // trips are the runs of the workflow in trips.py, with their customers and their bank.
 type trips struct {
-	run      *run
-	random   *rand.Rand // of the one goroutine that books
-	bank     *httpService
-	slowBank *httptest.Server // answers nobody until released is closed
-	released chan struct{}
-	reader   *kgo.Client
-	reading  sync.WaitGroup
+	run       *run
+	random    *rand.Rand // of the one goroutine that books
+	bank      *httpService
+	slowBank  *httptest.Server // answers nobody until released is closed
+	released  chan struct{}
+	reader    *kgo.Client
+	reading   sync.WaitGroup
+	approving sync.WaitGroup
 
 	mu             sync.Mutex
 	booked         map[string]audit.Trip
 	ended          map[string]bool
-	waiting, heard int // trips that have said so, and all events
+	inTime         map[string]bool // see audit.TripEvidence
+	waiting, heard int             // trips that have said so, and all events
 }
 
 func newTrips(ctx context.Context, r *run) (t *trips, err error) {
-	t = &trips{run: r, random: rand.New(rand.NewPCG(r.plan.Seed, 0x7419)), released: make(chan struct{}), booked: map[string]audit.Trip{}, ended: map[string]bool{}}
+	t = &trips{
+		run: r, random: rand.New(rand.NewPCG(r.plan.Seed, 0x7419)), released: make(chan struct{}),
+		booked: map[string]audit.Trip{}, ended: map[string]bool{}, inTime: map[string]bool{},
+	}
 	topics := map[string]int32{r.topic("trips"): partitions, r.topic("approvals"): signalParts, r.topic("cancels"): signalParts, r.topic("events"): 2}
 	if err := r.cluster.createTopics(ctx, topics); err != nil {
 		return nil, err
@@ -78,6 +91,7 @@ func (t *trips) close() {
 	}
 	t.reader.Close()
 	t.reading.Wait()
+	t.approving.Wait()
 	t.bank.close()
 	t.slowBank.Close()
 }
@@ -110,7 +124,28 @@ func (t *trips) send(ctx context.Context, topic string, parts int32, id string, 
 	encoded, err := json.Marshal(value)
 	t.run.check(err)
 	record := &kgo.Record{Topic: t.run.topic(topic), Partition: router.Partition(id, parts), Key: []byte(id), Value: encoded}
-	t.run.cluster.client.Produce(ctx, record, func(_ *kgo.Record, err error) { t.run.check(err) })
+	t.run.cluster.client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+		t.run.check(err)
+		if err == nil && topic == "approvals" {
+			t.noteApproval(id)
+		}
+	})
+}
+
+// noteApproval is called when Kafka has acknowledged the approval of a trip.
+func (t *trips) noteApproval(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if time.Now().Add(timed.Margin).UnixMilli() < t.booked[id].Due {
+		t.inTime[id] = true
+	}
+}
+
+// anyInTime reports whether a punctual trip is proven to be approved in time.
+func (t *trips) anyInTime() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.inTime) > 0
 }
 
 func (t *trips) approve(ctx context.Context, id string) {
@@ -124,6 +159,9 @@ func (t *trips) book(ctx context.Context, kind string) {
 	if kind == audit.Full {
 		trip.Flights[t.random.IntN(2)] = "full"
 	}
+	if kind == audit.Punctual {
+		trip.Due = time.Now().Add(punctualLimit).UnixMilli()
+	}
 	t.mu.Lock()
 	n := len(t.booked)
 	id := fmt.Sprint("t", n)
@@ -133,6 +171,13 @@ func (t *trips) book(ctx context.Context, kind string) {
 		t.approve(ctx, id)
 	}
 	t.send(ctx, "trips", partitions, id, trip)
+	if kind == audit.Punctual {
+		t.approving.Go(func() {
+			if process.Pause(ctx, punctualApproval) {
+				t.approve(ctx, id)
+			}
+		})
+	}
 	if n%10 == 0 {
 		t.send(ctx, "trips", partitions, id, trip)
 	}
@@ -229,6 +274,17 @@ func (t *trips) finish(ctx context.Context) bool {
 		return true
 	}
 	close(t.released)
+	proven := wait.Eventually(ctx, func() bool { // absent brokers or a busy machine may have made all approvals late
+		if t.anyInTime() {
+			return true
+		}
+		t.book(ctx, audit.Punctual)
+		t.approving.Wait()
+		return false
+	})
+	if !proven && ctx.Err() == nil {
+		t.run.violate("deadline", "Kafka has acknowledged the approval of no punctual trip in time")
+	}
 	for id, trip := range t.booked { // nobody books any more
 		if trip.Kind == audit.WaitsForSignal {
 			t.approve(ctx, id)
@@ -242,7 +298,9 @@ func (t *trips) check(ctx context.Context, a audit.Application, states map[strin
 	if t == nil {
 		return nil
 	}
-	e := audit.TripEvidence{Trips: t.booked, Events: map[string][]string{}, States: states}
+	t.mu.Lock()
+	e := audit.TripEvidence{Trips: t.booked, InTime: maps.Clone(t.inTime), Events: map[string][]string{}, States: states}
+	t.mu.Unlock()
 	err := a.Read(ctx, t.run.topic("events"), func(r *kgo.Record) { e.Events[string(r.Key)] = append(e.Events[string(r.Key)], string(r.Value)) })
 	if err != nil {
 		return err
@@ -257,7 +315,7 @@ func (t *trips) check(ctx context.Context, a audit.Application, states map[strin
 	if n := t.run.functions.process.Count(misfit(2)); n > 0 {
 		t.run.violate(string(audit.RuleVersion), "the second version has refused %d calls, though it has the first one as earlier=", n)
 	}
-	f.Trips, f.OldTickets, f.NewTickets = len(t.booked), report.Tickets[0], report.Tickets[1]
+	f.Trips, f.Punctual, f.OldTickets, f.NewTickets = len(t.booked), len(e.InTime), report.Tickets[0], report.Tickets[1]
 	f.Charges, f.Refunds, f.BankAgain, f.Misfits = report.Charges, report.Refunds, report.Again, t.run.functions.process.Count(misfit(1))
 	return nil
 }

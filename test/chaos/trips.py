@@ -1,7 +1,7 @@
 """The saga of a run with workflows, in two versions. Package audit says how each kind of trip has to end."""
 
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import statefun_kafka as sf
 from statefun_kafka.workflow import Cancelled, Failed, Failure, Timeout, Workflow
@@ -15,6 +15,7 @@ class Book:
     flights: list[str]
     ms: int  # how long a hurried trip waits for its approval, and a cancelled one before it pays
     topic: str  # of its events
+    due: int  # the date of a punctual trip's time-out, in milliseconds since 1970
 
 
 @dataclass
@@ -56,6 +57,12 @@ async def flight(ctx: sf.Context[Seats], message: Hold | Free) -> None:
     ctx.reply(True)
 
 
+def limit(book: Book) -> datetime | timedelta:
+    if book.kind == "punctual":
+        return datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=book.due)
+    return timedelta(milliseconds=book.ms) if book.kind in ("hurried", "forgotten") else LONG
+
+
 async def approval(wf: Workflow, book: Book) -> None:
     approving = wf.receive(Approve)
     if book.kind == "waits-for-signal":
@@ -65,10 +72,10 @@ async def approval(wf: Workflow, book: Book) -> None:
         await tick  # the run has a timer at all times, and does not end if that is lost
         return
     try:
-        with wf.timeout(timedelta(milliseconds=book.ms) if book.kind in ("hurried", "forgotten") else LONG):
+        with wf.timeout(limit(book)):
             await approving
     except Timeout:
-        if book.kind == "hurried":  # a signal must not be lost because it is late
+        if book.kind in ("hurried", "punctual"):  # a signal must not be lost because it is late
             await approving
         raise
 
@@ -103,7 +110,7 @@ async def travel(wf: Workflow, book: Book, *, screens: bool) -> None:
     holds = {each: wf.call("e2e.load/flight", each, Hold(wf.id, book.kind == "waits-for-bank"), bool) for each in book.flights}
     try:
         await wf.gather(*holds.values())
-        if book.kind in ("approved", "approved-early", "hurried", "forgotten", "waits-for-signal"):
+        if book.kind in ("approved", "approved-early", "hurried", "punctual", "forgotten", "waits-for-signal"):
             await approval(wf, book)
         if screens:
             wf.publish(book.topic, "screened")

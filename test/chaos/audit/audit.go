@@ -34,6 +34,7 @@ const (
 	RuleTransaction Rule = "transaction" // a transaction is open, or there are too many transactional ids
 	RuleDeadLetter  Rule = "dead-letter" // an input was given up that nobody has skipped, or is not there once
 	RuleMemo        Rule = "memo"        // a state is not what an operator was told
+	RuleOvertaken   Rule = "overtaken"   // a timer has overtaken a record that Kafka had before the timer was due
 )
 
 // Memo is the name of the state that operators write.

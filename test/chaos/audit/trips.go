@@ -30,6 +30,7 @@ const (
 	Approved      = "approved"       // by a signal that is sent when it has begun
 	ApprovedEarly = "approved-early" // by a signal that is sent before its start
 	Hurried       = "hurried"        // its signal races with its time-out
+	Punctual      = "punctual"       // its signal is sent before the date of its time-out, whatever happens to the workers
 	Forgotten     = "forgotten"      // it gets no signal
 	Cancelled     = "cancelled"      // before, while or after it pays
 
@@ -53,6 +54,7 @@ const ticket1, ticket2 = "ticket of version 1", "ticket of version 2"
 var results = map[string][]string{
 	Plain: {ticket1, ticket2}, Approved: {ticket1, ticket2}, ApprovedEarly: {ticket1, ticket2}, Hurried: {ticket1, ticket2, "Timeout"},
 	Full: {"full"}, Declined: {"the bank says 402"}, Forgotten: {"Timeout"}, Cancelled: {"Cancelled"}, WaitsForSignal: {ticket2}, WaitsForBank: {ticket1},
+	Punctual: {ticket1, ticket2, "Timeout"},
 }
 
 // Trip is the start of a run.
@@ -61,6 +63,7 @@ type Trip struct {
 	Flights []string `json:"flights"`
 	Ms      int      `json:"ms"`
 	Topic   string   `json:"topic"`
+	Due     int64    `json:"due"`
 }
 
 // TripEvidence is what trips have left behind.
@@ -68,6 +71,8 @@ type TripEvidence struct {
 	// Trips and their committed Events are by id.
 	Trips  map[string]Trip
 	Events map[string][]string
+	// InTime has the punctual trips whose signal Kafka had acknowledged in time for the date of their time-out.
+	InTime map[string]bool
 	// Bank has each request that the bank has carried out. It acts once for each key, which is the ID.
 	Bank []Delivery
 	// States are those of Report.OfTrips.
@@ -101,6 +106,9 @@ func CheckTrips(e TripEvidence) TripReport {
 	for _, id := range slices.Sorted(maps.Keys(e.Trips)) {
 		trip := e.Trips[id]
 		ticket := r.checkResult(id, trip.Kind, e.Events[id])
+		if e.InTime[id] && !ticket {
+			r.violate(RuleOvertaken, "%s trip %s was approved in time, and has the events %q", trip.Kind, id, e.Events[id])
+		}
 		r.checkCharges(id, trip.Kind, ticket, done[id]["charge"], done[id]["refund"])
 		if left := slices.Sorted(maps.Keys(e.States[TripFunction+"/"+id])); !slices.Equal(left, []string{"ended"}) {
 			r.violate(RuleJournal, "%s trip %s has the states %v, want only its result", trip.Kind, id, left)

@@ -49,6 +49,9 @@ func TestEachFaultOfATripIsFound(t *testing.T) {
 		"two seats for a ticket":       {RuleSeat, func(e *TripEvidence) { e.States["flight/f"]["held"] = []byte(`["p","p"]`) }},
 		"a ticket without a seat":      {RuleSeat, func(e *TripEvidence) { delete(e.States, "flight/f") }},
 		"a journal that is left":       {RuleJournal, func(e *TripEvidence) { e.States["trip/p"]["journal"] = nil }},
+		"a time-out in spite of an approval": {RuleOvertaken, func(e *TripEvidence) {
+			e.Trips["d"], e.Events["d"][1], e.InTime = Trip{Kind: Punctual}, "result Timeout", map[string]bool{"d": true}
+		}},
 	} {
 		e := soundTrips()
 		c.plant(&e)
