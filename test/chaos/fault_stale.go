@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -20,7 +21,7 @@ const staleWait = 10 * time.Second
 func staleBroker(h *hazard) {
 	h.withCluster(func(c *cluster) {
 		h.withAll(func(_ *fleet, running []*slot) {
-			id, topics := h.anyBroker(), []string(nil)
+			id, topics := h.anyBroker(), []string{h.run.topic(timed.Payments), h.run.topic(timed.Narrow)}
 			for _, in := range h.run.ingresses {
 				topics = append(topics, in.Topic)
 			}
