@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -196,7 +197,10 @@ func (b *Broker) Restart(ctx context.Context) error {
 	if err := b.end(syscall.SIGTERM); err != nil {
 		return err
 	}
-	return b.launch(ctx)
+	if err := b.launch(ctx); err != nil || b.id != controllerID {
+		return err
+	}
+	return b.await(ctx) // no starting broker waits for this controller
 }
 
 // Stall freezes the broker (SIGSTOP): its connections stay open and nothing is answered. Resume, Kill, End and Stop end it.
@@ -248,7 +252,11 @@ func (b *Broker) begin(ctx context.Context) error {
 func (b *Broker) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	if err := b.awaitReady(ctx); err != nil {
+	ready := b.awaitReady
+	if b.id == controllerID {
+		ready = b.awaitListening
+	}
+	if err := ready(ctx); err != nil {
 		b.dumpThreads()
 		return errors.Join(err, b.end(syscall.SIGKILL))
 	}
@@ -259,6 +267,19 @@ func (b *Broker) await(ctx context.Context) error {
 func (b *Broker) dumpThreads() {
 	if p := b.current(); !p.Ended() && p.Signal(syscall.SIGQUIT) == nil {
 		p.EndsWithin(time.Second)
+	}
+}
+
+// awaitListening is awaitReady for a controller, which answers no client.
+func (b *Broker) awaitListening(ctx context.Context) error {
+	for p := b.current(); ; {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", b.quorum))
+		if err == nil {
+			return conn.Close()
+		}
+		if p.Ended() || !process.Pause(ctx, 25*time.Millisecond) {
+			return fmt.Errorf("wait for the controller of Kafka %s (ended: %v): %w; its log %s ends with:\n%s", b.Version(), p.Ended(), err, b.LogFile(), p.Tail(shownLines))
+		}
 	}
 }
 
