@@ -33,7 +33,8 @@ func missingTroubles(missing []Missing) (list []Trouble) {
 		case !regrouping:
 			list = append(list, Trouble{
 				Kind: TroubleNoAnswer, What: "worker " + m.Worker + " has no partitions, and cannot be checked or reloaded from here", Why: m.Reason,
-				Advice: "See whether it still runs, and " + reach + ". If it is an older release, upgrade it, or send it SIGHUP when the module changes",
+				Advice: "If it has just joined, wait until the other workers have handed partitions over. Otherwise see whether it still runs, and " + reach +
+					". If it is an older release, upgrade it, or send it SIGHUP when the module changes",
 			})
 		}
 		told[m.Worker] = true
