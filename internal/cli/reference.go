@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // generatedMark divides the reference of commands: people write what is above it.
@@ -43,52 +42,35 @@ func NewReference() *cobra.Command {
 // reference returns all commands in Markdown, in the groups of the help.
 func reference(root *cobra.Command) string {
 	var list, sections strings.Builder
+	global, shared := flagRows{}, sharedFlags(root)
+	root.PersistentFlags().VisitAll(global.add)
 	for _, group := range root.Groups() {
 		title := strings.TrimSuffix(group.Title, ":")
 		fmt.Fprintf(&list, "\n| %s | |\n|---|---|\n", title)
 		fmt.Fprintf(&sections, "\n## %s\n", title)
 		for _, cmd := range documented(root) {
 			if cmd.GroupID == group.ID && cmd.Name() != "completion" { // whose help is a page of Cobra's for each shell
-				referenceSection(&list, &sections, cmd)
+				referenceSection(&list, &sections, cmd, shared)
 			}
 		}
 	}
-	return "\n## All commands\n" + list.String() + "\n## Flags of all commands\n" + referenceFlags(root.PersistentFlags()) + sections.String()
+	return "\n## All commands\n" + list.String() + "\n## Flags of all commands\n" + global.table() +
+		"\n## Shared flags\n\nMany commands have these flags. The section of each command names those that it takes.\n" + shared.table() + sections.String()
 }
 
 // referenceSection adds a command and those below it to the list of all commands, and gives each a section.
-func referenceSection(list, sections *strings.Builder, cmd *cobra.Command) {
+func referenceSection(list, sections *strings.Builder, cmd *cobra.Command, shared flagRows) {
 	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 	fmt.Fprintf(list, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), markdown(cmd.Short))
 	fmt.Fprintf(sections, "\n### %s\n\n```text\nUsage: %s\n```\n", name, cmd.UseLine())
 	sections.WriteString(markdownParagraphs(cmp.Or(cmd.Long, cmd.Short+".")))
-	own := pflag.NewFlagSet(name, pflag.ContinueOnError)
-	for c := cmd; c.HasParent(); c = c.Parent() {
-		own.AddFlagSet(c.PersistentFlags())
-	}
-	own.AddFlagSet(cmd.NonInheritedFlags())
-	sections.WriteString(referenceFlags(own))
+	sections.WriteString(referenceFlags(cmd, shared))
 	if cmd.Example != "" {
 		fmt.Fprintf(sections, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimSpace(cmd.Example), "\n  ", "\n"))
 	}
 	for _, c := range documented(cmd) {
-		referenceSection(list, sections, c)
+		referenceSection(list, sections, c, shared)
 	}
-}
-
-// referenceFlags returns a table of flags, or nothing if there are none.
-func referenceFlags(flags *pflag.FlagSet) string {
-	var rows strings.Builder
-	flags.VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" {
-			name, usage := describeFlag(f)
-			fmt.Fprintf(&rows, "| `%s` | %s |\n", strings.ReplaceAll(name, "|", `\|`), markdown(strings.ReplaceAll(usage, "\n", " ")))
-		}
-	})
-	if rows.Len() == 0 {
-		return ""
-	}
-	return "\n| Flag | Meaning |\n|---|---|\n" + rows.String()
 }
 
 // markdownParagraphs converts a help text to Markdown. A paragraph with indented lines stays as it is.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -36,5 +37,27 @@ func TestTheReferenceShowsHelpTextsAsTheyAre(t *testing.T) {
 	}
 	if strings.Contains(page, "secret") || strings.Count(page, "--log-level") != 1 {
 		t.Errorf("the reference has a hidden command, or does not have the flag of all commands once:\n%s", page)
+	}
+}
+
+func TestTheReferenceExplainsASharedFlagOnce(t *testing.T) {
+	t.Parallel()
+	root := &cobra.Command{Use: "program"}
+	root.AddGroup(&cobra.Group{ID: "all", Title: "All:"})
+	add := func(name, meaning string) {
+		cmd := &cobra.Command{Use: name, GroupID: "all", Run: func(*cobra.Command, []string) {}}
+		cmd.Flags().String("output", "", meaning)
+		root.AddCommand(cmd)
+	}
+	for i := range minSharingCommands {
+		add("list"+strconv.Itoa(i), "text or json")
+	}
+	add("export", "file to write")
+
+	page := reference(root)
+	for text, want := range map[string]int{"text or json": 1, "file to write": 1, "[Shared flags](#shared-flags): `--output`.": minSharingCommands} {
+		if got := strings.Count(page, text); got != want {
+			t.Errorf("the reference has %q %d times, want %d:\n%s", text, got, want, page)
+		}
 	}
 }

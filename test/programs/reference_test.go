@@ -30,7 +30,7 @@ var (
 )
 
 func commandsAndFlags(page string) names {
-	all, heading := names{}, ""
+	all, heading, shared := names{}, "", map[string][]string{}
 	for line := range strings.Lines(page) {
 		if strings.HasPrefix(line, "##") {
 			heading = strings.Trim(line, "# \n")
@@ -38,20 +38,33 @@ func commandsAndFlags(page string) names {
 		if strings.HasPrefix(line, "### ") {
 			all[heading] = "a command"
 		}
-		found := flagRow.FindStringSubmatch(line)
-		if found == nil {
-			continue
+		if list, ok := strings.CutPrefix(line, "[Shared flags](#shared-flags): "); ok {
+			for _, name := range strings.Fields(list) {
+				addFlag(all, heading, shared[strings.Trim(name, "`,.")])
+			}
 		}
-		short, long, hasValue := found[1], found[2], found[3] != ""
-		all[heading+" "+long] = "a switch"
-		if hasValue {
-			all[heading+" "+long] = "a flag with a value"
-		}
-		if short != "" {
-			all[heading+" "+short] = long
+		if row := flagRow.FindStringSubmatch(line); row != nil && heading == "Shared flags" {
+			shared[row[2]] = row
+		} else {
+			addFlag(all, heading, row)
 		}
 	}
 	return all
+}
+
+// addFlag gives a command the flag of a match of flagRow, if there is a match.
+func addFlag(all names, command string, row []string) {
+	if row == nil {
+		return
+	}
+	short, long, hasValue := row[1], row[2], row[3] != ""
+	all[command+" "+long] = "a switch"
+	if hasValue {
+		all[command+" "+long] = "a flag with a value"
+	}
+	if short != "" {
+		all[command+" "+short] = long
+	}
 }
 
 func metricsAndLabels(page string) names {
