@@ -44,6 +44,26 @@ resources:
   limits:
     memory: 1Gi
 
+functions:
+  # Run the server of your functions too. Workers reach it at `http://NAME-functions:PORT/`, where NAME is that of their StatefulSet
+  enabled: false
+  image:
+    # Image without its tag. Its own command must serve the functions on all addresses
+    repository: ""
+    # Its tag
+    tag: ""
+  # Number of servers
+  replicaCount: 2
+  # Port on which the server listens
+  port: 8000
+  # Environment variables of a server, as in a container. The chart sets `STATEFUN_DRAIN` if the values or `module` have a drain
+  extraEnv: []
+  # CPU and memory of a server
+  resources:
+    requests:
+      cpu: 250m
+      memory: 128Mi
+
 persistence:
   # Keep the state folder on a volume. Without it a worker restores its whole state from Kafka at every start
   enabled: true

@@ -46,6 +46,12 @@ func tryInstall(t *testing.T, set ...string) (map[string]object, error) {
 	if err != nil {
 		return nil, err
 	}
+	return decodeAll(t, documents), nil
+}
+
+// decodeAll returns the objects by their kind and name.
+func decodeAll(t *testing.T, documents []document) map[string]object {
+	t.Helper()
 	objects := map[string]object{}
 	for _, d := range documents {
 		o := decode(t, d)
@@ -54,7 +60,7 @@ func tryInstall(t *testing.T, set ...string) (map[string]object, error) {
 		}
 		objects[o.kind+"/"+o.name] = o
 	}
-	return objects, nil
+	return objects
 }
 
 func workers(t *testing.T, objects map[string]object) *apps.StatefulSet {

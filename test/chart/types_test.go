@@ -33,6 +33,7 @@ var types = map[string]func() any{
 	"v1/Service":                              func() any { return &core.Service{} },
 	"v1/ServiceAccount":                       func() any { return &core.ServiceAccount{} },
 	"apps/v1/StatefulSet":                     func() any { return &apps.StatefulSet{} },
+	"apps/v1/Deployment":                      func() any { return &apps.Deployment{} },
 	"batch/v1/Job":                            func() any { return &batch.Job{} },
 	"policy/v1/PodDisruptionBudget":           func() any { return &policy.PodDisruptionBudget{} },
 	"networking.k8s.io/v1/NetworkPolicy":      func() any { return &networking.NetworkPolicy{} },

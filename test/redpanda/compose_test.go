@@ -57,6 +57,9 @@ func TestTheDemoTheManualAndDoctorNameOneRelease(t *testing.T) {
 			t.Errorf("%s runs %s, and doctor recommends %s", name, image, doctor.RedpandaRelease)
 		}
 	}
+	if !strings.Contains(read(t, "examples/cart-python/compose.yaml"), "image: redpandadata/redpanda:v"+doctor.RedpandaRelease+"\n") {
+		t.Errorf("the cart does not run on %s", doctor.RedpandaRelease)
+	}
 	if !strings.Contains(read(t, "docs/operate/kafka.md"), "Use Redpanda "+doctor.RedpandaRelease+" or later") {
 		t.Errorf("the manual does not recommend %s", doctor.RedpandaRelease)
 	}

@@ -20,6 +20,17 @@ app.kubernetes.io/name: {{ include "statefun-kafka.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* The pods of the functions have another name, so that nothing takes them for workers. */}}
+{{- define "statefun-kafka.functionsSelector" -}}
+app.kubernetes.io/name: {{ include "statefun-kafka.name" . }}-functions
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* Not empty if the chart runs the functions. After an upgrade with --reuse-values, the key functions may be missing. */}}
+{{- define "statefun-kafka.hasFunctions" -}}
+{{- if and .Values.functions .Values.functions.enabled }}true{{ end }}
+{{- end }}
+
 {{/* Labels of everything but the pods: these have no versions, because each change of a label would restart them. */}}
 {{- define "statefun-kafka.labels" -}}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" }}
@@ -76,6 +87,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and .autoscaling.enabled (gt (int .autoscaling.minReplicas) (int .autoscaling.maxReplicas)) }}
 {{- fail "\n\nautoscaling.minReplicas is larger than autoscaling.maxReplicas." }}
 {{- end }}
+{{- if and (include "statefun-kafka.hasFunctions" $) (not (and .functions.image.repository .functions.image.tag)) }}
+{{- fail "\n\nfunctions.enabled needs the image of your functions. Set functions.image.repository and functions.image.tag." }}
+{{- end }}
 {{- if and .admin.clientCertificates (not .admin.tlsSecret) }}
 {{- fail "\n\nadmin.clientCertificates needs admin.tlsSecret." }}
 {{- end }}
@@ -93,8 +107,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* The seconds between SIGTERM and SIGKILL. A worker ends within 2 seconds after its drain, and 5 more are to spare. */}}
-{{- define "statefun-kafka.gracePeriod" -}}
+{{/* The drain of the values or of the module, in seconds; nothing if neither has one. */}}
+{{- define "statefun-kafka.drainSeconds" -}}
 {{- $inModule := regexFind `(?m)^([^#\n]*[ {,"])?drain"?: *["']?[0-9]+ ?[a-z]+` (default "" .Values.module) }}
 {{- $drain := regexFind `[0-9]+ ?[a-z]+$` (default $inModule .Values.drain) }}
 {{- $units := dict "s" 1 "sec" 1 "secs" 1 "second" 1 "seconds" 1 "m" 60 "min" 60 "minute" 60 "minutes" 60 "h" 3600 "hour" 3600 "hours" 3600 }}
@@ -103,7 +117,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- with get $units (regexFind `[a-z]+` $drain) }}
 {{- $seconds = mul $number . }}
 {{- end }}
-{{- max .Values.terminationGracePeriodSeconds (add $seconds 7) }}
+{{- if $drain }}
+{{- $seconds }}
+{{- end }}
+{{- end }}
+
+{{/* The seconds between SIGTERM and SIGKILL. A worker ends within 2 seconds after its drain, and 5 more are to spare. */}}
+{{- define "statefun-kafka.gracePeriod" -}}
+{{- max .Values.terminationGracePeriodSeconds (add (atoi (include "statefun-kafka.drainSeconds" .)) 7) }}
 {{- end }}
 
 {{/* The keys of the ConfigMap that is mounted as the module's folder. */}}

@@ -37,6 +37,14 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "statefun-kafka.selector" $ | nindent 14 }}
+    {{- if include "statefun-kafka.hasFunctions" $ }}
+    - ports:
+        - port: functions
+      to:
+        - podSelector:
+            matchLabels:
+              {{- include "statefun-kafka.functionsSelector" $ | nindent 14 }}
+    {{- end }}
     {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- end }}

@@ -1,0 +1,77 @@
+# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens and .env.
+name: cart
+
+x-module: &module ./module.yaml:/module.yaml:ro
+x-tokens: &tokens ./tokens:/tokens:ro
+
+# How long a stop waits for calls under way. Keep the grace period at least 5 seconds longer.
+x-drain: &drain 30s
+x-grace-period: &grace-period 40s
+
+x-worker: &worker
+  image: statefun-kafka
+  pull_policy: never
+  environment:
+    STATEFUN_MODULE: /module.yaml
+    STATEFUN_DRAIN: *drain
+    STATEFUN_ADMIN_ADDR: 0.0.0.0:9090
+    STATEFUN_ADMIN_TOKENS: /tokens
+    # This is for commands, such as: docker compose exec worker-1 statefun-kafka status
+    STATEFUN_TOKEN: ${STATEFUN_TOKEN:?write the token into the file .env}
+  depends_on:
+    redpanda: {condition: service_healthy}
+  restart: unless-stopped
+  stop_grace_period: *grace-period
+  # With this check, "up --wait" returns when the worker's partitions run.
+  healthcheck:
+    test: ["CMD", "statefun-kafka", "health", "--ready"]
+    start_period: 5m
+
+services:
+  # One broker in development mode, which can lose records in a crash. Use your own cluster in production.
+  redpanda:
+    image: redpandadata/redpanda:v26.2.7
+    command: ["redpanda", "start", "--mode=dev-container", "--smp=1", "--memory=1G", "--kafka-addr=0.0.0.0:9092", "--advertise-kafka-addr=redpanda:9092"]
+    volumes: ["redpanda:/var/lib/redpanda/data"]
+    restart: unless-stopped
+    healthcheck:
+      test: ["CMD", "rpk", "cluster", "health"]
+      interval: 2s
+      timeout: 5s
+      start_period: 60s
+      retries: 30
+
+  cart-functions:
+    image: cart
+    pull_policy: never
+    environment:
+      STATEFUN_DRAIN: *drain
+    restart: unless-stopped
+    stop_grace_period: *grace-period
+
+  worker-1:
+    <<: *worker
+    command: ["run", "--worker-id=worker-1"]
+    ports: ["127.0.0.1:9101:9090"]
+    volumes: [*module, *tokens, "state-1:/var/lib/statefun-kafka"]
+
+  worker-2:
+    <<: *worker
+    command: ["run", "--worker-id=worker-2"]
+    ports: ["127.0.0.1:9102:9090"]
+    volumes: [*module, *tokens, "state-2:/var/lib/statefun-kafka"]
+
+  # This runs one command, such as: docker compose run --rm cli doctor. The profile keeps "up" from starting it.
+  cli:
+    image: statefun-kafka
+    pull_policy: never
+    profiles: [cli]
+    environment:
+      STATEFUN_MODULE: /module.yaml
+    volumes: [*module]
+    healthcheck: {disable: true}
+
+volumes:
+  redpanda:
+  state-1:
+  state-2:

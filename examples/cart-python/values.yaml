@@ -1,0 +1,10 @@
+fullnameOverride: cart  # so the functions are at http://cart-functions:8000/
+brokers: kafka:9092     # replaces the address in the module
+replicaCount: 2
+drain: 30s
+image: {repository: registry.example.com/statefun-kafka, tag: "1"}
+functions:
+  enabled: true
+  image: {repository: registry.example.com/cart, tag: "1"}
+topics: {create: true, egress: [mails], replication: 3}
+admin: {tokensSecret: cart-admin}

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"helm.sh/helm/v3/pkg/chartutil"
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+const withFunctions = "functions.enabled=true,functions.image.repository=greeter,functions.image.tag=1"
+
+func objectOf[T any](t *testing.T, objects map[string]object, name string) *T {
+	t.Helper()
+	typed, ok := objects[name].typed.(*T)
+	if !ok {
+		t.Fatalf("the chart writes no %s", name)
+	}
+	return typed
+}
+
+func selects(selector map[string]string, pod *core.PodTemplateSpec) bool {
+	return labels.SelectorFromSet(selector).Matches(labels.Set(pod.Labels))
+}
+
+func TestTheValuesOfTheCartFitItsPage(t *testing.T) {
+	values, err := chartutil.ReadValuesFile(filepath.Join(root, "examples/cart-python/values.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	values["module"] = "kind: example\n"
+	documents, err := render(folder, "cart", values, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects := decodeAll(t, documents)
+	set, service := objectOf[apps.StatefulSet](t, objects, "StatefulSet/cart"), objectOf[core.Service](t, objects, "Service/cart-functions")
+	worker, server := &set.Spec.Template, &objectOf[apps.Deployment](t, objects, "Deployment/cart-functions").Spec.Template
+	fits(t, server.Spec, nil)
+	if !selects(service.Spec.Selector, server) || selects(service.Spec.Selector, worker) || selects(set.Spec.Selector.MatchLabels, server) {
+		t.Errorf("the selectors do not tell the workers %v from the functions %v", worker.Labels, server.Labels)
+	}
+	page, err := os.ReadFile(filepath.Join(root, "docs/start/ship.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tokens := slices.IndexFunc(worker.Spec.Volumes, func(v core.Volume) bool { return v.Name == "admin-tokens" })
+	if tokens < 0 {
+		t.Fatal("the workers have no tokens")
+	}
+	secret := worker.Spec.Volumes[tokens].Secret
+	for _, want := range []string{
+		fmt.Sprintf("--url http://%s:%d/ ", service.Name, service.Spec.Ports[0].Port),
+		fmt.Sprintf(`"--port=%d"`, server.Spec.Containers[0].Ports[0].ContainerPort),
+		"docker push " + worker.Spec.Containers[0].Image + "\n",
+		"docker push " + server.Spec.Containers[0].Image + "\n",
+		"kubectl create secret generic " + secret.SecretName + " --from-file=" + secret.Items[0].Key + "\n",
+		"kubectl exec " + set.Name + "-0 -- statefun-kafka doctor " + strings.Replace(worker.Spec.Containers[0].Args[1], "=", " ", 1),
+	} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("docs/start/ship.md lacks %q", want)
+		}
+	}
+}
+
+func TestTheFunctionsDrainAsLongAsTheWorkers(t *testing.T) {
+	for set, want := range map[string]string{"drain=": " 15", "drain=0s": "0s 15", "drain=2m": "120s 127", "module=drain: 90 seconds": "90s 97"} {
+		pod := objectOf[apps.Deployment](t, install(t, withFunctions, set), "Deployment/greeter-statefun-kafka-functions").Spec.Template.Spec
+		if got := fmt.Sprintf("%s %d", variables(pod.Containers[0])["STATEFUN_DRAIN"].Value, *pod.TerminationGracePeriodSeconds); got != want {
+			t.Errorf("with %s, the drain and the grace period are %q, want %q", set, got, want)
+		}
+	}
+}
+
+func TestTheFunctionsFitEachCombination(t *testing.T) {
+	for name, set := range combinations {
+		t.Run(name, func(t *testing.T) {
+			objects := install(t, append([]string{withFunctions, "functions.extraEnv[0].name=A"}, set...)...)
+			fits(t, objectOf[apps.Deployment](t, objects, "Deployment/greeter-statefun-kafka-functions").Spec.Template.Spec, nil)
+		})
+	}
+}
+
+func TestNetworkPoliciesLetWorkersCallTheFunctions(t *testing.T) {
+	objects := install(t, withFunctions, "networkPolicy.enabled=true", "networkPolicy.egress[0].ports[0].port=9092")
+	server := &objectOf[apps.Deployment](t, objects, "Deployment/greeter-statefun-kafka-functions").Spec.Template
+	out := objectOf[networking.NetworkPolicy](t, objects, "NetworkPolicy/greeter-statefun-kafka").Spec.Egress
+	if !slices.ContainsFunc(out, func(r networking.NetworkPolicyEgressRule) bool {
+		return len(r.To) > 0 && selects(r.To[0].PodSelector.MatchLabels, server)
+	}) {
+		t.Errorf("the workers may not connect to the functions: %v", out)
+	}
+	in := objectOf[networking.NetworkPolicy](t, objects, "NetworkPolicy/greeter-statefun-kafka-functions").Spec
+	if !selects(in.PodSelector.MatchLabels, server) || !selects(in.Ingress[0].From[0].PodSelector.MatchLabels, &workers(t, objects).Spec.Template) {
+		t.Errorf("the functions do not admit the workers: %v", in)
+	}
+}
+
+// An upgrade with --reuse-values has only the values of the older chart.
+func TestValuesWithoutFunctionsStillWork(t *testing.T) {
+	workers(t, install(t, "functions=null", "networkPolicy.enabled=true", "networkPolicy.egress[0].ports[0].port=9092"))
+}
+
+func TestFunctionsNeedAnImage(t *testing.T) {
+	for _, set := range []string{"functions.image.repository=", "functions.image.tag="} {
+		if _, err := tryInstall(t, withFunctions, set); err == nil || !strings.Contains(err.Error(), "Set functions.image.repository and functions.image.tag") {
+			t.Errorf("with %s, the error is %v", set, err)
+		}
+	}
+}
