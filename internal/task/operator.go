@@ -105,7 +105,7 @@ func (t *Task) Skip(a protocol.Address, now time.Time) ([]Dropped, error) {
 func (t *Task) Suspect(a protocol.Address) bool {
 	q := t.find(a)
 	switch {
-	case q == nil || q.memory()+int(q.stored) <= 1:
+	case q == nil || q.unfinished() <= 1:
 		return true
 	case q.flight != nil:
 		return q.taken() == 1

@@ -19,9 +19,6 @@ type parkedMessage struct {
 	after int // the value of done at which it is free
 }
 
-// unfinished is the number of messages that wait or are in the call.
-func (q *Queue) unfinished() int { return q.memory() + int(q.stored) }
-
 // park reports whether a message has to wait for its address. So does one that cannot be cancelled, if it would overtake a parked one.
 func (f *firing) park(m *delayedMessage) bool {
 	p, target := &f.parked, m.message.Target

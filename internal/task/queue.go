@@ -97,8 +97,11 @@ const (
 // Attempts is the number of calls in a row that failed.
 func (q *Queue) Attempts() int { return int(q.attempts) }
 
+// unfinished is the number of messages that wait or are in the call.
+func (q *Queue) unfinished() int { return q.memory() + int(q.stored) }
+
 // Waiting is the number of messages that are not in a call.
-func (q *Queue) Waiting() int { return q.memory() + int(q.stored) - q.taken() }
+func (q *Queue) Waiting() int { return q.unfinished() - q.taken() }
 
 // taken is the number of messages that are in the call: the first of head.
 func (q *Queue) taken() int {

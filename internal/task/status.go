@@ -25,7 +25,7 @@ func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 		return AddressStatus{Held: t.isFunctionPaused(a.Type)}
 	}
 	s = AddressStatus{
-		Messages: q.memory() + int(q.stored), Attempts: q.Attempts(),
+		Messages: q.unfinished(), Attempts: q.Attempts(),
 		Paused: q.paused, Held: t.isFunctionPaused(a.Type),
 	}
 	if q.flight != nil {
