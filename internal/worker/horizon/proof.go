@@ -102,8 +102,8 @@ func (g *Gate) looked(l *lane, p *proof, a *Answer, mailboxes []goal) {
 	g.complete(l)
 }
 
-// lower replaces ends by later ones that are lower, because a log was cut off. It reports false if an answer without a goal's end has made the proof, and this
-// answer has it: partitions may have been missing then. A proof is also given up when one of its topics has gone.
+// lower takes over the ends of a later answer where they are lower, because a log was cut off. It reports false if the proof must be given up: a topic has
+// gone, or an end that was unknown is known now, so the proof may lack other partitions of that topic.
 func lower(goals []goal, a *Answer) bool {
 	for i := range goals {
 		end, is := a.Ends[goals[i].TopicPartition]
