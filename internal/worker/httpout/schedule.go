@@ -122,7 +122,9 @@ func (s *Service) begin(now time.Time) (next time.Time) {
 	s.circuit.pace(atOnce, perSecond)
 	wasOpen := s.circuit.open
 	s.circuit.age(now)
-	s.logService(wasOpen)
+	if wasOpen && !s.circuit.open {
+		s.Logger.Info("an attempt of an HTTP egress is neither refused nor answered yet, so more requests begin", "egress", s.Egress.ID.String())
+	}
 	for s.calling < atOnce && s.hasRoom() {
 		if at := s.circuit.next(); at.After(now) {
 			if s.fresh.empty() && s.again.empty() && s.failed.empty() {
