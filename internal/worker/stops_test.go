@@ -242,8 +242,19 @@ func TestATopicThatWasOnlyUnknownIsReadOn(t *testing.T) {
 }
 
 func TestARecreatedMailboxStopsThePartitions(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
+	t.Parallel()
+	virtual.Subtest(t, "at once, if it is being read", func(t *testing.T) {
 		l := newLab(t, setting{}, echo)
+		l.up()
+		l.mail(0, "K", "m0")
+		l.expect("K", "1:m0")
+		l.settled()
+		l.makeAnew("app-mailbox", 2)
+		l.stopped("partition 0 is stopped", "app-mailbox", "deleted")
+	})
+	// A client that has not fetched yet sees only the new topic, and gets no error while that is empty.
+	virtual.Subtest(t, "at the next look, if its reader has only just begun", func(t *testing.T) {
+		l := newLab(t, setting{change: looking}, echo)
 		l.up()
 		l.settled()
 		l.makeAnew("app-mailbox", 2)
