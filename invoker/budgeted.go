@@ -2,7 +2,7 @@ package invoker
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,11 +13,17 @@ type budgeted struct {
 	context.Context           // of the worker
 	end             time.Time // of the budget; zero: none
 
-	mu     sync.Mutex
-	timed  context.Context // nil: nobody has asked
-	cancel context.CancelFunc
-	over   bool
+	timed atomic.Pointer[timedContext] // nil: nobody has asked, and the call goes on
 }
+
+// A timedContext is the context that tells.
+type timedContext struct {
+	context.Context
+	cancel context.CancelFunc
+}
+
+// overUnasked stands in for the timedContext of a call that has ended before anybody asked.
+var overUnasked = &timedContext{cancel: func() {}}
 
 // Deadline is the end of the budget, or that of the context behind it.
 func (b *budgeted) Deadline() (time.Time, bool) {
@@ -33,9 +39,7 @@ func (b *budgeted) Done() <-chan struct{} { return b.made().Done() }
 
 // Err says why Done is closed.
 func (b *budgeted) Err() error {
-	b.mu.Lock()
-	early := b.timed == nil && !b.over
-	b.mu.Unlock()
+	early := b.timed.Load() == nil
 	if early && b.Context.Err() == nil && (b.end.IsZero() || time.Until(b.end) > 0) { // asked for each message, and Now would read two clocks
 		return nil
 	}
@@ -44,39 +48,37 @@ func (b *budgeted) Err() error {
 
 // Value is that of the context behind it; package context finds what is to be cancelled by it.
 func (b *budgeted) Value(key any) any {
-	b.mu.Lock()
-	timed := b.timed
-	b.mu.Unlock()
-	if timed != nil {
+	if timed := b.timed.Load(); timed != nil && timed != overUnasked {
 		return timed.Value(key)
 	}
 	return b.Context.Value(key)
 }
 
-// made is the context that tells.
+// made returns the context that tells.
 func (b *budgeted) made() context.Context {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.timed != nil {
-		return b.timed
+	for {
+		before := b.timed.Load()
+		if before != nil && before != overUnasked {
+			return before.Context
+		}
+		timed := &timedContext{}
+		if b.end.IsZero() {
+			timed.Context, timed.cancel = context.WithCancel(b.Context)
+		} else {
+			timed.Context, timed.cancel = context.WithDeadlineCause(b.Context, b.end, errBudget)
+		}
+		if before == overUnasked {
+			timed.cancel()
+		}
+		if !b.timed.CompareAndSwap(before, timed) {
+			timed.cancel()
+		}
 	}
-	if b.end.IsZero() {
-		b.timed, b.cancel = context.WithCancel(b.Context)
-	} else {
-		b.timed, b.cancel = context.WithDeadlineCause(b.Context, b.end, errBudget)
-	}
-	if b.over {
-		b.cancel()
-	}
-	return b.timed
 }
 
 // close ends the context with its call.
 func (b *budgeted) close() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.over = true
-	if b.cancel != nil {
-		b.cancel()
+	if !b.timed.CompareAndSwap(nil, overUnasked) {
+		b.timed.Load().cancel()
 	}
 }

@@ -3,6 +3,7 @@ package invoker
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,4 +67,19 @@ func TestTheContextOfACallEndsWithTheOneBehindIt(t *testing.T) {
 		t.Errorf("it goes on: %v", b.Err())
 	}
 	<-b.Done()
+}
+
+func TestAllWhoAskWhileACallEndsAreTold(t *testing.T) {
+	for range 200 {
+		b := &budgeted{Context: context.Background()}
+		var all sync.WaitGroup
+		var first, second <-chan struct{}
+		all.Go(func() { first = b.Done() })
+		all.Go(b.close)
+		all.Go(func() { second = b.Done() })
+		all.Wait()
+		if first != second || first != b.Done() || b.Err() == nil {
+			t.Fatalf("the channels are %v and %v, and the error is %v", first, second, b.Err())
+		}
+	}
 }

@@ -25,8 +25,9 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
 		failure := try(attempt, begin, deadline)
-		end := begin.Add(time.Since(begin)) // reads one clock, where Now reads two
-		t.latency.Observe(end.Sub(begin).Seconds())
+		took := time.Since(begin) // reads one clock, where Now reads two
+		end := begin.Add(took)
+		t.latency.Observe(took.Seconds())
 		if failure == nil {
 			c.circuit.alive(begin, end)
 			return nil
@@ -57,7 +58,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			c.metrics.refused.WithLabelValues(c.endpoint.Functions.String()).Inc()
 			return c.give(t, failure, attempt)
 		}
-		if before != nil && failure.Kind == KindCallTimeout && end.Sub(begin) <= pause.reserve {
+		if before != nil && failure.Kind == KindCallTimeout && took <= pause.reserve {
 			failure = before // this attempt had only the rest of the budget, or less after a long pause: it says nothing
 		}
 		wait, again := time.Duration(0), false
