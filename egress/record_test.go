@@ -183,7 +183,9 @@ func TestAPlainRecordBecomesWhatItsEncodingDoes(t *testing.T) {
 		for _, key := range rapid.SliceOfN(rapid.SampledFrom([]string{"", "h", protocol.TimestampKey, protocol.IDKey}), 0, 3).Draw(t, "headers") {
 			p.Headers = append(p.Headers, protocol.KafkaHeader{Key: key, Value: value.Draw(t, "header")})
 		}
-		plain := protocol.KafkaEgress(protocol.TypeName{Namespace: "app", Name: "out"}, p)
+		var answer protocol.Answer
+		*protocol.AddRecord(&answer, protocol.TypeName{Namespace: "app", Name: "out"}) = p
+		plain := answer.Egresses[0]
 		var got, want kgo.Record
 		gotErr, wantErr := Encode(&got, plain, ""), Encode(&want, protocol.EgressMessage{Egress: plain.Egress, Argument: protocol.ArgumentOf(&plain)}, "")
 		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(gotErr, wantErr) {

@@ -10,8 +10,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// A Function answers for functions in this process: it fills the empty answer as ParseAnswer would. It neither changes nor keeps the request, the
-// request's bytes, or the answer's lists. The bytes of the answer are the caller's from then on.
+// A Function answers for functions in this process: it fills the empty answer as ParseAnswer would. It changes nothing of the request, and
+// keeps no list of the request or of the answer. It may keep the bytes of the request's Invocations. The bytes of the answer are the caller's from then on.
 //
 // It is called from many goroutines at once, for one address from one at a time; unless a call was given up that goes on regardless of its
 // context, beside which the next one begins.

@@ -86,6 +86,11 @@ func (t Type[T]) From(m Message) (value T, err error) {
 	if !t.Is(m) {
 		return value, m.invalid(fmt.Errorf("the message is of type %s, not %s", m.typename, t.name))
 	}
+	if t.onlyReads() {
+		m.followCopy()
+	} else {
+		m.own()
+	}
 	if messages, is := t.codec.(jsonCodec[T]); is {
 		value, err = messages.decodeMessage(m.value)
 	} else {
@@ -98,6 +103,16 @@ func (t Type[T]) From(m Message) (value T, err error) {
 		err = fmt.Errorf("decode %s: %w", t.name, err)
 	}
 	return value, m.invalid(err)
+}
+
+// onlyReads reports whether the codec is known to neither change nor keep what it decodes. Those of JSON and protobuf are not, because they
+// pass the bytes to methods of the program.
+func (t *Type[T]) onlyReads() bool {
+	switch any(t.codec).(type) {
+	case bytesCodec, textCodec:
+		return true
+	}
+	return t.simple
 }
 
 // Encode returns the bytes of a value.
@@ -189,7 +204,14 @@ type bytesCodec struct{}
 func (bytesCodec) Append(dst []byte, value []byte) ([]byte, error) { return append(dst, value...), nil }
 
 // Decode copies: a function may change what it got, and what it got is also what the state holds.
-func (bytesCodec) Decode(src []byte) ([]byte, error) { return append([]byte{}, src...), nil }
+func (bytesCodec) Decode(src []byte) ([]byte, error) { return clone(src), nil }
+
+// clone returns a copy that is not nil. It is quicker than append.
+func clone(b []byte) []byte {
+	copied := make([]byte, len(b))
+	copy(copied, b)
+	return copied
+}
 
 type textCodec struct{}
 

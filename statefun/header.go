@@ -100,7 +100,7 @@ func parseHeader(b []byte) (h Header, err error) {
 		case f.isBytes(2):
 			value = f.content
 		case f.isVarint(3):
-			hasValue = protowire.DecodeBool(f.bits)
+			hasValue = protowire.DecodeBool(f.bits())
 		}
 	}
 	if hasValue {

@@ -3,6 +3,8 @@ package statefun
 import (
 	"fmt"
 	"iter"
+	"sync/atomic"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -15,16 +17,43 @@ type Message struct {
 	whole           []byte // the encoded TypedValue
 	hasHeaders      bool
 	restored        bool // by UnmarshalBinary, so it is not the message of the call
+
+	// copied is nil unless whole is memory of a worker in this process. Then it is the place for the first byte of the copy that own makes.
+	copied *atomic.Pointer[byte]
+}
+
+// own makes the message a view of memory that the program may overwrite. A worker in the process needs its bytes again if the call fails,
+// so code outside this package sees only a copy of them. The copy is made once, when it is first needed.
+func (m *Message) own() {
+	if m.copied == nil || len(m.whole) == 0 {
+		return
+	}
+	if m.copied.Load() == nil {
+		m.copied.CompareAndSwap(nil, &clone(m.whole)[0])
+	}
+	_, _ = m.parse(unsafe.Slice(m.copied.Load(), len(m.whole))) // it has been read before
+	m.copied = nil
+}
+
+// followCopy is own if the copy exists. What the program has written into the copy then shows, as it does in a remote function.
+func (m *Message) followCopy() {
+	if m.copied != nil && m.copied.Load() != nil {
+		m.own()
+	}
 }
 
 // Type is the type of the message.
 func (m Message) Type() TypeName { return TypeName(m.typename) }
 
 // Bytes is the encoded value. It must not be changed.
-func (m Message) Bytes() []byte { return m.value }
+func (m Message) Bytes() []byte {
+	m.own()
+	return m.value
+}
 
 // TypedValue is the message as something to be sent: it is passed on as it came, headers included.
 func (m Message) TypedValue() TypedValue {
+	m.followCopy()
 	whole := m.whole
 	if m.hasHeaders { // A runtime that knows no dates delivers their header, which would replace the delay of the next message.
 		whole = protocol.WithoutMetadata(whole, protocol.DueKey)
@@ -35,6 +64,9 @@ func (m Message) TypedValue() TypedValue {
 // Headers are the headers that came with the message, in their order, with duplicates. There are none unless the
 // ingress forwards those of its records, or the sender has set some.
 func (m Message) Headers() []Header {
+	if m.hasHeaders {
+		m.own()
+	}
 	var headers []Header
 	for h := range m.metadata() {
 		if !isReserved(h.Key) {
@@ -46,6 +78,9 @@ func (m Message) Headers() []Header {
 
 // Header is the value of the last header of that key, as Kafka has it.
 func (m Message) Header(key string) (value []byte, found bool) {
+	if m.hasHeaders {
+		m.own()
+	}
 	for h := range m.metadata() {
 		if h.Key == key && !isReserved(key) {
 			value, found = h.Value, true
@@ -108,21 +143,21 @@ func (m Message) metadata() iter.Seq[Header] {
 // parseMessage reads a TypedValue: 1 typename, 2 has_value, 3 value, 4 metadata. Whether there is a value is not
 // asked, as in all SDKs: an absent one is empty.
 func parseMessage(b []byte) (m Message, err error) {
-	m, _, err = parseTypedValue(b)
+	_, err = m.parse(b)
 	return m, err
 }
 
-func parseTypedValue(b []byte) (m Message, hasValue bool, err error) {
+func (m *Message) parse(b []byte) (hasValue bool, err error) {
 	for m.whole = b; len(b) > 0; {
 		var f field
 		if f, b, err = nextField(b); err != nil {
-			return m, false, err
+			return false, err
 		}
 		switch {
 		case f.isBytes(1):
 			m.typename, err = f.text()
 		case f.isVarint(2):
-			hasValue = protowire.DecodeBool(f.bits)
+			hasValue = protowire.DecodeBool(f.bits())
 		case f.isBytes(3):
 			m.value = f.content
 		case f.isBytes(headersField):
@@ -130,8 +165,8 @@ func parseTypedValue(b []byte) (m Message, hasValue bool, err error) {
 			_, err = parseHeader(f.content)
 		}
 		if err != nil {
-			return m, false, err
+			return false, err
 		}
 	}
-	return m, hasValue, nil
+	return hasValue, nil
 }

@@ -79,6 +79,9 @@ func appendBool(dst []byte, value bool) []byte {
 // wrapped reads the one field of a simple value. The last occurrence counts, and fields that are not known are passed
 // over, as in every protobuf parser.
 func wrapped(src []byte, kind protowire.Type) (last field, err error) {
+	if kind == protowire.Fixed64Type && len(src) == 9 && src[0] == tagFixed64 { // as all SDKs write a counter
+		return field{number: 1, kind: kind, content: src[1:]}, nil
+	}
 	for len(src) > 0 {
 		var f field
 		if f, src, err = nextField(src); err != nil {
@@ -100,7 +103,7 @@ func (boolCodec) Append(dst []byte, value bool) ([]byte, error) { return appendB
 
 func (boolCodec) Decode(src []byte) (bool, error) {
 	f, err := wrapped(src, protowire.VarintType)
-	return protowire.DecodeBool(f.bits), err
+	return protowire.DecodeBool(f.bits()), err
 }
 
 type int32Codec struct{}
@@ -111,7 +114,7 @@ func (int32Codec) Append(dst []byte, value int32) ([]byte, error) {
 
 func (int32Codec) Decode(src []byte) (int32, error) {
 	f, err := wrapped(src, protowire.Fixed32Type)
-	return int32(uint32(f.bits)), err
+	return int32(uint32(f.bits())), err
 }
 
 type int64Codec struct{}
@@ -122,7 +125,7 @@ func (int64Codec) Append(dst []byte, value int64) ([]byte, error) {
 
 func (int64Codec) Decode(src []byte) (int64, error) {
 	f, err := wrapped(src, protowire.Fixed64Type)
-	return int64(f.bits), err
+	return int64(f.bits()), err
 }
 
 type float32Codec struct{}
@@ -133,7 +136,7 @@ func (float32Codec) Append(dst []byte, value float32) ([]byte, error) {
 
 func (float32Codec) Decode(src []byte) (float32, error) {
 	f, err := wrapped(src, protowire.Fixed32Type)
-	return math.Float32frombits(uint32(f.bits)), err
+	return math.Float32frombits(uint32(f.bits())), err
 }
 
 type float64Codec struct{}
@@ -144,7 +147,7 @@ func (float64Codec) Append(dst []byte, value float64) ([]byte, error) {
 
 func (float64Codec) Decode(src []byte) (float64, error) {
 	f, err := wrapped(src, protowire.Fixed64Type)
-	return math.Float64frombits(f.bits), err
+	return math.Float64frombits(f.bits()), err
 }
 
 type stringCodec struct{}

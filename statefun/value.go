@@ -74,6 +74,9 @@ func (v *ValueSpec[T]) Lookup(ctx *Context) (value T, present bool, err error) {
 	if !c.present {
 		return v.typ.zero(), false, nil
 	}
+	if c.lent && !v.typ.onlyReads() {
+		c.value, c.lent = clone(c.value), false
+	}
 	value, err = v.typ.Decode(c.value)
 	if err != nil {
 		return value, true, fmt.Errorf("state %q of %s: %w", v.state.name, ctx.Self(), err)
@@ -93,7 +96,7 @@ func (v *ValueSpec[T]) Set(ctx *Context, value T) {
 		ctx.fail(fmt.Errorf("set state %q: %w", v.state.name, err))
 		return
 	}
-	c.value, c.present, c.changed, c.spec = c.own, true, true, &v.state
+	c.value, c.lent, c.present, c.changed, c.spec = c.own, false, true, true, &v.state
 }
 
 // Remove takes the value away from the instance that ctx is for.

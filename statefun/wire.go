@@ -1,6 +1,7 @@
 package statefun
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -16,12 +17,23 @@ var (
 )
 
 // A field is one field of an encoded message. A field in another wire type than the one that we know it by counts
-// as unknown, as in every protobuf parser.
+// as unknown, as in every protobuf parser. A field has four words, which is the most that the compiler keeps in registers.
 type field struct {
 	number  protowire.Number
 	kind    protowire.Type
-	content []byte // of a length-delimited field; a view without spare capacity
-	bits    uint64 // of a varint or fixed field
+	content []byte // without the tag, and without the length of a length-delimited field; a view without spare capacity
+}
+
+// bits returns the value of a varint or fixed field, and 0 for the zero field.
+func (f field) bits() uint64 {
+	if f.kind == protowire.Fixed64Type {
+		return binary.LittleEndian.Uint64(f.content)
+	}
+	if f.kind == protowire.Fixed32Type {
+		return uint64(binary.LittleEndian.Uint32(f.content))
+	}
+	n, _ := protowire.ConsumeVarint(f.content)
+	return n
 }
 
 // nextField takes the first field off b, which must not be empty.
@@ -36,6 +48,9 @@ func nextField(b []byte) (f field, rest []byte, err error) {
 			return field{number: protowire.Number(b[0] >> 3), kind: protowire.BytesType, content: b[from:to:to]}, b[to:], nil
 		}
 	}
+	if len(b) > 1 && b[0]&0x87 == byte(protowire.VarintType) && b[0] > 7 && b[1] < 0x80 { // Most others are a bool.
+		return field{number: protowire.Number(b[0] >> 3), kind: protowire.VarintType, content: b[1:2:2]}, b[2:], nil
+	}
 	var n int
 	f.number, f.kind, n = protowire.ConsumeTag(b)
 	if n < 0 {
@@ -45,24 +60,16 @@ func nextField(b []byte) (f field, rest []byte, err error) {
 		return f, nil, errFieldNumber
 	}
 	b = b[n:]
-	switch f.kind {
-	case protowire.BytesType:
+	if f.kind == protowire.BytesType {
 		f.content, n = protowire.ConsumeBytes(b)
-		f.content = f.content[:len(f.content):len(f.content)]
-	case protowire.VarintType:
-		f.bits, n = protowire.ConsumeVarint(b)
-	case protowire.Fixed64Type:
-		f.bits, n = protowire.ConsumeFixed64(b)
-	case protowire.Fixed32Type:
-		var bits uint32
-		bits, n = protowire.ConsumeFixed32(b)
-		f.bits = uint64(bits)
-	default:
+	} else {
 		n = protowire.ConsumeFieldValue(f.number, f.kind, b)
+		f.content = b[:max(n, 0)]
 	}
 	if n < 0 {
 		return f, nil, protowire.ParseError(n)
 	}
+	f.content = f.content[:len(f.content):len(f.content)]
 	return f, b[n:], nil
 }
 

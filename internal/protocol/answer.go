@@ -100,12 +100,15 @@ type EgressMessage struct {
 	record   KafkaProducerRecord // stands in place of Argument if it has a topic
 }
 
-// KafkaEgress returns the message that carries a record without encoding it. The record must have a topic.
-func KafkaEgress(egress TypeName, r KafkaProducerRecord) EgressMessage {
-	return EgressMessage{Egress: egress, record: r}
+// AddRecord adds a message to an answer that carries a Kafka record without encoding it. The caller fills the record, and must give it a topic.
+func AddRecord(a *Answer, egress TypeName) *KafkaProducerRecord {
+	a.Egresses = append(a.Egresses, EgressMessage{})
+	m := &a.Egresses[len(a.Egresses)-1]
+	m.Egress = egress
+	return &m.record
 }
 
-// RecordOf returns the record of a message of KafkaEgress, and nil for a message that has an Argument.
+// RecordOf returns the record of a message of AddRecord, and nil for a message that has an Argument.
 func RecordOf(m *EgressMessage) *KafkaProducerRecord {
 	if m.record.Topic == "" {
 		return nil

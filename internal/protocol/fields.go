@@ -14,13 +14,18 @@ var (
 	errUTF8        = errors.New("a text is not valid UTF-8")
 )
 
-// A field is one field of an encoded message as it lies on the wire. Only one of value (length
-// delimited) and varint is set; other wire types are of no field that we know.
+// A field is one field of an encoded message as it lies on the wire. It has four words, which is the most that the compiler keeps in
+// registers. A larger field would be copied in memory by each of its methods.
 type field struct {
-	num    protowire.Number
-	typ    protowire.Type
-	value  []byte
-	varint uint64
+	num   protowire.Number
+	typ   protowire.Type
+	value []byte // without the tag, and without the length of a length-delimited field
+}
+
+// varint returns the value of a field that is a number, bool or enum.
+func (f field) varint() uint64 {
+	n, _ := protowire.ConsumeVarint(f.value)
+	return n
 }
 
 // nextField takes the first field off b, which must not be empty.
@@ -35,6 +40,9 @@ func nextField(b []byte) (f field, rest []byte, err error) {
 			return field{num: protowire.Number(b[0] >> 3), typ: protowire.BytesType, value: b[from:to:to]}, b[to:], nil
 		}
 	}
+	if len(b) > 1 && b[0]&0x87 == byte(protowire.VarintType) && b[0] > 7 && b[1] < 0x80 { // Most others are a bool or an enum.
+		return field{num: protowire.Number(b[0] >> 3), typ: protowire.VarintType, value: b[1:2:2]}, b[2:], nil
+	}
 	num, typ, n := protowire.ConsumeTag(b)
 	if n < 0 {
 		return field{}, nil, protowire.ParseError(n)
@@ -43,13 +51,11 @@ func nextField(b []byte) (f field, rest []byte, err error) {
 		return field{}, nil, errFieldNumber
 	}
 	f, b = field{num: num, typ: typ}, b[n:]
-	switch typ {
-	case protowire.BytesType:
+	if typ == protowire.BytesType {
 		f.value, n = protowire.ConsumeBytes(b)
-	case protowire.VarintType:
-		f.varint, n = protowire.ConsumeVarint(b)
-	default:
+	} else {
 		n = protowire.ConsumeFieldValue(num, typ, b)
+		f.value = b[:max(n, 0)]
 	}
 	if n < 0 {
 		return field{}, nil, protowire.ParseError(n)
@@ -71,10 +77,12 @@ func (f field) isVarint(num protowire.Number) bool { return f.is(num, protowire.
 // text returns the bytes of a proto3 string, which must be UTF-8.
 func (f field) text() ([]byte, error) {
 	if !utf8.Valid(f.value) {
-		return nil, fmt.Errorf("field %d: %w", f.num, errUTF8)
+		return nil, f.notText()
 	}
 	return f.value, nil
 }
+
+func (f field) notText() error { return fmt.Errorf("field %d: %w", f.num, errUTF8) }
 
 // merge joins the occurrences of a message field that is not repeated. The concatenation of two encoded messages is the
 // encoding of both merged, which is what protobuf asks for here. Each must be one by itself: two halves of a field that
@@ -159,11 +167,12 @@ func sizeVarint(n uint64) int {
 
 // appendHead appends the tag and length of a message field whose content of that size follows.
 func appendHead(dst []byte, num protowire.Number, size int) []byte {
-	if num < 16 && size < 128 { // as nearly always: one byte each
-		return append(dst, byte(num)<<3|byte(protowire.BytesType), byte(size))
+	if num < 16 {
+		dst = append(dst, byte(num)<<3|byte(protowire.BytesType))
+	} else { // below 2048, as in sizeTag
+		dst = append(dst, byte(num)<<3|byte(protowire.BytesType)|0x80, byte(num>>4))
 	}
-	dst = protowire.AppendTag(dst, num, protowire.BytesType)
-	return protowire.AppendVarint(dst, uint64(size))
+	return binary.AppendUvarint(dst, uint64(size))
 }
 
 // appendNumber appends a number, bool or enum; 0 is left out.

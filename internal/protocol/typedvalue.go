@@ -13,8 +13,7 @@ import (
 // AppendTypedValue appends a TypedValue that is present, also when value is empty.
 func AppendTypedValue(dst []byte, typename string, value []byte) []byte {
 	dst = appendText(dst, 1, typename)
-	dst = protowire.AppendTag(dst, 2, protowire.VarintType)
-	dst = protowire.AppendVarint(dst, 1)
+	dst = append(dst, 2<<3|byte(protowire.VarintType), 1)
 	if len(value) > 0 {
 		dst = appendBytes(dst, 3, value)
 	}
@@ -55,7 +54,7 @@ func viewTypedValue(b []byte) (name []byte, hasValue bool, value []byte, err err
 				return nil, false, nil, err
 			}
 		case f.isVarint(2):
-			hasValue = protowire.DecodeBool(f.varint)
+			hasValue = protowire.DecodeBool(f.varint())
 		case f.isBytes(2):
 			return nil, false, nil, errAnyValue
 		case f.isBytes(3):

@@ -45,6 +45,9 @@ func stateType(s string) (string, error) {
 	if s == "" {
 		return UnsetType, nil
 	}
+	if s[len(s)-1] != '/' && strings.Count(s, "/") == 1 { // as nearly always
+		return s, nil
+	}
 	if _, err := ParseTypeName(s); err != nil {
 		return "", err
 	}
