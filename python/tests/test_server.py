@@ -1,7 +1,9 @@
 """The server, as a worker and other clients of HTTP use it."""
 
 import asyncio
+import contextvars
 import logging
+import random
 import re
 import selectors
 import socket
@@ -15,6 +17,7 @@ import pytest
 import statefun_kafka as sf
 from statefun_kafka import _calls
 from statefun_kafka._answer import write_call
+from statefun_kafka._frames import answer
 from statefun_kafka._server import Server, listen
 from statefun_kafka._wire import address, function_head, length
 from statefun_kafka.asgi import asgi
@@ -375,6 +378,43 @@ def test_a_request_ends_once_if_its_last_call_uses_up_the_turn(calls, monkeypatc
         return ends
 
     assert play(run()) == [*[False] * (calls - 1), True]
+
+
+@pytest.mark.parametrize("turn", [-1.0, 60.0])
+@pytest.mark.parametrize("seed", range(20))
+def test_many_calls_are_answered_as_single_ones_and_share_no_task(seed, turn, monkeypatch):
+    monkeypatch.setattr(_calls, "_TURN", turn)
+    chance, tasks, mark = random.Random(seed), set(), contextvars.ContextVar("mark", default=False)
+    bodies = [call(text) for text in chance.choices(["a", "wait", "fail", "busy", "group", "cancel", "plain"], k=seed)]
+
+    class Mixed:
+        def call(self, body):
+            return body if body.endswith(b"plain") else self.later(body)
+
+        async def later(self, body):
+            assert not mark.get()
+            assert asyncio.current_task() not in tasks
+            mark.set(True)
+            tasks.add(asyncio.current_task())
+            for _ in range(chance.randrange(4)):
+                await asyncio.sleep(0)
+            return await app.call(body)
+
+    async def run():
+        parts, written, last = asyncio.Queue(), b"", False
+        _calls.ManyCalls(Mixed(), list(enumerate(bodies)), lambda *part: parts.put_nowait(part))
+        while not last:
+            part, last = await parts.get()
+            written += part
+        assert b"AssertionError" not in written
+        for number, body in enumerate(bodies):
+            done = asyncio.Future()
+            single = answer(number, _calls.begin(Mixed(), body, done.set_result) or await done)
+            assert single in written
+            written = written.replace(single, b"", 1)
+        assert (written, parts.qsize()) == (b"", 0)
+
+    play(run())
 
 
 class Wire(asyncio.Transport):

@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from ._frames import answer
+from ._frames import Outcome, answer
 from ._invalid import Conflict, complaint
 from ._messages import Busy
 from ._place import place_of
@@ -27,6 +27,8 @@ _TURN = 0.02
 # A worker keeps so many bytes of an error (failureText in invoker/attempt.go), and the place of the exception has to be within them.
 _KEPT_BYTES = 300
 
+_HAS_EAGER_TASKS = sys.version_info >= (3, 12)
+
 
 class Handler(Protocol):
     """What can be served: an App, or the functions of statefun_kafka.official."""
@@ -35,39 +37,37 @@ class Handler(Protocol):
         """Answers a ToFunction with a FromFunction. An exception says why the call failed."""
 
 
-Outcome = tuple[int, bytes, int]
-"""How a call is answered: status, content, and how many seconds the address is to wait before the next call, 0 if that is not said."""
-
-
 def begin(handler: Handler, body: bytes, done: Callable[[Outcome], None]) -> Outcome | None:
     """Starts a call. If its function waits for something, there is no outcome yet, and done gets it later."""
+    started = _start(handler, body, None)
+    if isinstance(started, tuple):
+        return started
+    if started.done():
+        return _outcome(started, body)
+    _watch(started, body, done)
+    return None
+
+
+def _start(handler: Handler, body: bytes, loop: asyncio.AbstractEventLoop | None) -> Outcome | asyncio.Task[bytes]:
+    """Each call of an async function has a task of its own, because timeouts, context variables and many libraries go by the task."""
     try:
         result = handler.call(body)
         if isinstance(result, bytes):
             return 200, result, 0
-        task = _task(result)
+        loop = loop or asyncio.get_running_loop()
+        # An eager task runs until the function waits for the first time. Most never do, and need no turn of the loop.
+        return asyncio.Task(result, loop=loop, eager_start=True) if _HAS_EAGER_TASKS else loop.create_task(result)
     except Exception as error:
         return _failed(error, body)
-    if task.done():
-        return _outcome(task, body)
-    _waiting.add(task)
-    task.add_done_callback(partial(_end, done, body))
-    return None
 
 
 # The loop keeps no tasks alive that wait.
 _waiting: set[asyncio.Task[bytes]] = set()
 
-if sys.version_info >= (3, 12):
 
-    def _task(call: Coroutine[Any, Any, bytes]) -> asyncio.Task[bytes]:
-        """Runs until the function waits for the first time. Most never do, and need no turn of the loop."""
-        return asyncio.Task(call, loop=asyncio.get_running_loop(), eager_start=True)
-
-else:
-
-    def _task(call: Coroutine[Any, Any, bytes]) -> asyncio.Task[bytes]:
-        return asyncio.get_running_loop().create_task(call)
+def _watch(task: asyncio.Task[bytes], body: bytes, done: Callable[[Outcome], None]) -> None:
+    _waiting.add(task)
+    task.add_done_callback(partial(_end, done, body))
 
 
 def _end(done: Callable[[Outcome], None], body: bytes, task: asyncio.Task[bytes]) -> None:
@@ -162,30 +162,45 @@ class ManyCalls:
         self._left = iter(calls)
         self._write = write
         self._ready: list[bytes] = []
-        self._open = len(calls)  # calls without an answer
+        self._open = len(calls)  # calls whose answer is not written
         self._awaited = False  # answers will be written soon
         self._ended = False  # the last piece is written: one more would be taken for the answer to the next request
         self.go_on()
 
     def go_on(self) -> None:
         """Starts calls until it is the turn of other requests."""
-        end = time.monotonic() + _TURN
-        for number, message in self._left:
-            outcome = begin(self._handler, message, partial(self._late, number))
-            if outcome is not None:
-                self._answer(number, outcome)
+        loop, end = asyncio.get_running_loop(), time.monotonic() + _TURN
+        running: list[tuple[int, bytes, asyncio.Task[bytes]]] = []
+        for number, body in self._left:
+            started = _start(self._handler, body, loop)
+            if isinstance(started, tuple):
+                self._ready.append(answer(number, started))
+            elif started.done():
+                self._ready.append(answer(number, _outcome(started, body)))
+            else:
+                running.append((number, body, started))
             if time.monotonic() > end:
-                asyncio.get_running_loop().call_soon(self.go_on)
+                loop.call_soon(self._collect, running)
+                loop.call_soon(self.go_on)
                 self._flush()
                 return
-        self._flush_soon()
+        if running:
+            loop.call_soon(self._collect, running)
+        if self._ready or not running:
+            self._flush_soon()
 
-    def _answer(self, number: int, outcome: Outcome) -> None:
-        self._open -= 1
-        self._ready.append(answer(number, *outcome))
+    def _collect(self, running: list[tuple[int, bytes, asyncio.Task[bytes]]]) -> None:
+        """Runs after each task has had a turn. Most have ended by then, and a callback for each would cost as much as its task."""
+        for number, body, task in running:
+            if task.done():
+                self._ready.append(answer(number, _outcome(task, body)))
+            else:
+                _watch(task, body, partial(self._late, number))
+        if self._ready:
+            self._flush_soon()
 
     def _late(self, number: int, outcome: Outcome) -> None:
-        self._answer(number, outcome)
+        self._ready.append(answer(number, outcome))
         self._flush_soon()
 
     def _flush_soon(self) -> None:
@@ -200,5 +215,6 @@ class ManyCalls:
     def _flush(self) -> None:
         self._awaited = False
         if not self._ended and (self._ready or not self._open):
+            self._open -= len(self._ready)
             ready, self._ready, self._ended = self._ready, [], not self._open
             self._write(b"".join(ready), self._ended)

@@ -44,7 +44,7 @@ else:
 
 _REQUEST = value_head("statefun.http/Request")
 _CALL = CALL.encode()
-_BYTES = (bytes, bytearray, memoryview)
+_WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
 
 
 class Effects:
@@ -150,7 +150,7 @@ class Context(Generic[S]):
         Messages from one address to another arrive in the order in which they were sent. With a token, a delayed message can be
         cancelled. All functions with the same id share their tokens, and a token that still waits cannot be used again.
         """
-        effects = self._open()
+        effects = self._effects or self._open()
         if not id:
             raise ValueError("a message needs an id to go to")
         head = self._bound.app._head(to)
@@ -215,15 +215,15 @@ class Context(Generic[S]):
 
         Without a key, the record has the id of the address; with an empty one, none. Kafka keeps whole milliseconds of the timestamp.
         """
-        effects = self._open()
-        data = value.encode() if isinstance(value, str) else bytes(value) if isinstance(value, _BYTES) else self._json(topic, value, egress)
+        effects = self._effects or self._open()
+        data = value if type(value) is bytes else self._record_value(topic, value, egress)
         app = self._bound.app
         record = field(b"\x0a", (self.id if key is None else key).encode()) + field(b"\x12", data) + app._topic(topic)
         if headers is not None:
             record += encode_headers(headers)
         if timestamp is not None:
             record += header(TIMESTAMP, b"%d" % milliseconds(timestamp))
-        effects.outputs.append((app._output if egress is None else app._output_to(egress))(record))
+        effects.outputs.append((app._output if egress is None else app._output_to(egress)).around(record))
 
     def request(self, service: Service | str, request: Request) -> None:
         """Has the worker make a request to a service, an HTTP egress of the module, after the commit. The answer is a message to this
@@ -239,8 +239,9 @@ class Context(Generic[S]):
             ) from None
         effects.outputs.append(field(b"\x22", self._bound.app._head(name) + field(b"\x1a", content)))
 
-    def _json(self, topic: str, value: Any, egress: str | None) -> bytes:
-        """The value of a record as JSON."""
+    def _record_value(self, topic: str, value: Any, egress: str | None) -> bytes:
+        if isinstance(value, _WRITTEN_AS_THEY_ARE):
+            return value.encode() if isinstance(value, str) else bytes(value)
         app = self._bound.app
         try:
             return json_for_registry(value) if app.registry and egress in (None, app.egress) else exact_json(value)

@@ -14,6 +14,9 @@ _BEGINNING = b"\x00SF\x01"
 _CALL = struct.Struct(">II")
 _ANSWER = struct.Struct(">IHHI")
 
+Outcome = tuple[int, bytes, int]
+"""How a call is answered: status, content, and how many seconds the address is to wait before the next call, 0 if that is not said."""
+
 
 def read_calls(body: bytes) -> list[tuple[int, bytes]]:
     """The calls of a request with their numbers. A ValueError says what is wrong with the body."""
@@ -34,11 +37,12 @@ def read_calls(body: bytes) -> list[tuple[int, bytes]]:
         at += length
     if len(calls) > _MAX_CALLS:
         raise ValueError(f"the body has more than {_MAX_CALLS} calls")
-    if len({number for number, _ in calls}) < len(calls):
+    if len(dict(calls)) < len(calls):
         raise ValueError("two calls have the same number")
     return calls
 
 
-def answer(number: int, status: int, content: bytes, seconds: int = 0) -> bytes:
-    """The answer of a call. The seconds are what Retry-After says in a plain answer; 0: nothing."""
-    return _ANSWER.pack(number, min(seconds, 0xFFFF), status, len(content)) + content
+def answer(number: int, outcome: Outcome) -> bytes:
+    """The answer of a call."""
+    status, content, seconds = outcome
+    return _ANSWER.pack(number, seconds and min(seconds, 0xFFFF), status, len(content)) + content

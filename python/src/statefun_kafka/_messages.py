@@ -12,7 +12,7 @@ import msgspec
 
 from ._json import to_json
 from ._types import json_reader, typename
-from ._wire import header, read_headers
+from ._wire import Header, header, read_headers
 
 T = TypeVar("T")
 
@@ -55,6 +55,8 @@ class Address(NamedTuple):
 
 # An id grows with each message that comes of another. From this length on, a hash takes its place.
 _LONGEST_ID = 120
+
+_ID, _SENT = Header(ID), Header(SENT)
 
 
 class MessageInfo:
@@ -117,14 +119,14 @@ class MessageInfo:
         if id is not None:
             if len(id) > _LONGEST_ID:
                 id = blake2b(id.encode(), digest_size=16).hexdigest()
-            headers = header(ID, f"{id}.{self._sent}".encode())
+            headers = _ID.of(f"{id}.{self._sent}".encode())
             self._sent += 1
         if due is not None:
             date = b"%d" % rounded_up(due)
-            return headers + exact_time(due) + header(SENT, date) + header(DUE, date)
+            return headers + exact_time(due) + _SENT.of(date) + header(DUE, date)
         if id is None or moment is None:
             return headers
-        return headers + exact_time(moment + delay) + header(SENT, b"%d" % ((moment + delay) // 1000))
+        return headers + exact_time(moment + delay) + _SENT.of(b"%d" % ((moment + delay) // 1000))
 
     def passed_on(self) -> bytes:
         """All headers of the message, for another address: with an id of its own."""

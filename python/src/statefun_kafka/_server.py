@@ -13,8 +13,8 @@ from datetime import timedelta
 from http import HTTPStatus
 from typing import NamedTuple, cast
 
-from ._calls import Handler, ManyCalls, Outcome, begin, log
-from ._frames import CONTENT_TYPE, MAX_BYTES, read_calls
+from ._calls import Handler, ManyCalls, begin, log
+from ._frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 from ._messages import Busy
 from ._signals import stop_on_signal
 from ._tokens import CHALLENGE, REFUSAL, TokenFile, Tokens

@@ -147,7 +147,7 @@ class Cell:
         """The field of the answer that writes or deletes the state."""
         if data is None:
             return self._delete
-        return self._nest(data) if data else self._empty
+        return self._nest.around(data) if data else self._empty
 
 
 class Layout:
@@ -228,7 +228,10 @@ class Layout:
             value, stored = getattr(state, cell.attribute), states[cell.name]
             data: bytes | None
             if type(value) is cell.exact:
-                data = cell.encode(value)
+                try:
+                    data = cell.type.encode(value)
+                except WRITE_ERRORS as error:
+                    raise cell.refusal(unwritable(value, error)) from error
                 if stored is None and data == cell.default and type(cell.first) is cell.exact:
                     continue
             else:

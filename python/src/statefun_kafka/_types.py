@@ -15,7 +15,7 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 import msgspec
 
 from ._json import exact_json, to_json
-from ._wire import field, fields, text, value_head
+from ._wire import field, fields, value_head
 
 C = TypeVar("C", bound=type)
 
@@ -75,7 +75,7 @@ def _number(key: bytes, form: struct.Struct, python: type) -> tuple[Callable[[An
         return key + content if content != zero else b""
 
     def decode(data: bytes) -> Any:
-        if len(data) == size + 1 and data[:1] == key:
+        if len(data) == size + 1 and data[0] == key[0]:
             return form.unpack_from(data, 1)[0]
         found = [content for number, content in fields(data) if number == key[0] and isinstance(content, bytes)]
         return form.unpack(found[-1])[0] if found else python()
@@ -86,7 +86,7 @@ def _number(key: bytes, form: struct.Struct, python: type) -> tuple[Callable[[An
 def _encode_text(value: Any) -> bytes:
     if not isinstance(value, str):
         raise TypeError(f"{value!r} is no text")
-    return text(b"\x0a", value)
+    return field(b"\x0a", value.encode()) if value else b""
 
 
 def _decode_text(data: bytes) -> str:

@@ -57,7 +57,7 @@ class Nest:
         self._outer = outer
         self._heads: dict[int, bytes] = {}
 
-    def __call__(self, content: bytes) -> bytes:
+    def around(self, content: bytes) -> bytes:
         """The outermost field."""
         head = self._heads.get(len(content))
         return (self._head(len(content)) if head is None else head) + content
@@ -137,6 +137,66 @@ def read_address(data: bytes) -> tuple[str, str]:
 
 def read_call(body: bytes) -> Call:
     """A ToFunction. A RequestError says what is wrong with it."""
+    try:
+        return _read_usual_call(body) or _read_any_call(body)
+    except (IndexError, UnicodeDecodeError):
+        return _read_any_call(body)
+
+
+def _read_usual_call(body: bytes) -> Call | None:
+    """A call as workers write it: its fields are in their order, its names are short, and no length has more than two bytes.
+
+    For any other call it returns None, or fails.
+    """
+    n, at, end = body[2], 3, len(body)
+    if n > 127:
+        n, at = n - 128 + body[3] * 128, 4
+    if at + n != end or n >= 128 * 128 or body[0] != 0xA2 or body[1] != 0x06 or body[at] != 0x0A or body[at + 1] > 127:
+        return None
+    name_at = at + 4 + body[at + 3]
+    id_at = name_at + 2 + body[name_at + 1]
+    stop = id_at + 2 + body[id_at + 1]
+    if body[at + 2] != 0x0A or body[name_at] != 0x12 or body[id_at] != 0x1A or stop != at + 2 + body[at + 1]:
+        return None
+    function, id = body[at + 2 : id_at], body[id_at + 2 : stop].decode()
+    states: dict[bytes, Stored | None] = {}
+    messages: list[Message] = []
+    while stop < end:
+        key, n, at = body[stop], body[stop + 1], stop + 2
+        if n > 127:
+            n, at = n - 128 + body[at] * 128, at + 1
+        stop, first = at + n, b""
+        if body[at] == 0x0A and (n := body[at + 1]) < 128:  # the name of a state, or the caller of a message
+            at += 2 + n
+            first = body[at - n : at]
+        if at == stop and key == 0x12:
+            states[first] = None
+            continue
+        part, n, at = body[at], body[at + 1], at + 2
+        if n > 127:
+            n, at = n - 128 + body[at] * 128, at + 1
+        if part != 0x12 or at + n != stop or body[at] != 0x0A or (n := body[at + 1]) > 127:
+            return None
+        at += 2 + n
+        typename, value = body[at - n : at], b""
+        if body[at] != 0x10 or body[at + 1] != 1:
+            return None
+        at += 2
+        if at < stop and body[at] == 0x1A:
+            n, at = body[at + 1], at + 2
+            if n > 127:
+                n, at = n - 128 + body[at] * 128, at + 1
+            value = body[at : (at := at + n)]
+        if key == 0x12 and at == stop:
+            states[first] = typename, value
+        elif key == 0x1A and (at == stop or (at + 1 < stop and body[at] == 0x22)):
+            messages.append((first, typename, value, body[at:stop], True))
+        else:
+            return None
+    return (function, id, states, messages) if stop == end else None
+
+
+def _read_any_call(body: bytes) -> Call:
     try:
         if body[:2] != b"\xa2\x06":
             raise ValueError("the request is no call of the StateFun protocol")
@@ -255,6 +315,21 @@ def header(key: str, value: bytes | None) -> bytes:
     return field(b"\x22", content)
 
 
+class Header:
+    """Writes the headers of one name. What comes before a value depends on its length alone."""
+
+    __slots__ = ("_heads", "_name")
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._heads = {n: header(name, bytes(n))[: -n - 2] for n in range(1, 256)}
+
+    def of(self, value: bytes) -> bytes:
+        """The same as header(name, value)."""
+        head = self._heads.get(len(value))
+        return header(self._name, value) if head is None else head + value + b"\x18\x01"
+
+
 def read_headers(metadata: bytes) -> list[tuple[str, bytes | None]]:
     """The headers of a message, in their order."""
     headers: list[tuple[str, bytes | None]] = []
@@ -264,10 +339,12 @@ def read_headers(metadata: bytes) -> list[tuple[str, bytes | None]]:
         middle, end = at + 4 + metadata[at + 3], at + 2 + size
         if not middle + 4 <= end <= total or metadata[middle] != 0x12 or metadata[middle + 1] != end - middle - 4:
             break
-        if metadata[end - 2 : end] != b"\x18\x01":
+        if metadata[end - 2] != 0x18 or metadata[end - 1] != 1:
             break
         headers.append((metadata[at + 4 : middle].decode(), metadata[middle + 2 : end - 2]))
         at = end
+    if at == total:
+        return headers
     for key, content in fields(metadata[at:]):
         if key != 0x22 or not isinstance(content, bytes):
             continue
@@ -285,7 +362,7 @@ def read_headers(metadata: bytes) -> list[tuple[str, bytes | None]]:
 
 def answer(mutations: list[bytes], messages: list[bytes], delayed: list[bytes], outputs: list[bytes]) -> bytes:
     """A FromFunction with all that the function did, each encoded by one of the functions below."""
-    return field(b"\xa2\x06", b"".join((*mutations, *messages, *delayed, *outputs)))
+    return field(b"\xa2\x06", b"".join([*mutations, *messages, *delayed, *outputs]))
 
 
 def missing_states(specs: list[bytes]) -> bytes:

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any
 
-from ._calls import Handler, ManyCalls, Outcome, begin
-from ._frames import CONTENT_TYPE, MAX_BYTES, read_calls
+from ._calls import Handler, ManyCalls, begin
+from ._frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 from ._server import MAX_REQUEST
 from ._tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
