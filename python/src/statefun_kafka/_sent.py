@@ -27,7 +27,7 @@ _tag_reader = lru_cache(maxsize=4096)(tag_reader)
 
 def encode_message(message: Any, app: App, receiver: Bound | None) -> bytes:
     """The message as a TypedValue without headers. Of a receiver in another program nothing is known but that it reads JSON."""
-    cls: Any = type(message)
+    cls: Any = message.__class__  # for a state with unread fields, type would give a subclass
     try:
         if receiver is None or cls in _UNCHECKED:
             return app._encode(message)
@@ -103,7 +103,7 @@ def readable_tag(tag: Any, path: str = ".tag") -> Any:
 
     The type of anything else, such as a dict or a generic class, is known only when the tag is read.
     """
-    cls: Any = type(tag)
+    cls: Any = tag.__class__
     if cls is dict:
         return {key: readable_tag(each, f"{path}[{key!r}]") for key, each in tag.items()}
     if cls is list or cls is tuple:

@@ -18,6 +18,7 @@ from ._invalid import InvalidMessage
 from ._json import WRITE_ERRORS, Unfit, parts, refuse_lost_numbers, to_json, unwritable
 from ._kept import Check, difference, hidden
 from ._types import FLOAT, SIMPLE, Type, is_record, members, state_type
+from ._unread import LARGE, Unread, can_wait, peek, waiting_class
 from ._wire import Nest, Stored, field, state_spec, text
 
 
@@ -88,12 +89,14 @@ class Cell:
         self.default: bytes | None = None  # what the field of each new address is encoded as, if that is always the same
         self.first: Any = None  # the value of one new address
         self._stores_null = False
+        self._is_special_dict = False
 
     def begin_with(self, value: Any, declared: Field) -> None:
         """Learns the value that a new address has got."""
         if self.optional and value is not None:
             raise TypeError(f"the state {self.attribute} may be None, which is stored as no value: let None be its default")
         self.first = value
+        self._is_special_dict = type(value) in (defaultdict, Counter, OrderedDict)
         data = None if value is None else self.encode(value)
         constant = declared.factory is None or is_constant(declared.factory)
         # A __post_init__ may have put something else in the place of the default.
@@ -102,6 +105,14 @@ class Cell:
         if self._is_json and not self.optional and (value is not None or not constant):
             with contextlib.suppress(Exception):
                 self._stores_null = self.type.decode(b"null") is None
+
+    def read(self, data: bytes) -> Any:
+        """The value of stored bytes. A dict gets the class of its default."""
+        try:
+            value = self.type.decode(data)
+        except Exception as error:  # also of the program's validators
+            raise ValueError(f"the state {self.attribute} cannot be read: {error}") from error
+        return _dict_like(self.first, value) if self._is_special_dict else value
 
     def refusal(self, fault: Unfit) -> ValueError:
         """The error for a value that cannot be saved."""
@@ -175,7 +186,6 @@ class Layout:
         for cell, declared in zip(self.cells, stored, strict=True):
             cell.begin_with(getattr(new, cell.attribute), declared)
         self._shared = [cell for cell in self.cells if _share(cell.first, getattr(other, cell.attribute))]
-        self._dicts = [cell for cell in self.cells if type(cell.first) in (defaultdict, Counter, OrderedDict)]
         self._unstored = [each.name for each in fields if not each.init and each.compare]
         # Whether the object can differ from the last call's although each stored value comes back.
         self._may_differ = bool(
@@ -184,10 +194,11 @@ class Layout:
             or (self._is_model and (cls.model_config.get("extra") == "allow" or _aliases_clash(cls)))
             or any(cell.optional and each.factory for cell, each in zip(self.cells, stored, strict=True))
         )
+        self._can_wait = not self._may_differ and can_wait(cls)
 
-    def load(self, states: dict[bytes, Stored | None]) -> Any:
-        """The object with the values that came with the call."""
-        values = {}
+    def load(self, states: dict[bytes, Stored | None], lazily: bool = False) -> Any:
+        """The object with the values that came with the call. With lazily, a large value is read at its first use."""
+        values, waits = {}, False
         for cell in self.cells:
             stored = states[cell.name]
             if stored is None:
@@ -198,33 +209,26 @@ class Layout:
                     f"the state {cell.attribute} holds a value of the type {typename.decode()}, and is declared as {cell.type.name}: "
                     f"declare it as Annotated[…, State(type={typename.decode()!r})], or give the new state another name"
                 )
-            try:
-                values[cell.attribute] = cell.type.decode(data)
-            except Exception as error:  # also of the program's validators
-                raise ValueError(f"the state {cell.attribute} cannot be read: {error}") from error
-        if self._shared or self._dicts:
-            self._complete(values)
-        try:
-            return self._make(**values)
-        except InvalidMessage as error:  # of a __post_init__, and not about the message at hand
-            raise ValueError(f"the state {self.cls.__name__} cannot be read: {error}") from error
-
-    def _complete(self, values: dict[str, Any]) -> None:
-        """Gives dicts the class of their default, and the address a copy of each default that it would share with other addresses."""
-        for cell in self._dicts:
-            if cell.attribute in values:
-                values[cell.attribute] = _dict_like(cell.first, values[cell.attribute])
-        for cell in self._shared:
+            if len(data) >= LARGE and lazily and self._can_wait:
+                values[cell.attribute], waits = Unread(data, cell.read), True
+            else:
+                values[cell.attribute] = cell.read(data)
+        for cell in self._shared:  # the address gets a copy of each default that it would share with other addresses
             if cell.attribute not in values:
                 values[cell.attribute] = copy.deepcopy(getattr(self._make(), cell.attribute))
+        try:
+            state = self._make(**values)
+        except InvalidMessage as error:  # of a __post_init__, and not about the message at hand
+            raise ValueError(f"the state {self.cls.__name__} cannot be read: {error}") from error
+        if waits:
+            state.__class__ = waiting_class(self.cls)
+        return state
 
     def changes(self, state: Any, states: dict[bytes, Stored | None]) -> list[bytes]:
         """What has to be written. A state that the next call would not get as it is now is an error."""
-        if type(state) is not self.cls:
-            raise TypeError(f"the state cannot be saved: it would change from {type(state).__name__} to {self.cls.__name__}")
         changes = []
         after = dict(states) if self._may_differ else None
-        for cell in self.cells:
+        for cell in self.cells if type(state) is self.cls else self._used_cells(state, states):
             value, stored = getattr(state, cell.attribute), states[cell.name]
             data: bytes | None
             if type(value) is cell.exact:
@@ -244,6 +248,17 @@ class Layout:
         if after is not None:
             self._compare(state, states, after)
         return changes
+
+    def _used_cells(self, state: Any, states: dict[bytes, Stored | None]) -> list[Cell]:
+        """The fields that can have changed, of a state that has another class than the declared one."""
+        if not self._can_wait or type(state) is not waiting_class(self.cls):
+            raise TypeError(f"the state cannot be saved: it would change from {type(state).__name__} to {self.cls.__name__}")
+        # The bytes are compared because the function may have assigned the state of another call.
+        return [
+            cell
+            for cell in self.cells
+            if type(value := peek(state, cell.attribute)) is not Unread or (cell.typename, value.data) != states[cell.name]
+        ]
 
     def _compare(self, state: Any, before: dict[bytes, Stored | None], after: dict[bytes, Stored | None]) -> None:
         """Makes the object of the next call, and refuses a state that differs from it."""
