@@ -9,23 +9,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Ends are the offsets behind the last record or marker, of open transactions too.
-func (c *Client) Ends(ctx context.Context, topic string, partitions []int32) (map[int32]int64, error) {
+// Place is a place in the log of a partition.
+type Place int64
+
+// The places that every log has. AtEnd is behind the last record or marker, of open transactions too.
+const (
+	AtStart Place = logStart
+	AtEnd   Place = logEnd
+)
+
+// AtTime is the first record that is not older than a time. Without such a record it is the end.
+func AtTime(at time.Time) Place { return Place(max(at.UnixMilli(), 0)) } // negative times mean something else to a broker
+
+// Offsets returns the offset of a place in each of the partitions. It asks each broker for all of them at once.
+func (c *Client) Offsets(ctx context.Context, topic string, partitions []int32, at Place) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	listed, err := c.admin.offsets(ctx, query{topics: []string{topic}, partitions: partitions, timestamp: logEnd})
+	listed, err := c.admin.offsets(ctx, query{topics: []string{topic}, partitions: partitions, timestamp: int64(at)})
 	if err != nil {
-		return nil, fmt.Errorf("list the end offsets of %s: %w", topic, err)
+		return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
 	}
-	ends := map[int32]int64{}
+	offsets := map[int32]int64{}
 	for _, p := range partitions {
 		o, err := lookup(listed, topic, p)
 		if err != nil {
 			return nil, err
 		}
-		ends[p] = o.Offset
+		offsets[p] = o.Offset
 	}
-	return ends, nil
+	return offsets, nil
+}
+
+// Ends are the Offsets of AtEnd.
+func (c *Client) Ends(ctx context.Context, topic string, partitions []int32) (map[int32]int64, error) {
+	return c.Offsets(ctx, topic, partitions, AtEnd)
 }
 
 // Start is the first offset of a partition.
@@ -42,7 +59,7 @@ func (c *Client) End(ctx context.Context, topic string, partition int32) (int64,
 
 // Since is the offset of a partition's first record that is not older than a time. Without such a record it is the end.
 func (c *Client) Since(ctx context.Context, topic string, partition int32, at time.Time) (int64, error) {
-	o, err := c.offset(ctx, topic, partition, max(at.UnixMilli(), 0))
+	o, err := c.offset(ctx, topic, partition, int64(AtTime(at)))
 	return o.Offset, err
 }
 

@@ -10,7 +10,7 @@ import (
 func (c *Client) SinceAll(ctx context.Context, topic string, partitions int32, at time.Time) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	listed, err := c.admin.ListOffsetsAfterMilli(ctx, max(at.UnixMilli(), 0), topic) // negative times mean something else to a broker
+	listed, err := c.admin.ListOffsetsAfterMilli(ctx, int64(AtTime(at)), topic)
 	if err != nil {
 		return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
 	}

@@ -114,9 +114,23 @@ func (f *startFinder) resolve(missing []sources.Source) error {
 		}
 		read[id] = topics
 	}
+	// The groups are asked BEFORE the ends of the logs. A group that still reads could otherwise be beyond an end, and count as out of range.
+	committed := map[sources.Source]int64{}
+	err := f.retry("start positions", func() (done bool, err error) {
+		for _, s := range missing {
+			if err == nil && !read[s.Owner][s.Topic] {
+				committed[s], err = f.committed(f.ctx, s)
+			}
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return err
+	}
 	var topics []string
+	logs := f.newLogsOf(missing)
 	for _, s := range missing {
-		offset, err := f.offset(s, read[s.Owner][s.Topic])
+		offset, err := f.offset(logs[s.Topic], s, committed[s], read[s.Owner][s.Topic])
 		if err != nil {
 			return err
 		}
@@ -158,19 +172,12 @@ func (f *startFinder) readTopics(id int32) (map[string]bool, error) {
 }
 
 // offset is where a source without a progress row begins.
-func (f *startFinder) offset(s sources.Source, grown bool) (offset int64, err error) {
+func (f *startFinder) offset(l *newLogs, s sources.Source, committed int64, grown bool) (offset int64, err error) {
 	if grown {
 		return f.first(s)
 	}
 	err = f.retry("start positions", func() (done bool, err error) {
-		ctx, cancel := context.WithTimeout(f.ctx, cluster.Timeout)
-		defer cancel()
-		l, topic := f.Sources.ClusterOf(s.Topic)
-		committed, err := f.committed(ctx, s)
-		if err != nil {
-			return false, err
-		}
-		offset, err = f.startOffset(ctx, l, s, topic, committed)
+		offset, err = f.startOffset(f.ctx, l, s, committed)
 		return err == nil, err
 	})
 	return offset, err
@@ -215,6 +222,8 @@ func (f *startFinder) group(ctx context.Context, l *cluster.Client, in *module.I
 	if known, is := f.groups[in]; is {
 		return known, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
 	group, err := groupOffsets(ctx, l, in)
 	if err != nil {
 		if in.OtherCluster == nil && errors.Is(err, kerr.GroupAuthorizationFailed) {

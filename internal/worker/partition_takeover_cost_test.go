@@ -1,0 +1,38 @@
+package worker
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func TestAFirstStartListsTheOffsetsOfAllPartitionsAtOnce(t *testing.T) {
+	const partitions = 48
+	for name, position := range map[string]string{
+		"earliest": "{type: earliest}", "latest": "{type: latest}", "group": "{type: group-offsets}", "date": `{type: date, date: "1999-01-01 00:00:00.000 +0000"}`,
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: partitions, module: replaced("{type: earliest}", position, "consumerGroupId: app", "consumerGroupId: before")}, echo)
+			group := kadm.Offsets{}
+			for p := range int32(partitions) {
+				group.AddOffset("in", p, 0, -1)
+			}
+			if err := l.admin.CommitAllOffsets(t.Context(), "before", group); err != nil {
+				t.Fatal(err)
+			}
+			var requests atomic.Int32
+			l.cluster.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+				requests.Add(1)
+				return nil, nil, false
+			})
+			l.up()
+			if n := requests.Load(); n == 0 || n >= partitions {
+				t.Errorf("%d ListOffsets for %d partitions", n, partitions)
+			}
+		})
+	}
+}
