@@ -33,6 +33,7 @@ type partition struct {
 	mailbox *task.Source
 	sources []sources.Source // the sources that have a committed progress row
 	cutAt   time.Time        // when the last transaction that touched the partition was cut
+	offsets groupOffsets
 
 	outbox *outbox.Partition // nil while restoring
 }
@@ -121,6 +122,7 @@ func (w *runningWorker) startPartition(p *partition) error {
 			p.mailbox = source
 		}
 	}
+	p.offsets = newGroupOffsets(t)
 	w.messages.Open(p.id, t, p.mailbox)
 	w.readable.Store(p.id, p)
 	p.outbox, err = w.outbox.Open(w.background.ctx, p.id, outbox.Source{Store: view, Rows: t, Running: func() bool { return p.stage == running }})

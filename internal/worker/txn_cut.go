@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
-	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -132,11 +130,7 @@ func (tx *cutTransaction) addPartition(p *partition, gate *horizon.Gate) {
 	part := commit.Part{Partition: p.id, Rows: p.task.Cut(tx.ID, tx.CutAt).Rows}
 	p.outbox.Cut()
 	gate.Cut(p.task)
-	for _, s := range p.task.Sources() {
-		if !module.HasIngressID(s.Topic) { // the group has no offsets for a dedicated ingress
-			part.Offsets = append(part.Offsets, transaction.Offset{Topic: s.Topic, Partition: s.Partition, Offset: s.Written(), Reading: gate.Reading(p.task, s)})
-		}
-	}
+	part.Offsets = p.offsets.cut(p.task, gate, tx.CutAt)
 	tx.Parts, tx.tasks = append(tx.Parts, part), append(tx.tasks, p.task)
 	tx.effectCount += len(part.Rows)
 }

@@ -2,6 +2,7 @@ package transaction
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
@@ -79,4 +80,20 @@ func StampOf(metadata string) recording.Stamp {
 		m.Transaction = ""
 	}
 	return recording.Stamp{Transaction: m.Transaction, Run: m.Recording}
+}
+
+// IsLater tells whether a transaction is a later one of the same process than another.
+func IsLater(id, other string) bool {
+	process, n := cutNumber(id)
+	same, m := cutNumber(other)
+	return process == same && n > m
+}
+
+func cutNumber(id string) (process string, number int64) {
+	at := strings.LastIndexByte(id, '/')
+	number, err := strconv.ParseInt(id[at+1:], 10, 64)
+	if at < 0 || err != nil {
+		return id, 0
+	}
+	return id[:at], number
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -188,10 +189,10 @@ func lastProgress(store *state.Store, p int32) (last state.Progress, err error) 
 }
 
 // judge compares a copy with the group's offsets, which were committed together with the rows. A higher offset proves that the copy is behind.
-// Each transaction commits all offsets of its partitions, so a progress row of the transaction that they name proves that the copy is current. A
+// A progress row of the last transaction that they name proves that the copy is current; the offsets of quiet topics name earlier ones. A
 // transaction that has read nothing may have no progress row, and then nothing is known.
 func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetResponse) error {
-	written, named := map[string]bool{}, map[string]bool{}
+	written, named := map[string]bool{}, []string(nil)
 	for _, o := range offsets {
 		done, _, err := task.Progress(store.Partition(c.Partition), o.Topic, o.Partition)
 		if err != nil {
@@ -203,11 +204,11 @@ func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetRespo
 				"These records are processed again, which repeats their output and their messages", c.Partition, c.From, o.Topic, o.Partition, done.Position, o.At)
 		}
 		m, _, _ := transaction.ParseMetadata(o.Metadata) // WorkerOffsets has parsed it
-		written[task.TransactionOf(done)], named[m.Transaction] = true, true
+		written[task.TransactionOf(done)], named = true, append(named, m.Transaction)
 	}
 	current := len(named) > 0
-	for id := range named {
-		current = current && written[id]
+	for _, id := range named {
+		current = current && (written[id] || slices.ContainsFunc(named, func(other string) bool { return transaction.IsLater(other, id) }))
 	}
 	if current && c.State == CopyUnknown {
 		c.State = CopyCurrent

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -55,22 +53,6 @@ func (r *restore) endHanging() error {
 
 var errOutcomeUnknown = errors.New("nothing shows whether it was committed")
 
-// isLater tells whether a transaction is a later one of the same process than another.
-func isLater(id, other string) bool {
-	process, n := cutNumber(id)
-	same, m := cutNumber(other)
-	return process == same && n > m
-}
-
-func cutNumber(id string) (process string, number int64) {
-	at := strings.LastIndexByte(id, '/')
-	number, err := strconv.ParseInt(id[at+1:], 10, 64)
-	if at < 0 || err != nil {
-		return id, 0
-	}
-	return id[:at], number
-}
-
 // written is what a transaction has put into a partition of the changelog.
 type written struct {
 	transactions []string // that its progress rows name
@@ -96,8 +78,8 @@ func (w *written) add(key, value []byte) error {
 	return err
 }
 
-// committed finds out whether the transaction was committed. Each one commits the offsets of all sources of a partition that it writes to,
-// under its name. Of an owner before this one, only barriers may have replaced them since, and those replace the mailbox's only.
+// committed finds out whether the transaction was committed. Each one commits the offset of the mailbox, those that it has moved, and at least one
+// of an ingress topic, under its name. Of an owner before this one, only barriers may have replaced them since, and those replace the mailbox's only.
 func (w *written) committed(f *startFinder, partition int32) (bool, error) {
 	switch {
 	case w.barrier: // which was committed, or there would be no restore
@@ -107,8 +89,8 @@ func (w *written) committed(f *startFinder, partition int32) (bool, error) {
 	case len(w.transactions) != 1 || f.outdated:
 		return false, errOutcomeUnknown
 	}
-	id, aborted := w.transactions[0], false
-	for _, s := range f.sources[partition] {
+	id, aborted, earlier := w.transactions[0], false, false
+	for i, s := range f.sources[partition] {
 		source := module.TopicPartition{Topic: s.Topic, Partition: s.Partition}
 		o := f.offsets[source]
 		m, ours, err := transaction.ParseMetadata(o.Metadata)
@@ -118,16 +100,39 @@ func (w *written) committed(f *startFinder, partition int32) (bool, error) {
 		case !ours:
 		case m.Transaction == id:
 			return true, nil
-		case isLater(m.Transaction, id): // its process went on, as it does after a commit and after an abort
+		case transaction.IsLater(m.Transaction, id): // its process went on, as it does after a commit and after an abort
 			return false, errOutcomeUnknown
-		case !m.Guess, o.At < w.progress[source]:
+		case !m.Guess && i == 0, o.At < w.progress[source]: // the first source is the mailbox
 			aborted = true
+		case !m.Guess:
+			earlier = true
 		}
 	}
-	if !aborted {
-		return false, errOutcomeUnknown
+	switch {
+	case aborted:
+		return false, nil
+	case earlier:
+		return false, w.checkOffsetsComplete(f, partition)
 	}
-	return false, nil
+	return false, errOutcomeUnknown
+}
+
+// checkOffsetsComplete returns errOutcomeUnknown if the offset that names the transaction may be one that the take-over does not see, because its
+// topic is no longer read, or because somebody has changed it.
+func (w *written) checkOffsetsComplete(f *startFinder, partition int32) error {
+	read := slices.Collect(maps.Keys(w.progress))
+	from, to := state.KindRange(state.KindProgress)
+	err := f.Store.Scan(partition, from, to, 0, func(key, _ []byte) error {
+		topic, p, err := state.ParseProgressKey(key)
+		read = append(read, module.TopicPartition{Topic: topic, Partition: p})
+		return err
+	})
+	for _, source := range read {
+		if _, ours, _ := transaction.ParseMetadata(f.offsets[source].Metadata); err == nil && !ours && !module.HasIngressID(source.Topic) {
+			return errOutcomeUnknown
+		}
+	}
+	return err
 }
 
 // written reads the rows of a transaction that has not ended.

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -55,5 +58,35 @@ func TestTheOffsetsTellWhetherAForgottenTransactionWasCommitted(t *testing.T) {
 	}
 	if committed, err := (&written{barrier: true}).committed(&startFinder{}, 2); !committed || err != nil {
 		t.Errorf("the barrier of this take-over: %v, %v", committed, err)
+	}
+}
+
+// The transaction has moved no position, and a barrier has replaced the offset of the mailbox. If it was committed, only the offset of "in" has its name.
+func TestTheOffsetOfAQuietTopicAloneProvesNoAbort(t *testing.T) {
+	store, err := state.Open(state.Options{Dir: "state", FS: vfs.NewMem(), ApplicationID: "app"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	if err := store.Apply([]state.Change{{Rows: []state.Row{{Key: state.ProgressKey("in", 0), Value: state.AppendProgress(nil, state.Progress{})}}}}); err != nil {
+		t.Fatal(err)
+	}
+	const id, earlier, removed = "w1/a/10", "w1/a/9", ""
+	for _, in := range []string{id, earlier, removed} {
+		f := &startFinder{Env: &Env{Store: store}, sources: map[int32][]sources.Source{}, offsets: map[module.TopicPartition]cluster.Offset{}}
+		add := func(topic, name string) {
+			f.sources[0] = append(f.sources[0], sources.Source{Topic: topic})
+			m := transaction.Metadata{Transaction: name, Producer: "p", Guess: topic == "mailbox"}
+			f.offsets[module.TopicPartition{Topic: topic}] = cluster.Offset{At: 5, Metadata: m.String()}
+		}
+		add("mailbox", "w2/b/1")
+		add("quiet", "w1/a/3")
+		if in != removed {
+			add("in", in)
+		}
+		w := &written{transactions: []string{id}, progress: map[module.TopicPartition]int64{{Topic: "mailbox"}: 5}, more: true}
+		if got, err := w.committed(f, 0); got != (in == id) || errors.Is(err, errOutcomeUnknown) != (in == removed) {
+			t.Errorf("the offset names %q: committed %v, %v", in, got, err)
+		}
 	}
 }
