@@ -2,6 +2,7 @@ package task
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -18,11 +19,18 @@ import (
 func (t *Task) stamp(a protocol.Address, name string, at time.Time, stamped bool) {
 	switch {
 	case !at.IsZero():
-		t.put(expiryKey(a, name), state.AppendExpiry(nil, state.Expiry{At: at}))
+		t.putExpiry(a, name, at)
 		t.expiry.note(a.Type, true)
 	case stamped && t.hasStamps(a.Type):
 		t.put(expiryKey(a, name), nil)
 	}
+}
+
+// putExpiry is the one place that writes an expiry row, because the sweep has to know of each.
+func (t *Task) putExpiry(a protocol.Address, name string, at time.Time) {
+	t.put(expiryKey(a, name), state.AppendExpiry(nil, state.Expiry{At: at}))
+	t.expiry.seen = true
+	t.expiry.expect(at)
 }
 
 // expiresAt is when a state expires that is written or called now; zero: never.
@@ -52,7 +60,55 @@ func (k *known) expire(now time.Time) error {
 type sweeper struct {
 	seen      bool                       // the partition has, or may have, expiring state
 	functions map[protocol.TypeName]bool // see hasStamps
-	from      []byte
+	pass
+}
+
+// pass is one search through the expiry rows of a partition. What it has found decides when the next one begins. After the zero value, that is at once.
+type pass struct {
+	from     []byte             // where it goes on; nil: it has ended
+	earliest int64              // in milliseconds: the first expiry of the rows that it has kept, and of those written since it began
+	unknown  map[stateName]bool // states that have expired, and that their functions have not declared yet
+	kept     int                // rows that have not expired, or are of unknown states
+	began    time.Time
+}
+
+type stateName struct {
+	function protocol.TypeName
+	name     string
+}
+
+// Among many states, one expires at any moment. So passes begin a second apart for each keptPerSecond rows that were read in vain, up to longestRest.
+const (
+	keptPerSecond = 128
+	longestRest   = time.Minute
+)
+
+func (p *pass) expect(expiry time.Time) { p.earliest = min(p.earliest, expiry.UnixMilli()) }
+
+// nextIsDue reports whether another pass is worth its work.
+func (p *pass) nextIsDue(now time.Time, states *Registry) bool {
+	if now.Sub(p.began).Abs() < min(time.Duration(p.kept/keptPerSecond)*time.Second, longestRest) {
+		return false
+	}
+	for s := range p.unknown {
+		if states.find(s.function, s.name) != nil {
+			return true
+		}
+	}
+	return now.UnixMilli() >= p.earliest
+}
+
+// beginPass begins with the rows that are not committed yet, which may reach the store behind the pass.
+func (t *Task) beginPass(from []byte, now time.Time) {
+	t.expiry.pass = pass{from: from, earliest: math.MaxInt64, unknown: map[stateName]bool{}, began: now}
+	for _, rows := range [][]state.Row{t.committing.rows, t.collecting.rows} {
+		for _, r := range rows {
+			if r.Value != nil && r.Key[0] == state.KindExpiry {
+				e, _ := state.ParseExpiry(r.Value) // putExpiry has written it
+				t.expiry.expect(e.At)
+			}
+		}
+	}
 }
 
 // note remembers whether a function may have expiry rows.
@@ -83,15 +139,18 @@ func (t *Task) hasStamps(fn protocol.TypeName) bool {
 }
 
 // Sweep deletes expired state of addresses that are in no call, looking at a bounded number of rows, and reports
-// whether it came to the end of the partition.
+// whether it came to the end of the partition. It reads nothing while nothing can have expired.
 func (t *Task) Sweep(now time.Time) (end bool, err error) {
 	from, to := state.KindRange(state.KindExpiry)
-	if t.expiry.from != nil {
-		from = t.expiry.from
+	if t.expiry.from == nil {
+		if !t.expiry.nextIsDue(now, t.Registry) {
+			return true, nil
+		}
+		t.beginPass(from, now)
 	}
 	n := 0
 	var last []byte
-	err = t.Store.Scan(from, to, t.limits.swept, func(key, value []byte) error {
+	err = t.Store.Scan(t.expiry.from, to, t.limits.swept, func(key, value []byte) error {
 		n++
 		last = append(last[:0], key...)
 		return t.sweep(key, value, now)
@@ -116,6 +175,8 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 	}
 	e, err := state.ParseExpiry(value)
 	if err != nil || now.Before(e.At) {
+		t.expiry.kept++
+		t.expiry.expect(e.At)
 		return err
 	}
 	address, name, err := state.ParseExpiryKey(key)
@@ -128,9 +189,12 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 	}
 	spec := t.Registry.find(address.Type, name)
 	if spec == nil {
+		t.expiry.kept++
+		t.expiry.unknown[stateName{address.Type, name}] = true
 		return nil // its function was not called yet: whether it still wants the state to expire is not known
 	}
 	if q := t.find(address); q != nil && q.flight != nil {
+		t.expiry.expect(e.At)
 		return nil // its answer may renew it
 	}
 	t.put(append([]byte(nil), key...), nil)

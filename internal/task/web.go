@@ -178,9 +178,8 @@ func (t *Task) findWeb(a protocol.Address, stored Stored) (*WebRequest, error) {
 func (t *Task) putWeb(r *WebRequest) {
 	row := state.AppendValue(make([]byte, 0, webSizes+len(webType)+len(r.Type)+len(r.Value)+16), state.Value{Type: webType})
 	t.put(WebRow(r.Address), r.append(row))
-	t.put(expiryKey(r.Address, webState), state.AppendExpiry(nil, state.Expiry{At: r.Until})) // not by stamp, which notes each function
-	t.expiry.seen = true
-	delete(t.openWeb, r.Address) // also if it is an old one of the same number, for which there is no room any more
+	t.putExpiry(r.Address, webState, r.Until) // not by stamp, which notes each function
+	delete(t.openWeb, r.Address)              // also if it is an old one of the same number, for which there is no room any more
 	if r.Status == WebOpen && len(t.openWeb) < openInMemory {
 		t.openWeb[r.Address] = r
 	}
