@@ -102,6 +102,14 @@ func ParseTimer(row []byte) (Timer, error) {
 	return t, r.end()
 }
 
+// TimerSender returns the Sender of a timer's row without a copy.
+func TimerSender(row []byte) ([]byte, error) {
+	r := newRowReader("timer", row)
+	sender := r.take(r.uvarint())
+	r.remaining()
+	return sender, r.end()
+}
+
 // Token leads from a cancellation token to the key of the delayed message it cancels.
 type Token struct {
 	FireAtMs int64

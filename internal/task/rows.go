@@ -48,6 +48,7 @@ func (t *Task) putProgress(s *Source, transaction string, now time.Time) {
 // Committed says that the rows of the last cut are in the store. Messages that were copied for their queue's
 // sake, or to free memory, leave it now.
 func (t *Task) Committed() {
+	t.indexSenders(t.committing.rows)
 	t.overlay.committed()
 	for _, q := range t.evicts {
 		keep := 0

@@ -71,20 +71,26 @@ func valueOf(argument []byte) (v control.Value, err error) {
 	return v, err
 }
 
-// Timers lists the first delayed messages that an address has sent and that are not due, at most limit. They lie in the order in
-// which they are due, those of all addresses together, so a look at all of them ends with ctx.
+// Timers lists the first delayed messages that an address has sent and that are not due, at most limit.
 func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (timers []control.Timer, err error) {
+	var senders *task.Senders
+	if err := l.Ask(ctx, func(t Tasks) {
+		if of := t.Task(router.Partition(a.ID, l.Count)); of != nil {
+			senders = of.Senders()
+		}
+	}); err != nil {
+		return nil, err
+	}
+	if senders == nil {
+		return nil, control.ErrNotOwned
+	}
 	timers = []control.Timer{}
-	from, to := state.KindRange(state.KindTimer)
-	err = l.Store.Scan(router.Partition(a.ID, l.Count), from, to, 0, func(key, value []byte) error {
+	err = senders.Scan(ctx, a.ID, func(key, value []byte) error {
 		if len(timers) >= limit {
 			return errEnough
 		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
 		timer, err := state.ParseTimer(value)
-		if err != nil || timer.Sender != a.ID {
+		if err != nil {
 			return err
 		}
 		at, _, err := state.ParseTimerKey(key)
