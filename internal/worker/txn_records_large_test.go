@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -112,4 +113,33 @@ func testARaisedLimitIsNoticed(t *testing.T) {
 	l.reconnect(kgo.ProducerBatchMaxBytes(16 << 20))
 	l.put("in", 0, "large", noise(2<<20))
 	l.expect("large", "done")
+}
+
+func TestAStateNearItsLimitIsReported(t *testing.T) {
+	steps := []struct {
+		name, value string
+		reported    bool
+	}{
+		{"large only before compression", strings.Repeat("paid ", 200_000), false},
+		{"fits uncompressed", noise(1_000_000), true},
+		{"small again", "1", false},
+		{"fits only compressed", noise(950_000) + strings.Repeat("paid ", 100_000), true},
+		{"half of the limit", noise(550_000) + strings.Repeat("paid ", 200_000), false},
+	}
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, func(_ context.Context, call *callOf, r *reply) error {
+			step := steps[len(call.arguments[0])-1]
+			r.set("count", step.value)
+			r.egress("test/out", "out", step.name, "done")
+			return nil
+		})
+		l.up()
+		for i, step := range steps {
+			l.put("in", 0, "X", strings.Repeat("x", i+1))
+			l.expect(step.name, "done")
+			if l.isHindered(control.HindranceLargeState, `state "count" of test/f`) != step.reported {
+				t.Errorf("%s: the worker reports %v", step.name, l.hindrances())
+			}
+		}
+	})
 }

@@ -26,7 +26,8 @@ func hindranceTroubles(all []control.Hindrance) (causes, effects []Trouble) {
 		told[h.What] = true
 		t := Trouble{Kind: TroubleKind(h.Kind), What: h.What, Why: h.Why, Since: h.Since, Advice: h.Advice}
 		switch h.Kind {
-		case control.HindranceLimit, control.HindranceClientsWait, control.HindranceClientsFail, control.HindranceTimersWait, control.HindranceTimersOvertake:
+		case control.HindranceLimit, control.HindranceClientsWait, control.HindranceClientsFail, control.HindranceTimersWait, control.HindranceTimersOvertake,
+			control.HindranceLargeState:
 			effects = append(effects, t)
 		default:
 			causes = append(causes, t)

@@ -156,11 +156,16 @@ func (l *Limits) Anew(ctx context.Context, check func() error) error {
 
 // Compressed is how many bytes a record has for the brokers when it is sent with a codec.
 func (l *Limits) Compressed(r *kgo.Record, codec kgo.CompressionCodecType) int {
-	size := CompressedSize(r, codec)
+	return l.forBrokers(Size(r), codec, func(codec kgo.CompressionCodecType) int { return CompressedSize(r, codec) })
+}
+
+// forBrokers returns the largest size that a batch of whole bytes has, as it is sent and as the brokers compress it again.
+func (l *Limits) forBrokers(whole int, codec kgo.CompressionCodecType, compressed func(kgo.CompressionCodecType) int) int {
+	size := compressed(codec)
 	if brokers := l.brokerCodecs.Load(); brokers != nil {
 		for _, codec := range *brokers {
-			again := CompressedSize(r, codec)
-			size = max(size, min(again+again/16, Size(r))) // their libraries are others
+			again := compressed(codec)
+			size = max(size, min(again+again/16, whole)) // their libraries are others
 		}
 	}
 	return size
@@ -179,12 +184,37 @@ func (l *Limits) Check(payload []byte, overhead int) error {
 	case size > l.largest || overhead > most || !l.MayCompress():
 		return fmt.Errorf("it has %d bytes, %s allows %d per record", size, l.config.Changelog, most)
 	}
-	compressed := l.Compressed(&kgo.Record{Value: payload}, l.LargeCodec())
-	compressed += compressed/64 + overhead // it is compressed again together with the overhead, which changes it a little
-	if compressed > most {
+	if compressed := l.compressedPayload(payload, overhead); compressed > most {
 		return fmt.Errorf("it has %d bytes, %d compressed, %s allows %d per record", size, compressed, l.config.Changelog, most)
 	}
 	return nil
+}
+
+func (l *Limits) compressedPayload(payload []byte, overhead int) int {
+	measuring <- struct{}{}
+	defer func() { <-measuring }()
+	size := l.forBrokers(len(payload), l.LargeCodec(), func(codec kgo.CompressionCodecType) int { return measure(codec, payload, overhead) })
+	return batchHead + size + size/64 + overhead // it may be compressed again together with the overhead, which changes it a little
+}
+
+// Share returns about how much a payload has of the size at which Check refuses it, as 0.8 for 80 %. That is quick if the payload fits
+// uncompressed, or if Check has just measured it.
+func (l *Limits) Share(payload []byte, overhead int) float64 {
+	most, size := l.RecordBytes(), len(payload)+overhead
+	compressed := size
+	switch {
+	case !l.MayCompress():
+	case size > most:
+		compressed = l.compressedPayload(payload, overhead)
+	default:
+		compressed = overhead + l.forBrokers(len(payload), l.LargeCodec(), func(codec kgo.CompressionCodecType) int {
+			if codec == kgo.CodecNone {
+				return len(payload)
+			}
+			return estimate(payload)
+		})
+	}
+	return max(float64(compressed)/float64(most), float64(size)/float64(l.largest))
 }
 
 // EnvelopeOverhead is what an envelope adds to its invocation in a row or a mailbox record: the key repeats the address.

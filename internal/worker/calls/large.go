@@ -19,8 +19,7 @@ type payload struct {
 func (a *Call) payloads(visit func(payload) error) (err error) {
 	caller := len(a.Target.ID) + recordsize.RowOverhead
 	for i := 0; i < len(a.Effects.Mutations) && err == nil; i++ {
-		m := &a.Effects.Mutations[i]
-		err = visit(payload{"state", m.Name, m.Value, 2*len(m.Name) + len(m.Type) + caller})
+		err = visit(a.statePayload(i))
 	}
 	for i := 0; i < len(a.Effects.Messages) && err == nil; i++ {
 		e := &a.Effects.Messages[i]
@@ -36,19 +35,31 @@ func (a *Call) payloads(visit func(payload) error) (err error) {
 	return err
 }
 
+func (a *Call) statePayload(mutation int) payload {
+	m := &a.Effects.Mutations[mutation]
+	return payload{"state", m.Name, m.Value, 2*len(m.Name) + len(m.Type) + len(a.Target.ID) + recordsize.RowOverhead}
+}
+
 // errLarge ends a look at payloads.
 var errLarge = errors.New("large")
 
 // CheckLarge reports whether an answer has effects that fit mailbox and changelog only compressed, if at all. Whether they do
 // is found out beside the loop, which gets the answer once more then.
 func (c *Calls) CheckLarge(a *Call) (later bool) {
-	if a.Err != nil || a.measured || !c.isLarge(a) {
+	if a.Err != nil || a.measured {
+		return false
+	}
+	if !c.isLarge(a) {
+		c.watchStates(a)
 		return false
 	}
 	a.measured = true
 	back := Bundle{{a, a.Generation()}}
 	c.remote.run(func() {
 		a.Err = c.measure(a)
+		if a.Err == nil {
+			c.watchStates(a)
+		}
 		c.hand(back)
 	})
 	return true
