@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
@@ -22,11 +20,10 @@ func pythons(o options) []scenario {
 			return c.drain(ctx, l, s, key, records, flags)
 		}}
 	}
-	plainly := cell{python: true, each: 1, perSecond: 2000}
 	return []scenario{
-		measure(officialSDK, plainly),
-		measure(withAdapter, plainly, "--adapter", filepath.Join("adapters", "python", "src")),
-		measure(ownSDK, cell{python: true, own: true, each: 1, perSecond: 20_000}),
+		measure(officialSDK, cell{python: true, each: 1, perSecond: 2500}),
+		measure(withAdapter, cell{python: true, each: 1, perSecond: 8000}, "--adapter", filepath.Join("adapters", "python", "src")),
+		measure(ownSDK, cell{python: true, own: true, each: 1, perSecond: 50_000}),
 	}
 }
 
@@ -42,35 +39,8 @@ func (c cell) drain(ctx context.Context, l *lab, s system, name string, records 
 	if err != nil || missing != "" {
 		return result{Missing: missing}, err
 	}
-	work := newWorkload(records, records)
-	in, err := l.backlog(ctx, fmt.Sprintf("distinct-python-%d", records), work)
-	if err != nil {
-		return res, err
-	}
-	r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: "bench/work", work: work, partitions: partitions, program: program,
+	res, err = l.drain(ctx, s, job{scenario: name, target: "bench/work", work: newWorkload(records, records), program: program,
 		flags: append([]string{"--work", servicetime.Profile{}.String()}, flags...)})
-	if err != nil {
-		return res, err
-	}
-	defer func() { err = errors.Join(err, r.end()) }()
-	before, err := r.ledger()
-	if err != nil {
-		return res, err
-	}
-	if err := r.start(); err != nil {
-		return res, err
-	}
-	if err := r.await(ctx, records, 5*time.Minute); err != nil {
-		return res, err
-	}
-	if res, err = r.costs(before, records, 0); err != nil {
-		return res, err
-	}
-	r.reader.finish()
-	res.SDK, res.Problems = c.sdk(), r.reader.problems()
-	res.FirstOutput = r.reader.first().Sub(r.started).Seconds()
-	res.FromStart = float64(records) / r.reader.last().Sub(r.started).Seconds()
-	res.FirstToLast = r.reader.rate()
-	res.PerSecond = res.FirstToLast
-	return res, nil
+	res.SDK = c.sdk()
+	return res, err
 }

@@ -24,10 +24,11 @@ const (
 // formats ask what Avro costs: the same orders are in one topic as JSON and in another in Avro, and the function gets the same bytes from both.
 // Keys are text in both, so that no record crosses to another partition.
 func formats(o options) []scenario {
-	title := fmt.Sprintf("drain of %s records of 20 fields over %s ids, ", plot.Thousands(o.Records), plot.Thousands(o.IDs))
+	records := (o.Records + 3) / 4 // An order is several times as large as the other records.
+	title := fmt.Sprintf("drain of %s records of 20 fields over %s ids, ", plot.Thousands(records), plot.Thousands(o.IDs))
 	return []scenario{
 		{drainJSON, title + "as JSON", true, drainView, func(ctx context.Context, l *lab, s system) (result, error) {
-			w := newWorkload(o.Records, o.IDs)
+			w := newWorkload(records, o.IDs)
 			w.value = func(seq uint64) ([]byte, error) { return record.Order(seq), nil }
 			return l.drainOrders(ctx, s, drainJSON, w, "json", "")
 		}},
@@ -39,7 +40,7 @@ func formats(o options) []scenario {
 			registry := srfake.New() // it is asked once, so its speed does not count
 			defer registry.Close()
 			registry.SeedSchema("orders-value", 1, orderSchemaID, sr.Schema{Schema: record.OrderSchema})
-			w := newWorkload(o.Records, o.IDs)
+			w := newWorkload(records, o.IDs)
 			w.value = func(seq uint64) ([]byte, error) {
 				return schema.Encode(binary.BigEndian.AppendUint32([]byte{0}, orderSchemaID), record.Order(seq), "")
 			}
@@ -50,12 +51,8 @@ func formats(o options) []scenario {
 
 // drainOrders is a drain whose ingress has a format.
 func (l *lab) drainOrders(ctx context.Context, s system, name string, w *workload, format, documents string) (result, error) {
-	up, _, err := l.startUp(ctx, s)
-	if err != nil {
-		return result{}, err
-	}
 	s.command = func(r *run) (*exec.Cmd, error) { return r.worker("  valueFormat: "+format+"\n", documents) }
-	return l.drain(ctx, s, up, name, "bench/order", w)
+	return l.drain(ctx, s, job{scenario: name, target: "bench/order", work: w})
 }
 
 // formatGoals compare the two drains.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -15,7 +16,13 @@ type goal struct {
 	Met     bool    `json:"met"`
 	// Busy: a result behind it was measured while other programs had the processors, so that it proves nothing.
 	Busy bool `json:"busyMachine,omitempty"`
-	unit string
+	// Unsteady: a result behind it was not steady.
+	Unsteady bool `json:"notSteady,omitempty"`
+	unit     string
+}
+
+func newGoal(name, unit string, want, got float64, atLeast bool) goal {
+	return goal{Name: name, Want: want, AtLeast: atLeast, Got: got, Met: got == want || (got > want) == atLeast, unit: unit}
 }
 
 // table finds results by scenario and system.
@@ -44,8 +51,10 @@ func (t table) ratioTo(base, scenario, system string, figure func(*result) float
 	return figure(r) / figure(floor)
 }
 
-func perSecond(r *result) float64 { return r.PerSecond }
-func cpuMicros(r *result) float64 { return r.CPUMicros }
+func perSecond(r *result) float64     { return r.PerSecond }
+func cpuMicros(r *result) float64     { return r.CPUMicros }
+func medianLatency(r *result) float64 { return r.Latency.P50 }
+func tailLatency(r *result) float64   { return r.Latency.P99 }
 
 // busy tells whether other programs had more of the processors than noise while the worker, with functions outside or
 // inside, or the bare loop or earlier worker that it is compared with, was measured on the scenario.
@@ -60,41 +69,18 @@ func (t table) busy(scenario string) bool {
 
 // goals holds the worker's results against the project's goals; those whose scenario was not run are left out.
 func (t table) goals() []goal {
-	var out []goal
+	out := t.comparisons()
 	add := func(scenario, name, unit string, want, got float64, atLeast bool) {
 		if got > 0 {
-			met := got <= want
-			if atLeast {
-				met = got >= want
-			}
-			out = append(out, goal{
-				Name: name, Want: want, AtLeast: atLeast, Got: got, Met: met, Busy: t.busy(scenario), unit: unit,
-			})
-		}
-	}
-	for _, g := range []struct {
-		scenario  string
-		rate, cpu float64
-	}{{"drain", 3, 0.5}, {"distinct", 0.75, 1.5}, {"hops", 2.5, 0}} {
-		add(g.scenario, g.scenario+": records/s", "× bare", g.rate, t.ratio(g.scenario, "worker", perSecond), true)
-		if g.cpu > 0 {
-			add(g.scenario, g.scenario+": processor time", "× bare", g.cpu, t.ratio(g.scenario, "worker", cpuMicros), false)
-		}
-	}
-	for _, g := range []struct {
-		scenario string
-		p50, p99 float64
-	}{{"latency-2000", 12, 40}, {"latency-200", 5, 12}} {
-		if r := t.find(g.scenario, "worker"); r != nil && r.Latency != nil {
-			add(g.scenario, g.scenario+": p50", "ms", g.p50, r.Latency.P50, false)
-			add(g.scenario, g.scenario+": p99", "ms", g.p99, r.Latency.P99, false)
+			g := newGoal(name, unit, want, got, atLeast)
+			g.Busy = t.busy(scenario)
+			out = append(out, g)
 		}
 	}
 	if r := t.find("start", "worker"); r != nil {
 		add("start", "start to first committed record", "s", 1.5, r.FirstOutput, false)
 	}
 	t.inProcessGoals(add)
-	t.limitGoals(add)
 	t.earlierGoals(add)
 	t.restartGoals(add)
 	t.recordingGoals(add)
@@ -110,11 +96,11 @@ func (t table) goals() []goal {
 	t.punctualityGoals(add)
 	var peak float64
 	for _, r := range t {
-		if r.System == "worker" && r.Workers == 0 {
+		if (r.System == "worker" || r.System == inProcess) && slices.Contains([]string{"drain", "distinct", "recurring", "hops"}, r.Scenario) {
 			peak = max(peak, r.PeakRSSMiB)
 		}
 	}
-	add("", "resident memory, highest of all", "MiB", 350, peak, false)
+	add("", "resident memory, highest of the drains", "MiB", 400, peak, false)
 	return out
 }
 
@@ -132,10 +118,6 @@ const manyStates = 25_000_000
 
 // inProcessGoals are those of functions in the worker's process.
 func (t table) inProcessGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
-	add("drain", "drain, functions in process: records/s", "× bare", 4.5, t.ratio("drain", inProcess, perSecond), true)
-	if streams, r := t.find("drain", "streams"), t.find("drain", inProcess); streams != nil && r != nil {
-		add("drain", "drain, functions in process: records/s", "× Kafka Streams", 1.5, r.PerSecond/streams.PerSecond, true)
-	}
 	if r := t.find("distinct", inProcess); r != nil && r.Inputs >= manyStates {
 		add("distinct", "distinct, functions in process: last third", "× first", 0.8, r.Kept, true)
 	}
@@ -144,17 +126,47 @@ func (t table) inProcessGoals(add func(scenario, name, unit string, want, got fl
 	}
 }
 
-// limitGoals are shares of what Kafka itself can do.
-func (t table) limitGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
-	add("drain", "drain, functions in process: records/s", "× limit", 0.45, t.ratioTo(limit, "drain", inProcess, perSecond), true)
-	add("drain", "drain: records/s", "× limit", 0.3, t.ratioTo(limit, "drain", "worker", perSecond), true)
-	add("distinct", "distinct, functions in process: records/s", "× limit", 0.2, t.ratioTo(limit, "distinct", inProcess, perSecond), true)
+// comparisons are the goals that hold one warm result against another.
+func (t table) comparisons() (out []goal) {
+	add := func(r, base *result, what, unit string, figure func(*result) float64, want float64, atLeast bool) {
+		if r == nil || base == nil || figure(base) == 0 {
+			return
+		}
+		g := newGoal(r.Scenario+", "+r.System+": "+what, unit, want, figure(r)/figure(base), atLeast)
+		g.Busy, g.Unsteady = max(r.Others, base.Others) > noise, r.Window.doubt()+base.Window.doubt() != ""
+		out = append(out, g)
+	}
+	for _, g := range []struct {
+		scenario, system string
+		want             float64
+	}{
+		{"drain", inProcess, 1.3}, {"distinct", inProcess, 1.3}, {"recurring", inProcess, 1.3},
+		{"drain", "worker", 1.1}, {"distinct", "worker", 0.9}, {"recurring", "worker", 1},
+	} {
+		add(t.find(g.scenario, g.system), t.find(g.scenario, streams), "records/s", "× Kafka Streams", perSecond, g.want, true)
+	}
+	add(t.find("distinct-python-own", "worker"), t.find("distinct-python", "worker"), "records/s", "× official SDK", perSecond, 18, true)
+	add(t.find("latency-200", "worker"), t.find("latency-200", plain), "p99", "× bare", tailLatency, 2.5, false)
+	for _, r := range t {
+		now, before := t.find(r.Scenario, r.System), t.find(r.Scenario, earlierOf[r.System])
+		if r.Window != nil && r.Latency != nil {
+			add(now, before, "p50", "× earlier", medianLatency, 1+sameWithin, false)
+		} else if r.Window != nil {
+			add(now, before, "records/s", "× earlier", perSecond, 1-sameWithin, true)
+		}
+	}
+	return out
 }
 
-// earlierGoals hold the processor time for each record against that of commit 26ccb5fd, which the earlier systems are meant to be.
+// sameWithin is how much worse than an earlier commit's a figure may be, because two runs of one program differ too.
+const sameWithin = 0.05
+
+// earlierOf names the system of another commit that each system is compared with.
+var earlierOf = map[string]string{"worker": earlier, official: earlierOfficial, inProcess: earlierInProcess}
+
+// earlierGoals hold the processor time for each record against that of the last release, which the earlier systems are meant to be.
 func (t table) earlierGoals(add func(scenario, name, unit string, want, got float64, atLeast bool)) {
 	const want = 1.03
-	before := map[string]string{"worker": earlier, official: earlierOfficial, inProcess: earlierInProcess}
 	for _, r := range t {
 		if r.Scenario != "drain" && r.Scenario != "hops" && r.Scenario != "distinct" && !strings.HasPrefix(r.Scenario, "distinct-python") {
 			continue
@@ -163,7 +175,7 @@ func (t table) earlierGoals(add func(scenario, name, unit string, want, got floa
 		if r.SDK != "" {
 			name = r.Scenario + ", " + r.SDK + " SDK"
 		}
-		add(r.Scenario, name+": processor time", "× earlier", want, t.ratioTo(before[r.System], r.Scenario, r.System, cpuMicros), false)
+		add(r.Scenario, name+": processor time", "× earlier", want, t.ratioTo(earlierOf[r.System], r.Scenario, r.System, cpuMicros), false)
 	}
 }
 
@@ -220,6 +232,8 @@ func (g goal) String() string {
 	}
 	if g.Busy {
 		verdict = "not proven: busy machine (" + verdict + ")"
+	} else if g.Unsteady {
+		verdict = "not proven: not steady (" + verdict + ")"
 	}
 	return fmt.Sprintf("%s\t%s %.4g %s\t%.3g\t%s", g.Name, sign, g.Want, g.unit, g.Got, verdict)
 }

@@ -43,6 +43,7 @@ type lab struct {
 	runs            int                      // numbers the egress topics
 	workloads       map[string]string        // name → topic of each backlog written
 	startUps        map[string]measuredStart // by system
+	residents       map[string]*resident     // by system
 }
 
 // measuredStart is a start-up with what the checker said about it.
@@ -60,6 +61,7 @@ func openLab(ctx context.Context, o options) (*lab, error) {
 	l := &lab{
 		dir: dir, keep: o.Keep, worker: o.Worker, earlier: o.Earlier, embedded: o.Embedded, earlierEmbedded: o.EarlierEmbedded,
 		profile: o.Profile, brokers: o.Brokers, version: "given", workloads: map[string]string{}, startUps: map[string]measuredStart{},
+		residents: map[string]*resident{},
 	}
 	if err := l.open(ctx, o); err != nil {
 		return nil, errors.Join(err, l.close())
@@ -72,7 +74,8 @@ func (l *lab) open(ctx context.Context, o options) error {
 		return err
 	}
 	if l.brokers == "" {
-		b, err := realkafka.Start(ctx, realkafka.Options{Version: o.Kafka, Dir: filepath.Join(l.dir, "kafka"), Sustained: true})
+		soon := map[string]string{"log.segment.delete.delay.ms": "200"} // The files of a deleted topic go before the next run is measured.
+		b, err := realkafka.Start(ctx, realkafka.Options{Version: o.Kafka, Dir: filepath.Join(l.dir, "kafka"), Sustained: true, Properties: soon})
 		if err != nil {
 			return err
 		}
@@ -111,7 +114,11 @@ func (l *lab) build(ctx context.Context, o options) error {
 			continue
 		}
 		*p.path = filepath.Join(l.dir, filepath.Base(p.from))
-		if out, err := exec.CommandContext(ctx, "go", "build", "-o", *p.path, module+p.from).CombinedOutput(); err != nil {
+		build := exec.CommandContext(ctx, "go", "build", "-o", *p.path, module+p.from)
+		if p.path == &l.worker { // It is built as a release is. Without cgo, the store's cache is on Go's heap.
+			build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		}
+		if out, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s (run inside the repository): %w\n%s", p.from, err, out)
 		}
 	}
@@ -120,6 +127,9 @@ func (l *lab) build(ctx context.Context, o options) error {
 
 // close stops the broker and removes the folder, unless it is to be kept.
 func (l *lab) close() error {
+	for _, jvm := range l.residents {
+		jvm.stop()
+	}
 	if l.client != nil {
 		l.client.Close()
 	}

@@ -13,6 +13,7 @@ import (
 type ledger struct {
 	process, function, broker, self time.Duration
 	busy, all                       time.Duration // of the machine
+	compiler                        time.Duration // the part of process that a JVM has compiled in
 	peakRSS                         int64         // of the process
 }
 
@@ -24,7 +25,7 @@ func (r *run) ledger() (ledger, error) {
 		if err != nil {
 			return l, err
 		}
-		l.process, l.peakRSS = u.CPU, u.PeakRSS
+		l.process, l.peakRSS, l.compiler = u.CPU, u.PeakRSS, r.process.compiling()
 	}
 	if r.function != nil {
 		u, err := r.function.usage()
@@ -67,6 +68,11 @@ func parseMachine(s string) (busy, all time.Duration, err error) {
 		}
 	}
 	return busy, all, nil
+}
+
+// compilingSince is the share of the processors that the system's compilers have used between the two ledgers.
+func (l ledger) compilingSince(before ledger) float64 {
+	return float64(l.compiler-before.compiler) / float64(max(tick, l.all-before.all))
 }
 
 // enter writes into res what n inputs cost between the two ledgers. startUp is taken off the system's own share.

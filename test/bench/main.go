@@ -22,17 +22,17 @@ import (
 
 // options are the command's flags.
 type options struct {
-	Brokers, Kafka, Dir, Worker string
-	Earlier, Merge              string
-	Embedded, Profile, SDK      string
-	Systems, Scenarios, Peers   string
-	Output, Plots               string
-	EarlierEmbedded             string
-	Records, IDs, HopRecords    int
-	Delayed, Repeat, Orders     int
-	States, WarmUp              int
-	LatencyFor                  time.Duration
-	Strict, Keep                bool
+	Brokers, Kafka, Dir, Worker  string
+	Earlier, Merge               string
+	Embedded, Profile, SDK       string
+	Systems, Scenarios, Peers    string
+	Output, Plots                string
+	EarlierEmbedded, Once        string
+	Records, IDs, HopRecords     int
+	Delayed, Repeat, Orders      int
+	States, WarmUp, RecurringIDs int
+	LatencyFor                   time.Duration
+	Strict, Keep                 bool
 	ringOptions
 	fleetOptions
 	pressureOptions
@@ -73,7 +73,7 @@ func (o *fleetOptions) check() error {
 }
 
 // usualScenarios are those of make bench.
-const usualScenarios = "start,drain,distinct,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
+const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
 	"saga-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
@@ -106,17 +106,19 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask; NAME:SYSTEM+SYSTEM asks only some of the systems")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
-	flag.IntVar(&o.Records, "records", 300_000, "records of a drain")
+	flag.IntVar(&o.Records, "records", 4_000_000, "records of a drain; half as many with new ids, and a quarter as many in JSON and Avro")
 	flag.IntVar(&o.IDs, "ids", 10_000, "ids that they are spread over")
-	flag.IntVar(&o.HopRecords, "hop-records", 100_000, "records of the drain through three hops")
+	flag.IntVar(&o.RecurringIDs, "recurring-ids", 800_000, "ids of the scenario recurring, which has three times as many records")
+	flag.IntVar(&o.HopRecords, "hop-records", 800_000, "records of the drain through three hops")
 	flag.IntVar(&o.Delayed, "delayed", 50_000, "delayed messages whose lateness is measured")
 	flag.IntVar(&o.Orders, "orders", 20_000, "orders of a saga")
 	flag.IntVar(&o.States, "states", 8_000_000, "states that a system has before "+distinctRestart+" measures it")
 	flag.IntVar(&o.WarmUp, "warm-up", 20_000, "transactions that warm the broker up; 0 for a broker that is warm")
 	flag.IntVar(&o.Repeat, "repeat", 1, "runs of each; the middle one counts")
+	flag.StringVar(&o.Once, "once", "", "what is not repeated: a list of SYSTEM, SCENARIO or SCENARIO:SYSTEM")
 	flag.DurationVar(&o.LatencyFor, "latency-for", 20*time.Second, "how long each latency is measured, after the warm-up")
 	flag.BoolVar(&o.Keep, "keep", false, "leave the temporary folder with all logs, and say where it is")
-	flag.BoolVar(&o.Strict, "strict", false, "exit 1 when a goal is missed, or not proven because the machine was busy")
+	flag.BoolVar(&o.Strict, "strict", false, "exit 1 when a goal is missed, or not proven because the machine was busy or a run was not steady")
 	o.ringOptions.add()
 	o.fleetOptions.add()
 	o.pressureOptions.add()
@@ -135,8 +137,8 @@ func parseFlags() (options, error) {
 	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Delayed < 1 || o.Repeat < 1 {
 		return o, errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
 	}
-	if o.States < 1 || o.Orders < 1 || o.WarmUp < 0 {
-		return o, errors.New("--states and --orders must be at least 1, and --warm-up at least 0")
+	if o.States < 1 || o.RecurringIDs < 1 || o.Orders < 1 || o.WarmUp < 0 {
+		return o, errors.New("--states, --recurring-ids and --orders must be at least 1, and --warm-up at least 0")
 	}
 	if o.IDs > min(o.Records, o.HopRecords) {
 		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)
@@ -217,8 +219,16 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 	if err := l.warm(ctx, o.WarmUp); err != nil && ctx.Err() == nil {
 		return false, err
 	}
+	for _, s := range systems() {
+		if !s.resides || !o.wants(s.Name) || missing[s.Name] != "" {
+			continue
+		}
+		if err := l.warmResident(ctx, s, drains(o)[0]); err != nil && ctx.Err() == nil {
+			return false, err
+		}
+	}
 	for _, q := range questions {
-		rep.Results = append(rep.Results, ask(ctx, l, q, missing, o.Repeat)...)
+		rep.Results = append(rep.Results, ask(ctx, l, q, missing, q.turns(o.Repeat, split(o.Once)))...)
 		if ctx.Err() != nil {
 			rep.Incomplete = "the run was interrupted before the end of the scenario " + q.Name
 			break
@@ -228,18 +238,17 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 	return rep.good(o.Strict), rep.write(o, questions)
 }
 
-// ask puts one question to its systems, as often as repeat says, in turn, so that a busy hour of the machine hits all alike. If ctx ends, ask
-// returns the results of the runs that were complete by then.
-func ask(ctx context.Context, l *lab, q question, missing map[string]string, repeat int) []result {
+// ask puts one question to its systems, in the order of turns. If ctx ends, ask returns the results of the runs that were complete by then.
+func ask(ctx context.Context, l *lab, q question, missing map[string]string, turns []int) []result {
 	all := make([][]result, len(q.systems))
-	for turn := 0; turn < repeat*len(q.systems) && ctx.Err() == nil; turn++ {
-		i := turn % len(q.systems)
+	for _, i := range turns {
 		s, began := q.systems[i], time.Now()
 		res := measure(ctx, l, q.scenario, s, missing[s.Name])
-		if ctx.Err() == nil {
-			slog.Info("measured", "scenario", q.Name, "system", s.Name, "outcome", verdict(res), "took", time.Since(began).Round(time.Second))
-			all[i] = append(all[i], res)
+		if ctx.Err() != nil {
+			break
 		}
+		slog.Info("measured", "scenario", q.Name, "system", s.Name, "figure", res.figure(), "outcome", verdict(res), "took", time.Since(began).Round(time.Second))
+		all[i] = append(all[i], res)
 	}
 	var middle []result
 	for _, runs := range all {
@@ -292,5 +301,5 @@ func (r *report) good(strict bool) bool {
 	if r.Incomplete != "" {
 		return false
 	}
-	return !strict || !slices.ContainsFunc(r.Goals, func(g goal) bool { return !g.Met || g.Busy })
+	return !strict || !slices.ContainsFunc(r.Goals, func(g goal) bool { return !g.Met || g.Busy || g.Unsteady })
 }

@@ -12,7 +12,7 @@ const page = "page"
 
 // pageScenarios are those of make bench-peers, from which docs/reference/performance.md is written. To keep the run short, each scenario names only
 // the systems that the page shows for it.
-const pageScenarios = "start,drain,distinct,hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
+const pageScenarios = "start,drain,distinct,recurring,hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
 	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker,restart:worker," +
 	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,saga-all,distinct-restart:worker"
@@ -21,6 +21,25 @@ const pageScenarios = "start,drain,distinct,hops:floor+worker+official+embedded,
 type question struct {
 	scenario
 	systems []system
+}
+
+// turns gives the order of the runs, as indexes of the systems. The systems take turns, so that a busy hour of the machine hits all alike, and
+// each round begins with another one. The systems that once names come last.
+func (q question) turns(rounds int, once []string) (order []int) {
+	var repeated, single []int
+	for i, s := range q.systems {
+		if slices.Contains(once, s.Name) || slices.Contains(once, q.Name) || slices.Contains(once, q.Name+":"+s.Name) {
+			single = append(single, i)
+		} else {
+			repeated = append(repeated, i)
+		}
+	}
+	for round := range rounds {
+		for i := range repeated {
+			order = append(order, repeated[(round+i)%len(repeated)])
+		}
+	}
+	return append(order, single...)
 }
 
 // plan makes the questions that the flags ask for. It refuses what cannot be measured, so that nothing has been started by then.
@@ -36,6 +55,11 @@ func plan(o options) ([]question, error) {
 	asked, err := choose(scenarios(o), func(s scenario) string { return s.Name }, "scenarios", names...)
 	if err != nil {
 		return nil, err
+	}
+	for _, name := range split(strings.ReplaceAll(o.Once, ":", ",")) {
+		if !slices.Contains(names, name) && !o.wants(name) {
+			return nil, fmt.Errorf("--once: nothing in this run is called %q", name)
+		}
 	}
 	var questions []question
 	var refused []string

@@ -64,7 +64,7 @@ func (r *report) where() string {
 
 // color is the same number for a system in every plot. The palette has eight colours, which go to the systems whose curves share a plot.
 func color(name string) int {
-	order := []string{"worker", plain, inProcess, "streams", official, "statefun", "restate", earlier, "floor-10k", "floor-100k", earlierInProcess}
+	order := []string{"worker", plain, inProcess, streams, official, "statefun", "restate", earlier, "floor-10k", "floor-100k", earlierInProcess}
 	if i := slices.Index(order, name); i >= 0 {
 		return i
 	}
@@ -83,7 +83,7 @@ func (r *report) groups(asked []scenario, figure func(*result) float64) []plot.G
 			}
 			b := plot.Bar{Label: row.Title, Color: color(row.System), Value: figure(row)}
 			if ratio := r.Results.ratio(s.Name, row.System, figure); ratio > 0 && row.System != plain {
-				b.Note = fmt.Sprintf("%.2g × bare", ratio)
+				b.Note = fmt.Sprintf("%.1f × bare", ratio)
 			}
 			g.Bars = append(g.Bars, b)
 		}

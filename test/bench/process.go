@@ -73,6 +73,19 @@ func (m *measured) usage() (usage, error) {
 	return sum, nil
 }
 
+// compiling is the processor time that the compilers of a JVM have used so far. It is 0 for other programs.
+func (m *measured) compiling() (sum time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", m.PID()))
+	for _, path := range threads {
+		// A thread may have ended in between. Linux cuts the names, such as "C2 CompilerThread0", after 15 bytes.
+		b, _ := os.ReadFile(path)
+		if _, cpu, err := parseStat(string(b)); err == nil && strings.Contains(string(b), " CompilerThre)") {
+			sum += cpu
+		}
+	}
+	return sum
+}
+
 // parseStat returns process group and processor time, that of ended children included, from the text of /proc/PID/stat.
 func parseStat(s string) (group int, cpu time.Duration, err error) {
 	// The name in parentheses may hold anything; the fields after it are numbers: state is the third of all.

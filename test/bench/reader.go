@@ -10,12 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const (
-	// settle is how long the reader goes on after the last expected output, to meet duplicates.
-	settle = 500 * time.Millisecond
-	// lead is left out at the start of the drain rate: what becomes visible in it may be one large first transaction.
-	lead = 50 * time.Millisecond
-)
+// settle is how long the reader goes on after the last expected output, to meet duplicates.
+const settle = 500 * time.Millisecond
 
 // arrival is one poll that brought outputs.
 type arrival struct {
@@ -31,7 +27,8 @@ type reader struct {
 	mu       sync.Mutex
 	check    *checker
 	arrivals []arrival
-	latency  []time.Duration // by seq; 0: not seen
+	latency  []time.Duration   // by seq; 0: not seen
+	offsets  map[int32][]int64 // of the outputs, by partition
 	marks    []mark
 	watch    *watch
 	err      error
@@ -92,7 +89,7 @@ func startReader(broker, topic string, w *workload) (*reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the reader: %w", err)
 	}
-	r := &reader{client: cl, ended: make(chan struct{}), check: newChecker(w), latency: make([]time.Duration, len(w.ids))}
+	r := &reader{client: cl, ended: make(chan struct{}), check: newChecker(w), latency: make([]time.Duration, len(w.ids)), offsets: map[int32][]int64{}}
 	go r.run()
 	return r, nil
 }
@@ -112,6 +109,7 @@ func (r *reader) run() {
 		fetches.EachRecord(func(k *kgo.Record) {
 			if p, ok := r.check.add(k.Key, k.Value); ok {
 				r.latency[p.Seq] = max(1, now.Sub(p.Sent))
+				r.offsets[k.Partition] = append(r.offsets[k.Partition], k.Offset)
 				r.watch.see(k.Key, p.Sent, now)
 			}
 		})
@@ -185,37 +183,11 @@ func (r *reader) last() time.Time {
 	return r.arrivals[i].at
 }
 
-// kept is the rate of the last third of the outputs as a share of that of the first third; 0 when a third came with one poll. Call after stop.
-func (r *reader) kept() float64 {
-	reached := func(outputs int) arrival {
-		return r.arrivals[slices.IndexFunc(r.arrivals, func(a arrival) bool { return a.total >= outputs })]
+// outputsBelow counts the outputs below an offset of each partition; call after stop.
+func (r *reader) outputsBelow(offsets []int64) (sum int) {
+	for partition, offset := range offsets {
+		n, _ := slices.BinarySearch(r.offsets[int32(partition)], offset)
+		sum += n
 	}
-	rate := func(from, to int) float64 {
-		a, b := reached(from), reached(to)
-		if a.total == b.total {
-			return 0
-		}
-		return float64(b.total-a.total) / b.at.Sub(a.at).Seconds()
-	}
-	all := r.check.outputs
-	first := rate(0, all/3)
-	if first == 0 {
-		return 0
-	}
-	return rate(all-all/3, all) / first
-}
-
-// rate is outputs a second between the first and the last output, the lead left out on both counts.
-func (r *reader) rate() float64 {
-	from, before := r.first().Add(lead), 0
-	for _, a := range r.arrivals {
-		if !a.at.After(from) {
-			before = a.total
-		}
-	}
-	span := r.last().Sub(from)
-	if span <= 0 {
-		return 0
-	}
-	return float64(r.check.outputs-before) / span.Seconds()
+	return sum
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -64,6 +65,9 @@ func (r *report) writeText(w io.Writer, all []scenario) error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(r.Results, func(r result) bool { return r.Window != nil }) {
+		fmt.Fprintf(w, "\n%s\n", steadyRule)
+	}
 	if others := r.Results.others(); others > noise {
 		fmt.Fprintf(w, "\nother programs used up to %.0f %% of the processors during a run: measure again on a quiet machine\n", others*100)
 	}
@@ -101,13 +105,15 @@ func (r *report) writeScenario(w io.Writer, s scenario) error {
 	return t.Flush()
 }
 
-// verdict says in words whether the outputs were right.
+// verdict says in words whether the outputs were right, and whether the figures are in doubt.
 func verdict(r result) string {
 	switch {
 	case r.Missing != "":
 		return "not measured: " + r.Missing
 	case len(r.Problems) > 0:
 		return "WRONG: " + strings.Join(r.Problems, "; ")
+	case r.Window.doubt() != "":
+		return "exact, not steady: " + r.Window.doubt()
 	default:
 		return "exact"
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -14,12 +15,12 @@ type result struct {
 	Title    string `json:"title"`
 	SDK      string `json:"sdk,omitempty"` // of functions that are called over HTTP: official or own
 	Inputs   int    `json:"inputs"`
-	// Inputs a second up to the last committed output. FromStart counts from the start of the process, PerSecond from
-	// the end of its start-up as the start scenario measured it, FirstToLast from the first committed output: that
-	// one flatters a system whose outputs all come late, so that ratios and goals go by PerSecond.
-	PerSecond   float64 `json:"perSecond,omitempty"`
-	FirstToLast float64 `json:"firstToLastPerSecond,omitempty"`
-	FromStart   float64 `json:"fromStartPerSecond,omitempty"`
+	// PerSecond is the rate of inputs, in the Window if there is one. FromStart is that from the start of the system to its last output.
+	PerSecond float64 `json:"perSecond,omitempty"`
+	FromStart float64 `json:"fromStartPerSecond,omitempty"`
+	Window    *window `json:"window,omitempty"`
+	// Runs has the figure of each run that this one is the middle of, in their order.
+	Runs []string `json:"runs,omitempty"`
 	// Kept is the rate of the last third of a drain as a share of that of the first: below 1, the system slows down as its state grows.
 	Kept float64 `json:"lastThirdOfFirst,omitempty"`
 	// Processor time per input in microseconds: of the system with its start-up taken off, of the function's process, of the broker.
@@ -93,8 +94,17 @@ func newSpread(all []time.Duration) *spread {
 	return s
 }
 
-// median returns the middle one of several results of the same kind, by their main figure, with the problems of all.
+// median returns the middle one of several results of the same kind, by their main figure, with the problems of all and the highest peak
+// of memory. The median latency is the middle one of all runs, too.
 func median(all []result) result {
+	var runs []string
+	var medians []float64
+	for _, r := range all {
+		runs = append(runs, r.figure())
+		if r.Latency != nil {
+			medians = append(medians, r.Latency.P50)
+		}
+	}
 	slices.SortStableFunc(all, func(a, b result) int {
 		return cmp.Compare(a.mainFigure(), b.mainFigure())
 	})
@@ -102,9 +112,29 @@ func median(all []result) result {
 	var problems []string
 	for _, r := range all {
 		problems = append(problems, r.Problems...)
+		middle.PeakRSSMiB = max(middle.PeakRSSMiB, r.PeakRSSMiB)
 	}
-	middle.Problems = problems
+	middle.Problems, middle.Runs = problems, runs
+	if middle.Latency != nil {
+		slices.Sort(medians)
+		middle.Latency.P50 = medians[(len(medians)-1)/2]
+	}
 	return middle
+}
+
+// figure is one run in a word: its rate, its p50 and p99, or its main figure. A ~ says that the run was not steady.
+func (r *result) figure() string {
+	mark := ""
+	if r.Window.doubt() != "" {
+		mark = "~"
+	}
+	switch {
+	case r.PerSecond > 0:
+		return fmt.Sprintf("%s%.0f", mark, r.PerSecond)
+	case r.Latency != nil:
+		return fmt.Sprintf("%s%.1f/%.1f", mark, r.Latency.P50, r.Latency.P99)
+	}
+	return fmt.Sprintf("%s%.3g", mark, r.mainFigure())
 }
 
 func (r *result) mainFigure() float64 {

@@ -69,6 +69,9 @@ func sample() table {
 		{Scenario: "distinct", System: plain, Title: "bare loop", PerSecond: 100, CPUMicros: 40},
 		{Scenario: "distinct", System: "worker", Title: "statefun-kafka", PerSecond: 900, CPUMicros: 10, Problems: []string{"lost"}},
 		{Scenario: "latency-200", System: "worker", Title: "statefun-kafka <&>", Latency: newSpread([]time.Duration{4e6, 5e6, 6e6})},
+		{Scenario: "latency-200", System: plain, Latency: newSpread([]time.Duration{3e6})},
+		{Scenario: "drain", System: streams, PerSecond: 250},
+		{Scenario: "distinct", System: streams, PerSecond: 100},
 	}
 }
 
@@ -78,11 +81,9 @@ func TestGoalsAreHeldAgainstRightResultsOnly(t *testing.T) {
 		got = append(got, strings.ReplaceAll(g.String(), "\t", " "))
 	}
 	want := []string{
-		"drain: records/s ≥ 3 × bare 2.5 missed",
-		"drain: processor time ≤ 0.5 × bare 0.25 met",
-		"latency-200: p50 ≤ 5 ms 5 met",
-		"latency-200: p99 ≤ 12 ms 6 met",
-		"resident memory, highest of all ≤ 350 MiB 340 met",
+		"drain, worker: records/s ≥ 1.1 × Kafka Streams 1 missed",
+		"latency-200, worker: p99 ≤ 2.5 × bare 2 met",
+		"resident memory, highest of the drains ≤ 400 MiB 340 met",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Fatalf("goals\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -135,7 +136,7 @@ stop-stalled: signal to exit ≤ 8 s 8.5 missed`
 
 func TestBusyMachineProvesNoGoal(t *testing.T) {
 	results := sample()
-	results[0].Others = 0.4 // the bare loop was held up: the ratio flatters the worker
+	results.find("drain", streams).Others = 0.4 // Kafka Streams was held up: the ratio flatters the worker
 	for _, g := range results.goals() {
 		want := strings.HasPrefix(g.Name, "drain")
 		if g.Busy != want || strings.Contains(g.String(), "not proven") != want {
@@ -180,7 +181,7 @@ func TestPlotsAreWellFormed(t *testing.T) {
 	if err := r.writePlots(dir, scenarios(options{})); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"throughput.svg", "cpu.svg", "latency-200.svg", "rolling.svg"} {
+	for _, name := range []string{"peers-throughput.svg", "cpu.svg", "latency-200.svg", "rolling.svg"} {
 		b, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)

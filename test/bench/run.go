@@ -28,6 +28,7 @@ type job struct {
 	renamed    []string // pairs of a name in the module and the one that the program has for it
 	flags      []string // of the process with the functions
 	program    []string // with the functions; empty: the one on the system's Go SDK
+	readLater  bool     // newRun starts no reader
 }
 
 // run is one system on one scenario: its topics, its folder, the function beside it.
@@ -41,6 +42,7 @@ type run struct {
 	endpoint string
 	function *measured
 	process  *measured
+	resident *resident // that the process is, if it outlives the run
 	reader   *reader
 	started  time.Time
 }
@@ -60,6 +62,9 @@ func (l *lab) newRun(ctx context.Context, s system, j job) (*run, error) {
 		if err := r.startFunction(); err != nil {
 			return nil, errors.Join(err, r.end())
 		}
+	}
+	if j.readLater {
+		return r, nil
 	}
 	var err error
 	if r.reader, err = startReader(l.brokers, r.out, j.work); err != nil {
@@ -106,6 +111,10 @@ func startServer(log string, command []string) (*measured, string, error) {
 
 // start starts the system; the clock of start-up runs from here.
 func (r *run) start() error {
+	if jvm := r.lab.residents[r.system.Name]; jvm != nil && r.scenario != "start" {
+		r.resident, r.process, r.started = jvm, jvm.measured, time.Now()
+		return jvm.begin(r.peerSettings())
+	}
 	cmd, err := r.system.command(r)
 	if err != nil {
 		return err
@@ -132,7 +141,11 @@ func (r *run) await(ctx context.Context, n int, patience time.Duration) error {
 }
 
 // end stops whatever runs; it may be called twice.
-func (r *run) end() error {
+func (r *run) end() (err error) {
+	if r.resident != nil {
+		err = r.resident.finish()
+		r.resident, r.process = nil, nil
+	}
 	if r.process != nil {
 		r.process.stop()
 		r.process = nil
@@ -145,9 +158,9 @@ func (r *run) end() error {
 		r.reader.stop()
 	}
 	if r.lab.keep {
-		return nil
+		return err
 	}
-	return os.RemoveAll(r.dir)
+	return errors.Join(err, os.RemoveAll(r.dir))
 }
 
 // meter asks the function's process how many calls and invocations it has served.

@@ -77,8 +77,8 @@ func sagaProgram(ctx context.Context, root, script, argument string) ([]string, 
 // saga times orders from the first one's send to the last one's result. The rate between the first and the last result would flatter a system that
 // takes the first step of all orders before it finishes one.
 func (l *lab) saga(ctx context.Context, s system, name, app string, orders int) (res result, err error) {
-	if s.most > 0 {
-		orders = min(orders, s.most/4) // an order is three calls and a record
+	if most, bounded := s.most[sagaAsWorkflow]; bounded {
+		orders = min(orders, most)
 	}
 	if s.Peer == "" { // as in the module that the SDK generates
 		s.command = func(r *run) (*exec.Cmd, error) { return r.worker("  forwardHeaders: true\n  valueFormat: json\n", "") }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 )
 
 const (
@@ -18,8 +16,6 @@ const (
 	startRuns = 3
 	// warmUp is dropped from every latency.
 	warmUp = 2 * time.Second
-	// patientFor is for how many inputs of a drain a system gets its patience.
-	patientFor = 5_000_000
 	// startPatience bounds the wait for a first output; Flink takes ten seconds.
 	startPatience = 90 * time.Second
 )
@@ -36,18 +32,14 @@ type scenario struct {
 
 // scenarios are all questions, in the order of the tables.
 func scenarios(o options) []scenario {
-	records, hops, ids := plot.Thousands(o.Records), plot.Thousands(o.HopRecords), plot.Thousands(o.IDs)
-	one := []scenario{
-		{"start", "start to first committed record", false, startView, measureStart},
-		{"drain", fmt.Sprintf("drain of %s records over %s ids", records, ids), false, drainView, drain("drain", "bench/counter", o.Records, o.IDs, 1)},
-		{"distinct", fmt.Sprintf("drain of %s records, each with an id of its own", records), false, drainView, drain("distinct", "bench/counter", o.Records, o.Records, 1)},
-		{"hops", fmt.Sprintf("drain of %s records over %s ids through three hops between functions", hops, ids), false, drainView,
-			drain("hops", "bench/hop0", o.HopRecords, o.IDs, 4)},
+	start := []scenario{{"start", "start to first committed record", false, startView, measureStart}}
+	latencies := []scenario{
 		{"latency-2000", "record in to committed record out at 2,000/s", false, latencyView, latency("latency-2000", 2000, o)},
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 	}
 	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
-	return slices.Concat(one, formats(o), webs(o), reads(o), disruptions(o), scalings(o), []scenario{storm(o), inside(o), paging(o), watching(o)},
+	return slices.Concat(start, drains(o), latencies, formats(o), webs(o), reads(o), disruptions(o), scalings(o),
+		[]scenario{storm(o), inside(o), paging(o), watching(o)},
 		pressures(o), waitings(o), pythons(o), sagas(o), tens(o), promises(o), punctuality(o), []scenario{restartOnStates(o)})
 }
 
@@ -114,60 +106,12 @@ func (l *lab) oneStart(ctx context.Context, s system, in string, w *workload) (u
 	return up, r.reader.problems(), nil
 }
 
-// drain measures how fast a system works off inputs that wait. Each input makes so many function calls.
-func drain(name, target string, inputs, ids, callsEach int) func(context.Context, *lab, system) (result, error) {
-	return func(ctx context.Context, l *lab, s system) (res result, err error) {
-		up, _, err := l.startUp(ctx, s)
-		if err != nil {
-			return res, err
-		}
-		inputs := inputs
-		if s.most > 0 {
-			inputs = min(inputs, s.most/callsEach)
-		}
-		return l.drain(ctx, s, up, name, target, newWorkload(inputs, ids))
-	}
-}
-
-func (l *lab) drain(ctx context.Context, s system, up startUp, name, target string, w *workload) (res result, err error) {
-	inputs := len(w.ids)
-	in, err := l.backlog(ctx, fmt.Sprintf("%s-%d", name, inputs), w)
-	if err != nil {
-		return res, err
-	}
-	r, err := l.newRun(ctx, s, job{scenario: name, in: in, target: target, work: w, partitions: partitions})
-	if err != nil {
-		return res, err
-	}
-	defer func() { err = errors.Join(err, r.end()) }()
-	before, err := r.ledger()
-	if err != nil {
-		return res, err
-	}
-	if err := r.start(); err != nil {
-		return res, err
-	}
-	if err := r.await(ctx, inputs, s.patience*time.Duration(1+(inputs-1)/patientFor)); err != nil {
-		return res, err
-	}
-	if res, err = r.costs(before, inputs, up.used.CPU); err != nil {
-		return res, err
-	}
-	r.reader.finish()
-	res.Problems = r.reader.problems()
-	first, span := r.reader.first().Sub(r.started), r.reader.last().Sub(r.started)
-	res.FirstOutput = first.Seconds()
-	res.FromStart = float64(inputs) / span.Seconds()
-	// A start may be quicker than the median of its scenario: up at the first output at the latest.
-	res.PerSecond = float64(inputs) / (span - min(up.first, first)).Seconds()
-	res.FirstToLast, res.Kept = r.reader.rate(), r.reader.kept()
-	return res, nil
-}
-
 // latency measures how long one record takes when records come at a steady pace.
 func latency(name string, perSecond int, o options) func(context.Context, *lab, system) (result, error) {
 	return func(ctx context.Context, l *lab, s system) (res result, err error) {
-		inputs := 1 + int(float64(perSecond)*(warmUp+o.LatencyFor).Seconds())
+		warmFor := max(warmUp, s.warmFor)
+		cold := 1 + int(float64(perSecond)*warmFor.Seconds())
+		inputs := cold + max(1, int(float64(perSecond)*o.LatencyFor.Seconds()))
 		w := newWorkload(inputs, o.IDs)
 		in := fmt.Sprintf("bench-in-%s-%s-%d", name, s.Name, l.runs)
 		if err := l.createTopic(ctx, in, partitions); err != nil {
@@ -188,22 +132,30 @@ func latency(name string, perSecond int, o options) func(context.Context, *lab, 
 		if err := r.await(ctx, 1, startPatience); err != nil {
 			return res, err
 		}
+		if err := w.producePaced(ctx, l.client, in, 1, cold, perSecond); err != nil {
+			return res, err
+		}
 		before, err := r.ledger()
 		if err != nil {
 			return res, err
 		}
-		if err := w.producePaced(ctx, l.client, in, 1, inputs, perSecond); err != nil {
+		if err := w.producePaced(ctx, l.client, in, cold, inputs, perSecond); err != nil {
 			return res, err
 		}
 		if err := r.await(ctx, inputs, startPatience); err != nil {
 			return res, err
 		}
-		if res, err = r.costs(before, inputs, 0); err != nil {
+		after, err := r.ledger()
+		if err != nil {
 			return res, err
 		}
+		res.Inputs = inputs - cold
+		after.enter(&res, before, res.Inputs, 0)
 		r.reader.finish()
 		res.Problems = r.reader.problems()
-		res.Latency = newSpread(r.reader.latency[1+int(float64(perSecond)*warmUp.Seconds()):])
+		warm := r.reader.latency[cold:]
+		res.Window = &window{After: warmFor.Seconds(), Seconds: o.LatencyFor.Seconds(), Drift: latencyDrift(warm), Compiling: after.compilingSince(before)}
+		res.Latency = newSpread(warm)
 		return res, nil
 	}
 }
@@ -216,10 +168,12 @@ func (r *run) costs(before ledger, n int, startUp time.Duration) (result, error)
 		return res, err
 	}
 	after.enter(&res, before, n, startUp)
+	res.PerCall, err = r.perCall()
+	return res, err
+}
+
+// perCall is how many inputs a request to the functions has had on average.
+func (r *run) perCall() (float64, error) {
 	calls, invocations, err := r.meter()
-	if err != nil {
-		return res, err
-	}
-	res.PerCall = float64(invocations) / float64(max(1, calls))
-	return res, nil
+	return float64(invocations) / float64(max(1, calls)), err
 }

@@ -27,8 +27,12 @@ type system struct {
 	skip []string
 	// patience is how long a drain may take, see patientFor.
 	patience time.Duration
-	// most bounds the function calls of a drain for a system that would take minutes over the whole; 0: no bound.
-	most    int
+	// most bounds the inputs, by scenario, of a system that would take minutes over all of them.
+	most map[string]int
+	// warmFor is how long it gets records before its latency counts, if warmUp is too short for it.
+	warmFor time.Duration
+	// resides: its JVM is a resident.
+	resides bool
 	command func(*run) (*exec.Cmd, error)
 }
 
@@ -56,8 +60,8 @@ const (
 	ownGo      = "own"
 )
 
-// oneCallEach bounds the drains of systems that make an HTTP request for each new id. They need up to a minute for that many.
-const oneCallEach = 300_000
+// streams is Kafka Streams, which the goals of throughput refer to.
+const streams = "streams"
 
 // limit is the loop that does no more than Kafka needs.
 const limit = "limit"
@@ -68,23 +72,31 @@ const recorded = "recording"
 // systems are all that can be measured, in the order of the tables.
 func systems() []system {
 	const minutes = 3 * time.Minute
+	// Systems that make an HTTP request for each id get shorter backlogs. They would need minutes only to make the states of recurring ids.
+	slow := []string{"recurring"}
+	unbatched := map[string]int{"drain": 150_000, "distinct": 150_000, "hops": 40_000}
+	batched := map[string]int{"drain": 1_000_000, "distinct": 200_000, "hops": 200_000}
 	return []system{
-		{Name: plain, Title: "bare loop", Remote: true, patience: minutes, most: oneCallEach, command: floorCommand(1, 1_000)},
+		{Name: plain, Title: "bare loop", Remote: true, patience: minutes, most: unbatched, skip: slow, command: floorCommand(1, 1_000)},
 		{Name: "floor-10k", Title: "bare loop, 10,000 read ahead", Remote: true, patience: minutes,
-			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 10_000)},
+			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200"}, command: floorCommand(1000, 10_000)},
 		{Name: "floor-100k", Title: "bare loop, 100,000 read ahead", Remote: true, patience: minutes,
-			skip: []string{"start", "latency-2000", "latency-200"}, command: floorCommand(1000, 100_000)},
+			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200"}, command: floorCommand(1000, 100_000)},
 		{Name: limit, Title: "Kafka's limit", patience: minutes, skip: []string{"hops", "latency-2000", "latency-200"}, command: limitCommand},
 		{Name: "worker", Title: "statefun-kafka", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
-		{Name: official, Title: "statefun-kafka, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes, most: oneCallEach, command: workerCommand},
+		{Name: official, Title: "statefun-kafka, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes,
+			most: batched, skip: slow, command: workerCommand},
 		{Name: inProcess, Title: "statefun-kafka, in process", patience: minutes, command: embeddedCommand},
 		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
-		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, most: oneCallEach, command: peerCommand},
-		{Name: "streams", Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, skip: []string{"hops"}, command: peerCommand},
-		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, most: 20_000, skip: []string{"distinct", "hops", "latency-2000"},
-			command: peerCommand},
+		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, warmFor: 25 * time.Second,
+			most: map[string]int{"drain": 1_000_000, "distinct": 700_000, "hops": 200_000}, skip: slow, command: peerCommand},
+		{Name: streams, Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, warmFor: 10 * time.Second, resides: true,
+			skip: []string{"hops"}, command: peerCommand},
+		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, warmFor: 5 * time.Second,
+			most: map[string]int{"drain": 20_000, sagaAsWorkflow: 5000}, skip: []string{"distinct", "recurring", "hops", "latency-2000"}, command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
-		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes, most: oneCallEach, command: workerCommand},
+		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes,
+			most: batched, skip: slow, command: workerCommand},
 		{Name: earlierInProcess, Title: "in process, earlier", patience: minutes, command: embeddedCommand},
 	}
 }
@@ -171,10 +183,18 @@ func peerCommand(r *run) (*exec.Cmd, error) {
 		return nil, err
 	}
 	cmd := exec.Command(script)
-	cmd.Env = append(os.Environ(),
-		"BENCH_BROKERS="+r.lab.brokers, "BENCH_IN="+r.in, "BENCH_OUT="+r.out,
-		"BENCH_DIR="+r.dir, "BENCH_MODULE="+module, "BENCH_APP="+r.name, "BENCH_TARGET="+r.target)
+	cmd.Env = slices.Concat(os.Environ(), r.peerSettings(), []string{"BENCH_MODULE=" + module})
 	return cmd, nil
+}
+
+// peerSettings tell a peer what to do. Manuals advise other settings for latency than for throughput, so a peer learns which of them is measured.
+func (r *run) peerSettings() []string {
+	aim := "throughput"
+	if r.perSecond > 0 {
+		aim = "latency"
+	}
+	return []string{"BENCH_BROKERS=" + r.lab.brokers, "BENCH_IN=" + r.in, "BENCH_OUT=" + r.out, "BENCH_DIR=" + r.dir, "BENCH_APP=" + r.name,
+		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim}
 }
 
 // manyInputs is how many inputs one call may carry where nothing else is asked.

@@ -27,25 +27,35 @@ var startView = view{"first output s\tMiB", func(_ table, r *result) string {
 	return fmt.Sprintf("%.2f\t%.0f", r.FirstOutput, r.PeakRSSMiB)
 }}
 
+const windowHead = "each run\twarm-up s\twindow s\t2nd/1st half\tcompiling %"
+
+// windowCells show the spread of the runs, and how steady the middle one was.
+func windowCells(r *result) string {
+	runs, w := strings.Join(r.Runs, " "), r.Window
+	if w == nil {
+		return runs + strings.Repeat("\t–", strings.Count(windowHead, "\t"))
+	}
+	return fmt.Sprintf("%s\t%.1f\t%.1f\t%s\t%.0f", runs, w.After, w.Seconds, times(w.Drift), w.Compiling*100)
+}
+
 var drainView = view{
-	"records\trecords/s\tof bare\tof limit\tfirst to last\tfrom start\tlast/first third\tCPU µs\tof bare\tfunction µs\tbroker µs\tinputs/call\tMiB\tfirst output s\tothers %",
+	"records\trecords/s\tof Streams\tof bare\t" + windowHead + "\tfrom start\tCPU µs\tfunction µs\tbroker µs\tinputs/call\tMiB\tbusy %\tothers %",
 	func(t table, r *result) string {
 		if r.PerSecond == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%.0f\t%.0f\t%s\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.0f\t%.2f\t%.0f", r.Inputs, r.PerSecond,
-			times(t.ratio(r.Scenario, r.System, perSecond)), times(t.ratioTo(limit, r.Scenario, r.System, perSecond)), r.FirstToLast, r.FromStart,
-			times(r.Kept), r.CPUMicros, times(t.ratio(r.Scenario, r.System, cpuMicros)), r.FunctionMicros, r.BrokerMicros, r.PerCall,
-			r.PeakRSSMiB, r.FirstOutput, r.Others*100)
+		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f", r.Inputs, r.PerSecond,
+			times(t.ratioTo(streams, r.Scenario, r.System, perSecond)), times(t.ratio(r.Scenario, r.System, perSecond)), windowCells(r), r.FromStart,
+			r.CPUMicros, r.FunctionMicros, r.BrokerMicros, r.PerCall, r.PeakRSSMiB, r.Busy*100, r.Others*100)
 	},
 }
 
-var latencyView = view{"p50 ms\tp90 ms\tp99 ms\tmax ms\tCPU µs\tMiB\tothers %", func(_ table, r *result) string {
+var latencyView = view{"p50 ms\tp90 ms\tp99 ms\tmax ms\t" + windowHead + "\tCPU µs\tMiB\tothers %", func(_ table, r *result) string {
 	l := r.Latency
 	if l == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f", l.P50, l.P90, l.P99, l.Max, r.CPUMicros, r.PeakRSSMiB, r.Others*100)
+	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f\t%s\t%.0f\t%.0f\t%.0f", l.P50, l.P90, l.P99, l.Max, windowCells(r), r.CPUMicros, r.PeakRSSMiB, r.Others*100)
 }}
 
 // pausesView has seconds: p50/p99/max over the rounds, or the longest of all.

@@ -23,6 +23,7 @@ listen-mode = "tcp"
 bind-address = "127.0.0.1:$node"
 advertised-address = "http://127.0.0.1:$node/"
 default-num-partitions = ${PARTITIONS:-24}
+default-journal-retention = "0s"
 disable-telemetry = true
 log-filter = "warn"
 log-disable-ansi-codes = true

@@ -15,13 +15,17 @@ public final class LocalStateFun {
     Map<String, String> env = System.getenv();
     Path dir = Path.of(env.get("BENCH_DIR")).toAbsolutePath();
     int slots = Integer.parseInt(env.getOrDefault("PARALLELISM", "2"));
+    boolean latency = env.get("BENCH_AIM").equals("latency");
 
     Map<String, String> settings = new LinkedHashMap<>();
     settings.put("parallelism.default", Integer.toString(slots));
     settings.put("taskmanager.numberOfTaskSlots", Integer.toString(slots));
     settings.put("execution.checkpointing.mode", "EXACTLY_ONCE");
     settings.put("execution.checkpointing.max-concurrent-checkpoints", "1"); // StateFun refuses more
-    settings.put("execution.checkpointing.interval", env.getOrDefault("CHECKPOINT_MS", "1000") + "ms");
+    settings.put("execution.checkpointing.interval", env.getOrDefault("CHECKPOINT_MS", latency ? "100" : "1000") + "ms");
+    settings.put("execution.buffer-timeout", latency ? "5ms" : "100ms");
+    settings.put("statefun.async.max-per-task", env.getOrDefault("IN_FLIGHT", "32768"));
+    settings.put("state.backend.rocksdb.use-bloom-filter", "true");
     settings.put("state.backend", env.getOrDefault("STATE", "rocksdb"));
     settings.put("state.backend.incremental", "true");
     settings.put("state.backend.rocksdb.timer-service.factory", "ROCKSDB");

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs Flink StateFun in one JVM on BENCH_MODULE until SIGTERM: RocksDB, exactly-once checkpoints.
-# Settings: CHECKPOINT_MS (1000), STATE (rocksdb, or hashmap for the heap), PARALLELISM (2), HEAP (2g), MANAGED (512m).
+# Settings: CHECKPOINT_MS (1000, or 100 for latency), IN_FLIGHT (32768),
+# STATE (rocksdb, or hashmap for the heap), PARALLELISM (2), HEAP (2g), MANAGED (512m).
 set -eu
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/statefun-kafka-bench/statefun
 opens=()
@@ -17,5 +18,6 @@ appender.out.name = out
 appender.out.layout.type = PatternLayout
 appender.out.layout.pattern = %d{HH:mm:ss.SSS} %p %c{1} %m%n
 T
-exec java -Xms"${HEAP:-2g}" -Xmx"${HEAP:-2g}" "${opens[@]}" -Dlog4j.configurationFile="$BENCH_DIR/log4j2.properties" \
+exec java -Xms"${HEAP:-2g}" -Xmx"${HEAP:-2g}" -XX:+UseParallelGC -XX:-UseDynamicNumberOfCompilerThreads \
+  "${opens[@]}" -Dlog4j.configurationFile="$BENCH_DIR/log4j2.properties" \
   -cp "$cache/classes:$cache/lib/*" LocalStateFun
