@@ -52,7 +52,11 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 			if system == "" {
 				t.Fatalf("the README compares with %s, which was not measured", name)
 			}
-			if want := source.round(firstFigure(t, tableRow(t, measured, system)[1])); firstFigure(t, shown) != want {
+			cell := strings.TrimSpace(tableRow(t, measured, system)[1])
+			if cell == "varies" && shown == cell { // Neither page claims a figure.
+				continue
+			}
+			if want := source.round(firstFigure(t, cell)); firstFigure(t, shown) != want {
 				t.Errorf("%s of %s: the README has %s, and docs/reference/performance.md has %v", source.row, system, shown, want)
 			}
 		}
