@@ -84,6 +84,7 @@ func (l *lab) open(ctx context.Context, o options) error {
 	cl, err := kgo.NewClient(
 		kgo.SeedBrokers(l.brokers),
 		kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(500*time.Millisecond), // The client remembers for this long that a new topic was unknown, and cannot follow a drain meanwhile.
 		kgo.UnknownTopicRetries(newTopicRetries),
 		kgo.MaxBufferedRecords(100_000),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),

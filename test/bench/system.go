@@ -90,7 +90,7 @@ func systems() []system {
 		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
 		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, warmFor: 25 * time.Second,
 			most: map[string]int{"drain": 1_000_000, "distinct": 700_000, "hops": 200_000}, skip: slow, command: peerCommand},
-		{Name: streams, Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, warmFor: 10 * time.Second, resides: true,
+		{Name: streams, Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, warmFor: 20 * time.Second, resides: true,
 			skip: []string{"hops"}, command: peerCommand},
 		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, warmFor: 5 * time.Second,
 			most: map[string]int{"drain": 20_000, sagaAsWorkflow: 5000}, skip: []string{"distinct", "recurring", "hops", "latency-2000"}, command: peerCommand},
