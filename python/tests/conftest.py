@@ -2,7 +2,7 @@ import zoneinfo
 
 import pytest
 
-from statefun_kafka import _calls
+from statefun_kafka._serve import calls as _calls
 
 
 @pytest.fixture(autouse=True)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from statefun_kafka import _processes
+from statefun_kafka._serve import processes as _processes
 
 SOURCE = str(Path(__file__).parent.parent / "src")
 
@@ -25,7 +25,7 @@ PATIENCE = 60  # seconds after which a test takes a wait for a hang
 # The command kills no process that is slow to end, so a process that does not end by itself fails its test.
 MAIN = """
 import runpy
-from statefun_kafka import _processes
+from statefun_kafka._serve import processes as _processes
 
 _processes._END = 3600
 runpy.run_module("statefun_kafka", run_name="__main__", alter_sys=True)
@@ -33,7 +33,7 @@ runpy.run_module("statefun_kafka", run_name="__main__", alter_sys=True)
 
 # With these lines in a file of functions, its server waits for calls and for requests that are on their way, however slow the machine is.
 PATIENT = """
-from statefun_kafka import _server
+from statefun_kafka._serve import server as _server
 
 _server._LAST = 3600
 _close = _server.Server.close
@@ -355,9 +355,9 @@ def test_functions_end_their_calls_before_the_server_stops(folder):
         "async def slow(ctx: sf.Context, message: str) -> None:\n    print('begins', flush=True)\n    await asyncio.sleep(0.3)\n"
         "    ctx.publish('out', 'done')\n" + PATIENT
     )
-    from statefun_kafka._answer import write_call
-    from statefun_kafka._types import STRING
-    from statefun_kafka._wire import address, function_head
+    from statefun_kafka._app.types import STRING
+    from statefun_kafka._wire.protobuf import address, function_head
+    from statefun_kafka.testing._answer import write_call
 
     port = free_port()
     command = Command("serve", "slow.py", "--port", str(port))
@@ -395,9 +395,9 @@ async def slow(ctx: sf.Context, message: str) -> None:
 @contextlib.contextmanager
 def draining(folder, message, *flags):
     """A server that has got SIGTERM during a call, which ends when the file gate exists, and the connection of that call."""
-    from statefun_kafka._answer import write_call
-    from statefun_kafka._types import STRING
-    from statefun_kafka._wire import address, function_head
+    from statefun_kafka._app.types import STRING
+    from statefun_kafka._wire.protobuf import address, function_head
+    from statefun_kafka.testing._answer import write_call
 
     (folder / "slow.py").write_text(GATED)
     command = Command("serve", "slow.py", "--port", str(port := free_port()), *flags)

@@ -9,10 +9,10 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._answer import write_call
-from statefun_kafka._messages import MessageInfo
-from statefun_kafka._wire import address, fields, function_head, read_headers
+from statefun_kafka._app.messages import MessageInfo
+from statefun_kafka._wire.protobuf import address, fields, function_head, read_headers
 from statefun_kafka.testing import TestKit
+from statefun_kafka.testing._answer import write_call
 
 START = datetime(2000, 1, 1, tzinfo=UTC)
 SECOND = timedelta(seconds=1)

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._module import Addresses, write
+from statefun_kafka._app.module import Addresses, write
 
 
 @dataclass

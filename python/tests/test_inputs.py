@@ -10,7 +10,7 @@ from unittest.mock import ANY
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._module import Addresses, write
+from statefun_kafka._app.module import Addresses, write
 from statefun_kafka.testing import Deployment, TestKit
 
 app = sf.App("shop")

@@ -11,8 +11,8 @@ import pytest
 
 import statefun_kafka as sf
 from statefun_kafka import official
-from statefun_kafka._answer import write_call
-from statefun_kafka._wire import address, function_head, typed_value
+from statefun_kafka._wire.protobuf import address, function_head, typed_value
+from statefun_kafka.testing._answer import write_call
 
 app = sf.App("t")
 

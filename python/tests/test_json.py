@@ -16,9 +16,9 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._answer import write_call
-from statefun_kafka._read import Reader
-from statefun_kafka._wire import address, function_head, typed_value
+from statefun_kafka._codec.read import Reader
+from statefun_kafka._wire.protobuf import address, function_head, typed_value
+from statefun_kafka.testing._answer import write_call
 
 try:
     import pydantic

@@ -10,7 +10,7 @@ import pytest
 from test_json import declare, pydantic, read, receiver, refusal, styles
 
 import statefun_kafka as sf
-from statefun_kafka._invalid import complaint
+from statefun_kafka._codec.invalid import complaint
 
 
 @pytest.mark.parametrize("text", ['{"type":"Buffer","data":[104,105]}', "[104,105]"])

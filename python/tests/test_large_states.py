@@ -11,9 +11,9 @@ import pytest
 from test_json import pydantic
 
 import statefun_kafka as sf
-from statefun_kafka import _state
-from statefun_kafka._answer import read_answer, write_call
-from statefun_kafka._wire import address
+from statefun_kafka._app import state as _state
+from statefun_kafka._wire.protobuf import address
+from statefun_kafka.testing._answer import read_answer, write_call
 
 made = []
 

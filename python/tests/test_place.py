@@ -4,9 +4,9 @@ import importlib
 
 import pytest
 
-from statefun_kafka._answer import write_call
-from statefun_kafka._calls import begin
-from statefun_kafka._wire import address, function_head
+from statefun_kafka._serve.calls import begin
+from statefun_kafka._wire.protobuf import address, function_head
+from statefun_kafka.testing._answer import write_call
 
 PROGRAM = """import json
 import statefun_kafka as sf

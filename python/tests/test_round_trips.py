@@ -17,7 +17,7 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._invalid import complaint
+from statefun_kafka._codec.invalid import complaint
 from statefun_kafka.testing import TestKit
 
 T = TypeVar("T")

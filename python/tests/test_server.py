@@ -15,12 +15,12 @@ from typing import Any, TypeVar
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka import _calls
-from statefun_kafka._answer import write_call
-from statefun_kafka._frames import answer
-from statefun_kafka._server import Server, listen
-from statefun_kafka._wire import address, function_head, length
+from statefun_kafka._serve import calls as _calls
+from statefun_kafka._serve.server import Server, listen
+from statefun_kafka._wire.frames import answer
+from statefun_kafka._wire.protobuf import address, function_head, length
 from statefun_kafka.asgi import asgi
+from statefun_kafka.testing._answer import write_call
 
 T = TypeVar("T")
 
@@ -191,7 +191,7 @@ def test_a_failed_call_says_why(caplog):
     ((status, _, body),) = exchange(post(call("fail")))
     assert (status, without_line(body)) == (500, b"KeyError: 'no such thing' (test_server.py in talk)")
     assert "test_server.py" in caplog.text
-    assert "_app.py" not in caplog.text
+    assert "app.py" not in caplog.text
 
 
 def test_a_busy_function_says_when_to_come_back():

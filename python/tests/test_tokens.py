@@ -6,8 +6,8 @@ import time
 import pytest
 from test_server import app, call, many, play, post, read
 
-from statefun_kafka._server import Server
-from statefun_kafka._tokens import Tokens
+from statefun_kafka._serve.server import Server
+from statefun_kafka._serve.tokens import Tokens
 from statefun_kafka.asgi import asgi
 
 

@@ -14,8 +14,8 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._state import Layout
-from statefun_kafka._wire import state_spec
+from statefun_kafka._app.state import Layout
+from statefun_kafka._wire.protobuf import state_spec
 from statefun_kafka.testing import TestKit
 
 

@@ -4,8 +4,7 @@ import random
 
 import pytest
 
-from statefun_kafka._answer import write_call
-from statefun_kafka._wire import (
+from statefun_kafka._wire.protobuf import (
     Header,
     RequestError,
     _read_any_call,
@@ -19,6 +18,7 @@ from statefun_kafka._wire import (
     text,
     typed_value,
 )
+from statefun_kafka.testing._answer import write_call
 
 
 def outcome(metadata):

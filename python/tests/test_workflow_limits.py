@@ -6,10 +6,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from test_workflow import MINUTE, Go, Note, build, kit_of, out
 
-from statefun_kafka._answer import write_call
-from statefun_kafka._messages import SENT
-from statefun_kafka._wire import address, function_head, header
+from statefun_kafka._app.messages import SENT
+from statefun_kafka._wire.protobuf import address, function_head, header
 from statefun_kafka.testing import TestKit
+from statefun_kafka.testing._answer import write_call
 from statefun_kafka.workflow import Failed, Result, Status, Workflow, _journal
 from statefun_kafka.workflow._check import check
 

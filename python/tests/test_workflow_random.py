@@ -8,9 +8,9 @@ from datetime import timedelta
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._answer import read_answer, write_call
-from statefun_kafka._messages import CALL, ID, REPLY_TO, SENT
-from statefun_kafka._wire import address, function_head, header, read_headers
+from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
+from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
+from statefun_kafka.testing._answer import read_answer, write_call
 from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow
 
 TARGET = address(function_head("t/w"), "x")

@@ -14,8 +14,8 @@ from typing import Annotated, Any
 
 import statefun_kafka as sf
 import trips
-from statefun_kafka import _wire
-from statefun_kafka._server import Connection, Server, _Head
+from statefun_kafka._serve.server import Connection, Server, _Head
+from statefun_kafka._wire import protobuf
 from statefun_kafka.workflow import Misfit
 
 parser = argparse.ArgumentParser()
@@ -142,7 +142,7 @@ class Moody:
         return file.read_text() if file.exists() else "well"
 
     async def answer(self, mood: str, body: bytes) -> bytes:
-        _, id, _, messages = _wire.read_call(body)
+        _, id, _, messages = protobuf.read_call(body)
         if (mood in ("busy", "later") and self.calls > settings["atOnce"]) or (mood == "picks" and zlib.crc32(id.encode()) % 2):
             raise sf.Busy(after=timedelta(seconds=1) if mood == "later" else None)
         pauses = {
@@ -161,7 +161,7 @@ class Moody:
                 raise RuntimeError("the call was carried out, and its answer is lost")
             await asyncio.sleep(random.uniform(1, 2) * settings["callBudget"])
         if mood == "large":
-            answer += _wire.field(b"\xc2\x3e", bytes(len(messages) * settings["answerPerInput"]))  # field 1000, which answers do not have
+            answer += protobuf.field(b"\xc2\x3e", bytes(len(messages) * settings["answerPerInput"]))  # field 1000, which no answer has
         return answer
 
 

@@ -18,14 +18,15 @@ A function is called for each record of a topic, with the state of its key::
 ``statefun-kafka dev FILE`` runs it on a Kafka in memory. Its tests use statefun_kafka.testing.
 """
 
-from ._app import App, Function
-from ._context import Context
-from ._invalid import InvalidMessage
-from ._messages import Address, Answer, Busy, Headers, MessageInfo, Request, Tick, WebRequest
-from ._server import serve
-from ._service import Service
-from ._state import State
-from ._types import Value, typename
+from ._app import pickles as _pickles  # noqa: F401
+from ._app.app import App, Function
+from ._app.context import Context
+from ._app.messages import Address, Answer, Busy, Headers, MessageInfo, Request, Tick, WebRequest
+from ._app.service import Service
+from ._app.state import State
+from ._app.types import Value, typename
+from ._codec.invalid import InvalidMessage
+from ._serve.server import serve
 from .asgi import asgi
 
 __all__ = [

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import Any
 
-from ._calls import Handler, ManyCalls, begin
-from ._frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
-from ._server import MAX_REQUEST
-from ._tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
+from ._serve.calls import Handler, ManyCalls, begin
+from ._serve.server import MAX_REQUEST
+from ._serve.tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
+from ._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 
 Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]

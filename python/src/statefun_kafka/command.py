@@ -17,14 +17,15 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, NoReturn
 
-from ._app import App
-from ._calls import Handler, log, shortened
-from ._json import to_json
-from ._load import NotFound, load
-from ._module import Addresses, write
-from ._processes import Job, Pool, Worker, log_to_terminal
-from ._server import DRAIN, listen, serve
-from ._signals import exit_now, stop_on_signal
+from ._app.app import App
+from ._app.log import log
+from ._app.module import Addresses, write
+from ._codec.write import to_json
+from ._serve.calls import Handler, shortened
+from ._serve.load import NotFound, load
+from ._serve.processes import Job, Pool, Worker, log_to_terminal
+from ._serve.server import DRAIN, listen, serve
+from ._serve.stop import exit_now, stop_on_signal
 from .workflow._check import check, table
 
 _FILE = re.compile(r".+\.py(:\w+)?|[A-Za-z_][\w.]*:[A-Za-z_]\w*")

@@ -20,11 +20,11 @@ from datetime import timedelta
 from keyword import iskeyword
 from typing import Any
 
-from . import _types
-from ._invalid import REFUSALS, InvalidMessage, blame
-from ._messages import MessageInfo
-from ._wire import Message as WireMessage
-from ._wire import Stored, address, answer, field, function_head, length, missing_states, read_address, read_call, state_spec, text
+from ._app import types as _types
+from ._app.messages import MessageInfo
+from ._codec.invalid import REFUSALS, InvalidMessage, blame
+from ._wire.protobuf import Message as WireMessage
+from ._wire.protobuf import Stored, address, answer, field, function_head, length, missing_states, read_address, read_call, state_spec, text
 
 __all__ = [
     "BoolType",

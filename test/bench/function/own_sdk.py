@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass
 
 import statefun_kafka as sf
-from statefun_kafka._server import Connection, Server, _Head
+from statefun_kafka._serve.server import Connection, Server, _Head
 
 arguments = argparse.ArgumentParser()
 arguments.add_argument("--egress-topic", required=True)

@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 import statefun_kafka as sf
 from sagas import Charge, Charged, Place, as_workflow, by_hand, card
-from statefun_kafka._wire import read_call
+from statefun_kafka._wire.protobuf import read_call
 from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
 from statefun_kafka.workflow._states import read_journal

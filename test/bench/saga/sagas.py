@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 import statefun_kafka as sf
-from statefun_kafka._server import listen, run
+from statefun_kafka._serve.server import listen, run
 from statefun_kafka.workflow import Failed, Workflow
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "examples" / "order-python"))

@@ -22,7 +22,7 @@ def public(module: ModuleType) -> list[str]:
 
 def names() -> Iterator[tuple[str, str]]:
     """Each public name of the release with its module, and each member of a class as Class.member."""
-    packages = ["." + each.name for each in pkgutil.iter_modules(released.__path__) if each.ispkg]  # such as workflow
+    packages = ["." + each.name for each in pkgutil.iter_modules(released.__path__) if each.ispkg and not each.name.startswith("_")]
     for suffix in ("", ".testing", ".official", ".asgi", *packages):
         module = importlib.import_module("released" + suffix)
         assert public(module)

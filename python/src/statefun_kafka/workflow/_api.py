@@ -13,10 +13,10 @@ from uuid import UUID
 
 import msgspec
 
-from .._app import Function, Target
-from .._context import Context
-from .._messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
-from .._service import Service
+from .._app.app import Function, Target
+from .._app.context import Context
+from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
+from .._app.service import Service
 from ._messages import Failed, Timeout
 from ._run import NOTHING, Run
 from ._tasks import Abort, Expired, Limit, Step

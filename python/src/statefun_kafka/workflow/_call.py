@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from .._calls import failures, log
-from .._context import Context, Effects
-from .._invalid import InvalidMessage, WrongType
-from .._json import to_json
-from .._messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
-from .._types import Value
-from .._wire import Message, Stored, answer, read_address
+from .._app.context import Context, Effects
+from .._app.log import log
+from .._app.messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
+from .._app.types import Value
+from .._codec.invalid import InvalidMessage, WrongType
+from .._codec.write import to_json
+from .._serve.calls import failures
+from .._wire.protobuf import Message, Stored, answer, read_address
 from . import _inbox, _journal, _late
 from ._journal import FORMAT, NO_JSON, Caller, Ended, Inbox, Journal, Packed, Wake, digest
 from ._messages import Cancel, Cancelled, Done, Failure, Result, Status

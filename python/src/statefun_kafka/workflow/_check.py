@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 import msgspec
 
-from .._app import App
-from .._calls import log
-from .._invalid import short
+from .._app.app import App
+from .._app.log import log
+from .._codec.invalid import short
 from ._definition import ADVICE, Definition
 from ._messages import Misfit
 from ._states import read_journal

@@ -10,14 +10,14 @@ from datetime import timedelta
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
-from .._app import App, Bound, hints_in
-from .._context import Context, Effects
-from .._inputs import Inputs
-from .._messages import ID, SENT, Answer, MessageInfo
-from .._place import place_of
-from .._state import Layout
-from .._types import members
-from .._wire import Message, Stored
+from .._app.app import App, Bound, hints_in
+from .._app.context import Context, Effects
+from .._app.inputs import Inputs
+from .._app.messages import ID, SENT, Answer, MessageInfo
+from .._app.state import Layout
+from .._app.types import members
+from .._serve.place import place_of
+from .._wire.protobuf import Message, Stored
 from ._api import Workflow
 from ._call import Call
 from ._journal import Journal, Wake, digest, states_class

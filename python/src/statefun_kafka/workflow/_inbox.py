@@ -6,7 +6,7 @@ from collections.abc import Container
 
 import msgspec
 
-from .._json import to_json
+from .._codec.write import to_json
 from . import _journal
 from ._journal import Inbox, Packed, Wake
 

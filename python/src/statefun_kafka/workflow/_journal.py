@@ -9,8 +9,8 @@ from typing import Annotated
 
 import msgspec
 
-from .._state import State
-from .._types import typename
+from .._app.state import State
+from .._app.types import typename
 from ._messages import Status
 
 FORMAT = 1

@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
-from .._invalid import Conflict
-from .._types import typename
+from .._app.types import typename
+from .._codec.invalid import Conflict
 
 
 class Failed(Exception):

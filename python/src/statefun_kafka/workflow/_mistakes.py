@@ -16,6 +16,7 @@ from datetime import date
 from types import FrameType
 from typing import Any
 
+from .._codec.invalid import PACKAGE, package_of
 from ._tasks import Tasks, running_place
 
 _CLOCK = "reads the wall clock, which is different in a replay: write wf.now()"
@@ -30,7 +31,7 @@ _CLIENTS = ("http.client", "urllib.request", "requests.api", "requests.sessions"
 _MODULES = dict.fromkeys((*_CLIENTS, "socket", "subprocess", "smtplib"), _OUTSIDE)
 
 # What these do on behalf of the code does not reach it.
-_TRUSTED: tuple[str, ...] = ("statefun_kafka", "logging", "importlib", "_frozen_importlib", "warnings")
+_TRUSTED: tuple[str, ...] = (PACKAGE, "logging", "importlib", "_frozen_importlib", "warnings")
 _TRUSTED += ("loguru", "structlog", "opentelemetry", "sentry_sdk", "prometheus_client")
 
 
@@ -58,7 +59,7 @@ def _look(frame: FrameType, event: str, called: Any) -> None:
 
 def _is_trusted(frame: FrameType) -> bool:
     """The garbage collector can end any object of the program in the middle of a workflow, so __del__ is trusted too."""
-    return frame.f_code.co_name == "__del__" or str(frame.f_globals.get("__name__")).partition(".")[0] in _TRUSTED
+    return frame.f_code.co_name == "__del__" or package_of(frame) in _TRUSTED
 
 
 def _of_builtin(called: Any) -> str | None:

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from .._context import Context, Effects
-from .._invalid import short
-from .._json import Unfit, exact_json, to_json
-from .._messages import EPOCH, LAST_DATE, MILLISECOND
+from .._app.context import Context, Effects
+from .._app.messages import EPOCH, LAST_DATE, MILLISECOND
+from .._codec.invalid import short
+from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
 from ._journal import NO_JSON, Entry, Journal, Packed, Wake, digest
 from ._messages import Done, Failed, Failure, Misfit, Status

@@ -6,10 +6,10 @@ from typing import Any
 
 import msgspec
 
-from .._json import to_json
-from .._messages import EPOCH, MILLISECOND
-from .._state import Layout
-from .._wire import Stored
+from .._app.messages import EPOCH, MILLISECOND
+from .._app.state import Layout
+from .._codec.write import to_json
+from .._wire.protobuf import Stored
 from ._journal import FORMAT, Ended, Inbox, Journal
 from ._messages import Failure, Misfit, Status
 from ._values import wire

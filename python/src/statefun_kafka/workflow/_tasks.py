@@ -12,6 +12,7 @@ from pathlib import PurePath
 from types import CoroutineType, FrameType, coroutine
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
+from .._codec.invalid import PACKAGE, package_of
 from ._messages import Cancelled, Failed
 
 if TYPE_CHECKING:
@@ -253,8 +254,8 @@ async def _awaited(work: Awaitable[Any]) -> Any:
 
 def is_own(frame: FrameType) -> bool:
     """Whether the frame is of the SDK, or of Python's library."""
-    package = str(frame.f_globals.get("__name__")).partition(".")[0]
-    return package == "statefun_kafka" or package in sys.stdlib_module_names
+    package = package_of(frame)
+    return package == PACKAGE or package in sys.stdlib_module_names
 
 
 def running_place(frame: FrameType) -> str:

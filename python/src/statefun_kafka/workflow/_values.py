@@ -12,13 +12,13 @@ from typing import Any
 
 import msgspec
 
-from .._app import decoders, read_message
-from .._classes import Field, fields_of, is_constant, is_model
-from .._json import WRITE_ERRORS, Unfit, to_json
-from .._messages import Answer
-from .._read import Reader
-from .._sent import readable_json
-from .._types import SIMPLE, Value, is_record, members, message_types
+from .._app.app import decoders, read_message
+from .._app.encoding import readable_json
+from .._app.messages import Answer
+from .._app.types import SIMPLE, Value, is_record, members, message_types
+from .._codec.classes import Field, fields_of, is_constant, is_model
+from .._codec.read import Reader
+from .._codec.write import WRITE_ERRORS, Unfit, to_json
 from ._journal import Packed, digest
 from ._messages import Done, Failure
 

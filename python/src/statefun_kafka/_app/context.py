@@ -1,0 +1,283 @@
+"""What a function can do while it handles a message."""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, Generic
+
+import msgspec
+
+from .._codec.write import Unfit, exact_json
+from .._wire.protobuf import Message, Stored, address, answer, field, header, length, read_address, typed_value, value_head
+from .encoding import encode_message, json_for_registry, readable_tag
+from .messages import (
+    CALL,
+    MICROSECOND,
+    REPLY_TO,
+    RESERVED,
+    TIMESTAMP,
+    Address,
+    Headers,
+    MessageInfo,
+    Request,
+    due_time,
+    milliseconds,
+    rounded_up,
+)
+from .service import Service
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar
+
+    from .app import Bound, Function, Target
+
+    S = TypeVar("S", default=None)
+    M = TypeVar("M")
+else:
+    from typing import TypeVar
+
+    S = TypeVar("S")
+    M = TypeVar("M")
+
+_REQUEST = value_head("statefun.http/Request")
+_CALL = CALL.encode()
+_WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
+
+
+class Effects:
+    """What the messages of a call have asked for so far, encoded. All of it takes effect, or nothing."""
+
+    __slots__ = ("delayed", "layout", "messages", "outputs", "state", "states")
+
+    def __init__(self, bound: Bound, states: dict[bytes, Stored | None]) -> None:
+        self.messages: list[bytes] = []
+        self.delayed: list[bytes] = []
+        self.outputs: list[bytes] = []
+        self.layout = bound.layout
+        self.states = states
+        self.state: Any = None  # made when a function first asks for it
+
+    def answer(self) -> bytes:
+        """The answer of the call."""
+        changes = [] if self.state is None or self.layout is None else self.layout.changes(self.state, self.states)
+        return answer(changes, self.messages, self.delayed, self.outputs)
+
+
+class Context(Generic[S]):
+    """What a function sees of its address, and the way to all that it can do.
+
+    What is sent, and what changes in the state, takes effect after the function has returned: all of it, or nothing.
+    """
+
+    __slots__ = ("_bound", "_effects", "_from", "_info", "id")
+
+    id: str
+    """The id of the address: for a record, its key."""
+
+    def __init__(self, bound: Bound, id: str, effects: Effects, message: Message) -> None:
+        self._bound = bound
+        self._effects: Effects | None = effects
+        self._from = message
+        self._info: MessageInfo | None = None
+        self.id = id
+
+    def _open(self) -> Effects:
+        if self._effects is None:
+            raise RuntimeError(f"{self._bound.name} has returned: its context can no longer be used")
+        return self._effects
+
+    @property
+    def function(self) -> str:
+        """The name of the function, NAMESPACE/NAME."""
+        return self._bound.name
+
+    @property
+    def state(self) -> S:
+        """The state of the address. Change its fields; what has changed is saved."""
+        effects = self._effects or self._open()
+        if effects.state is None:
+            if effects.layout is None:
+                raise TypeError(f"{self._bound.name} has no state: declare it with ctx: Context[…]")
+            effects.state = effects.layout.load(effects.states, lazily=True)
+        return effects.state  # type: ignore[no-any-return]
+
+    @state.setter
+    def state(self, value: S) -> None:
+        effects = self._open()
+        if effects.layout is None or not isinstance(value, effects.layout.cls):
+            raise TypeError(f"the state of {self._bound.name} cannot be {value!r}")
+        effects.state = value
+
+    @property
+    def caller(self) -> Address | None:
+        """Who has sent the message, None for a record of a topic. It can also be the request of a web client."""
+        return Address(*read_address(self._from[0])) if self._from[0] else None
+
+    @property
+    def message(self) -> MessageInfo:
+        """Where the message comes from: its id, headers, topic, and timestamp."""
+        if self._info is None:
+            self._info = MessageInfo(self._bound.name, self._from[3])
+        return self._info
+
+    def now(self) -> datetime:
+        """The time of the message, the same when the call is repeated: that of its record, or that for which a function sent it."""
+        return self.message.timestamp
+
+    def random(self) -> random.Random:
+        """Random numbers that are the same when the call is repeated."""
+        info = self.message
+        if info.random is None:
+            info.random = random.Random(info.id)
+        return info.random
+
+    def send(
+        self,
+        to: Target[M] | str,
+        id: str,
+        message: M,
+        *,
+        after: timedelta | None = None,
+        at: datetime | None = None,
+        token: str | None = None,
+        headers: Headers | None = None,
+    ) -> None:
+        """Sends a message to a function: at once, after a time, or at a date. A date needs a time zone, and one in the past is due at once.
+
+        Messages from one address to another arrive in the order in which they were sent. With a token, a delayed message can be
+        cancelled. All functions with the same id share their tokens, and a token that still waits cannot be used again.
+        """
+        effects = self._effects or self._open()
+        if not id:
+            raise ValueError("a message needs an id to go to")
+        head = self._bound.app._head(to)
+        receiver = self._bound.app._functions.get(head)
+        if after is None and at is None:
+            if token is not None:
+                raise ValueError("only a message with a delay (after=…) or a date (at=…) can have a token")
+            content = self._value(message, receiver, headers)
+            effects.messages.append(field(b"\x12", field(b"\x0a", address(head, id)) + field(b"\x12", content)))
+            return
+        if token == "":
+            raise ValueError("the token is empty")
+        delay, due = _delay(after, at)
+        content = self._value(message, receiver, headers, delay, due)
+        content = (
+            (b"\x08" + length(delay // 1000) if delay >= 1000 else b"")
+            + field(b"\x12", address(head, id))
+            + field(b"\x1a", content)
+            + (field(b"\x5a", token.encode()) if token else b"")
+        )
+        effects.delayed.append(field(b"\x1a", content))
+
+    def forward(self, to: Function[Any] | str, id: str) -> None:
+        """Passes the message on as it came, with its headers, and the place of its record."""
+        effects = self._open()
+        if not id:
+            raise ValueError("a message needs an id to go to")
+        _, typename, value, metadata, _ = self._from
+        content = typed_value(typename, value) + (self.message.passed_on() if metadata else b"")
+        target = address(self._bound.app._head(to), id)
+        effects.messages.append(field(b"\x12", field(b"\x0a", target) + field(b"\x12", content)))
+
+    def cancel(self, token: str) -> None:
+        """Cancels the delayed message of the token, if it still waits. One that is due already may still arrive."""
+        if not token:
+            raise ValueError("the token is empty")
+        self._open().delayed.append(field(b"\x1a", b"\x50\x01" + field(b"\x5a", token.encode())))
+
+    def reply(self, message: Any, *, headers: Headers | None = None) -> None:
+        """Sends a message to the caller, which can be a web client."""
+        effects = self._open()
+        caller = self._from[0]
+        if not caller:
+            raise LookupError("there is no caller: the message is a record of a topic")
+        receiver = next((bound for head, bound in self._bound.app._functions.items() if caller.startswith(head)), None)
+        value = self._value(message, receiver, headers)
+        if _CALL in self._from[3] and (step := self.message._reserved(CALL)):
+            value += header(REPLY_TO, step.encode())
+        effects.messages.append(field(b"\x12", field(b"\x0a", caller) + field(b"\x12", value)))
+
+    def publish(
+        self,
+        topic: str,
+        value: Any,
+        *,
+        key: str | None = None,
+        headers: Headers | None = None,
+        timestamp: datetime | None = None,
+        egress: str | None = None,
+    ) -> None:
+        """Writes a record. A text is written as it is, bytes too, and all else as JSON.
+
+        Without a key, the record has the id of the address; with an empty one, none. Kafka keeps whole milliseconds of the timestamp.
+        """
+        effects = self._effects or self._open()
+        data = value if type(value) is bytes else self._record_value(topic, value, egress)
+        app = self._bound.app
+        record = field(b"\x0a", (self.id if key is None else key).encode()) + field(b"\x12", data) + app._topic(topic)
+        if headers is not None:
+            record += encode_headers(headers)
+        if timestamp is not None:
+            record += header(TIMESTAMP, b"%d" % milliseconds(timestamp))
+        effects.outputs.append((app._output if egress is None else app._output_to(egress)).around(record))
+
+    def request(self, service: Service | str, request: Request) -> None:
+        """Has the worker make a request to a service, an HTTP egress of the module, after the commit. The answer is a message to this
+        address."""
+        effects, name = self._open(), self._bound.app._service_name(service)
+        try:
+            if type(request) is Request and (tag := readable_tag(request.tag)) is not request.tag:
+                request = msgspec.structs.replace(request, tag=tag)
+            content = _REQUEST + field(b"\x1a", exact_json(request))
+        except Unfit as fault:
+            raise ValueError(
+                f"the request to {service.name if isinstance(service, Service) else service} cannot be made: {fault.within('Request')}"
+            ) from None
+        effects.outputs.append(field(b"\x22", self._bound.app._head(name) + field(b"\x1a", content)))
+
+    def _record_value(self, topic: str, value: Any, egress: str | None) -> bytes:
+        if isinstance(value, _WRITTEN_AS_THEY_ARE):
+            return value.encode() if isinstance(value, str) else bytes(value)
+        app = self._bound.app
+        try:
+            return json_for_registry(value) if app.registry and egress in (None, app.egress) else exact_json(value)
+        except Unfit as fault:
+            raise ValueError(f"the record for {topic} cannot be published: {fault.within('value')}") from None
+
+    def _value(self, message: Any, receiver: Bound | None, headers: Headers | None, delay: int = 0, due: int | None = None) -> bytes:
+        """The message as a TypedValue. If this one has an id, that of the new one comes of it, so it is the same in a repeated call."""
+        content = encode_message(message, self._bound.app, receiver)
+        if headers is not None:
+            content += encode_headers(headers)
+        if not self._from[3] and self._info is None and due is None:
+            return content
+        return content + self.message.next_message(delay, due)
+
+
+def _delay(after: timedelta | None, at: datetime | None) -> tuple[int, int | None]:
+    """The delay of a message and its date, in microseconds. A date has a delay too, for workers that do not know dates."""
+    if at is not None:
+        if after is not None:
+            raise ValueError("a message has a delay (after=…) or a date (at=…): leave one of them out")
+        due = due_time(at)
+        return max(0, rounded_up(due) - time.time_ns() // 1_000_000) * 1000, due
+    if not isinstance(after, timedelta):
+        raise TypeError(f"after={after!r} is no timedelta: write, for example, after=timedelta(minutes=5), or use at= for a datetime")
+    if after < timedelta():
+        raise ValueError(f"the delay {after} is below zero")
+    return after // MICROSECOND, None
+
+
+def encode_headers(headers: Headers) -> bytes:
+    """Headers that a function sets, encoded."""
+    encoded = b""
+    for name, value in headers.items() if isinstance(headers, Mapping) else headers:
+        if name.startswith(RESERVED):
+            advice = ": to give a record a time, write ctx.publish(…, timestamp=…)" if name == TIMESTAMP else ""
+            raise ValueError(f"the header {name} is set by the worker{advice}")
+        encoded += header(name, value.encode() if isinstance(value, str) else value)
+    return encoded

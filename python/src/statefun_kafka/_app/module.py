@@ -1,0 +1,129 @@
+"""Writes the module of an application from what its functions say."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any, NamedTuple
+
+from .app import App, Bound
+
+# What YAML reads as a text without quotes, whatever version of YAML it is.
+_PLAIN = re.compile(r"(?!(?:true|false|yes|no|on|off|null|y|n)$)[A-Za-z][\w./*{}-]*(?::[\w./*{}-]+)*", re.ASCII | re.IGNORECASE)
+
+
+class Addresses(NamedTuple):
+    """What a module has, and the program does not say."""
+
+    functions: str = "http://127.0.0.1:8000/"
+    brokers: str = "127.0.0.1:9092"
+    web: str = "127.0.0.1:8080"
+
+
+def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
+    """The module of an application. With places, a worker reports the problems of services and schedules at their lines of the program."""
+    functions = app.functions()
+    namespaces = sorted({bound.name.rpartition("/")[0] for bound in functions})
+    documents = [
+        _document("io.statefun.endpoints.v2/http", {"functions": f"{each}/*", "urlPathTemplate": addresses.functions})
+        for each in namespaces
+    ]
+    documents += _kafka(app, addresses.brokers)
+    for name, service in app.services.items():
+        documents.append(_document("statefun-kafka.v1/http-egress", {"id": name, **service.keys}, service.place if with_places else None))
+    if web := [_for_web_clients(bound) for bound in functions if bound.web or bound.inputs.read]:
+        documents.append(_document("statefun-kafka.v1/http-ingress", {"listen": addresses.web, "functions": web}))
+    for bound in functions:
+        if bound.inputs.cron is not None:
+            documents.append(_document("statefun-kafka.v1/schedule", _schedule(bound), app.places[bound.name] if with_places else None))
+    return "---\n".join(documents)
+
+
+def _document(kind: str, spec: dict[str, Any], place: str | None = None) -> str:
+    comment = f"# Declared at {place}\n" if place and place.isprintable() else ""
+    return f"{comment}kind: {kind}\nspec:\n{_yaml(spec, 1)}"
+
+
+def _kafka(app: App, brokers: str) -> list[str]:
+    documents = []
+    formats: dict[str, str] = {}
+    if app.registry:
+        documents.append(_document("statefun-kafka.v1/registry", {"url": app.registry}))
+        formats = {"keyFormat": "registry" if app.registry_keys else "text", "valueFormat": "registry"}
+    topics = [topic | formats for topic in _topics(app.functions(), app.namespace)]
+    if topics:
+        ingress = {
+            "id": f"{app.namespace}/topics",
+            "address": brokers,
+            "consumerGroupId": app.namespace,
+            "startupPosition": {"type": "earliest"},
+            "forwardHeaders": True,
+            "topics": topics,
+        }
+        documents.append(_document("io.statefun.kafka.v1/ingress", ingress))
+    return [*documents, _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats})]
+
+
+def _for_web_clients(bound: Bound) -> dict[str, Any]:
+    keys: dict[str, Any] = {"function": bound.name}
+    if bound.web:
+        keys["valueType"] = bound.web[0]
+        if bound.web[0] != "statefun.http/WebRequest":  # which is the only type of its function anyway
+            keys["types"] = bound.web
+    if bound.inputs.read:
+        keys["read"] = list(bound.inputs.read)
+    return keys
+
+
+def _schedule(bound: Bound) -> dict[str, Any]:
+    inputs = bound.inputs
+    keys = {"id": bound.name, "cron": inputs.cron, "zone": inputs.zone, "function": bound.name, "missed": inputs.missed}
+    return {key: value for key, value in keys.items() if value is not None}
+
+
+def _topics(functions: list[Bound], namespace: str) -> list[dict[str, Any]]:
+    topics: dict[str, dict[str, Any]] = {}
+    for bound in functions:
+        for name, first in bound.topics.items():
+            kind = first or f"{namespace}/bytes"
+            simple = kind.startswith("io.statefun.types/")
+            topic = topics.setdefault(
+                name,
+                {
+                    "topic": name,
+                    "valueType": kind,
+                    "valueFormat": "bytes" if not first else "text" if simple else "json",
+                    "targets": [],
+                },
+            )
+            if topic["valueType"] != kind:
+                raise TypeError(
+                    f"the records of the topic {name} are of the type {topic['valueType']} for {topic['targets'][0]}, "
+                    f"and {kind} for {bound.name}: let the first type of both be the same"
+                )
+            topic["targets"].append(bound.name)
+    return list(topics.values())
+
+
+def _yaml(value: Any, depth: int) -> str:
+    """Lines of YAML for what a module consists of."""
+    indent = "  " * depth
+    if isinstance(value, list):
+        if all(isinstance(each, str) for each in value):
+            return (
+                "[" + ", ".join(json.dumps(each, ensure_ascii=False) if "{" in each or "}" in each else _text(each) for each in value) + "]"
+            )
+        return "".join(f"{indent}- {_yaml(each, depth + 1).lstrip()}" for each in value)
+    lines = []
+    for key, part in value.items():
+        if isinstance(part, dict) or (isinstance(part, list) and not all(isinstance(each, str) for each in part)):
+            lines.append(f"{indent}{_text(key)}:\n{_yaml(part, depth + 1)}")
+        else:
+            lines.append(f"{indent}{_text(key)}: {_yaml(part, depth + 1) if isinstance(part, list) else _text(part)}\n")
+    return "".join(lines)
+
+
+def _text(value: str | int) -> str:
+    if isinstance(value, int):  # also a bool
+        return str(value).lower()
+    return value if _PLAIN.fullmatch(value) else json.dumps(value, ensure_ascii=False)
