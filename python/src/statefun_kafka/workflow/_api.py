@@ -19,7 +19,7 @@ from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, 
 from .._app.service import Service
 from ._messages import Failed, Timeout
 from ._run import NOTHING, Run
-from ._tasks import Abort, Expired, Limit, Step
+from ._tasks import Abort, Expired, Limit, Step, first_done
 from ._values import kinds_of, name_of, pack
 
 T = TypeVar("T")
@@ -76,9 +76,7 @@ class Workflow:
         run, kinds = self._run, kinds_of(reply, self._app.namespace)
         function = to.name if isinstance(to, Function) else str(to)
         effect = None if run.effects is None else partial(self._call, to, id, message)  # a replay needs none
-        step = run.begin(f"call {function}/{id} {name_of(message.__class__)}", message, effect)
-        step._kinds, step._to = kinds, (function, id)
-        return step
+        return run.begin(f"call {function}/{id} {name_of(message.__class__)}", message, effect, kinds, (function, id))
 
     def _call(self, to: Target[Any] | str, id: str, message: Any, ctx: Context[Any], step: str) -> None:
         waiting = f"{self._run.journal.waiting} {self._run.definition.address(self.id)}"[-_CHAIN:]
@@ -98,9 +96,8 @@ class Workflow:
         def effect(ctx: Context[Any], step: str) -> None:
             ctx.request(service, msgspec.structs.replace(request, key=request.key or ctx.message.id, tag=step))
 
-        step = self._run.begin(f"request {self._app._service_name(service)} {request.path}".rstrip(), request, effect)
-        step._kinds = kinds_of(Answer, self._app.namespace)
-        return step
+        name = f"request {self._app._service_name(service)} {request.path}".rstrip()
+        return self._run.begin(name, request, effect, kinds_of(Answer, self._app.namespace))
 
     def publish(self, topic: str, value: Any, *, key: str | None = None, headers: Headers | None = None) -> None:
         """Writes a record, as ctx.publish does."""
@@ -117,8 +114,7 @@ class Workflow:
         run, kinds = self._run, kinds_of(signal, self._app.namespace)
         if not run.definition.signals.issuperset(kinds.names):
             raise TypeError(f"{kinds.label} is no signal of {run.definition.name}: add it to signals=[…]")
-        step = run.begin(f"receive {kinds.label}", NOTHING, None)
-        step._kinds = kinds
+        step = run.begin(f"receive {kinds.label}", NOTHING, None, kinds)
         run.receives.append(step)
         return step
 
@@ -175,19 +171,19 @@ class Workflow:
         if not all(isinstance(each, Awaitable) for each in codes) or len(set(map(id, codes))) < len(codes):
             raise TypeError("wf.gather takes steps and coroutines, each coroutine once: for a list, write wf.gather(*branches)")
         limits = [each for each in task.limits if each.handling is handling]
-        ends = [tasks.spawn(each, limits, task.undoing or handling is not None, task.had).end for each in branches]
-        for end in ends:
-            await tasks.wait((end,), limited=False)  # time-outs and cancellations reach the branches themselves
-        if errors := [end._error for end in ends if end._error is not None]:
+        spawned = [tasks.spawn(each, limits, task.undoing or handling is not None, task.had) for each in branches]
+        for branch in spawned:
+            await tasks.wait((branch.end,), limited=False)  # time-outs and cancellations reach the branches themselves
+        if errors := [branch.error for branch in spawned if branch.error is not None]:
             raise task.note(min(errors, key=lambda error: isinstance(error, Failed)))
-        return [end._value for end in ends]
+        return [branch.value for branch in spawned]
 
     async def first(self, *steps: Step[T]) -> Step[T]:
         """The step that ends first. The others go on."""
         if not steps or not all(isinstance(each, Step) for each in steps):
             raise TypeError("wf.first takes steps, such as wf.receive(…) and wf.sleep(…), and no coroutines")
         await self._run.tasks.wait(steps)
-        return min((each for each in steps if each._done), key=lambda each: each._done)
+        return first_done(steps)
 
     def restart(self, message: Any) -> R:  # type: ignore[type-var]
         """``return wf.restart(message)`` begins anew with an empty journal. Signals, and those who wait for the result, stay."""

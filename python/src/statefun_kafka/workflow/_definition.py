@@ -23,6 +23,7 @@ from ._call import Call
 from ._journal import Journal, Wake, digest, states_class
 from ._messages import Cancel, Misfit, Result, Status
 from ._mistakes import watch
+from ._routing import answer_call
 from ._run import Run
 from ._values import Kinds, kinds_of
 
@@ -88,7 +89,7 @@ class Definition(Bound):
         sys.set_asyncgen_hooks(None, None)  # or the server's loop would end the generators that the code leaves, after the call
         try:
             with self.watched():
-                return Call(self, id, states).answer(messages)
+                return answer_call(Call(self, id, states), messages)
         finally:
             sys.set_asyncgen_hooks(*hooks)
 

@@ -21,7 +21,7 @@ from . import _journal
 from ._journal import NO_JSON, Entry, Journal, Packed, Wake, digest
 from ._messages import Done, Failed, Failure, Misfit, Status
 from ._tasks import Step, Task, Tasks, running_place
-from ._values import digest_of
+from ._values import Kinds, digest_of
 
 if TYPE_CHECKING:
     from ._definition import Definition, Version
@@ -69,6 +69,11 @@ class Run:
         self._turn = self._refusals = 0
         self._size = journal.start.size()
 
+    @property
+    def replaying(self) -> bool:
+        """Whether the code takes steps that the journal has already, which have no effect."""
+        return self.effects is None
+
     def replay(self, workflow: Any) -> None:
         """Brings the code to where the run stands."""
         entries = self.journal.steps
@@ -83,11 +88,11 @@ class Run:
                 break
             self._deliver(entry)
         self.tasks.recall = None
-        if self.effects is not None:
+        if not self.replaying:
             return
         if self._recorded:
             raise self._misfit(f'the code leaves out "{next(iter(self._recorded))}"')
-        if self.root.end._done:
+        if self.root.has_ended():
             raise self._misfit("the code ends where the run still waits")
         if gone := [entries[index].name for index in sorted(self._timeouts) if entries[index].left]:
             raise self._misfit(f'the code is within "{gone[0]}", which the run has left')
@@ -106,13 +111,15 @@ class Run:
     def _misfit(self, cause: str) -> Misfit:
         return Misfit(f"{self.tasks.place() or self.version.place}: {cause}")
 
-    def begin(self, name: str, content: Any, effect: Effect | None) -> Step[Any]:
-        """A step of the journal, or else a new one, which has its effect."""
+    def begin(
+        self, name: str, content: Any, effect: Effect | None, kinds: Kinds | None = None, to: tuple[str, str] | None = None
+    ) -> Step[Any]:
+        """A step of the journal, or else a new one, which has its effect. Kinds reads its result, and a call goes to an address."""
         tasks = self.tasks
         task, handling = tasks.current, None
         if tasks.stop is not None or sys.exception() is not None:
             if tasks.is_stuck():
-                return Step(tasks)
+                return Step(tasks, -1, kinds, to)
             handling = tasks.handling()
         if tasks.cancelled or task.limits:  # after one that came while the code was spared, nothing new must begin
             tasks.interrupt(handling)
@@ -135,7 +142,7 @@ class Run:
                 raise self._other_step(name, index)
         if undoing:
             self._undoing.add(index)
-        step: Step[Any] = Step(tasks, index)
+        step: Step[Any] = Step(tasks, index, kinds, to)
         self.steps[name] = step
         return step
 
@@ -170,7 +177,7 @@ class Run:
                 ctx.send(to, self.id, Wake(step), after=(due - self.now) * MILLISECOND, token=token)
 
         step = self.begin(name, NOTHING, effect)
-        if self.effects is None and step._index >= 0 and self.journal.steps[step._index].due != due:
+        if self.replaying and step._index >= 0 and self.journal.steps[step._index].due != due:
             self._refuse_swap(name, self.journal.steps[step._index], due)
         elif isinstance(time, datetime):
             self.dates.add(step._index)
@@ -251,6 +258,15 @@ class Run:
         """For each type of signal that the code waits for, the step that gets the next one."""
         self.receives = [each for each in self.receives if not each._done]
         return {name: each for each in reversed(self.receives) if each._waiters and each._kinds for name in each._kinds.names}
+
+    def reply_kinds(self, step: Step[Any]) -> Kinds | None:
+        """The classes that a call takes as its reply. Other steps take no reply."""
+        return step._kinds if step._to else None
+
+    def open_call(self, to: tuple[str, str], typename: str) -> Step[Any] | None:
+        """The oldest call of an address that has no reply yet, and takes one of the type."""
+        calls = (each for each in self.steps.values() if each._to == to and not each._done)
+        return next((each for each in calls if each._kinds and each._kinds.takes(typename)), None)
 
     def races_with_signal(self, step: Step[Any]) -> bool:
         """Whether a branch waits for the first of this step and a signal."""

@@ -42,16 +42,17 @@ class Expired(Cancelled):
 class Step(Generic[T_co]):
     """A step that has begun. It can be awaited later, several times, or never."""
 
+    # A step has no public attribute, so that code which has forgotten await fails at step.value. Only this file and Run use the fields.
     __slots__ = ("_done", "_error", "_index", "_kinds", "_tasks", "_to", "_value", "_waiters")
 
-    def __init__(self, tasks: Tasks, index: int = -1) -> None:
+    def __init__(self, tasks: Tasks, index: int = -1, kinds: Kinds | None = None, to: tuple[str, str] | None = None) -> None:
         self._tasks = tasks
         self._index = index  # in the journal
         self._done = 0  # which result of the run its result was
         self._value: Any = None
         self._error: BaseException | None = None
-        self._kinds: Kinds | None = None
-        self._to: tuple[str, str] | None = None  # whom a call asks
+        self._kinds = kinds  # the classes that its result may have
+        self._to = to  # whom a call asks
         self._waiters: dict[Task, None] = {}
 
     def __await__(self) -> Generator[Any, None, T_co]:
@@ -63,6 +64,11 @@ class Step(Generic[T_co]):
 
     def __bool__(self) -> bool:
         raise TypeError("a step is neither true nor false: await it to get its result")
+
+
+def first_done(steps: Iterable[Step[T_co]]) -> Step[T_co]:
+    """The step that got its result first."""
+    return min((each for each in steps if each._done), key=lambda each: each._done)
 
 
 class Limit(NamedTuple):
@@ -85,6 +91,20 @@ class Task:
         self.undoing = undoing  # it was begun while an exception was being handled, or it is within wf.shield
         self.had = had  # Cancelled, and the timers of time-outs, once they were raised in it
         self.waits: tuple[Step[Any], ...] = ()
+
+    def has_ended(self) -> bool:
+        """Whether its code has returned, or has raised Failed or Cancelled."""
+        return self.end._done != 0
+
+    @property
+    def value(self) -> Any:
+        """What its code has returned."""
+        return self.end._value
+
+    @property
+    def error(self) -> BaseException | None:
+        """What its code has raised."""
+        return self.end._error
 
     def note(self, error: BaseException) -> BaseException:
         """Notes an exception that is raised in it. As in asyncio, a cancellation and a time-out come once.

@@ -43,6 +43,10 @@ class Kinds:
         readers = {each: Reader(each) for each in classes if is_record(each) and each is not Answer}
         self.readers = {name.decode(): read for name, read in decoders(classes, readers, namespace).items()}
 
+    def takes(self, typename: str) -> bool:
+        """Whether a message of the type can be read."""
+        return typename in self.readers or self.takes_values
+
     def read(self, typename: str, data: bytes) -> Any:
         """The value of a message of one of these types. An InvalidMessage says why it has none."""
         read = self.readers.get(typename)

@@ -1,0 +1,163 @@
+"""Finds out what each message of a call is, and passes it on: a start, a reply, a signal, a timer or a question."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import msgspec
+
+from .._app.messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
+from .._codec.invalid import InvalidMessage, WrongType
+from .._wire.protobuf import Message, answer, read_address
+from . import _inbox, _journal, _late, _life_cycle, _replies, _signals
+from ._call import WEB, Call, past_start
+from ._journal import Caller, Packed, Wake, digest
+from ._messages import Cancel, Result, Status
+from ._tasks import Step
+from ._values import pack, start_digests
+
+_WAKE = "statefun.workflow/Wake"
+
+
+def answer_call(call: Call, messages: list[Message]) -> bytes:
+    """The answer of the call."""
+    try:
+        for message in messages:
+            _take(call, message)
+            past_start(lambda: _signals.go_on(call))
+        call.note_status()
+        return answer(call.states.changes(call.is_busy()), call.effects.messages, call.effects.delayed, call.effects.outputs)
+    finally:
+        call.close()
+
+
+def _take(call: Call, message: Message) -> None:
+    origin, encoded_type, data, headers, _ = message
+    info, typename = MessageInfo(call.definition.name, headers), encoded_type.decode()
+    id, moment = info._find_id(), info._moment()  # a message of an operator has neither
+    call.at = int(moment) if moment else time.time_ns() // 1_000_000
+    if call.at > LAST_DATE:
+        raise InvalidMessage(f"the timestamp {call.at} is after the year 9999: a record's timestamp is in milliseconds")
+    call.key = id or f"{call.definition.address(call.id)}/{time.time_ns()}"
+    sender = Address(*read_address(origin)) if origin else None
+    waiting = info._reserved(WAITING) or ""
+    if waiting and not (sender and waiting.endswith(digest("/".join(sender).encode()))):  # a function has forwarded the header
+        waiting = ""
+    call.caller = sender and Caller(*sender, call.key, info._reserved(CALL) or "", waiting)
+    call.probe = None
+    if typename == _WAKE and sender == (call.definition.name, call.id) and (timer := info._reserved(REPLY_TO)):
+        _signals.take_probe(call, _late.Probe(timer, _late.overdue(info._reserved(FIRED))))
+        return
+    if sender and not waiting and not sender.function.startswith(WEB) and _take_reply(call, sender, info, typename, data):
+        return
+    _handle(call, call.definition.decode(message), message, info)
+
+
+def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None:
+    states, asker = call.states, call.asker()
+    origin, typename, data, _, _ = message
+    if isinstance(value, Wake | Answer):
+        if asker:
+            raise WrongType(f"only the worker sends a {typename.decode()}")
+        _wake(call, value, info)
+    elif isinstance(value, Status):
+        call.note_status()
+        _replies.tell(call, call.caller, Packed("statefun.workflow/Status", msgspec.Raw(states.status_json())))
+    elif isinstance(value, Result):
+        _replies.join(call, call.caller)
+    elif isinstance(value, Cancel):
+        _cancel(call, value, asker)
+    elif (packed := pack(value, call.namespace, data)).size() > _journal.MESSAGE_BYTES:
+        _replies.refuse(call, f"a start or a signal may have {_journal.MESSAGE_BYTES} bytes: send where its data can be found", 413)
+    else:
+        _signals.make_room(call, packed)
+        _start_or_signal(call, value, packed, origin, data, info)
+
+
+def _start_or_signal(call: Call, value: Any, packed: Packed, origin: bytes, data: bytes, info: MessageInfo) -> None:
+    states, asker = call.states, call.asker()
+    if _inbox.is_full(states.inbox, packed.type) and (asker or call.caller is None):  # that of a plain function would be lost
+        _replies.refuse(call, "too many signals and starts wait for this run: send it again later", 429)
+    elif packed.type in call.definition.starts:
+        _start(call, packed, start_digests(value, packed, data), asker)
+    elif states.ended and not call.definition.queue:
+        states.ended.unread += 1
+        _replies.fail(call, asker, "the run has ended", 409)
+    else:
+        source = digest(origin or f"{info.topic}/{info.partition}".encode())
+        _signals.keep(call, msgspec.structs.replace(packed, at=call.at, source=source))
+        _replies.tell(call, asker, None)
+
+
+def _start(call: Call, start: Packed, asked: str, asker: Caller | None) -> None:
+    states = call.states
+    start.run, start.caller = digest(f"{call.definition.name}/{call.id} {call.key}".encode(), 12), asker
+    before = states.journal or states.ended
+    if call.definition.queue and call.is_busy():
+        if not _replies.is_deadlock(call, asker):
+            _signals.keep(call, msgspec.structs.replace(start, at=call.at))
+    elif before is None or call.definition.queue:
+        _life_cycle.begin(call, start, asked)
+    elif set(before.asked.split()) & set(asked.split()):
+        _replies.join(call, asker)
+    else:
+        _replies.refuse(call, "the run of this id was started with another message", 409)
+
+
+def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, data: bytes) -> bool:
+    """Takes the message of a function as a reply, if it is one. A reply that nobody waits for is dropped."""
+    named, journal, step = info._reserved(REPLY_TO), call.states.journal, None
+    if named is not None:
+        step = call.open_step(named)
+    elif info._reserved(CALL):
+        pass  # a workflow has sent it as a step, and names the call in its reply
+    elif journal and any(not each.done and each.name.startswith(f"call {sender.function}/") for each in journal.steps):
+        step = call.resumed(journal).open_call(sender, typename)
+    kinds = call.run.reply_kinds(step) if call.run and step is not None else None
+    if step is not None and kinds and kinds.takes(typename):
+        _finish(call, step, pack(kinds.read(typename, data), call.namespace, data))
+        return True
+    if typename in call.definition.signals or (named is None and typename.encode() in call.definition.takes):
+        return False
+    if kinds:
+        raise WrongType(f"{sender.function} has replied with a {typename}, and wf.call takes {kinds.label}: name that class too")
+    if named is None:
+        call.warn(f"a {typename} of {sender.function}, which is no signal, and for which no call waits")
+    return True
+
+
+def _wake(call: Call, value: Wake | Answer, info: MessageInfo) -> None:
+    states = call.states
+    if isinstance(value, Answer):
+        if (step := call.open_step(value.tag)) is not None:
+            _finish(call, step, pack(msgspec.structs.replace(value, tag=None), call.namespace))
+    elif value.signal is None:
+        past_start(lambda: _signals.end_timer(call, value.step, _late.overdue(info._reserved(FIRED))))
+    elif states.inbox and states.inbox.id == value.inbox:  # else its run has ended, or the inbox has expired
+        _signals.keep(call, value.signal, value.number)
+
+
+def _finish(call: Call, step: Step[Any], result: Packed | None) -> None:
+    assert call.states.journal is not None
+    run = call.resumed(call.states.journal)
+    if run.races_with_signal(step):
+        _signals.give_up_probe(call)
+    if call.run is run:  # else a signal has ended it
+        past_start(lambda: run.finish(step, call.at, result))
+
+
+def _cancel(call: Call, cancel: Cancel, asker: Caller | None) -> None:
+    if not cancel.force:
+        _signals.give_up_probe(call)
+    journal = call.states.journal
+    if journal is None:
+        _replies.fail(call, asker, "the run has ended" if call.states.ended else "there is no such run", 409 if call.states.ended else 404)
+    elif cancel.force and asker and asker.function.startswith(WEB):
+        _replies.fail(call, asker, "a web client cannot end a run by force, because nothing would be undone", 403)
+    else:
+        if cancel.force:
+            _life_cycle.end(call, journal, "cancelled", "it was ended by force")
+        else:
+            past_start(lambda: call.resumed(journal).cancel(call.at))
+        _replies.tell(call, asker, None)

@@ -1,0 +1,114 @@
+"""Takes signals into the inbox, and hands them to the run in their order with its timers, which _late explains."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from .._app.messages import REPLY_TO
+from . import _inbox, _journal, _late, _life_cycle
+from ._call import Call, past_start
+from ._journal import Inbox, Packed, Wake, digest
+from ._run import Run, key_of
+
+_ROUND = timedelta(seconds=5)
+_MOST_RUNS = 10_000  # that begin for one message
+
+
+def keep(call: Call, signal: Packed, number: int = 0) -> None:
+    """Puts a signal or a start into the inbox, or sends it round if there is no room."""
+    states = call.states
+    inbox = states.inbox = states.inbox or Inbox(digest(call.key.encode()))
+    awaited = call.resumed(states.journal).receivers() if states.journal else call.definition.starts
+    if wake := _inbox.put(inbox, signal, number, signal.type in awaited):
+        call.context(call.key).send(call.definition.name, call.id, wake, after=_ROUND)
+
+
+def go_on(call: Call) -> None:
+    """Hands out signals, and ends and begins runs, until there is nothing to do."""
+    for _ in range(_MOST_RUNS):
+        run = call.run
+        while run and not run.root.has_ended() and _receive(call, run):
+            pass
+        if run and run.root.has_ended():
+            _life_cycle.conclude(call, run)
+        elif start := _life_cycle.next_start(call):
+            _life_cycle.begin_queued(call, start)
+        else:
+            return
+    raise RecursionError(f"{call.definition.name} restarts for ever, and never waits")
+
+
+def _receive(call: Call, run: Run) -> bool:
+    """Gives the run its next signal, unless that may have overtaken a timer."""
+    inbox = call.states.inbox
+    if not inbox:
+        return False
+    signal = _inbox.oldest(inbox, run.receivers())
+    if signal is None:
+        return False
+    if not call.by_arrival and (timer := _late.passed_timer(run, signal, call.probe)) is not None:
+        _send_probe(call, inbox, f"{run.journal.run}.{timer}")
+        return False
+    _hand_out(call, run, inbox, signal)
+    return True
+
+
+def _hand_out(call: Call, run: Run, inbox: Inbox, signal: Packed) -> None:
+    if signal.at:  # which an older SDK has not noted
+        call.at = max(signal.at, run.now)
+    run.finish(run.receivers()[signal.type], call.at, _inbox.remove(inbox, signal))
+
+
+def end_timer(call: Call, name: str, overdue: range) -> None:
+    """Ends a timer, after the run has got the signals that were written in time, and the earlier dates."""
+    at, inbox = call.at, call.states.inbox
+    while (step := call.open_step(name)) is not None and (run := call.run) and not run.root.has_ended():
+        if inbox:
+            inbox.probing = False  # that probe may be lost, and an older SDK ignores one that names an ended timer
+        earlier = _late.earlier_date(run, overdue.start)
+        late = range(earlier.due, overdue.stop) if earlier else overdue
+        if inbox and (signal := _late.next_in_time(inbox, run.receivers(), late)):
+            _hand_out(call, run, inbox, signal)
+        elif earlier:
+            call.at = earlier.due
+            call.context("").cancel(key_of(run.journal, earlier.name))
+            run.finish(run.steps[earlier.name], call.at)
+        else:
+            call.at = at
+            run.finish(step, at)
+
+
+def take_probe(call: Call, probe: _late.Probe) -> None:
+    """Notes a probe that has come back, so that the signals which waited for it can be handed out."""
+    if call.states.inbox:
+        call.states.inbox.probing, call.probe = False, probe
+        if call.states.journal:
+            call.resumed(call.states.journal)
+
+
+def give_up_probe(call: Call) -> None:
+    """Hands out the signals that wait for a probe, in the order of their arrival."""
+    if call.states.inbox and call.states.inbox.probing and call.states.journal:
+        call.resumed(call.states.journal)
+        at, call.by_arrival = call.at, True
+        past_start(lambda: go_on(call))
+        call.at, call.by_arrival = at, False
+
+
+def make_room(call: Call, packed: Packed) -> None:
+    """The signals that wait for a probe must not make others go round, where timers overtake them, or become dead letters."""
+    if (inbox := call.states.inbox) and inbox.probing and not _inbox.fits(inbox, packed):
+        call.warn(f"the times of signals, because more than {_journal.INBOX_BYTES} bytes of them wait: late ones count as in time")
+        give_up_probe(call)
+
+
+def _send_probe(call: Call, inbox: Inbox, timer: str) -> None:
+    """The probe names the timer as a reply would. An older SDK drops such a reply, and then hands out the signals that wait.
+
+    The probe has a token because the timers have one: a worker lets delayed messages with a token wait longer than others.
+    """
+    if not inbox.probing:
+        inbox.probing = True
+        ctx, token = call.context(f"{call.key}/probe"), f"wf-probe-{call.definition.address(call.id)}"
+        ctx.cancel(token)
+        ctx.send(call.definition.name, call.id, Wake(), after=timedelta(), token=token, headers={REPLY_TO: timer})
