@@ -95,7 +95,7 @@ var starts = map[string]int{
 	"internal/kafka/devregistry":  1, // the HTTP server, which Close waits for
 	"internal/control/events":     1, // the timer that sums up events that are alike
 	"invoker":                     3, // the pool; one for each address of a name, until a connection is made
-	"internal/state":              2, // the background flush, and the refill of a filter; Close waits for both
+	"internal/state":              3, // the background flush, the refill of a filter, and the timer of a deferred compaction; Close waits for each that runs
 	"internal/worker/outbox":      2, // a callback, which its lane does not wait for beyond its context; the timer that says that a target is silent
 	"internal/worker/httpout":     2, // what decides, and an attempt of a request; Service.Close waits for both
 	"internal/worker/httpin":      5, // each listener and its end, which Service.Wait waits for; timers for late answers and, until its answer, for a hop

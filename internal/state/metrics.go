@@ -75,6 +75,8 @@ var (
 		"Size of the state on disk.", nil, nil)
 	descCache = prometheus.NewDesc("statefun_state_cache_bytes",
 		"Size of the block cache.", nil, nil)
+	descRowCache = prometheus.NewDesc("statefun_state_row_cache_bytes",
+		"Memory of the cache of rows that were written last.", nil, nil)
 	descFilters = prometheus.NewDesc("statefun_state_filter_bytes",
 		"Memory of the filters that spare new addresses a look at the disk.", nil, nil)
 	descHits = prometheus.NewDesc("statefun_state_cache_hits_total",
@@ -87,7 +89,7 @@ var (
 
 // Describe is for Prometheus.
 func (storeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descRows, descBytes, descDisk, descCache, descFilters, descHits, descMisses, descDebt} {
+	for _, d := range []*prometheus.Desc{descRows, descBytes, descDisk, descCache, descRowCache, descFilters, descHits, descMisses, descDebt} {
 		ch <- d
 	}
 }
@@ -111,6 +113,7 @@ func (c storeCollector) Collect(ch chan<- prometheus.Metric) {
 	m := dbOf(c.store).Metrics()
 	gauge(descDisk, float64(m.DiskSpaceUsage()))
 	gauge(descCache, float64(m.BlockCache.Size))
+	gauge(descRowCache, float64(c.store.cache.used()))
 	gauge(descFilters, float64(c.store.filters.bytes.Load()))
 	counter(descHits, float64(m.BlockCache.Hits))
 	counter(descMisses, float64(m.BlockCache.Misses))

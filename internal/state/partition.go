@@ -11,8 +11,8 @@ type Partition struct {
 // Partition is the view of one partition.
 func (s *Store) Partition(id int32) Partition { return Partition{s, id} }
 
-// Get is Store.Get.
-func (p Partition) Get(key []byte) ([]byte, error) { return p.store.Get(p.id, key) }
+// Get is Store.GetCached.
+func (p Partition) Get(key []byte) ([]byte, error) { return p.store.GetCached(p.id, key) }
 
 // Scan is Store.Scan.
 func (p Partition) Scan(from, to []byte, limit int, visit func(key, value []byte) error) error {

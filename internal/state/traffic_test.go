@@ -1,0 +1,52 @@
+package state
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// eagerDB always has a compaction to run.
+type eagerDB struct {
+	pebble.DBForCompaction
+	begun atomic.Bool
+}
+
+func (*eagerDB) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
+	return true, pebble.WaitingCompaction{}
+}
+
+func (db *eagerDB) Schedule(pebble.CompactionGrantHandle) bool { return !db.begun.Swap(true) }
+
+func TestACompactionWaitsOnlyWhileManyRowsAreWrittenAndFewAreRead(t *testing.T) {
+	for name, given := range map[string]struct {
+		rows, reads, flushes int64
+		waits                bool
+	}{
+		"new addresses":  {300_000, 10_000, 2, true},
+		"many reads":     {300_000, 100_000, 2, false},
+		"few large rows": {100, 0, 2, false},
+		"enough flushes": {3_000_000, 0, mostDeferred, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			db := &eagerDB{}
+			c := &compactions{db: db, traffic: &traffic{}}
+			c.open()
+			c.traffic.rows.Store(given.rows)
+			c.traffic.reads.Store(given.reads)
+			for range given.flushes {
+				c.traffic.flushed()
+			}
+			if begins, _ := c.TrySchedule(); begins == given.waits {
+				t.Errorf("%s: the compaction begins at once: %v", name, begins)
+			}
+			time.Sleep(deferFor)
+			if synctest.Wait(); db.begun.Load() != given.waits {
+				t.Errorf("%s: the compaction begins when no flush follows: %v", name, db.begun.Load())
+			}
+		})
+	}
+}
