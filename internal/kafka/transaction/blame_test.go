@@ -93,12 +93,12 @@ func testARecordThatIsSentApartKeepsItsCodec(t *testing.T) {
 	}})
 	s := openSender(t, at(t, b.ListenAddrs()...))
 	s.topics.SendApart()
+	s.topics.OwnCodec = func(*kgo.Record) (kgo.CompressionCodecType, bool) { return kgo.CodecGzip, true }
 	if _, err := s.Begin(t.Context(), false, "a"); err != nil {
 		t.Fatal(err)
 	}
 	for _, topic := range []string{"a", "b"} {
 		r := &kgo.Record{Topic: topic, Value: []byte(strings.Repeat("r", 1000))}
-		s.Compress(r, kgo.CodecGzip)
 		if err := s.Send(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
