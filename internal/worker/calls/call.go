@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
@@ -36,12 +37,13 @@ type Result struct {
 	Bulky        bool // the function writes much while others write little, see Inbox
 	BeginsChains bool // it answers records with messages for other functions, see Inbox
 
-	body     []byte    // as a remote function has sent it
-	slow     bool      // a function in process has taken longer than quickCall
-	measured bool      // see CheckLarge
-	grown    int       // bytes of Size that schemas have added
-	checked  time.Time // when its records were held against their topics: the clock costs as much as the check
-	written  time.Time // when the first record was written with a schema
+	body     []byte         // as a remote function has sent it
+	slow     bool           // a function in process has taken longer than quickCall
+	measured bool           // see CheckLarge
+	grown    int            // bytes of Size that schemas have added
+	checked  time.Time      // when its records were held against their topics: the clock costs as much as the check
+	verdict  egress.Verdict // on the last record
+	written  time.Time      // when the first record was written with a schema
 }
 
 // Asks reports whether the function asks for states that it was not sent. They are in Answer.Missing.
