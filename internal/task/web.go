@@ -148,9 +148,8 @@ func (t *Task) Web(a protocol.Address, stored Stored, now time.Time) (*WebReques
 // IsWebCommitted reports whether what Web says of a request is committed.
 func (t *Task) IsWebCommitted(a protocol.Address) bool {
 	key := WebRow(a)
-	_, collected := t.collecting.get(key)
-	_, committing := t.committing.get(key)
-	return !collected && !committing
+	_, uncommitted := t.overlay.get(key)
+	return !uncommitted
 }
 
 func (t *Task) findWeb(a protocol.Address, stored Stored) (*WebRequest, error) {
