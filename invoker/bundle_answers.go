@@ -28,7 +28,7 @@ func (b *Bundle) readAnswers(cn *conn, silence time.Time) error {
 	cn.beforeRead = func() {
 		// Bytes that the server has announced are on their way, and belong to answers that are ready too. Bundles would become ever smaller
 		// if answers that were written together were delivered apart.
-		if body.left <= 0 || body.left > freeBytes {
+		if body.left <= 0 || body.left > 2*bundleBytes {
 			b.flush()
 		}
 	}

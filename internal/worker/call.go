@@ -90,8 +90,8 @@ func declaredStates(d *dispatch.Dispatcher) *task.Registry {
 func (w *runningWorker) newCalls() *calls.Calls {
 	topics := calls.NewTopics(w.group.Cluster, w.senders.Catalog, w.config.CreateTopics)
 	return calls.New(calls.Config{
-		State: w.store.Get, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog, Catalog: w.senders.Catalog,
-		Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
+		State: w.store.GetCached, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog,
+		Catalog: w.senders.Catalog, Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
 	}, w.background.done)
 }
 
@@ -109,6 +109,21 @@ func (w *runningWorker) addressReady(m *task.Queue) {
 		w.log.Warn("no endpoint of this worker's module serves a function: its inputs are kept until the partition is with a worker whose module does",
 			"function", m.Target.Type.String(), "first_address", m.Target.String(), "metric", "statefun_worker_unserved_addresses")
 	}
+}
+
+// gather decides which functions wait for more messages of a backlog in this step, and returns when to decide again. A drain has no time for that.
+func (w *runningWorker) gather() (again time.Time) {
+	again = w.now.Add(idle)
+	w.dispatcher.ResumeAll()
+	if len(w.drains) > 0 {
+		return again
+	}
+	for fn, expected := range w.readers.Gathering(w.now) {
+		if until, waits := w.dispatcher.Gather(fn, w.now); waits {
+			again = earlier(again, earlier(until, expected))
+		}
+	}
+	return again
 }
 
 // dispatch calls ready addresses until none is left or a limit is reached.

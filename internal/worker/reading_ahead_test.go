@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -234,4 +235,26 @@ func testNothingWaitsForAddressesFromTheMailbox(t *testing.T) {
 	if why := second.waitsFor("in"); why != reading.NoReason {
 		t.Errorf("the topic waits for %s", why)
 	}
+}
+
+// The function is quicker than the fetches, each of which has about three records for an id.
+func TestMessagesOfABacklogGatherForAFunctionThatKeepsUp(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const records, ids = 90_000, 3000
+		l := newAheadLab(t, 0)
+		noise := rand.NewChaCha8([32]byte{}) // does not compress
+		l.putMany("in", 0, records, func(i int) (string, string) {
+			value := make([]byte, 100)
+			_, _ = noise.Read(value)
+			return fmt.Sprint("id", i%ids), string(value)
+		})
+		l.cluster.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+			l.cluster.SleepControl(func() { time.Sleep(5 * time.Millisecond) })
+			return nil, nil, false
+		})
+		l.up()
+		if l.drain(records, noLook); l.calls.Load() > records/5 {
+			t.Errorf("%d records took %d calls", records, l.calls.Load())
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 // message or an answer could not free anything. Any goroutine may use it. Which readers wait is decided with Shares.
 type Budget struct {
 	limit int64
+	_     [64]byte // readers look at limit for each record, so it is not in the cache line that the loop writes for each
 	used  atomic.Int64
 
 	waits   atomic.Int32 // readers that wait

@@ -1,0 +1,50 @@
+package reading
+
+import (
+	"iter"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// A function that keeps up with its reader gets small batches, and a call with its row costs as much as several messages. Whatever makes calls
+// cheaper then only makes them more. So while a topic has a backlog whose ids repeat, its functions let messages gather.
+const (
+	// gatherFor is how long the next records of a backlog are expected: about the time of a fetch.
+	gatherFor = 50 * time.Millisecond
+	// gatherEach is how many messages the ready addresses should have on average. Those whose turn comes have about twice as many.
+	gatherEach = 12
+	// gatherShare is the part of the read budget from which on nothing gathers.
+	gatherShare = 0.5
+)
+
+// noteBacklog notes whether a batch promises more messages for the addresses that wait.
+func (a *readAhead) noteBacklog(b *Batch) {
+	if a.repeats() && len(b.Records) >= RecordsPerPoll/2 && b.Readable-b.End >= RecordsPerPoll {
+		a.gatherUntil = time.Now().Add(gatherFor)
+	}
+}
+
+// Gathering yields the functions whose calls would gain from waiting for more messages, and until when these are expected.
+func (rs *Readers) Gathering(now time.Time) iter.Seq2[protocol.TypeName, time.Time] {
+	return func(yield func(protocol.TypeName, time.Time) bool) {
+		for _, a := range rs.aheads {
+			if !now.Before(a.gatherUntil) || rs.Budget.UsedTo(gatherShare) {
+				continue
+			}
+			for _, fn := range a.targets {
+				if rs.unfinished(fn) < gatherEach*rs.Ready(fn) && !yield(fn, a.gatherUntil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// unfinished counts the messages of a function that are not done.
+func (rs *Readers) unfinished(fn protocol.TypeName) (messages int) {
+	for t := range rs.Tasks() {
+		messages += t.BacklogOf(fn)
+	}
+	return messages
+}
