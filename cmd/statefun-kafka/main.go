@@ -14,12 +14,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/cli/records"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli/serve"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli/transfer"
+	"github.com/statefun-kafka/statefun-kafka/internal/headroom"
 )
 
 // version is set by the build: -ldflags "-X main.version=1.2.3".
 var version string
 
 func main() {
+	headroom.Manage()
 	ctx, release := cli.StopOnSignal(context.Background(), os.Exit)
 	p := &cli.Program{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, LookupEnv: os.LookupEnv, Version: version}
 	code := p.Execute(ctx, newRoot(p), os.Args[1:])
