@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // headersField is the field of a TypedValue (metadata) and of a KafkaProducerRecord (headers) that holds one header,
@@ -86,21 +88,21 @@ func (h *Header) append(dst []byte, number protowire.Number) []byte {
 func parseHeader(b []byte) (h Header, err error) {
 	hasValue, value := false, []byte{}
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return h, fmt.Errorf("parse header: %w", err)
 		}
 		switch {
-		case f.isBytes(1):
-			key, err := f.text()
+		case f.IsBytes(1):
+			key, err := f.Text()
 			if err != nil {
 				return h, fmt.Errorf("parse header: %w", err)
 			}
 			h.Key = string(key)
-		case f.isBytes(2):
-			value = f.content
-		case f.isVarint(3):
-			hasValue = protowire.DecodeBool(f.bits())
+		case f.IsBytes(2):
+			value = f.Value
+		case f.IsVarint(3):
+			hasValue = protowire.DecodeBool(f.Bits())
 		}
 	}
 	if hasValue {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // A Message is what a function is called with. [Type.From] reads it.
@@ -125,15 +126,15 @@ func (m Message) invalid(cause error) error {
 func (m Message) metadata() iter.Seq[Header] {
 	return func(yield func(Header) bool) {
 		for rest := m.whole; m.hasHeaders && len(rest) > 0; {
-			var f field
+			var f protofield.Field
 			var err error
-			if f, rest, err = nextField(rest); err != nil {
+			if f, rest, err = protofield.Next(rest); err != nil {
 				return
 			}
-			if !f.isBytes(headersField) {
+			if !f.IsBytes(headersField) {
 				continue
 			}
-			if h, err := parseHeader(f.content); err != nil || !yield(h) {
+			if h, err := parseHeader(f.Value); err != nil || !yield(h) {
 				return
 			}
 		}
@@ -149,20 +150,20 @@ func parseMessage(b []byte) (m Message, err error) {
 
 func (m *Message) parse(b []byte) (hasValue bool, err error) {
 	for m.whole = b; len(b) > 0; {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return false, err
 		}
 		switch {
-		case f.isBytes(1):
-			m.typename, err = f.text()
-		case f.isVarint(2):
-			hasValue = protowire.DecodeBool(f.bits())
-		case f.isBytes(3):
-			m.value = f.content
-		case f.isBytes(headersField):
+		case f.IsBytes(1):
+			m.typename, err = f.Text()
+		case f.IsVarint(2):
+			hasValue = protowire.DecodeBool(f.Bits())
+		case f.IsBytes(3):
+			m.value = f.Value
+		case f.IsBytes(headersField):
 			m.hasHeaders = true
-			_, err = parseHeader(f.content)
+			_, err = parseHeader(f.Value)
 		}
 		if err != nil {
 			return false, err

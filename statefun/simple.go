@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // Simple are the Go types of the values that every StateFun SDK knows.
@@ -78,18 +80,18 @@ func appendBool(dst []byte, value bool) []byte {
 
 // wrapped reads the one field of a simple value. The last occurrence counts, and fields that are not known are passed
 // over, as in every protobuf parser.
-func wrapped(src []byte, kind protowire.Type) (last field, err error) {
+func wrapped(src []byte, kind protowire.Type) (last protofield.Field, err error) {
 	if kind == protowire.Fixed64Type && len(src) == 9 && src[0] == tagFixed64 { // as all SDKs write a counter
-		return field{number: 1, kind: kind, content: src[1:]}, nil
+		return protofield.Field{Number: 1, Type: kind, Value: src[1:]}, nil
 	}
 	for len(src) > 0 {
-		var f field
-		if f, src, err = nextField(src); err != nil {
+		var f protofield.Field
+		if f, src, err = protofield.Next(src); err != nil {
 			return last, err
 		}
-		if f.number == 1 && f.kind == kind {
+		if f.Number == 1 && f.Type == kind {
 			last = f
-			if kind == protowire.BytesType && !utf8.Valid(f.content) {
+			if kind == protowire.BytesType && !utf8.Valid(f.Value) {
 				return last, errNotUTF8
 			}
 		}
@@ -103,7 +105,7 @@ func (boolCodec) Append(dst []byte, value bool) ([]byte, error) { return appendB
 
 func (boolCodec) Decode(src []byte) (bool, error) {
 	f, err := wrapped(src, protowire.VarintType)
-	return protowire.DecodeBool(f.bits()), err
+	return protowire.DecodeBool(f.Bits()), err
 }
 
 type int32Codec struct{}
@@ -114,7 +116,7 @@ func (int32Codec) Append(dst []byte, value int32) ([]byte, error) {
 
 func (int32Codec) Decode(src []byte) (int32, error) {
 	f, err := wrapped(src, protowire.Fixed32Type)
-	return int32(uint32(f.bits())), err
+	return int32(uint32(f.Bits())), err
 }
 
 type int64Codec struct{}
@@ -125,7 +127,7 @@ func (int64Codec) Append(dst []byte, value int64) ([]byte, error) {
 
 func (int64Codec) Decode(src []byte) (int64, error) {
 	f, err := wrapped(src, protowire.Fixed64Type)
-	return int64(f.bits()), err
+	return int64(f.Bits()), err
 }
 
 type float32Codec struct{}
@@ -136,7 +138,7 @@ func (float32Codec) Append(dst []byte, value float32) ([]byte, error) {
 
 func (float32Codec) Decode(src []byte) (float32, error) {
 	f, err := wrapped(src, protowire.Fixed32Type)
-	return math.Float32frombits(uint32(f.bits())), err
+	return math.Float32frombits(uint32(f.Bits())), err
 }
 
 type float64Codec struct{}
@@ -147,7 +149,7 @@ func (float64Codec) Append(dst []byte, value float64) ([]byte, error) {
 
 func (float64Codec) Decode(src []byte) (float64, error) {
 	f, err := wrapped(src, protowire.Fixed64Type)
-	return math.Float64frombits(f.bits()), err
+	return math.Float64frombits(f.Bits()), err
 }
 
 type stringCodec struct{}
@@ -167,5 +169,5 @@ func (stringCodec) Decode(src []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return string(f.content), nil
+	return string(f.Value), nil
 }

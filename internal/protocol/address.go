@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // An Address names one function instance.
@@ -33,15 +35,15 @@ func sizeAddress(a Address) int {
 func ParseAddress(b []byte) (Address, error) {
 	var part [4][]byte
 	for len(b) > 0 {
-		var f field
+		var f protofield.Field
 		var err error
-		if f, b, err = nextField(b); err != nil {
+		if f, b, err = protofield.Next(b); err != nil {
 			return Address{}, fmt.Errorf("parse address: %w", err)
 		}
-		if f.num > 3 || !f.isBytes(f.num) {
+		if f.Number > 3 || !f.IsBytes(f.Number) {
 			continue
 		}
-		if part[f.num], err = f.text(); err != nil {
+		if part[f.Number], err = f.Text(); err != nil {
 			return Address{}, fmt.Errorf("parse address: %w", err)
 		}
 	}

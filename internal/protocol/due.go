@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // DueKey is the header that gives a delayed message a date, in milliseconds since 1970 and in decimal digits. The date replaces the delay, which
@@ -35,13 +37,13 @@ func WithDue(argument []byte, due time.Time) []byte {
 // DueOf returns the date of an encoded TypedValue, or the zero time if it has none. What cannot be read as a header is no date.
 func DueOf(argument []byte) (due time.Time, err error) {
 	for len(argument) > 0 {
-		f, rest, unreadable := nextField(argument)
+		f, rest, unreadable := protofield.Next(argument)
 		if unreadable != nil {
 			break
 		}
 		argument = rest
 		var h KafkaHeader
-		if !f.isBytes(metadataField) || parseKafkaHeader(f.value, &h) != nil || h.Key != DueKey {
+		if !f.IsBytes(metadataField) || parseKafkaHeader(f.Value, &h) != nil || h.Key != DueKey {
 			continue
 		}
 		if !due.IsZero() {

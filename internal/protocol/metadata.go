@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // metadataField is TypedValue.metadata: one entry a header, duplicates and order as they are. An entry is
@@ -56,14 +58,14 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 	var entries []KafkaHeader
 	reserve(&entries, n[metadataField])
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return nil, fmt.Errorf("parse the metadata of a typed value: %w", err)
 		}
-		if !f.isBytes(metadataField) {
+		if !f.IsBytes(metadataField) {
 			continue
 		}
-		if err := appendParsed(&entries, "entry", f.value, parseKafkaHeader); err != nil {
+		if err := appendParsed(&entries, "entry", f.Value, parseKafkaHeader); err != nil {
 			return nil, fmt.Errorf("parse the metadata of a typed value: %w", err)
 		}
 	}
@@ -74,12 +76,12 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 func WithoutMetadata(b []byte, key string) []byte {
 	var kept []byte
 	for rest := b; len(rest) > 0; {
-		f, next, err := nextField(rest)
+		f, next, err := protofield.Next(rest)
 		if err != nil {
 			return b
 		}
 		var entry KafkaHeader
-		if f.isBytes(metadataField) && parseKafkaHeader(f.value, &entry) == nil && entry.Key == key {
+		if f.IsBytes(metadataField) && parseKafkaHeader(f.Value, &entry) == nil && entry.Key == key {
 			if kept == nil {
 				kept = append(make([]byte, 0, len(b)), b[:len(b)-len(rest)]...)
 			}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // The messages of Generation2 have the field numbers of the 3.x ones. What differs is the type of two fields: an
@@ -71,15 +73,15 @@ func appendPolyglotRequest(dst []byte, target Address, states []StateValue, invo
 func (p *polyglotInvocation) read(b []byte) (err error) {
 	var argument []byte
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return err
 		}
 		switch {
-		case f.isBytes(1):
-			p.caller, err = merge(p.caller, f.value)
-		case f.isBytes(2):
-			argument, err = merge(argument, f.value)
+		case f.IsBytes(1):
+			p.caller, err = protofield.Merge(p.caller, f.Value)
+		case f.IsBytes(2):
+			argument, err = protofield.Merge(argument, f.Value)
 		}
 		if err != nil {
 			return err
@@ -146,16 +148,16 @@ func sizeAny[T string | []byte](url T, value []byte) (size int) {
 // viewAny reads a google.protobuf.Any; what it returns are views of b.
 func viewAny(b []byte) (url, value []byte, err error) {
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return nil, nil, err
 		}
 		switch {
-		case f.isBytes(1):
-			url, err = f.text()
-		case f.isBytes(2):
-			value = f.value
-		case f.isVarint(2): // has_value
+		case f.IsBytes(1):
+			url, err = f.Text()
+		case f.IsBytes(2):
+			value = f.Value
+		case f.IsVarint(2): // has_value
 			err = errTypedValue
 		}
 		if err != nil {

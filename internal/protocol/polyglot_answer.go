@@ -20,7 +20,7 @@ func parsePolyglotMutation(b []byte, m *Mutation) error {
 	return unknownMutation(m.Name, kind)
 }
 
-// replace is merge for a field of bytes, of which the last occurrence counts.
+// replace is protofield.Merge for a field of bytes, of which the last occurrence counts.
 func replace(_, next []byte) ([]byte, error) { return next, nil }
 
 func parsePolyglotMessage(b []byte, m *Message) (err error) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // ToFunction has one field, 100 invocation: a batch with 1 target, 2 state, 3 invocations.
@@ -63,15 +65,15 @@ func SizeIngressInvocation(typename string, value []byte, metadata ...KafkaHeade
 func ParseInvocation(b []byte) (caller *Address, argument []byte, err error) {
 	var address []byte
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return nil, nil, fmt.Errorf("parse invocation: %w", err)
 		}
 		switch {
-		case f.isBytes(1):
-			address, err = merge(address, f.value)
-		case f.isBytes(2):
-			argument, err = merge(argument, f.value)
+		case f.IsBytes(1):
+			address, err = protofield.Merge(address, f.Value)
+		case f.IsBytes(2):
+			argument, err = protofield.Merge(argument, f.Value)
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("parse invocation: %w", err)

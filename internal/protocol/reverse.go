@@ -3,6 +3,8 @@ package protocol
 import (
 	"errors"
 	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // A worker writes requests. Recorded calls need the reverse, in the 3.x protocol.
@@ -11,15 +13,15 @@ var errNoBatch = errors.New("parse request: it has no batch of invocations")
 
 // ParseRequest is the reverse of AppendToFunction. Values and Invocations are views of b.
 func ParseRequest(b []byte) (r Request, err error) {
-	err = eachOfBatch(b, func(f field) (more bool, err error) {
+	err = eachOfBatch(b, func(f protofield.Field) (more bool, err error) {
 		switch {
-		case f.isBytes(1):
-			r.Target, err = ParseAddress(f.value)
-		case f.isBytes(2):
+		case f.IsBytes(1):
+			r.Target, err = ParseAddress(f.Value)
+		case f.IsBytes(2):
 			r.States = append(r.States, StateValue{})
-			err = parseState(f.value, &r.States[len(r.States)-1])
-		case f.isBytes(3):
-			r.Invocations = append(r.Invocations, f.value)
+			err = parseState(f.Value, &r.States[len(r.States)-1])
+		case f.IsBytes(3):
+			r.Invocations = append(r.Invocations, f.Value)
 		}
 		return true, err
 	})
@@ -28,23 +30,23 @@ func ParseRequest(b []byte) (r Request, err error) {
 
 // RequestTarget reads no more of a request of AppendToFunction than whom it is for.
 func RequestTarget(b []byte) (target Address, err error) {
-	err = eachOfBatch(b, func(f field) (more bool, err error) {
-		if f.isBytes(1) {
-			target, err = ParseAddress(f.value)
+	err = eachOfBatch(b, func(f protofield.Field) (more bool, err error) {
+		if f.IsBytes(1) {
+			target, err = ParseAddress(f.Value)
 		}
-		return !f.isBytes(1), err
+		return !f.IsBytes(1), err
 	})
 	return target, err
 }
 
-func eachOfBatch(b []byte, visit func(field) (more bool, err error)) error {
-	batch, _, err := nextField(b)
-	if err != nil || !batch.isBytes(invocationBatch) {
+func eachOfBatch(b []byte, visit func(protofield.Field) (more bool, err error)) error {
+	batch, _, err := protofield.Next(b)
+	if err != nil || !batch.IsBytes(invocationBatch) {
 		return errNoBatch
 	}
-	for rest, more := batch.value, true; len(rest) > 0 && more; {
-		var f field
-		if f, rest, err = nextField(rest); err == nil {
+	for rest, more := batch.Value, true; len(rest) > 0 && more; {
+		var f protofield.Field
+		if f, rest, err = protofield.Next(rest); err == nil {
 			more, err = visit(f)
 		}
 		if err != nil {
@@ -56,13 +58,13 @@ func eachOfBatch(b []byte, visit func(field) (more bool, err error)) error {
 
 func parseState(b []byte, s *StateValue) (err error) {
 	for len(b) > 0 && err == nil {
-		var f field
-		f, b, err = nextField(b)
+		var f protofield.Field
+		f, b, err = protofield.Next(b)
 		switch {
-		case f.isBytes(1):
-			err = f.copyTo(&s.Name)
-		case f.isBytes(2):
-			s.Type, s.Present, s.Value, err = ParseTypedValue(f.value)
+		case f.IsBytes(1):
+			err = copyName(f, &s.Name)
+		case f.IsBytes(2):
+			s.Type, s.Present, s.Value, err = ParseTypedValue(f.Value)
 		}
 	}
 	return err

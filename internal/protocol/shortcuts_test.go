@@ -9,22 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-func TestNextFieldReadsEachBeginningAsProtowireDoes(t *testing.T) {
-	b := bytes.Repeat([]byte{1}, 300)
-	for first := range 1 << 16 {
-		b[0], b[1] = byte(first>>8), byte(first)
-		num, typ, n := protowire.ConsumeField(b)
-		f, rest, err := nextField(b)
-		if (err != nil) != (n < 0) || err == nil && (!f.is(num, typ) || len(rest) != len(b)-n) {
-			t.Fatalf("%x is read as %v, %v", b[:2], f, err)
-		}
-		_, _, tag := protowire.ConsumeTag(b)
-		if want, _ := protowire.ConsumeVarint(b[max(tag, 0):]); err == nil && f.isVarint(num) && f.varint() != want {
-			t.Fatalf("%x is read as %d, want %d", b[:2], f.varint(), want)
-		}
-	}
-}
-
 func TestAppendHeadWritesAsProtowireDoes(t *testing.T) {
 	for num := range protowire.Number(2048) {
 		for _, size := range []int{0, 127, 128, 1<<14 - 1, 1 << 14, 1 << 30} {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // Fields of TypedValue: 1 typename, 2 has_value, 3 value, and in the dialect of a maintained fork of StateFun
@@ -44,21 +46,21 @@ var errAnyValue = errors.New("the value is a google.protobuf.Any, as functions o
 
 func viewTypedValue(b []byte) (name []byte, hasValue bool, value []byte, err error) {
 	for len(b) > 0 {
-		var f field
-		if f, b, err = nextField(b); err != nil {
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
 			return nil, false, nil, err
 		}
 		switch {
-		case f.isBytes(1):
-			if name, err = f.text(); err != nil {
+		case f.IsBytes(1):
+			if name, err = f.Text(); err != nil {
 				return nil, false, nil, err
 			}
-		case f.isVarint(2):
-			hasValue = protowire.DecodeBool(f.varint())
-		case f.isBytes(2):
+		case f.IsVarint(2):
+			hasValue = protowire.DecodeBool(f.Varint())
+		case f.IsBytes(2):
 			return nil, false, nil, errAnyValue
-		case f.isBytes(3):
-			value = f.value
+		case f.IsBytes(3):
+			value = f.Value
 		}
 	}
 	return name, hasValue, value, nil

@@ -1,6 +1,10 @@
 package protocol
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
+)
 
 // LargestState gives the name of the state that takes most of a request, of either Generation, and its bytes there; 0: the request has
 // none.
@@ -17,15 +21,10 @@ func LargestState(request []byte) (name string, bytes int) {
 
 // fieldsOf gives the occurrences of a length-delimited field, up to where the message is malformed.
 func fieldsOf(b []byte, num protowire.Number) (all [][]byte) {
-	for len(b) > 0 {
-		f, rest, err := nextField(b)
-		if err != nil {
-			return all
+	for f := range protofield.UntilDamage(b) {
+		if f.IsBytes(num) {
+			all = append(all, f.Value)
 		}
-		if f.isBytes(num) {
-			all = append(all, f.value)
-		}
-		b = rest
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
 
@@ -75,12 +76,11 @@ func bytesTree(b []byte, depth int) any {
 func protobufTree(b []byte, depth int) (tree map[string]any, is bool) {
 	tree = map[string]any{}
 	for len(b) > 0 {
-		number, wire, size := protowire.ConsumeField(b)
-		if size < 0 || wire == protowire.StartGroupType || depth >= deepest {
+		f, rest, err := protofield.Next(b)
+		if err != nil || f.Type == protowire.StartGroupType || depth >= deepest {
 			return nil, false
 		}
-		_, _, tag := protowire.ConsumeTag(b)
-		key, value := strconv.Itoa(int(number)), protobufField(wire, b[tag:size], depth)
+		key, value := strconv.Itoa(int(f.Number)), protobufField(f, depth)
 		switch earlier := tree[key].(type) {
 		case nil:
 			tree[key] = value
@@ -89,21 +89,19 @@ func protobufTree(b []byte, depth int) (tree map[string]any, is bool) {
 		default:
 			tree[key] = []any{earlier, value}
 		}
-		b = b[size:]
+		b = rest
 	}
 	return tree, true
 }
 
-func protobufField(wire protowire.Type, content []byte, depth int) any {
-	switch wire {
+func protobufField(f protofield.Field, depth int) any {
+	switch f.Type {
 	case protowire.VarintType:
-		n, _ := protowire.ConsumeVarint(content)
-		return json.Number(strconv.FormatInt(int64(n), 10))
+		return json.Number(strconv.FormatInt(int64(f.Varint()), 10))
 	case protowire.BytesType:
-		inner, _ := protowire.ConsumeBytes(content)
-		return bytesTree(inner, depth+1)
+		return bytesTree(f.Value, depth+1)
 	}
-	return text(fmt.Sprintf("%#x", content)) // only the schema knows whether it is an integer
+	return text(fmt.Sprintf("%#x", f.Value)) // only the schema knows whether it is an integer
 }
 
 // show is a tree for people.

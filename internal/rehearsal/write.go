@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
 
@@ -206,11 +207,11 @@ func (o object) argument(b []byte) object {
 // hasFieldsUpTo reports whether a protobuf message has no field with a higher number.
 func hasFieldsUpTo(b []byte, highest protowire.Number) bool {
 	for len(b) > 0 {
-		number, _, n := protowire.ConsumeField(b)
-		if n < 0 || number > highest {
+		f, rest, err := protofield.Next(b)
+		if err != nil || f.Number > highest {
 			return false
 		}
-		b = b[n:]
+		b = rest
 	}
 	return true
 }

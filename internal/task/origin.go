@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // Origin is the place of the ingress record that a message was.
@@ -81,19 +82,14 @@ func cutOrigin(invocation []byte) ([]byte, *Origin) {
 // findOrigin finds the origin behind an Invocation, which ends at end; nil: there is none.
 func findOrigin(invocation []byte) (content []byte, end int) {
 	for rest := invocation; len(rest) > 0; {
-		number, kind, n := protowire.ConsumeTag(rest)
-		if n < 0 {
+		f, next, err := protofield.Next(rest)
+		if err != nil {
 			return nil, 0
 		}
-		size := protowire.ConsumeFieldValue(number, kind, rest[n:])
-		if size < 0 {
-			return nil, 0
+		if f.IsBytes(originField) && len(next) == 0 {
+			return f.Value, len(invocation) - len(rest)
 		}
-		if number == originField && kind == protowire.BytesType && n+size == len(rest) {
-			content, _ := protowire.ConsumeBytes(rest[n:])
-			return content, len(invocation) - len(rest)
-		}
-		rest = rest[n+size:]
+		rest = next
 	}
 	return nil, 0
 }
@@ -102,32 +98,18 @@ func findOrigin(invocation []byte) (content []byte, end int) {
 func parseOrigin(b []byte) *Origin {
 	var o Origin
 	for len(b) > 0 {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return nil
-		}
-		b = b[n:]
+		f, rest, err := protofield.Next(b)
 		switch {
-		case number == 1 && kind == protowire.BytesType:
-			var topic []byte
-			topic, n = protowire.ConsumeBytes(b)
-			o.Topic = unique.Make(string(topic)).Value() // the messages of a topic share its name
-		case kind == protowire.VarintType:
-			var value uint64
-			value, n = protowire.ConsumeVarint(b)
-			switch number {
-			case 2:
-				o.Partition = int32(value)
-			case 3:
-				o.Offset = int64(value)
-			}
-		default:
-			n = protowire.ConsumeFieldValue(number, kind, b)
-		}
-		if n < 0 {
+		case err != nil:
 			return nil
+		case f.IsBytes(1):
+			o.Topic = unique.Make(string(f.Value)).Value() // the messages of a topic share its name
+		case f.IsVarint(2):
+			o.Partition = int32(f.Varint())
+		case f.IsVarint(3):
+			o.Offset = int64(f.Varint())
 		}
-		b = b[n:]
+		b = rest
 	}
 	if o.Topic == "" {
 		return nil

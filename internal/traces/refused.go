@@ -3,7 +3,7 @@ package traces
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // A refusal is what a collector says of spans that it did not take although its answer is 200: a partial success of OTLP.
@@ -21,44 +21,18 @@ const (
 
 // refusalOf reads the body of an answer. One that is no protobuf message refuses nothing.
 func refusalOf(body []byte) (r refusal) {
-	eachField(body, func(number protowire.Number, _ uint64, partial []byte) {
-		if number != partialSuccess {
-			return
+	for partial := range protofield.UntilDamage(body) {
+		if !partial.IsBytes(partialSuccess) {
+			continue
 		}
-		eachField(partial, func(number protowire.Number, count uint64, message []byte) {
-			switch number {
-			case rejectedSpans:
-				r.spans = int(min(count, 1<<30))
-			case errorMessage:
-				r.reason = fmt.Sprintf("%.*s", answerText, message)
+		for f := range protofield.UntilDamage(partial.Value) {
+			switch {
+			case f.IsVarint(rejectedSpans):
+				r.spans = int(min(f.Varint(), 1<<30))
+			case f.IsBytes(errorMessage):
+				r.reason = fmt.Sprintf("%.*s", answerText, f.Value)
 			}
-		})
-	})
-	return r
-}
-
-// eachField visits the numbers and the texts of a message, up to where it is none.
-func eachField(message []byte, visit func(number protowire.Number, count uint64, text []byte)) {
-	for len(message) > 0 {
-		number, kind, n := protowire.ConsumeTag(message)
-		if n < 0 {
-			return
 		}
-		message = message[n:]
-		var count uint64
-		var text []byte
-		switch kind {
-		case protowire.VarintType:
-			count, n = protowire.ConsumeVarint(message)
-		case protowire.BytesType:
-			text, n = protowire.ConsumeBytes(message)
-		default:
-			n = protowire.ConsumeFieldValue(number, kind, message)
-		}
-		if n < 0 {
-			return
-		}
-		visit(number, count, text)
-		message = message[n:]
 	}
+	return r
 }

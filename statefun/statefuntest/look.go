@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -161,28 +160,20 @@ func kinesisRecord(m statefun.Message) (statefun.KinesisRecord, error) {
 		return r, fmt.Errorf("a message of type %s is no Kinesis record", m.Type())
 	}
 	for b := m.Bytes(); len(b) > 0; {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return r, fmt.Errorf("parse KinesisEgressRecord: %w", protowire.ParseError(n))
+		f, rest, err := protofield.Next(b)
+		switch {
+		case err != nil:
+			return r, fmt.Errorf("parse KinesisEgressRecord: %w", err)
+		case f.IsBytes(1):
+			r.PartitionKey = string(f.Value)
+		case f.IsBytes(2):
+			r.Value = f.Value
+		case f.IsBytes(3):
+			r.Stream = string(f.Value)
+		case f.IsBytes(4):
+			r.ExplicitHashKey = string(f.Value)
 		}
-		size := protowire.ConsumeFieldValue(number, kind, b[n:])
-		if size < 0 {
-			return r, fmt.Errorf("parse KinesisEgressRecord: %w", protowire.ParseError(size))
-		}
-		if kind == protowire.BytesType {
-			content, _ := protowire.ConsumeBytes(b[n:])
-			switch number {
-			case 1:
-				r.PartitionKey = string(content)
-			case 2:
-				r.Value = content
-			case 3:
-				r.Stream = string(content)
-			case 4:
-				r.ExplicitHashKey = string(content)
-			}
-		}
-		b = b[n+size:]
+		b = rest
 	}
 	return r, nil
 }

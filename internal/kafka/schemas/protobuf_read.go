@@ -205,9 +205,9 @@ func (r *protoReader) list(f protoreflect.FieldDescriptor, runs []fieldRun) erro
 
 func unpack(kind protowire.Type, data []byte, item func(wireValue) error) error {
 	for len(data) > 0 {
-		v, size := consumeValue(0, kind, data)
+		v, size := consumePacked(kind, data)
 		if size < 0 {
-			return wireError(size)
+			return wireError(protowire.ParseError(size))
 		}
 		if err := item(v); err != nil {
 			return err

@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // A fieldRun is a part of a message with one or more values of the same field, each with its tag. Serializers write one for each field
@@ -42,28 +44,28 @@ func (s *protoScanner) scan(message protoreflect.MessageDescriptor, data []byte)
 	first, previous := len(s.runs), protowire.Number(0)
 	var f protoreflect.FieldDescriptor
 	for len(data) > 0 {
-		number, kind, tag := protowire.ConsumeTag(data)
-		if tag < 0 || number > protowire.MaxValidNumber {
+		value, rest, damage := protofield.Next(data)
+		number, size := value.Number, len(data)-len(rest)
+		if number == 0 { // the tag is damaged
 			return nil, errNoProtobuf
 		}
 		if number != previous {
 			f = s.field(message, number)
 		}
-		size := protowire.ConsumeFieldValue(number, kind, data[tag:])
-		if err := checkWire(f, kind, data[tag:], size); err != nil {
+		if err := checkWire(f, value, damage); err != nil {
 			return nil, err
 		}
 		switch {
 		case f == nil:
 		case number == previous:
 			run := &s.runs[len(s.runs)-1]
-			run.data = run.data[:len(run.data)+tag+size]
+			run.data = run.data[:len(run.data)+size]
 		case len(s.runs) >= maxRuns:
 			return nil, fmt.Errorf("its values change from one field to another more than %d times", maxRuns)
 		default:
-			s.runs = append(s.runs, fieldRun{f, data[:tag+size]})
+			s.runs = append(s.runs, fieldRun{f, data[:size]})
 		}
-		data, previous = data[tag+size:], number
+		data, previous = rest, number
 	}
 	runs := s.runs[first:]
 	if message.Oneofs().Len() > 0 {
@@ -91,18 +93,18 @@ func (s *protoScanner) field(message protoreflect.MessageDescriptor, number prot
 
 var errNoProtobuf = errors.New("it is not valid Protobuf")
 
-// checkWire refuses a value that is damaged or does not fit its field, which may be nil. The size is that of protowire.ConsumeFieldValue.
+// checkWire refuses a value that is damaged or does not fit its field, which may be nil. The damage is the error of protofield.Next.
 // Libraries drop a value of the wrong type, but then a function would get a zero that nobody wrote.
-func checkWire(f protoreflect.FieldDescriptor, kind protowire.Type, data []byte, size int) error {
+func checkWire(f protoreflect.FieldDescriptor, value protofield.Field, damage error) error {
 	var err error
-	switch {
-	case size < 0:
-		err = wireError(size)
+	switch kind := value.Type; {
+	case damage != nil:
+		err = wireError(damage)
 	case f == nil:
 	case kind != wireType(f) && !isPacked(f, kind):
 		err = fmt.Errorf("its value has the wire type %d, and %s has %d: the producer has written it with another schema", kind, f.Kind(), wireType(f))
 	case f.Kind() == protoreflect.StringKind:
-		if text, _ := protowire.ConsumeBytes(data); !utf8.Valid(text) {
+		if !utf8.Valid(value.Value) {
 			err = errors.New("it is not UTF-8, which a string must be: declare the field as bytes")
 		}
 	}
@@ -112,8 +114,8 @@ func checkWire(f protoreflect.FieldDescriptor, kind protowire.Type, data []byte,
 	return err
 }
 
-func wireError(size int) error {
-	if errors.Is(protowire.ParseError(size), io.ErrUnexpectedEOF) {
+func wireError(damage error) error {
+	if errors.Is(damage, io.ErrUnexpectedEOF) {
 		return errShort
 	}
 	return errNoProtobuf
@@ -179,11 +181,8 @@ func cutRuns(runs []fieldRun, f protoreflect.FieldDescriptor) (own, rest []field
 func valuesOf(runs []fieldRun) iter.Seq2[wireValue, bool] {
 	return func(yield func(wireValue, bool) bool) {
 		for _, run := range runs {
-			for data := run.data; len(data) > 0; {
-				number, kind, tag := protowire.ConsumeTag(data)
-				v, size := consumeValue(number, kind, data[tag:])
-				data = data[tag+size:]
-				if !yield(v, isPacked(run.field, kind)) {
+			for f := range protofield.UntilDamage(run.data) {
+				if !yield(wireValueOf(f), isPacked(run.field, f.Type)) {
 					return
 				}
 			}
@@ -191,21 +190,29 @@ func valuesOf(runs []fieldRun) iter.Seq2[wireValue, bool] {
 	}
 }
 
-// consumeValue reads what follows a tag. The size is negative if it is damaged.
-func consumeValue(number protowire.Number, kind protowire.Type, data []byte) (v wireValue, size int) {
+func wireValueOf(f protofield.Field) (v wireValue) {
+	switch f.Type {
+	case protowire.BytesType:
+		v.bytes = f.Value
+	case protowire.StartGroupType:
+		v.bytes, _ = protowire.ConsumeGroup(f.Number, f.Value)
+	default:
+		v.number = f.Bits()
+	}
+	return v
+}
+
+// consumePacked reads one number of a packed list. The size is negative if it is damaged.
+func consumePacked(kind protowire.Type, data []byte) (v wireValue, size int) {
 	switch kind {
-	case protowire.VarintType:
-		v.number, size = protowire.ConsumeVarint(data)
 	case protowire.Fixed64Type:
 		v.number, size = protowire.ConsumeFixed64(data)
 	case protowire.Fixed32Type:
 		var bits uint32
 		bits, size = protowire.ConsumeFixed32(data)
 		v.number = uint64(bits)
-	case protowire.StartGroupType:
-		v.bytes, size = protowire.ConsumeGroup(number, data)
 	default:
-		v.bytes, size = protowire.ConsumeBytes(data)
+		v.number, size = protowire.ConsumeVarint(data)
 	}
 	return v, size
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // The names of the types that every SDK has, each a Protobuf message with one field of number 1. A value equal to the type's zero
@@ -88,60 +89,38 @@ func Decode(typename string, value []byte) (string, error) {
 	var text string
 	switch typename {
 	case String:
-		want, text = protowire.BytesType, string(f.bytes)
+		want, text = protowire.BytesType, string(f.Value)
 	case Int:
-		want, text = protowire.Fixed32Type, strconv.FormatInt(int64(int32(f.number)), 10)
+		want, text = protowire.Fixed32Type, strconv.FormatInt(int64(int32(f.Bits())), 10)
 	case Long:
-		want, text = protowire.Fixed64Type, strconv.FormatInt(int64(f.number), 10)
+		want, text = protowire.Fixed64Type, strconv.FormatInt(int64(f.Bits()), 10)
 	case Bool:
-		text = strconv.FormatBool(f.number != 0)
+		text = strconv.FormatBool(f.Bits() != 0)
 	case Float:
-		want, text = protowire.Fixed32Type, strconv.FormatFloat(float64(math.Float32frombits(uint32(f.number))), 'g', -1, 32)
+		want, text = protowire.Fixed32Type, strconv.FormatFloat(float64(math.Float32frombits(uint32(f.Bits()))), 'g', -1, 32)
 	case Double:
-		want, text = protowire.Fixed64Type, strconv.FormatFloat(math.Float64frombits(f.number), 'g', -1, 64)
+		want, text = protowire.Fixed64Type, strconv.FormatFloat(math.Float64frombits(f.Bits()), 'g', -1, 64)
 	}
-	if f.present && f.wire != want {
-		return "", fmt.Errorf("value is not a valid %s: its field has wire type %d, want %d", typename, f.wire, want)
+	if f.Number != 0 && f.Type != want {
+		return "", fmt.Errorf("value is not a valid %s: its field has wire type %d, want %d", typename, f.Type, want)
 	}
 	return text, nil
 }
 
-type field struct {
-	present bool
-	wire    protowire.Type
-	number  uint64
-	bytes   []byte
-}
-
 // firstField reads the field of number 1; of several the last counts, others are passed over, as Protobuf has it.
-func firstField(b []byte) (field, error) {
-	var f field
+// It returns the zero Field if there is none.
+func firstField(b []byte) (last protofield.Field, err error) {
 	for len(b) > 0 {
-		number, wire, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return f, protowire.ParseError(n)
+		var f protofield.Field
+		if f, b, err = protofield.Next(b); err != nil {
+			return last, err
 		}
-		size := protowire.ConsumeFieldValue(number, wire, b[n:])
-		if size < 0 {
-			return f, protowire.ParseError(size)
+		if f.Is(1, protowire.StartGroupType) {
+			return last, errors.New("its field is a group")
 		}
-		if number == 1 {
-			f = field{present: true, wire: wire}
-			switch wire {
-			case protowire.VarintType:
-				f.number, _ = protowire.ConsumeVarint(b[n:])
-			case protowire.Fixed32Type:
-				v, _ := protowire.ConsumeFixed32(b[n:])
-				f.number = uint64(v)
-			case protowire.Fixed64Type:
-				f.number, _ = protowire.ConsumeFixed64(b[n:])
-			case protowire.BytesType:
-				f.bytes, _ = protowire.ConsumeBytes(b[n:])
-			default:
-				return f, errors.New("its field is a group")
-			}
+		if f.Number == 1 {
+			last = f
 		}
-		b = b[n+size:]
 	}
-	return f, nil
+	return last, nil
 }

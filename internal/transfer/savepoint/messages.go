@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
 // elements visits those of a list: each has its length, and a comma behind it unless it is the last.
@@ -42,27 +43,14 @@ type envelope struct {
 // fields visits the fields of a Protobuf message that are bytes.
 func fields(b []byte, visit func(n protowire.Number, value []byte) error) error {
 	for len(b) > 0 {
-		number, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return protowire.ParseError(n)
+		f, rest, err := protofield.Next(b)
+		if err == nil && f.Type == protowire.BytesType {
+			err = visit(f.Number, f.Value)
 		}
-		b = b[n:]
-		if kind != protowire.BytesType {
-			n = protowire.ConsumeFieldValue(number, kind, b)
-			if n < 0 {
-				return protowire.ParseError(n)
-			}
-			b = b[n:]
-			continue
-		}
-		value, n := protowire.ConsumeBytes(b)
-		if n < 0 {
-			return protowire.ParseError(n)
-		}
-		if err := visit(number, value); err != nil {
+		if err != nil {
 			return err
 		}
-		b = b[n:]
+		b = rest
 	}
 	return nil
 }
