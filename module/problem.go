@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // A Position is a place in a module file. Lines and columns count from 1; 0 means the file as a whole.
@@ -48,7 +50,7 @@ const longestMessage = 2_000
 func shown(text string) string {
 	if len(text) > longestMessage {
 		const half = longestMessage / 2
-		text = strings.ToValidUTF8(text[:half], "") + " … " + strings.ToValidUTF8(text[len(text)-half:], "")
+		text = wording.Head(text, half) + " … " + wording.Tail(text, half)
 	}
 	if !strings.ContainsFunc(text, controls) {
 		return text

@@ -2,7 +2,6 @@ package wording
 
 import (
 	"regexp"
-	"strings"
 )
 
 // place matches where in a function's code an error arose, as the SDKs write it behind the error's message: (billing/invoice.py:42 in close).
@@ -22,5 +21,5 @@ func KeepPlace(text string, most int) string {
 		return text
 	}
 	end := "… " + text[at[0]:at[1]]
-	return strings.ToValidUTF8(text[:max(most-len(end), 0)], "") + end
+	return Head(text, max(most-len(end), 0)) + end
 }

@@ -59,11 +59,3 @@ func (w visibleWriter) Write(text []byte) (int, error) {
 func Printable(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
 }
-
-// Cut shortens a text of any length that somebody has made up to about so many bytes.
-func Cut(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
-}

@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // maxLoggedBytes bounds the text of one log attribute.
@@ -51,5 +52,5 @@ func truncate(a slog.Attr) slog.Attr {
 	if len(text) <= maxLoggedBytes {
 		return a
 	}
-	return slog.String(a.Key, fmt.Sprintf("%s… (%d bytes)", strings.ToValidUTF8(text[:maxLoggedBytes], ""), len(text)))
+	return slog.String(a.Key, fmt.Sprintf("%s (%d bytes)", wording.Cut(text, maxLoggedBytes), len(text)))
 }

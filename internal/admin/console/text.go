@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
@@ -136,21 +135,10 @@ func size(n int) string {
 // longest is how much of a text a row of a table shows. The rest is on the page of the value.
 const longest = 2000
 
-func cut(text string) string { return cutTo(longest, wording.KeepPlace(text, longest)) }
+func cut(text string) string { return wording.Cut(wording.KeepPlace(text, longest), longest) }
 
 // brief is a text in a list whose rows lead to the whole one.
-func brief(text string) string { return cutTo(longestID, wording.KeepPlace(text, longestID)) }
-
-func cutTo(most int, text string) string {
-	if len(text) <= most {
-		return text
-	}
-	end := most
-	for !utf8.RuneStart(text[end]) {
-		end--
-	}
-	return text[:end] + "…"
-}
+func brief(text string) string { return wording.Cut(wording.KeepPlace(text, longestID), longestID) }
 
 // longestID is how much of an id a page shows where it is one of many things. The whole one is on the page of the address.
 const longestID = 200

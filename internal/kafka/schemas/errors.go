@@ -1,9 +1,10 @@
 package schemas
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // maxPath is how many names of fields an error has.
@@ -45,9 +46,4 @@ func inPath(path []string, err error) error {
 }
 
 // cut shortens what a library says, which may quote a whole value.
-func cut(text string) string {
-	if short := fmt.Sprintf("%.300s", text); len(short) < len(text) {
-		return short + "…"
-	}
-	return text
-}
+func cut(text string) string { return wording.Cut(text, 300) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 const (
@@ -134,9 +135,4 @@ func kindOf(name string) string {
 	return name
 }
 
-func cut(name string) string {
-	if len(name) <= longestName {
-		return name
-	}
-	return strings.ToValidUTF8(name[:longestName], "") + "…"
-}
+func cut(name string) string { return wording.Cut(name, longestName) }

@@ -162,5 +162,5 @@ func egressHeaders(record *kgo.Record) []kgo.RecordHeader {
 
 func brief(err error) string {
 	text := wording.KeepPlace(err.Error(), detailBytes)
-	return text[:min(len(text), detailBytes)]
+	return wording.Head(text, detailBytes)
 }

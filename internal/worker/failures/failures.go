@@ -123,7 +123,7 @@ func (b *Book) add(a protocol.Address, partition int32, attempt Attempt) (now Ad
 // remember notes the last failure of a function and returns the error's text, shared with the failures that have the same one.
 func (b *Book) remember(fn protocol.TypeName, attempt *Attempt) string {
 	text := wording.KeepPlace(attempt.Error, textBytes)
-	text = strings.ToValidUTF8(text[:min(len(text), textBytes)], "")
+	text = wording.Head(text, textBytes)
 	if known, is := b.texts[text]; is {
 		text = known
 	} else {

@@ -2,7 +2,6 @@ package recorder
 
 import (
 	"encoding/binary"
-	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
@@ -137,8 +136,7 @@ func (r *Recorder) bare(e *recording.Entry, most int) []byte {
 	c.Partial, c.Note = true, ""
 	c.Target, _ = e.Target() // of a request that this worker has made
 	if t := &c.Target; len(t.ID)+len(t.Type.Namespace)+len(t.Type.Name) > most-shortID {
-		short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), shortID)], "") }
-		t.ID, t.Type.Namespace, t.Type.Name = short(t.ID)+"…", short(t.Type.Namespace), short(t.Type.Name)
+		t.ID, t.Type.Namespace, t.Type.Name = wording.Head(t.ID, shortID)+"…", wording.Head(t.Type.Namespace, shortID), wording.Head(t.Type.Name, shortID)
 	}
 	small := c.Entry()
 	return small.Append(nil)
