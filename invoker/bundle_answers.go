@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 // roomPatience is how long an answer may wait for room while others come behind it on the same connection.
@@ -80,7 +82,7 @@ func (b *Bundle) readAnswer(r *bufio.Reader, head []byte) error {
 		if _, err := io.ReadFull(r, text); err != nil {
 			return err
 		}
-		failure := refusal(status, oneLine(text), min(after, longestRetryAfter), after > 0)
+		failure := refusal(status, redact.HideURLOf(c.endpoint, oneLine(text)), min(after, longestRetryAfter), after > 0)
 		if status == http.StatusRequestEntityTooLarge {
 			failure = &Error{Kind: KindRequestTooLarge, Status: status, Err: ErrTooLarge}
 		}

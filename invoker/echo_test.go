@@ -6,12 +6,20 @@ import (
 	"testing"
 )
 
-func TestAFailureDoesNotRepeatTheKeyInTheURL(t *testing.T) {
-	s := answerWith(t, func(w http.ResponseWriter, r *http.Request) {
-		http.Error(w, "Cannot POST "+r.RequestURI, http.StatusNotFound)
-	})
-	said := fails(t, newCaller(t, s.URL+"/greet?code=key-of-the-gateway", okhttp()), KindStatus).Error()
-	if !strings.Contains(said, "Cannot POST /greet") || strings.Contains(said, "key-of") {
-		t.Errorf("the error is: %s", said)
+func TestAFailedCallDoesNotRepeatTheSecretOfItsURL(t *testing.T) {
+	s := &bundleServer{answer: func(r *http.Request, request string) (int, string) {
+		if request == "bad" {
+			return http.StatusInternalServerError, "cannot serve " + r.URL.String()
+		}
+		return echoes(r, request)
+	}}
+	c := offered(t, answerWith(t, s.ServeHTTP).URL+"/?code=made-up-sesame", async(), Shared{})
+	for _, requests := range [][]string{{"bad"}, {"bad", "good"}} {
+		if err := together(t, c, requests...)[0].err; err == nil || !strings.Contains(err.Error(), "cannot serve /?code=…") {
+			t.Errorf("with %d calls in a request, the error is: %v", len(requests), err)
+		}
+	}
+	if s.bundles.Load() != 1 {
+		t.Errorf("the server got %d bundles, want 1", s.bundles.Load())
 	}
 }

@@ -3,33 +3,39 @@ package module
 import (
 	"net/url"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 // shortestInQuery is the length from which a value in the query of a URL is taken for a secret. Shorter ones are words and versions.
 const shortestInQuery = 12
 
+func init() {
+	redact.HideURLOf = func(e any, text string) string { return e.(*Endpoint).hideEcho(text) }
+	redact.WithPlaceholders = func(m any, text string) string { return m.(*Module).withPlaceholders(text) }
+}
+
 // HideEcho takes the secrets of the endpoint's URL out of the beginning of an error page: servers and gateways repeat the URL that they refuse.
-func (e *Endpoint) HideEcho(text string) string {
-	var secrets []string
+//
+// Deprecated: The worker does this by itself, and a program has no need to.
+func (e *Endpoint) HideEcho(text string) string { return e.hideEcho(text) }
+
+func (e *Endpoint) hideEcho(text string) string {
+	var secrets []redact.Secret
+	add := func(value string, unescape func(string) (string, error)) {
+		secrets = append(secrets, redact.New(value, shortestSecret, redact.LongPieces))
+		if decoded, err := unescape(value); err == nil && decoded != value {
+			secrets = append(secrets, redact.New(decoded, shortestSecret, redact.LongPieces))
+		}
+	}
 	for _, one := range e.inPath {
-		secrets = append(secrets, one.value, url.PathEscape(one.value))
+		add(one.value, url.PathUnescape)
 	}
 	_, query, _ := strings.Cut(e.URLPathTemplate, "?")
 	for parameter := range strings.SplitSeq(query, "&") {
 		if _, value, _ := strings.Cut(parameter, "="); len(value) >= shortestInQuery {
-			secrets = append(secrets, value)
-			if decoded, err := url.QueryUnescape(value); err == nil {
-				secrets = append(secrets, decoded, url.QueryEscape(decoded))
-			}
+			add(value, url.QueryUnescape)
 		}
 	}
-	for _, secret := range secrets {
-		text = strings.ReplaceAll(text, secret, "…")
-		for n := len(secret) - 1; n >= shortestSecret; n-- { // the text may be cut off within the secret
-			if before, is := strings.CutSuffix(text, secret[:n]); is {
-				text = before + "…"
-			}
-		}
-	}
-	return text
+	return redact.Hide(text, "…", secrets...)
 }

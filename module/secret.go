@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 // What a placeholder stands for may be a secret, whatever the key is that it was written for. Nothing that is said of the module has
@@ -125,7 +127,7 @@ func (f filling) hide(message string) string {
 		case err != nil || strings.Contains(text, "${"):
 			return piece
 		case strings.Contains(text, value) && len(value) >= shortestSecret, text == value:
-			return `"` + replaceFold(text, value, f.placeholder) + `"`
+			return `"` + strings.ReplaceAll(text, value, f.placeholder) + `"`
 		case len(text) > 1 && strings.Contains(value, text):
 			return `"` + f.placeholder + `"`
 		}
@@ -144,15 +146,19 @@ func replaceText(text string, f filling) string {
 	return strings.ReplaceAll(text, f.value, f.placeholder)
 }
 
-// replaceFold is strings.ReplaceAll without regard to case.
-func replaceFold(text, old, with string) string {
-	found := regexp.MustCompile("(?i)" + regexp.QuoteMeta(old))
-	return found.ReplaceAllLiteralString(text, with)
+func hideSecrets(text string, secrets []filling) string {
+	text = hideMatches(text, secrets, redact.Whole) // first, because one secret may be the beginning of another
+	// A URL that is shown without its query only looks as if it were cut off.
+	parts := strings.Split(text, redactedQuery)
+	for i := range parts {
+		parts[i] = hideMatches(parts[i], secrets, redact.Truncated)
+	}
+	return strings.Join(parts, redactedQuery)
 }
 
-func hideSecrets(text string, secrets []filling) string {
+func hideMatches(text string, secrets []filling, match redact.Match) string {
 	for _, one := range secrets {
-		text = replaceFold(text, one.value, one.placeholder)
+		text = redact.HideInAnyCase(text, one.placeholder, redact.New(one.value, shortestSecret, match))
 	}
 	return text
 }
@@ -162,14 +168,18 @@ func (m *Module) Hide(text string) string { return hideSecrets(text, m.secrets) 
 
 // WithPlaceholders does so for all placeholders, also those that are no secrets, unless their values are too short to be recognized. Workers with the
 // same files and different environments get the same text from their printed modules.
-func (m *Module) WithPlaceholders(text string) string {
+//
+// Deprecated: It serves only the comparison of workers. Use Hide for a text that may have secrets.
+func (m *Module) WithPlaceholders(text string) string { return m.withPlaceholders(text) }
+
+func (m *Module) withPlaceholders(text string) string {
 	for _, one := range m.filled {
 		text = replaceText(text, one)
 	}
 	return text
 }
 
-// hideInSpec does what Hide does with all texts of a printed document.
+// hideInSpec hides the secrets in all texts of a printed document. Only a whole secret counts, because the document must load as the same module.
 func (m *Module) hideInSpec(spec any) any {
 	if len(m.secrets) == 0 {
 		return spec
@@ -183,7 +193,7 @@ func (m *Module) hideInSpec(spec any) any {
 func (m *Module) hideInValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
-		v.SetString(m.Hide(v.String()))
+		v.SetString(hideMatches(v.String(), m.secrets, redact.Whole))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			m.hideInValue(v.Field(i))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/leaks"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
 
@@ -282,6 +283,13 @@ func TestAnErrorLosesATokenThatIsCutOffOrEncoded(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
+}
+
+func TestNoSecretLeaksFromAnErrorWithAToken(t *testing.T) {
+	leaks.Check(t, "[hidden]", func(secret, text string) string {
+		token := Token{recent: []Recent{newRecent(secret)}} // newToken would refuse the secret that has spaces
+		return token.Hide(text)
+	})
 }
 
 func TestAnEndpointThatMovesLeavesItsOldURLWithTheOldLogin(t *testing.T) {

@@ -3,17 +3,17 @@ package login
 import (
 	"bytes"
 	"errors"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 const (
 	// hidden stands in a text for a token.
 	hidden = "[hidden]"
-	// beginning is how much of a token identifies it in the text of an error, which may be cut off anywhere.
-	beginning = 8
+	// shortestInError is the length from which on a token is looked for in the text of an error.
+	shortestInError = 8
 	// shortestInAnswer is the length from which on a token is looked for in data. A shorter one could be there by chance.
 	shortestInAnswer = 16
 )
@@ -23,10 +23,20 @@ type Token struct {
 	// Header and Value make the header of a request.
 	Header, Value string
 
-	secret    string
-	line      []byte
-	expires   time.Time
-	spellings []string // of this token and of the one before it, which a server may still repeat
+	secret  string
+	line    []byte
+	expires time.Time
+	recent  []Recent // this token, and then the one before it
+}
+
+// A Recent is a token that a server may repeat.
+type Recent struct {
+	Value  string
+	Secret redact.Secret
+}
+
+func newRecent(value string) Recent {
+	return Recent{value, redact.New(value, shortestInError, redact.Pieces)}
 }
 
 var errUnfit = errors.New("the token has a space, a line break or a character that is not ASCII: a file must have one token and nothing else, in UTF-8")
@@ -36,7 +46,7 @@ func newToken(header, secret string, expires time.Time, before *Token) (*Token, 
 	if strings.ContainsFunc(secret, func(r rune) bool { return r <= ' ' || r > '~' }) { // a line break would begin another header
 		return nil, errUnfit
 	}
-	t := &Token{Header: header, Value: secret, secret: secret, expires: expires, spellings: spellingsOf(secret)}
+	t := &Token{Header: header, Value: secret, secret: secret, expires: expires, recent: []Recent{newRecent(secret)}}
 	if strings.HasSuffix(strings.ToLower(header), "authorization") {
 		t.Value = "Bearer " + secret
 	}
@@ -44,15 +54,11 @@ func newToken(header, secret string, expires time.Time, before *Token) (*Token, 
 	switch {
 	case before == nil:
 	case before.secret == secret:
-		t.spellings = before.spellings
+		t.recent = before.recent
 	default:
-		t.spellings = append(t.spellings, spellingsOf(before.secret)...)
+		t.recent = append(t.recent, before.recent[0])
 	}
 	return t, nil
-}
-
-func spellingsOf(secret string) []string {
-	return slices.Compact([]string{secret, strings.ReplaceAll(secret, "/", `\/`), url.QueryEscape(secret)})
 }
 
 // Line is the header as HTTP/1.1 writes it.
@@ -63,33 +69,19 @@ func (t *Token) Line() []byte {
 	return t.line
 }
 
-// Spellings are the ways in which a server may repeat this token or the one before it. The result is not to be changed.
-func (t *Token) Spellings() []string { return t.spellings }
+// Recent returns this token and the one before it. The result is not to be changed.
+func (t *Token) Recent() []Recent { return t.recent }
 
-// Hide takes the token out of the text of an error, also if the text has only the beginning of the token.
+// Hide takes the token and the one before it out of the text of an error, also if the text has only a piece of one.
 func (t *Token) Hide(text string) string {
 	if t == nil {
 		return text
 	}
-	for _, spelling := range t.spellings {
-		if len(spelling) >= beginning {
-			text = hideFrom(text, spelling[:beginning])
-		}
+	var secrets []redact.Secret
+	for _, r := range t.recent {
+		secrets = append(secrets, r.Secret)
 	}
-	return text
-}
-
-// hideFrom hides each start in a text, up to the next space or quote. A token has neither, in whichever way a server encodes it.
-func hideFrom(text, start string) string {
-	var shown strings.Builder
-	for {
-		before, rest, found := strings.Cut(text, start)
-		if !found {
-			return shown.String() + text
-		}
-		shown.WriteString(before + hidden)
-		text = strings.TrimLeftFunc(rest, func(r rune) bool { return r != ' ' && r != '"' })
-	}
+	return redact.Hide(text, hidden, secrets...)
 }
 
 // In reports whether data has the whole token.

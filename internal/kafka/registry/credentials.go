@@ -3,16 +3,14 @@ package registry
 import (
 	"encoding/base64"
 	"net/http"
-	"net/url"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 const (
 	// quotedBytes bounds what an error takes from the other side.
 	quotedBytes = 1000
-
-	// secretPiece is the length from which a part of a secret is hidden too, because a server may shorten what it repeats.
-	secretPiece = 8
 
 	// shortestSecret is the length below which a text would be found in ordinary words.
 	shortestSecret = 3
@@ -21,33 +19,15 @@ const (
 // hideCredentials takes the credentials of a request out of a text. Registries and proxies may repeat them in their errors, which go
 // to the log, to /readyz and into dead letters.
 func hideCredentials(request *http.Request, text string) string {
-	text = text[:min(len(text), 2*quotedBytes)] // more than is kept, so that a secret at the end is still found
-	hidden := make([]bool, len(text))
-	for _, secret := range credentials(request) {
-		piece := min(len(secret), secretPiece)
-		for i := 0; piece >= shortestSecret && i+piece <= len(text); i++ {
-			if !strings.Contains(secret, text[i:i+piece]) {
-				continue
-			}
-			for j := range piece {
-				hidden[i+j] = true
-			}
-		}
+	var secrets []redact.Secret
+	for _, value := range credentials(request) {
+		secrets = append(secrets, redact.New(value, shortestSecret, redact.Pieces))
 	}
-	var shown strings.Builder
-	for i := range min(len(text), quotedBytes) {
-		switch {
-		case !hidden[i]:
-			shown.WriteByte(text[i])
-		case i == 0 || !hidden[i-1]:
-			shown.WriteString("…")
-		}
-	}
-	return shown.String()
+	return redact.HideHead(text, quotedBytes, "…", secrets...)
 }
 
-// credentials gives the secrets of a request, in the forms in which a server may write them.
-func credentials(request *http.Request) (forms []string) {
+// credentials gives the secrets of a request.
+func credentials(request *http.Request) []string {
 	_, token, _ := strings.Cut(request.Header.Get("Authorization"), " ")
 	secrets := []string{token}
 	user, password, basic := request.BasicAuth()
@@ -62,8 +42,5 @@ func credentials(request *http.Request) (forms []string) {
 			secrets = append(secrets, user)
 		}
 	}
-	for _, secret := range secrets {
-		forms = append(forms, secret, url.QueryEscape(secret))
-	}
-	return forms
+	return secrets
 }

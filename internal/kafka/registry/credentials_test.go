@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/leaks"
 )
 
 func TestErrorsDoNotRepeatCredentials(t *testing.T) {
@@ -40,5 +42,11 @@ func TestErrorsDoNotRepeatCredentials(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestNoSecretLeaksFromAnErrorOfARegistry(t *testing.T) {
+	leaks.Check(t, "…", func(secret, text string) string {
+		return hideCredentials(&http.Request{URL: &url.URL{User: url.UserPassword("ann", secret)}}, text)
 	})
 }

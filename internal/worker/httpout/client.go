@@ -17,6 +17,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -41,8 +42,8 @@ type client struct {
 // ownHeaders are those that the module has for all requests. They change while the worker runs, since secrets do.
 type ownHeaders struct {
 	list    []module.HTTPHeader
-	secrets *strings.Replacer // takes their values out of the texts of errors
-	echoes  []echo            // what is taken out of answers
+	secrets []redact.Secret // what is taken out of the texts of errors
+	echoes  []echo          // what is taken out of answers
 }
 
 // An outcome is what an attempt has led to: an answer, or a fault.
@@ -134,28 +135,9 @@ func (c *client) use(headers []module.HTTPHeader) (changed bool) {
 	if before := c.own.Load(); before != nil && slices.EqualFunc(before.list, headers, same) {
 		return false
 	}
-	c.own.Store(&ownHeaders{headers, hide(c.egress, headers), echoesOf(c.egress, headers)})
+	echoes := echoesOf(c.egress, headers)
+	c.own.Store(&ownHeaders{headers, secretsInErrors(c.egress, headers, echoes), echoes})
 	return true
-}
-
-// hide returns what takes secrets out of texts: a service may repeat in its answer what it was sent.
-func hide(e *module.HTTPEgress, headers []module.HTTPHeader) *strings.Replacer {
-	var pairs []string
-	add := func(texts ...string) {
-		for _, text := range texts {
-			if len(text) >= 6 { // shorter ones are words, such as Bearer
-				pairs = append(pairs, text, "…")
-			}
-		}
-	}
-	for _, h := range headers {
-		add(h.Value)
-		add(strings.Fields(h.Value)...)
-	}
-	if u, err := url.Parse(e.URL); err == nil && e.Shown() != e.URL { // the path has secrets
-		add(strings.Split(u.EscapedPath(), "/")...)
-	}
-	return strings.NewReplacer(pairs...)
 }
 
 // do makes one attempt of a request, which has its key.
@@ -232,7 +214,7 @@ func (c *client) request(ctx context.Context, r *Request, own *ownHeaders, trace
 
 // failed is the outcome of an attempt without an answer.
 func (own *ownHeaders) failed(err error, unsent bool) outcome {
-	o := outcome{fault: faultConnection, unsent: unsent, canceled: errors.Is(err, context.Canceled), why: own.secrets.Replace(err.Error())}
+	o := outcome{fault: faultConnection, unsent: unsent, canceled: errors.Is(err, context.Canceled), why: redact.Hide(err.Error(), "…", own.secrets...)}
 	if o.canceled {
 		o.why = "the worker stopped or gave the partition away, and could not wait for the answer"
 	}

@@ -37,10 +37,8 @@ func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *
 // with returns the headers of the module together with a token.
 func (own *ownHeaders) with(token *login.Token) *ownHeaders {
 	var echoes []echo
-	for _, text := range token.Spellings() {
-		if len(text) >= shortestEcho {
-			echoes = append(echoes, echo{[]byte(text), reachOf(text, true)})
-		}
+	for _, recent := range token.Recent() {
+		echoes = append(echoes, echo{recent.Secret, reachOf(recent.Value, true)})
 	}
 	list := append(slices.Clip(own.list), module.HTTPHeader{Name: token.Header, Value: token.Value})
 	return &ownHeaders{list: list, secrets: own.secrets, echoes: append(echoes, own.echoes...)}

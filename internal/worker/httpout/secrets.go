@@ -1,7 +1,6 @@
 package httpout
 
 import (
-	"bytes"
 	"encoding/base64"
 	"net/url"
 	"regexp"
@@ -10,12 +9,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 const (
 	// shortestEcho is the length from which on a secret is looked for in answers. A shorter one could be there by chance.
 	shortestEcho = 8
+	// shortestInError is that length for the error of a connection.
+	shortestInError = 6
 	// redacted stands in an answer for a secret of the module.
 	redacted = "[hidden]"
 )
@@ -41,25 +43,20 @@ var (
 	ordinary = regexp.MustCompile(`^([A-Z]?[^A-Z0-9]*|[^A-Za-z]*)$`)
 	// withScheme is the value of a header such as Authorization.
 	withScheme = regexp.MustCompile(`^([A-Za-z][\w-]*) +(\S+)$`)
-	inJSON     = strings.NewReplacer(`"`, `\"`, `\`, `\\`)
 )
 
-// An echo is one spelling of a secret that a service may repeat in its answer, from where it would reach state, recordings and web clients.
+// An echo is a secret that a service may repeat in its answer, from where it would reach state, recordings and web clients.
 type echo struct {
-	text  []byte
-	reach reach
+	secret redact.Secret
+	reach  reach
 }
 
-// echoesOf lists the spellings of the secrets in the headers and the URL of an egress, the longest first.
+// echoesOf lists the secrets in the headers and the URL of an egress.
 func echoesOf(e *module.HTTPEgress, headers []module.HTTPHeader) (all []echo) {
 	add := func(credential bool, secrets ...string) {
 		for _, secret := range secrets {
-			if len(secret) < shortestEcho {
-				continue
-			}
-			quoted := inJSON.Replace(secret)
-			for _, text := range slices.Compact([]string{secret, quoted, strings.ReplaceAll(quoted, "/", `\/`), url.QueryEscape(secret)}) {
-				all = append(all, echo{[]byte(text), reachOf(secret, credential)})
+			if len(secret) >= shortestEcho {
+				all = append(all, echo{redact.New(secret, shortestEcho, redact.Whole), reachOf(secret, credential)})
 			}
 		}
 	}
@@ -71,10 +68,35 @@ func echoesOf(e *module.HTTPEgress, headers []module.HTTPHeader) (all []echo) {
 	shown := e.Shown()
 	for segment := range strings.SplitSeq(e.URL, "/") {
 		if !strings.Contains(shown, segment) {
-			add(credentialName.MatchString(shown+"/"), segment) // only its placeholders have names
+			decoded, _ := url.PathUnescape(segment)                                                   // empty after an error
+			add(credentialName.MatchString(shown+"/"), slices.Compact([]string{segment, decoded})...) // only its placeholders have names
 		}
 	}
-	slices.SortStableFunc(all, func(a, b echo) int { return len(b.text) - len(a.text) })
+	return all
+}
+
+// secretsInErrors lists what is hidden in the error of a connection, which may quote a malformed answer. No function gets that text, so the
+// values of all headers are hidden, and also pieces of those that are secrets.
+func secretsInErrors(e *module.HTTPEgress, headers []module.HTTPHeader, echoes []echo) (all []redact.Secret) {
+	add := func(values ...string) {
+		for _, value := range values {
+			all = append(all, redact.New(value, shortestInError, redact.Whole))
+		}
+	}
+	for _, h := range headers {
+		add(h.Value)
+		add(strings.Fields(h.Value)...)
+	}
+	if u, err := url.Parse(e.URL); err == nil && e.Shown() != e.URL { // the path has secrets
+		add(strings.Split(u.EscapedPath(), "/")...)
+	}
+	for _, one := range echoes {
+		one.secret.Match = redact.LongPieces
+		if one.reach == inAll {
+			one.secret.Match = redact.Pieces
+		}
+		all = append(all, one.secret)
+	}
 	return all
 }
 
@@ -110,18 +132,25 @@ func credentialsOf(value string) []string {
 
 // hideEchoes takes secrets out of the body and the headers of an answer.
 func (o *outcome) hideEchoes(echoes []echo) {
+	match := redact.Whole // a successful answer may list other keys by their beginnings
+	if o.status >= 400 {
+		match = redact.Truncated
+	}
+	secrets := make([]redact.Secret, 0, 8)
 	for _, e := range echoes {
 		if e.reach == inErrors && o.status < 400 || e.reach == inDenials && !o.denied() {
 			continue
 		}
-		if bytes.Contains(o.body, e.text) {
-			o.body = bytes.ReplaceAll(o.body, e.text, []byte(redacted))
-		}
-		secret := string(e.text)
-		for _, values := range o.headers {
-			for i := range values {
-				values[i] = strings.ReplaceAll(values[i], secret, redacted)
-			}
+		e.secret.Match = match
+		secrets = append(secrets, e.secret)
+	}
+	if len(secrets) == 0 {
+		return
+	}
+	o.body = redact.HideBytes(o.body, redacted, secrets...)
+	for _, values := range o.headers {
+		for i := range values {
+			values[i] = redact.Hide(values[i], redacted, secrets...)
 		}
 	}
 }

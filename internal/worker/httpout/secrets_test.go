@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/leaks"
 )
 
 func withToken(token string) module.HTTPEgress {
@@ -90,6 +91,7 @@ func TestASecretThatTheServiceRepeatsReachesNoFunction(t *testing.T) {
 func TestOnlyAnswersThatMayRepeatASecretAreChanged(t *testing.T) {
 	t.Setenv("SHOP_KEY", "AC0a1b2c3d")
 	t.Setenv("FORMAT_KEY", "2031-01-01.oak")
+	t.Setenv("PATH_TOKEN", "made%3Aup-hook")
 	t.Setenv("HOOK_TOKEN", "made-up-hook")
 	for _, c := range []struct{ path, header, text, hiddenIn string }{
 		{"", "X-Routing-Key: orders.created", "orders.created", "401"},
@@ -102,6 +104,7 @@ func TestOnlyAnswersThatMayRepeatASecretAreChanged(t *testing.T) {
 		{"", "X-Account: ${SHOP_KEY}", "AC0a1b2c3d", "404 401"},
 		{"${SHOP_KEY}/token", "Accept: text/csv", "AC0a1b2c3d", "404 401"},
 		{"${HOOK_TOKEN}/", "Accept: text/csv", "made-up-hook", "200 404 401"},
+		{"${PATH_TOKEN}/", "Accept: text/csv", "made:up-hook", "200 404 401"},
 		{"", "X-Hook: ${HOOK_TOKEN}", "made-up-hook", "200 404 401"},
 		{"", `X-Api-Key: made"up\7`, `made\"up\\7`, "200 404 401"},
 	} {
@@ -118,6 +121,33 @@ func TestOnlyAnswersThatMayRepeatASecretAreChanged(t *testing.T) {
 			t.Errorf("with the path %q and %s, %s is hidden in the answers %q, want %q", c.path, c.header, c.text, got, c.hiddenIn)
 		}
 	}
+}
+
+// headersWith returns what a client keeps of an egress that has a secret in a header.
+func headersWith(secret string) *ownHeaders {
+	e := withToken(secret)
+	c := client{egress: &e}
+	c.use(e.Headers)
+	return c.own.Load()
+}
+
+func TestNoSecretLeaksFromAnAnswer(t *testing.T) {
+	answer := func(status int) leaks.Hide {
+		return func(secret, text string) string {
+			o := outcome{status: status, body: []byte(text), headers: http.Header{"Location": {text}}}
+			o.hideEchoes(headersWith(secret).echoes)
+			if header := o.headers.Get("Location"); header != string(o.body) {
+				t.Errorf("the header is %q, and the body %q", header, o.body)
+			}
+			return string(o.body)
+		}
+	}
+	leaks.Check(t, "[hidden]", answer(http.StatusBadRequest))
+	leaks.CheckWhole(t, "[hidden]", answer(http.StatusOK))
+}
+
+func TestNoSecretLeaksFromTheErrorOfAConnection(t *testing.T) {
+	leaks.Check(t, "…", func(secret, text string) string { return headersWith(secret).failed(errors.New(text), false).why })
 }
 
 // egressOf reads an egress from a module, which knows the placeholders.
