@@ -10,7 +10,7 @@ func TestTheHeapGrowsByWhatACollectionCosts(t *testing.T) {
 	for _, c := range []struct {
 		liveMiB, scannedMiB uint64
 		want                int
-	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {160, 100, 100}, {160, 30, 75}, {4000, 30, 50}} {
+	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {100, 50, 100}, {160, 100, 80}, {160, 30, 75}, {4000, 30, 50}} {
 		if got := percent(c.liveMiB<<20, c.scannedMiB<<20); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}

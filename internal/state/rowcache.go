@@ -31,9 +31,9 @@ const (
 	// largestCachedRow bounds key and value together. For a larger row the search in Pebble costs less than a second copy.
 	largestCachedRow = 2 << 10
 
-	// A bucket of the index has 8 slots of 8 bytes, which is one line of the processor's cache. The index takes an eighth of a shard.
+	// A bucket of the index has 16 slots of 8 bytes, which are two lines of the processor's cache. The index takes an eighth of a shard.
 	slotBytes   = 8
-	bucketBytes = 8 * slotBytes
+	bucketBytes = 16 * slotBytes
 	indexShare  = 8
 	// A slot has tagBits of a key's hash, and above them the position of its entry.
 	tagBits = 10
@@ -110,7 +110,8 @@ func (c *rowCache) preload(rows []Row) {
 	var sum byte
 	for _, hash := range hashes[:len(rows)] {
 		if s := &c.shards[hash%cacheShards]; s.memory != nil {
-			sum += s.bucket(hash / cacheShards)[0]
+			bucket := s.bucket(hash / cacheShards)
+			sum += bucket[0] + bucket[bucketBytes-1]
 		}
 	}
 	runtime.KeepAlive(sum)

@@ -28,7 +28,7 @@ const (
 	// The client's own read-ahead comes on top of the read budget; these bound it. The records of all other partitions wait behind
 	// those of one fetch, so an ingress gets little more than the largest batch that a topic takes by default: Kafka gives larger ones
 	// of one partition at a time only.
-	fetchBytes          = 8 << 20
+	fetchBytes          = 4 * fetchPartitionBytes
 	fetchMailboxBytes   = 2 << 20
 	fetchPartitionBytes = 1<<20 + 4<<10
 
