@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -169,7 +170,7 @@ func (d *Decoder) undecodable(r *kgo.Record, what string, err error) error {
 		return err
 	case errors.Is(err, schemas.ErrUnknown):
 		reason = UnknownSchema
-	case errors.Is(err, schemas.ErrTooLarge), errors.Is(err, module.ErrConnectTooLarge):
+	case errors.Is(err, schemas.ErrTooLarge), errors.Is(err, connectjson.ErrTooLarge):
 		reason = TooLarge
 	}
 	return d.invalid(reason, r, "%s: %w", what, err)

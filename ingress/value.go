@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -58,7 +59,7 @@ var jsonNull = []byte("null")
 // connectValue is the JSON of a value that Kafka Connect wrote. It is nil for a tombstone, which older versions write as a null with a schema.
 // With an error it is the value itself.
 func connectValue(value []byte, limit int) ([]byte, error) {
-	data, err := module.ConnectData(bytes.TrimPrefix(value, byteOrderMark), limit)
+	data, err := connectjson.Data(bytes.TrimPrefix(value, byteOrderMark), limit)
 	switch {
 	case err != nil:
 		return value, err

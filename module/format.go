@@ -29,7 +29,7 @@ const (
 	KeyBase64 KeyFormat = "base64" // any bytes; the id is standard base64 with padding
 	// KeyLossyText is UTF-8 with replacement characters where it is not, which is what StateFun does. Keys may share an id.
 	KeyLossyText KeyFormat = "lossy-text"
-	// KeyConnectJSON is JSON as Kafka Connect writes it, with or without its schema. JSONKey says which id it is.
+	// KeyConnectJSON is JSON as Kafka Connect writes it, with or without its schema. Both 7 and {"id": 7} give the id 7.
 	// A decimal stays base64, because states are stored under such ids.
 	KeyConnectJSON KeyFormat = "connect-json"
 	// KeyConnectDecimals is KeyConnectJSON with the digits of decimals, as values have them.

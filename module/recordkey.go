@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -31,7 +32,7 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 	case KeyBase64:
 		return base64.StdEncoding.EncodeToString(key), nil
 	case KeyConnectJSON:
-		return JSONKey(ConnectPayload(key))
+		return connectjson.ID(connectjson.Payload(key))
 	case KeyConnectDecimals:
 		return connectID(key)
 	case KeyRegistry:
@@ -41,6 +42,18 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 		return "", notText(key)
 	}
 	return string(key), nil
+}
+
+// maxConnectKey bounds a key with the digits of its decimals.
+const maxConnectKey = 1 << 20
+
+// connectID is the id for a key that Kafka Connect wrote, with the digits of its decimals.
+func connectID(key []byte) (string, error) {
+	data, err := connectjson.Data(key, maxConnectKey)
+	if err != nil {
+		return "", fmt.Errorf("its key cannot become an id: %w", err)
+	}
+	return connectjson.ID(data)
 }
 
 // notText says what to set for keys that are not UTF-8.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
-	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
@@ -114,7 +114,7 @@ func TestAFunctionReadsWhatTheAvroDecoderWrites(t *testing.T) {
 }
 
 func TestAFunctionReadsWhatConnectsJSONBecomes(t *testing.T) {
-	decoded, err := module.ConnectData([]byte(`{"schema":{"type":"struct","fields":[{"field":"ORDER_ID","type":"int64"},
+	decoded, err := connectjson.Data([]byte(`{"schema":{"type":"struct","fields":[{"field":"ORDER_ID","type":"int64"},
 		{"field":"NET_TOTAL","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}}]},
 		"payload":{"ORDER_ID":9007199254740993,"NET_TOTAL":"B8Y="}}`), 1<<20)
 	if err != nil {

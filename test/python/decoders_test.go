@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
-	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
@@ -54,7 +54,7 @@ message Order {
 
 // The classes and the values that they must get are in testdata/decoded.py.
 func TestPythonReadsWhatTheWorkersDecodersWrite(t *testing.T) {
-	row, err := module.ConnectData([]byte(connectRow), 1<<20)
+	row, err := connectjson.Data([]byte(connectRow), 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -52,7 +53,7 @@ func (s *schemaReader) decode(r *kgo.Record) *decodedRecord {
 	if value.Schema != "" && value.Err == nil {
 		shown.Value, shown.value.original = []byte(value.Text), r.Value
 	} else if s.format.Value == module.ValueConnectJSON {
-		data, err := module.ConnectData(r.Value, maxConnectBytes)
+		data, err := connectjson.Data(r.Value, maxConnectBytes)
 		if err != nil {
 			shown.value.err = err
 		} else if !bytes.Equal(data, r.Value) {

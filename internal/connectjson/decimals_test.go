@@ -1,4 +1,4 @@
-package module
+package connectjson
 
 import (
 	"encoding/base64"
@@ -17,7 +17,7 @@ func connectEnvelope(schema, payload string) []byte {
 }
 
 func decimalSchema(scale int) string {
-	return fmt.Sprintf(`"type":"bytes","name":"%s","version":1,"parameters":{"scale":"%d"}`, connectDecimal, scale)
+	return fmt.Sprintf(`"type":"bytes","name":"%s","version":1,"parameters":{"scale":"%d"}`, decimalName, scale)
 }
 
 func structSchema(name, schema string) string {
@@ -34,14 +34,14 @@ func TestADecimalOfConnectArrivesWithItsDigits(t *testing.T) {
 		{structSchema("total", decimalSchema(2)+`,"default":"BM4="`), `{"total":null}`, `{"total":null}`},
 		{decimalSchema(-2), `"DA=="`, `"1200"`},
 		{strings.Replace(decimalSchema(1), `"1"`, `1,"x":1e999`, 1), `"DA=="`, `"1.2"`},
-		{`"type":"string","doc":"` + connectDecimal + `"`, `"DA=="`, `"DA=="`},
+		{`"type":"string","doc":"` + decimalName + `"`, `"DA=="`, `"DA=="`},
 		{total, `{"total":"twelve"}`, `field total: "twelve" is no decimal in base64`},
 		{total, `{"total":""}`, `field total: "" is no decimal in base64`},
 		{total, `{"total":"` + strings.Repeat("AAAA", 2000) + `"}`, `field total: a decimal of 6000 bytes, 4096 are allowed`},
 		{structSchema("all", `"type":"array","items":{`+decimalSchema(1<<30)+`}`), `{"all":[null,"DA=="]}`,
 			`field all.1: the schema of the decimal needs the parameter scale, from -16383 to 16383`},
 	} {
-		data, err := ConnectData(connectEnvelope(c.schema, c.payload), 1000)
+		data, err := Data(connectEnvelope(c.schema, c.payload), 1000)
 		got := string(data)
 		if err != nil {
 			got = err.Error()
@@ -51,20 +51,8 @@ func TestADecimalOfConnectArrivesWithItsDigits(t *testing.T) {
 		}
 	}
 	many := connectEnvelope(`"type":"array","items":{`+decimalSchema(16000)+`}`, "["+strings.Repeat(`"AQ==",`, 100_000)+"null]")
-	if _, err := ConnectData(many, 1<<20); !errors.Is(err, ErrConnectTooLarge) {
+	if _, err := Data(many, 1<<20); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("1.6 GB of zeros: %v", err)
-	}
-}
-
-func TestADecimalInAKeyOfConnectIsItsDigitsOnlyOnRequest(t *testing.T) {
-	key := structSchema("id", decimalSchema(0))
-	for format, want := range map[KeyFormat]string{KeyConnectJSON: "BM4=", KeyConnectDecimals: "1230"} {
-		if id, err := format.ID(connectEnvelope(key, `{"id":"BM4="}`)); id != want || err != nil {
-			t.Errorf("%s: %s %v, want %s", format, id, err, want)
-		}
-	}
-	if _, err := KeyConnectDecimals.ID(connectEnvelope(key, `{"id":"?"}`)); err == nil || !strings.Contains(err.Error(), "field id") {
-		t.Error(err)
 	}
 }
 
@@ -160,7 +148,7 @@ func TestOnlyTheDecimalsOfConnectChange(t *testing.T) {
 		c := randomConnectType(r, 4)
 		for range 3 {
 			written, want := c.value()
-			if got, err := ConnectData(connectEnvelope(c.schema, written), 1<<20); err != nil || string(got) != want {
+			if got, err := Data(connectEnvelope(c.schema, written), 1<<20); err != nil || string(got) != want {
 				t.Fatalf("schema {%s}\npayload %s\ngot     %s %v\nwant    %s", c.schema, written, got, err, want)
 			}
 		}

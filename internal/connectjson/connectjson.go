@@ -1,4 +1,5 @@
-package module
+// Package connectjson decodes the keys and values that Kafka Connect's JsonConverter writes, with or without their schemas.
+package connectjson
 
 import (
 	"bytes"
@@ -7,25 +8,25 @@ import (
 	"fmt"
 )
 
-// ConnectPayload gives what stands under payload, beside its schema, in JSON that Kafka Connect's JsonConverter wrote. Other JSON, and what
-// is none, is returned as it is. The decimals of a payload cannot be read without the schema: ConnectData has their digits.
-func ConnectPayload(text []byte) []byte {
-	_, payload := splitConnect(text)
+// Payload returns the member payload of an object that has a schema and a payload. Any other text is returned as it is.
+// The decimals of a payload cannot be read without the schema: Data has their digits.
+func Payload(text []byte) []byte {
+	_, payload := split(text)
 	return payload
 }
 
-// ConnectData is ConnectPayload with each decimal as a string of its digits, such as "19.90", instead of base64. The error names the field.
-// It wraps ErrConnectTooLarge if the digits take the data past limit bytes.
-func ConnectData(text []byte, limit int) ([]byte, error) {
-	schema, payload := splitConnect(text)
-	if !bytes.Contains(schema, []byte(connectDecimal)) {
+// Data is Payload with each decimal as a string of its digits, such as "19.90", instead of base64. The error names the field.
+// It wraps ErrTooLarge if the digits take the data past limit bytes.
+func Data(text []byte, limit int) ([]byte, error) {
+	schema, payload := split(text)
+	if !bytes.Contains(schema, []byte(decimalName)) {
 		return payload, nil
 	}
-	return withDecimals(payload, connectTypeOf(schema), limit)
+	return withDecimals(payload, typeOf(schema), limit)
 }
 
-// splitConnect gives no schema, and the whole text, for what is not a schema with a payload.
-func splitConnect(text []byte) (schema, payload []byte) {
+// split gives no schema, and the whole text, for what is not a schema with a payload.
+func split(text []byte) (schema, payload []byte) {
 	if !bytes.Contains(text, []byte(`"payload"`)) {
 		return nil, text
 	}
@@ -36,21 +37,9 @@ func splitConnect(text []byte) (schema, payload []byte) {
 	return envelope["schema"], envelope["payload"]
 }
 
-// maxConnectKey bounds a key with the digits of its decimals.
-const maxConnectKey = 1 << 20
-
-// connectID is the id for a key that Kafka Connect wrote, with the digits of its decimals.
-func connectID(key []byte) (string, error) {
-	data, err := ConnectData(key, maxConnectKey)
-	if err != nil {
-		return "", fmt.Errorf("its key cannot become an id: %w", err)
-	}
-	return JSONKey(data)
-}
-
-// JSONKey is the id for a key that is JSON: the text of a string, the digits of a number. Of an object with one field, that field
+// ID is the id for a key that is JSON: the text of a string, the digits of a number. Of an object with one field, that field
 // counts, so {"id": 7} is 7. Other objects and arrays are their JSON without white space, with the fields in their order.
-func JSONKey(text []byte) (string, error) {
+func ID(text []byte) (string, error) {
 	text = bytes.TrimSpace(text)
 	if !json.Valid(text) {
 		return "", errors.New("its key is not JSON")

@@ -1,4 +1,4 @@
-package module
+package connectjson
 
 import (
 	"bytes"
@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// ErrConnectTooLarge means that the digits of its decimals make a payload larger than the caller allows.
-var ErrConnectTooLarge = errors.New("it is too large with the digits of its decimals")
+// ErrTooLarge means that the digits of its decimals make a payload larger than the caller allows.
+var ErrTooLarge = errors.New("it is too large with the digits of its decimals")
 
-// maxConnectDecimal bounds the bytes of a decimal, as for Avro: the time to make digits of them grows faster than their number.
-const maxConnectDecimal = 4096
+// maxDecimalBytes bounds the bytes of a decimal, as for Avro: the time to make digits of them grows faster than their number.
+const maxDecimalBytes = 4096
 
 // decimalWriter copies a payload, which is valid JSON, and replaces the base64 of its decimals by their digits. Everything else keeps its
 // text, so no number is rounded and no field changes its place.
@@ -29,7 +29,7 @@ type decimalWriter struct {
 	path   []string // to the value that has failed, the innermost name first
 }
 
-func withDecimals(payload []byte, t *connectType, limit int) ([]byte, error) {
+func withDecimals(payload []byte, t *schemaType, limit int) ([]byte, error) {
 	w := decimalWriter{in: payload, out: make([]byte, 0, len(payload)+32), limit: limit}
 	err := w.value(t)
 	if err != nil && len(w.path) > 0 {
@@ -50,7 +50,7 @@ func (w *decimalWriter) next() byte {
 	return w.in[w.at]
 }
 
-func (w *decimalWriter) value(t *connectType) error {
+func (w *decimalWriter) value(t *schemaType) error {
 	switch w.next() {
 	case '{':
 		return w.object(t)
@@ -69,10 +69,10 @@ func (w *decimalWriter) value(t *connectType) error {
 	return nil
 }
 
-func (w *decimalWriter) object(t *connectType) error {
+func (w *decimalWriter) object(t *schemaType) error {
 	for w.at++; w.next() != '}'; {
 		name := w.quoted()
-		var member *connectType
+		var member *schemaType
 		if t != nil {
 			member = t.values
 		}
@@ -88,10 +88,10 @@ func (w *decimalWriter) object(t *connectType) error {
 	return nil
 }
 
-func (w *decimalWriter) array(t *connectType) error {
+func (w *decimalWriter) array(t *schemaType) error {
 	w.at++
 	for i := 0; w.next() != ']'; i++ {
-		var item *connectType
+		var item *schemaType
 		if t != nil {
 			item = t.items
 		}
@@ -129,7 +129,7 @@ func unquote(quoted []byte) []byte {
 }
 
 // decimal replaces the string that was read last, and began at start.
-func (w *decimalWriter) decimal(t *connectType, start int, text []byte) error {
+func (w *decimalWriter) decimal(t *schemaType, start int, text []byte) error {
 	var room [24]byte
 	number, err := base64.StdEncoding.AppendDecode(room[:0], text)
 	switch {
@@ -137,15 +137,15 @@ func (w *decimalWriter) decimal(t *connectType, start int, text []byte) error {
 		return nil
 	case err != nil || len(number) == 0:
 		return fmt.Errorf("%.40q is no decimal in base64", text)
-	case len(number) > maxConnectDecimal:
-		return fmt.Errorf("a decimal of %d bytes, %d are allowed", len(number), maxConnectDecimal)
+	case len(number) > maxDecimalBytes:
+		return fmt.Errorf("a decimal of %d bytes, %d are allowed", len(number), maxDecimalBytes)
 	case t.noScale:
-		return fmt.Errorf("the schema of the decimal needs the parameter scale, from -%d to %[1]d", maxConnectScale)
+		return fmt.Errorf("the schema of the decimal needs the parameter scale, from -%d to %[1]d", maxScale)
 	}
 	w.out = appendScaled(append(w.out, w.in[w.copied:start]...), number, t.scale)
 	w.copied = w.at
 	if len(w.out) > w.limit {
-		return ErrConnectTooLarge
+		return ErrTooLarge
 	}
 	return nil
 }
