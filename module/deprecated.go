@@ -1,6 +1,9 @@
 package module
 
-import "github.com/statefun-kafka/statefun-kafka/internal/connectjson"
+import (
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
+)
 
 // These names were exported for the worker's own use. They stay because released versions have them.
 
@@ -24,3 +27,15 @@ var ErrConnectTooLarge = connectjson.ErrTooLarge
 //
 // Deprecated: Use KeyConnectJSON.ID, which also accepts a key with its schema.
 func JSONKey(text []byte) (string, error) { return connectjson.ID(text) }
+
+// GetsHeader reports whether a request header reaches the function.
+//
+// Deprecated: The worker applies Headers by itself.
+func (f *HTTPFunction) GetsHeader(name string) bool { return webnames.HeaderPasses(f.Headers, name) }
+
+// GetsParameter reports whether a query parameter, given by its decoded name, reaches the function.
+//
+// Deprecated: The worker applies Query by itself.
+func (f *HTTPFunction) GetsParameter(name string) bool {
+	return webnames.ParameterPasses(f.Query, name)
+}

@@ -1,8 +1,6 @@
 package module
 
-import (
-	"time"
-)
+import "time"
 
 // HTTPEgress is a service to which functions send HTTP requests. The worker makes them after the commit, and the function gets each answer
 // as a message.
@@ -75,7 +73,8 @@ type HTTPFunction struct {
 	Answer bool
 	// Types are the message types that clients may send, ValueType first. Without any, clients may send every type.
 	Types []string
-	// Headers and Query name the request headers and the query parameters that reach the function. See GetsHeader and GetsParameter.
+	// Headers and Query name the request headers and the query parameters that reach the function. A name that ends with a star stands
+	// for all names that begin like it, except for those of secrets.
 	Headers, Query []string
 	// Anonymous says that clients need no token, because the function checks who they are.
 	Anonymous bool

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 )
 
 // httpIngress reads statefun-kafka.v1/http-ingress.
@@ -73,12 +74,12 @@ func (r *reader) httpFunctions(o *object) []HTTPFunction {
 		if protocol.IsSimpleType(f.ValueType) {
 			one.blame("valueType", "the body is JSON, which a value of type "+f.ValueType+" is not", "give the type that the function has for JSON")
 		}
-		f.Anonymous, f.KeyHeader = one.flag("anonymous", false), one.checked("keyHeader", "", checkWebHeader)
+		f.Anonymous, f.KeyHeader = one.flag("anonymous", false), one.checked("keyHeader", "", webnames.CheckHeader)
 		f.Handshake = one.flag("handshake", false)
 		if f.Handshake && (f.ValueType != protocol.WebRequestType || !f.Answer) {
 			one.blame("handshake", "the function has to get whole requests, and to answer them", "give valueType: "+protocol.WebRequestType+", without answer: false")
 		}
-		f.Headers, f.Query = webNames(one, "headers", checkWebHeader), webNames(one, "query", checkWebParameter)
+		f.Headers, f.Query = webNames(one, "headers", webnames.CheckHeader), webNames(one, "query", webnames.CheckParameter)
 		f.Types, f.Read = clientTypes(one, &f), readableStates(one, &f)
 		one.done()
 		if first, twice := before[f.Function]; twice && f.Function != (protocol.TypeName{}) {

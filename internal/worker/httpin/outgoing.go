@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 )
 
 // workersHeaders are the headers of a request that the owner of the address reads itself.
@@ -36,7 +37,7 @@ func (e *exchange) outgoing(ctx context.Context, owner control.Member, f *forwar
 	out.URL.RawQuery = query
 	out.Header.Set("User-Agent", "") // or net/http adds its own, which the function would take for the client's
 	for name, values := range e.http.Header {
-		if slices.Contains(workersHeaders, name) || strings.EqualFold(name, function.KeyHeader) || function.GetsHeader(name) {
+		if slices.Contains(workersHeaders, name) || strings.EqualFold(name, function.KeyHeader) || webnames.HeaderPasses(function.Headers, name) {
 			out.Header[name] = values
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -101,7 +102,7 @@ var conditionHeaders = []string{"If-Match", "If-None-Match"}
 // may change the states before this one has its turn. Where nothing can be read, the worker gives out no ETag, and the headers mean nothing to it.
 func (s *server) checkUnconditional(r *http.Request, function *module.HTTPFunction) error {
 	for _, name := range conditionHeaders {
-		if len(r.Header[name]) > 0 && !function.GetsHeader(name) && len(s.service.worker.Readable(s.Listen, function.Function)) > 0 {
+		if len(r.Header[name]) > 0 && !webnames.HeaderPasses(function.Headers, name) && len(s.service.worker.Readable(s.Listen, function.Function)) > 0 {
 			return fmt.Errorf("the worker cannot check %s for a message: leave the header out, put what you expect into the message, and let the function compare", name)
 		}
 	}

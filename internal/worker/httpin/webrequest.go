@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -39,7 +40,7 @@ func selectFrom(r *http.Request, f *module.HTTPFunction) (webRequest, error) {
 	}
 	selected.Headers = map[string]string{}
 	for name, values := range r.Header {
-		if !f.GetsHeader(name) && (name != "Content-Type" || !takesRequests(f)) {
+		if !webnames.HeaderPasses(f.Headers, name) && (name != "Content-Type" || !takesRequests(f)) {
 			continue
 		}
 		value := strings.Join(values, ", ") // as RFC 9110 combines the lines of one header
@@ -64,7 +65,7 @@ func selectQuery(query string, f *module.HTTPFunction) string {
 		if decoded, err := url.QueryUnescape(name); err == nil {
 			name = decoded
 		}
-		return !f.GetsParameter(name)
+		return !webnames.ParameterPasses(f.Query, name)
 	}), "&")
 }
 
