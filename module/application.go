@@ -3,6 +3,8 @@ package module
 import (
 	"cmp"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 )
 
 // deadLetterEnd ends the name of the dead-letter topic that the worker makes of the application's id.
@@ -34,6 +36,11 @@ var timersWaitFor = []string{TimersWaitForFunction, TimersWaitForApplication}
 func parseTimersWait(text string) (time.Duration, error) {
 	wait, err := ParseDuration(text)
 	return cmp.Or(wait, -1), err
+}
+
+func parseDrain(text string) (*time.Duration, error) {
+	d, err := both(ParseDuration, durations.CheckDrain)(text)
+	return &d, err
 }
 
 // declareApplication takes in an application, of a file or of the program.
@@ -70,7 +77,7 @@ func (r *reader) programApplication(a Application) {
 	a.GroupProtocol = cmp.Or(a.GroupProtocol, GroupClassic)
 	blame("groupProtocol", checkWord(a.GroupProtocol, groupProtocols))
 	if a.Drain != nil {
-		blame("drain", CheckDrain(*a.Drain))
+		blame("drain", durations.CheckDrain(*a.Drain))
 	}
 	a.Limits = a.Limits.complete()
 	a.Limits.check(blame)

@@ -59,14 +59,14 @@ type Application struct {
 	Partitions int
 	// CommitInterval is a lower bound for the time between two commits; 0: commit as soon as it pays.
 	CommitInterval time.Duration
-	// TimersWait is how long delayed messages wait for a partition of a topic that cannot be read; 0: DefaultTimersWait. If it is negative, they
+	// TimersWait is how long delayed messages wait for a partition of a topic that cannot be read; 0: a minute. If it is negative, they
 	// wait for no record and fire by the clock, which module.yaml writes as 0s.
 	TimersWait time.Duration
 	// TimersWaitFor is TimersWaitForFunction, which is the default, or TimersWaitForApplication.
 	TimersWaitFor string
 	// StandbyReplicas is how many workers beside its owner keep a copy of a partition's state on their disks.
 	StandbyReplicas int
-	// Drain is how long a worker waits for calls and HTTP requests under way before it stops or gives their partition away; nil: DefaultDrain.
+	// Drain is how long a worker waits for calls and HTTP requests under way before it stops or gives their partition away; nil: 8 s.
 	Drain *time.Duration
 	// GroupProtocol is GroupClassic or GroupConsumer.
 	GroupProtocol string
@@ -76,9 +76,6 @@ type Application struct {
 	Recording *Recording
 	Position
 }
-
-// DefaultTimersWait is the default of Application.TimersWait.
-const DefaultTimersWait = time.Minute
 
 // The earlier records for which a delayed message waits.
 const (

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -177,11 +178,11 @@ func (m *Module) printApplication() Document {
 	if a.TimersWaitFor != TimersWaitForFunction {
 		spec.TimersWaitFor = printed(a.TimersWaitFor)
 	}
-	if a.TimersWait != 0 && a.TimersWait != DefaultTimersWait { // a default is left out, so that older workers in the group print the same module
+	if a.TimersWait != 0 && a.TimersWait != durations.DefaultTimersWait { // a default is left out, so that older workers in the group print the same module
 		spec.TimersWait = printDuration(max(a.TimersWait, 0))
 	}
 	spec.DeadLetter.Topic, spec.Recording = printed(a.DeadLetter.Topic), a.Recording.print()
-	if a.Drain != nil && *a.Drain != DefaultDrain { // workers of older versions refuse the key
+	if a.Drain != nil && *a.Drain != durations.DefaultDrain { // workers of older versions refuse the key
 		spec.Drain = printDuration(*a.Drain)
 	}
 	d := Document{Kind: kindApplication}
@@ -432,21 +433,7 @@ func printProperties(list []Property) []map[string]printed {
 	return out
 }
 
-// printDuration writes a duration in the largest unit that it is a whole number of.
-func printDuration(d time.Duration) printed {
-	for _, u := range []struct {
-		name string
-		size time.Duration
-	}{{"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond}, {"µs", time.Microsecond}} {
-		if d != 0 && d%u.size == 0 {
-			return printed(fmt.Sprintf("%d%s", d/u.size, u.name))
-		}
-	}
-	if d == 0 {
-		return "0s"
-	}
-	return printed(fmt.Sprintf("%dns", d))
-}
+func printDuration(d time.Duration) printed { return printed(durations.Format(d)) }
 
 // printMemory writes a size in the largest unit that it is a whole number of.
 func printMemory(size int64) printed {

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
-	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // This file lets calls and HTTP requests finish before their partitions leave the worker, so that the next owner does not repeat them.
@@ -290,7 +290,7 @@ func (w *runningWorker) heldByHandOver(partition int32, functions []protocol.Typ
 // rebalanceLasts reports whether the group has waited so long for a drain that timers would soon give up on a partition. With the classic protocol,
 // partitions that are given up meanwhile have no owner, but nothing is wrong with them.
 func (w *runningWorker) rebalanceLasts() bool {
-	wait := cmp.Or(w.module.get().Application.TimersWait, module.DefaultTimersWait)
+	wait := cmp.Or(w.module.get().Application.TimersWait, durations.DefaultTimersWait)
 	return !w.group.Consumer && !w.owned.rebalanceBegan.IsZero() && w.now.Sub(w.owned.rebalanceBegan) > wait/2
 }
 

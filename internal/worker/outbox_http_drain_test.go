@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -30,7 +31,7 @@ func TestACleanRestartRepeatsNoRequest(t *testing.T) {
 		want     string
 	}{
 		"the stop waits":              {10, time.Second, "a=201"},
-		"its only attempt takes long": {1, 2 * module.DefaultDrain, "a=0timeout"},
+		"its only attempt takes long": {1, 2 * durations.DefaultDrain, "a=0timeout"},
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
 			l, service := asking(t, setting{}, func(e *module.HTTPEgress) { e.MaxAttempts, e.Timeout = c.attempts, time.Minute })

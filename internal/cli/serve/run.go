@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -55,7 +56,7 @@ func (f *workerFlags) setDrain(text string) error {
 		return errors.New("write a number and a unit, such as 30s or 2m")
 	}
 	f.drain = &d
-	return module.CheckDrain(d)
+	return durations.CheckDrain(d)
 }
 
 // NewRun returns the command run.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
@@ -107,7 +108,7 @@ func New(c Config) *Gate { return &Gate{Config: c, stalls: map[module.TopicParti
 
 // Reset forgets all proofs, and takes the tasks that run now. A new task reads records again that the former one had.
 func (g *Gate) Reset(a *module.Application, topics []Topic, tasks []*task.Task, now time.Time) error {
-	g.wait, g.tasks, g.processed = max(cmp.Or(a.TimersWait, module.DefaultTimersWait), 0), tasks, nil
+	g.wait, g.tasks, g.processed = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), tasks, nil
 	if a.TimersWaitFor == module.TimersWaitForApplication && g.wait > 0 {
 		g.processed = &processed{unsettled: true, messages: task.NewAwaited()}
 	}
