@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/yamlfile"
 )
 
 // modulesOf removes files that are not modules from a folder with a module.yaml, such as the docker-compose.yml of a project:
@@ -33,7 +35,7 @@ func (r *reader) isOther(path string) bool {
 		return false
 	}
 	quiet := newReader(r.opt)
-	for _, d := range splitDocuments(plain(text)) {
+	for _, d := range yamlfile.Split(yamlfile.Normalize(text)) {
 		root, ok := quiet.parse(path, d)
 		if quiet.misshapen {
 			return true

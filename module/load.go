@@ -11,13 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/yamlfile"
 )
 
 // Options say how modules are loaded.
@@ -314,13 +312,13 @@ func readUpTo(path string, limit int64) ([]byte, error) {
 // read parses the documents of one file, for readDocuments.
 func (r *reader) read(path string, text []byte) {
 	r.loaded = append(r.loaded, path)
-	text = plain(text)
+	text = yamlfile.Normalize(text)
 	if bytes.ContainsRune(text[:min(len(text), 4)], 0) {
 		r.report(Position{File: path}, "looks like UTF-16 without a byte order mark", "save it as UTF-8")
 		return
 	}
 	r.fillings.texts = append(r.fillings.texts, string(text))
-	documents := splitDocuments(text)
+	documents := yamlfile.Split(text)
 	for _, d := range documents {
 		if r.full() {
 			return
@@ -349,17 +347,6 @@ func (r *reader) readDocuments() {
 		}
 	}
 	r.components, r.unread = nil, nil
-}
-
-// plain is the text of a file in UTF-8, with the ends of lines of Unix. Editors and shells on Windows save it with a byte order mark, and
-// as UTF-16.
-func plain(text []byte) []byte {
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), text)
-	if err != nil {
-		decoded = text // the parser names what is wrong
-	}
-	decoded = bytes.ReplaceAll(decoded, []byte("\r\n"), []byte("\n"))
-	return unpasted(bytes.ReplaceAll(decoded, []byte("\r"), []byte("\n"))) // old Macs; YAML says the same
 }
 
 // filePath turns a StateFun location into a path: file:… as it stands, classpath:… below the module's

@@ -2,9 +2,12 @@ package module
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/yamlfile"
 )
 
 // A node is a value of a module file with its place and its path from the document's root.
@@ -83,6 +86,16 @@ func (n node) text() (string, bool) {
 	return "", false
 }
 
+// typographic are the quotes that word processors and chats put in the place of ordinary ones.
+var typographic = regexp.MustCompile("^[“”„‟‘’‚«»].*[“”‟‘’«»]$")
+
+// checkQuotes warns of text in quotes that belong to the text.
+func (n node) checkQuotes(text string) {
+	if typographic.MatchString(text) {
+		n.r.warn(n.at, n.named("the quotes “ ” are a part of the text, because YAML does not know them"), `write "`)
+	}
+}
+
 // list returns the elements of a list.
 func (n node) list() []node {
 	s, ok := n.yaml.(*ast.SequenceNode)
@@ -92,7 +105,7 @@ func (n node) list() []node {
 	}
 	elements := make([]node, 0, len(s.Values))
 	for i, v := range s.Values {
-		e := node{r: n.r, source: n.source, path: fmt.Sprintf("%s[%d]", n.path, i), yaml: n.source.resolve(v)}
+		e := node{r: n.r, source: n.source, path: fmt.Sprintf("%s[%d]", n.path, i), yaml: n.source.Resolve(v)}
 		e.at = n.source.position(v, n.at)
 		if _, alias := v.(*ast.AliasNode); !alias {
 			e.at = n.source.position(e.yaml, e.at)
@@ -137,7 +150,7 @@ func (o *object) add(value ast.Node, depth int) bool {
 
 // merge takes in the keys of another map (<<: *anchor); keys of the map itself go before them.
 func (o *object) merge(pair *ast.MappingValueNode, depth int) {
-	if depth >= maxIndirection || !o.add(o.source.resolve(pair.Value), depth+1) {
+	if depth >= yamlfile.MaxIndirection || !o.add(o.source.Resolve(pair.Value), depth+1) {
 		at := o.source.position(pair.Key, o.at)
 		o.r.report(at, o.named("<< needs a map with an anchor"), "")
 	}
@@ -145,9 +158,9 @@ func (o *object) merge(pair *ast.MappingValueNode, depth int) {
 
 // put takes in one key. A key given twice in one map is refused: which one counts would be a guess.
 func (o *object) put(pair *ast.MappingValueNode, depth int) {
-	key := keyText(o.source.resolve(pair.Key))
-	f := field{key: key, depth: depth, at: o.source.position(o.source.resolve(pair.Key), o.at)}
-	f.node = node{r: o.r, source: o.source, path: join(o.path, key), yaml: o.source.resolve(pair.Value)}
+	key := keyText(o.source.Resolve(pair.Key))
+	f := field{key: key, depth: depth, at: o.source.position(o.source.Resolve(pair.Key), o.at)}
+	f.node = node{r: o.r, source: o.source, path: join(o.path, key), yaml: o.source.Resolve(pair.Value)}
 	f.node.at = f.at
 	switch pair.Value.(type) {
 	case *ast.AliasNode, nil:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/yamlfile"
 )
 
 // An object is a map of a module file. Its methods read one key each: they return the default when the
@@ -308,8 +309,8 @@ func (o *object) pairs(key string) []field {
 func (o *object) properties() []Property {
 	var list []Property
 	given := o.pairs("properties")
-	if len(given) > mostKeys {
-		o.blame("properties", fmt.Sprintf("has %d properties, more than %d", len(given), mostKeys), "")
+	if len(given) > yamlfile.MostKeys {
+		o.blame("properties", fmt.Sprintf("has %d properties, more than %d", len(given), yamlfile.MostKeys), "")
 		return nil
 	}
 	for _, f := range given {

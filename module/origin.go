@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"regexp"
 	"strconv"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/yamlfile"
 )
 
 // originComment is how a generated document says which line of a program it comes from.
@@ -16,11 +18,11 @@ type origin struct {
 	declared    Position
 }
 
-func (r *reader) noteOrigin(file string, d document) {
-	if match := originComment.FindSubmatch(d.text); match != nil {
+func (r *reader) noteOrigin(file string, d yamlfile.Document) {
+	if match := originComment.FindSubmatch(d.Text); match != nil {
 		line, _ := strconv.Atoi(string(match[2])) // it has at most nine digits
-		last := d.linesBefore + bytes.Count(bytes.TrimSuffix(d.text, []byte("\n")), []byte("\n")) + 1
-		r.origins = append(r.origins, origin{file, d.linesBefore + 1, last, Position{File: shown(string(match[1])), Line: line}})
+		last := d.LinesBefore + bytes.Count(bytes.TrimSuffix(d.Text, []byte("\n")), []byte("\n")) + 1
+		r.origins = append(r.origins, origin{file, d.LinesBefore + 1, last, Position{File: shown(string(match[1])), Line: line}})
 	}
 }
 

@@ -2,7 +2,6 @@ package module
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -98,11 +97,6 @@ func (r *reader) nearestZone(name string) string {
 	}
 	return r.nearest(name, zones)
 }
-
-// unquotedCron finds an expression that begins with a sign that YAML has a meaning for.
-var unquotedCron = regexp.MustCompile(`\bcron:\s+[*@]`)
-
-const quoteCron = `put the expression in quotes, as cron: "*/5 * * * *" or cron: "@daily"`
 
 // cron reads a cron expression.
 func (o *object) cron(key string) string {

@@ -55,7 +55,7 @@ func TestAnExpressionThatYAMLMisreadsIsToldToBeQuoted(t *testing.T) {
 		for _, body := range []string{"spec:\n  id: shop/s\n  cron: %s\n  function: shop/f\n", "override:\n  paused: false\n  cron: %s\n"} {
 			t.Run(expression, func(t *testing.T) {
 				_, err := besideGenerated(t, "kind: "+kindSchedule+"\n"+fmt.Sprintf(body, expression))
-				if got := problemLines(t, err); !strings.HasPrefix(got, "own.yaml:4: ") || !strings.Contains(got, quoteCron) {
+				if got := problemLines(t, err); !strings.HasPrefix(got, "own.yaml:4: ") || !strings.Contains(got, `put the expression in quotes, as cron: "*/5 * * * *" or cron: "@daily"`) {
 					t.Errorf("got %s", got)
 				}
 			})

@@ -1,4 +1,4 @@
-package module
+package yamlfile
 
 import (
 	"errors"
@@ -12,13 +12,15 @@ import (
 // is nested and of how many keys a map has, and each of its nodes keeps the whole path to it. All limits are far above any module.
 const (
 	deepest      = 100       // a module has 10 levels
-	mostKeys     = 1_000     // of one map; a module has 30
 	mostBefore   = 10        // anchors and tags before one value
 	mostSigns    = 500_000   // of YAML in one document, which a token each may come from
 	longestPaths = 256 << 20 // of all nodes of a document
 	// leastExpanded is how much a small document may become when its aliases are replaced by what they stand for.
 	leastExpanded = 100_000
 )
+
+// MostKeys bounds the keys of one map. A module has 30.
+const MostKeys = 1_000
 
 // errShape is of documents that are YAML and cannot be a module.
 var errShape = errors.New("it cannot be a module")
@@ -65,8 +67,8 @@ func checkShape(tokens token.Tokens) error {
 			return &shapeError{tk, fmt.Sprintf("is nested more than %d levels deep", deepest)}
 		case s.before > mostBefore:
 			return &shapeError{tk, fmt.Sprintf("value has more than %d anchors and tags", mostBefore)}
-		case top.keys > mostKeys:
-			return &shapeError{tk, fmt.Sprintf("is the map's key number %d", mostKeys+1)}
+		case top.keys > MostKeys:
+			return &shapeError{tk, fmt.Sprintf("is the map's key number %d", MostKeys+1)}
 		case s.paths > longestPaths:
 			return &shapeError{tk, "has too long keys above it"}
 		}
@@ -143,19 +145,19 @@ func (s *shape) entry(column int, list bool) {
 
 // An expansion counts what a document consists of when its aliases are replaced.
 type expansion struct {
-	source *source
-	sizes  map[ast.Node]int // of the anchors' values; 0: it is being counted
-	most   int
+	anchors anchors
+	sizes   map[ast.Node]int // of the anchors' values; 0: it is being counted
+	most    int
 }
 
 // checkAliases refuses a document whose aliases stand for far more than the document has, and one with an alias inside of what it
 // stands for.
-func (s *source) checkAliases(root ast.Node, bytes int) error {
-	if len(s.anchors) == 0 {
+func (t Tree) checkAliases(bytes int) error {
+	if len(t.anchors) == 0 {
 		return nil
 	}
-	e := expansion{source: s, sizes: map[ast.Node]int{}, most: leastExpanded + bytes}
-	size, err := e.size(root)
+	e := expansion{anchors: t.anchors, sizes: map[ast.Node]int{}, most: leastExpanded + bytes}
+	size, err := e.size(t.Root)
 	if err == nil && size > e.most {
 		err = fmt.Errorf("its aliases stand for more than %d values: %w", e.most, errShape)
 	}
@@ -201,7 +203,7 @@ func (e *expansion) alias(a *ast.AliasNode) (int, error) {
 		return 1, nil
 	}
 	name := a.Value.GetToken().Value
-	target, known := e.source.anchors[name]
+	target, known := e.anchors[name]
 	if !known || target == nil {
 		return 1, nil
 	}

@@ -1,4 +1,4 @@
-package module
+package yamlfile
 
 import (
 	"bytes"
@@ -67,15 +67,10 @@ func ordinary(text string) string {
 	})
 }
 
-// typographic are the quotes that word processors and chats put in the place of ordinary ones.
-var typographic = regexp.MustCompile("^[“”„‟‘’‚«»].*[“”‟‘’«»]$")
+// unquotedCron finds an expression that begins with a sign that YAML has a meaning for.
+var unquotedCron = regexp.MustCompile(`\bcron:\s+[*@]`)
 
-// checkQuotes warns of text in quotes that belong to the text.
-func (n node) checkQuotes(text string) {
-	if typographic.MatchString(text) {
-		n.r.warn(n.at, n.named("the quotes “ ” are a part of the text, because YAML does not know them"), `write "`)
-	}
-}
+const quoteCron = `put the expression in quotes, as cron: "*/5 * * * *" or cron: "@daily"`
 
 // pastedHint says what is odd about the line that the parser stops at; "" when there is nothing.
 func pastedHint(text []byte, line int) string {
