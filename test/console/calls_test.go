@@ -7,9 +7,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // wished is a call of a cart, so many minutes ago, that replaces its wish.

@@ -21,9 +21,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/console"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/history"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 

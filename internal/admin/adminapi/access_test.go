@@ -15,8 +15,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // tokenFile has a token for each role, called as the role.

@@ -10,7 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 func TestTheStatusTellsWhatIsHeldBackForATopic(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // withModule is a worker that runs a module of its own.

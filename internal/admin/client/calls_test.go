@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/console"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // visitor is somebody who looks at the console without a browser.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // connection is one whose other end sends nothing more until the deadline that is set.

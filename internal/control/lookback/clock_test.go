@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/controltest"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/lookback"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
 
 // stateIn shows the states in a minute, with a question mark for a doubt.
