@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
@@ -41,6 +42,7 @@ type SenderConfig struct {
 	Written prometheus.Counter // messages that went to the topic
 	Left    prometheus.Counter // changes to the direct way that a cut has ended
 	Log     *slog.Logger
+	Retries retried.Reporter
 }
 
 // A Sender takes messages from one partition of the application to another.
@@ -239,6 +241,7 @@ func (s *Sender) LearnEnds(ctx context.Context, begun Switches) {
 				s.Post(func() { s.learned(begun, ends) })
 				return
 			}
+			s.Retries.Report(retried.Failure{Job: "read the end offsets of the mailbox topic", Err: err})
 			s.Log.Warn("could not read the end offsets of the mailbox topic, trying again", "error", err)
 			if !backoff.Sleep(ctx, retryEnds) {
 				return

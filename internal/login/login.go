@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/lograte"
 )
 
@@ -48,6 +49,7 @@ type Config struct {
 // Options are what the log-ins of a program have in common. Each may be nil.
 type Options struct {
 	Log     *slog.Logger
+	Retries retried.Reporter
 	Metrics *Metrics
 	// Dial makes connections; nil: the system does.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -375,6 +377,7 @@ func (l *Login) publish(t *Token, err error, notBefore time.Time) {
 	case recovered:
 		l.options.Log.Info("a log-in gets tokens again", "login", l.config.Name)
 	case err != nil && l.warned.Allow(time.Now(), warnEvery):
+		l.options.Retries.Report(retried.Failure{Job: "get a token for the log-in of " + l.config.Name, Err: err})
 		l.options.Log.Warn("could not get a token for the log-in of "+l.config.Name+", trying again", "has_valid_token", l.Ready() != nil, "error", err)
 	}
 }

@@ -2,13 +2,13 @@ package worker
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
@@ -63,7 +63,7 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 		},
 		trimmer: trimmer{
 			cluster: w.group.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources,
-			deleting: periodicJob{log: w.log, warning: "could not delete processed records, trying again", owned: &w.owned},
+			deleting: w.periodicJob("delete processed records"),
 		},
 	}
 }
@@ -181,7 +181,7 @@ type trimmer struct {
 	epoch      *epoch
 	partitions partitions
 	sources    *sources.Sources
-	deleting   periodicJob
+	deleting   health.PeriodicJob
 
 	last time.Time
 }
@@ -201,7 +201,7 @@ func (t *trimmer) trim(now time.Time, transaction *cutTransaction) {
 	ctx := t.epoch.ctx
 	t.background.run(func() {
 		if err := t.cluster.Trim(ctx, below); ctx.Err() == nil {
-			t.background.post(func() { t.deleting.ended(err) })
+			t.background.post(func() { t.deleting.Ended(err) })
 		}
 	})
 }
@@ -223,22 +223,9 @@ func (t *trimmer) deletable(transaction *cutTransaction) kadm.Offsets {
 	return below
 }
 
-// periodicJob logs the failures of work that the worker repeats by itself. It is silent during an outage of the brokers, which readiness and
-// ownership report already. Only the loop touches it.
-type periodicJob struct {
-	log     *slog.Logger
-	warning string
-	owned   *ownership
-
-	failed bool // the last run failed although the group was reachable
-}
-
-// ended records the result of a run, and warns from the second failure in a row. A single failure may be the first sign of an outage, which the
-// group's client notices only some seconds later.
-func (c *periodicJob) ended(err error) {
-	again := c.failed
-	c.failed = err != nil && c.owned.groupErr == nil
-	if again && c.failed {
-		c.log.Warn(c.warning, "error", err)
+// periodicJob returns what logs and reports the failures of a job that the loop repeats.
+func (w *runningWorker) periodicJob(job string) health.PeriodicJob {
+	return health.PeriodicJob{
+		Log: w.log, Retries: w.retries.Note, Job: job, Warning: "could not " + job + ", trying again", Outage: func() bool { return w.owned.groupErr != nil },
 	}
 }

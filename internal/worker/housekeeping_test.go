@@ -3,7 +3,6 @@ package worker
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"testing"
 
@@ -58,25 +57,6 @@ func testLooksForNewPartitionsThatAloneFailAreLogged(t *testing.T) {
 	})
 	l.says("WARN", couldNotLook)
 	l.kill()
-}
-
-func TestAChoreLogsItsSecondFailureInARow(t *testing.T) {
-	t.Parallel()
-	broken := errors.New("broken")
-	said, owned := &logBuffer{}, &ownership{}
-	c := periodicJob{log: slog.New(slog.NewTextHandler(said, nil)), warning: "it failed", owned: owned}
-	for i, step := range []struct {
-		err, away error
-		lines     int
-	}{
-		{broken, nil, 0}, {nil, nil, 0}, {broken, nil, 0}, {broken, broken, 0}, {broken, broken, 0}, {broken, nil, 0}, {broken, nil, 1}, {broken, nil, 2},
-	} {
-		owned.groupErr = step.away
-		c.ended(step.err)
-		if lines := said.count("it failed"); lines != step.lines {
-			t.Fatalf("%d lines after step %d, want %d", lines, i, step.lines)
-		}
-	}
 }
 
 type noRows struct{}

@@ -8,7 +8,7 @@ import (
 
 // newLogins returns the set of log-ins at functions and services. It is empty until the worker runs.
 func (w *Worker) newLogins() *login.Set {
-	return login.NewSet(login.Options{Log: w.log, Metrics: login.NewMetrics(w.given.Registerer), Dial: w.given.Dial, Secret: w.newClientSecret})
+	return login.NewSet(login.Options{Log: w.log, Retries: w.retries.Note, Metrics: login.NewMetrics(w.given.Registerer), Dial: w.given.Dial, Secret: w.newClientSecret})
 }
 
 // newClientSecret reads the module again for the secret of a client that its token server refuses. No other change of the module is applied.

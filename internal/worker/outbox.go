@@ -71,10 +71,11 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	destinations := map[string]outbox.Destination{}
 	for _, d := range w.destinations {
 		if d.egress == nil {
-			destinations[d.sink.ID.String()] = outbox.Destination{Open: func() (outbox.Target, error) { return d.target, nil }, Shown: true}
+			destinations[d.sink.ID.String()] = outbox.Destination{Open: func() (outbox.Target, error) { return d.target, nil }, Shown: true, Retries: w.retries.Note}
 			continue
 		}
 		destinations[d.egress.ID.String()] = outbox.Destination{
+			Retries: w.retries.Note,
 			Open:    func() (outbox.Target, error) { return w.openEgress(d.egress, d.settings) },
 			Cluster: d.settings.String(), Shown: d.egress.OtherCluster != nil,
 		}

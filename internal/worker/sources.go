@@ -62,7 +62,7 @@ type sourceDiscoveries struct {
 	underWay map[*dedicatedIngress]*sourceDiscovery // at most one for each cluster; the key nil is the application's cluster
 	lookNow  chan struct{}                          // wakes watch early
 	current  atomic.Pointer[sources.Sources]        // the current module's sources, for other goroutines
-	lookJob  periodicJob
+	lookJob  health.PeriodicJob
 }
 
 // discoveredSource is a source that a task was given.
@@ -88,7 +88,7 @@ func (ds *sourceDiscoveries) watch(ctx context.Context, every time.Duration) {
 			return
 		}
 		ds.background.post(func() {
-			ds.lookJob.ended(err)
+			ds.lookJob.Ended(err)
 			if err == nil {
 				ds.extend()
 			}

@@ -86,10 +86,10 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		Topic: r.topics.Mailbox, TopicIDs: r.topics.IDs,
 	}
 	r.self = &membership.Worker{
-		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log,
+		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log, Retries: w.retries.Note,
 		Finisher: transaction.NewFinisher(r.group.Cluster, w.clients.producing, r.config.ApplicationID, w.log),
 	}
-	r.self.Finisher.OnMarker = w.metrics.markers.Inc
+	r.self.Finisher.OnMarker, r.self.Finisher.Retries = w.metrics.markers.Inc, w.retries.Note
 	err = r.awaitRights(ctx, w, "starting: it asks the coordinator of its group whether its name is free", func() error {
 		return r.self.CheckName(ctx, r.store.Identity(), r.config.StateDir) // before the producers: opening them fences whoever has the name
 	})

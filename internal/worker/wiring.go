@@ -120,7 +120,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	w.outbox = w.newOutbox()
 	w.messages = router.NewSender(router.SenderConfig{
 		Topic: w.topics.Mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.group.Cluster.Ends,
-		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log,
+		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log, Retries: w.retries.Note,
 	})
 	w.calls = w.newCalls()
 	w.canaryLines = failureLog{}
@@ -164,7 +164,7 @@ func (w *runningWorker) connectTakeovers() {
 		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
 		stops: w.stops, gone: &w.gone,
 		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
-		lookJob: periodicJob{log: w.log, warning: "could not look for new partitions, trying again", owned: &w.owned},
+		lookJob: w.periodicJob("look for new partitions"),
 	}
 	w.discoveries.current.Store(w.sources)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -24,6 +25,8 @@ import (
 type Finisher struct {
 	// OnMarker is called for each missing marker that was asked for again. It may be replaced before the Finisher is used.
 	OnMarker func()
+	// Retries gets the failures of sweeps, and of senders that take their ids. It may be set before the Finisher is used.
+	Retries retried.Reporter
 
 	cluster *cluster.Client
 	kafka   kafka.Settings // opens the client that writes missing markers

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
@@ -80,10 +81,13 @@ func (f *Finisher) warn(left []error) {
 	if first < 0 {
 		return
 	}
+	failure := retried.Failure{Job: "make sure that a transaction has ended on all its partitions", Err: left[first]}
 	said := []any{"error", left[first]}
 	if at, is := errors.AsType[cluster.PartitionError](left[first]); is {
+		failure.ErrTopic = at.Topic
 		said = append(said, "topic", at.Topic)
 	}
+	f.Retries.Report(failure)
 	f.log.Warn("could not make sure that a transaction has ended on all its partitions, trying again", said...)
 }
 

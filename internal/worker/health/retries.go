@@ -1,9 +1,7 @@
 package health
 
 import (
-	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
@@ -22,50 +21,50 @@ const (
 	minRetries = 3
 )
 
-// Retries finds the jobs at which a worker fails again and again. All parts of a worker log such a failure as "could not ..., trying again", so the log is
-// the one place that knows them all. Any goroutine may use Retries.
+// Retries finds the jobs at which a worker fails again and again. Each job reports its failures to Note. Any goroutine may use Retries.
 type Retries struct {
 	mu   sync.Mutex
-	runs map[string]retryRun // by what could not be done
+	runs map[string]retryRun // by job
 }
 
-// NewRetries returns a Retries, and a handler that shows it each warning before next gets the line.
-func NewRetries(next slog.Handler) (*Retries, slog.Handler) {
-	r := &Retries{runs: map[string]retryRun{}}
-	return r, retryHandler{next, r}
-}
+// NewRetries returns a Retries that knows of no failure.
+func NewRetries() *Retries { return &Retries{runs: map[string]retryRun{}} }
 
-// retryRun is a series of failures of one kind.
+// retryRun is a series of failures of one job.
 type retryRun struct {
 	first, last time.Time
 	gap         time.Duration // the longest pause between two failures
 	count       int
 	why         string
+	independent bool
 }
 
-// note takes in a warning. It keeps only Kafka's own words of the error, because every role may see the hindrance.
-func (r *Retries) note(line *slog.Record) {
-	what, again := strings.CutSuffix(line.Message, ", trying again")
-	if !again || !strings.HasPrefix(what, "could not ") {
-		return
-	}
-	var why []string
-	line.Attrs(func(a slog.Attr) bool {
-		var refusal *kerr.Error
-		if err, is := a.Value.Any().(error); is && errors.As(err, &refusal) {
-			why = append(why, refusal.Error())
-		} else if a.Key == "topic" {
-			why = append(why, "topic "+a.Value.String())
-		}
-		return true
-	})
+// Note takes in a failure that has just happened. It is the retried.Reporter of all parts of a worker.
+func (r *Retries) Note(f retried.Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	run := r.runs[what]
-	if line.Time.Sub(run.last) > retryGap {
-		run = retryRun{first: line.Time, last: line.Time}
+	run, now := r.runs[f.Job], time.Now()
+	if now.Sub(run.last) > retryGap {
+		run = retryRun{first: now, last: now}
 	}
-	r.runs[what] = retryRun{run.first, line.Time, max(run.gap, line.Time.Sub(run.last)), run.count + 1, strings.Join(why, ": ")}
+	r.runs[f.Job] = retryRun{
+		first: run.first, last: now, gap: max(run.gap, now.Sub(run.last)), count: run.count + 1, why: publicCause(f), independent: f.Independent,
+	}
+}
+
+// publicCause keeps only the topic and Kafka's own words of a failure, because every role may see the hindrance.
+func publicCause(f retried.Failure) string {
+	var why []string
+	if f.Topic != "" {
+		why = append(why, "topic "+f.Topic)
+	}
+	if refusal, is := errors.AsType[*kerr.Error](f.Err); is {
+		why = append(why, refusal.Error())
+	}
+	if f.ErrTopic != "" {
+		why = append(why, "topic "+f.ErrTopic)
+	}
+	return strings.Join(why, ": ")
 }
 
 // over reports whether the next failure of the run is overdue.
@@ -76,9 +75,9 @@ func (r *Retries) Refused(now time.Time) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var all []string
-	for _, what := range slices.Sorted(maps.Keys(r.runs)) {
-		if run := r.runs[what]; run.why != "" && !run.over(now) && now.Sub(run.last) < InquireEvery {
-			all = append(all, "the worker "+what+": "+run.why)
+	for _, job := range slices.Sorted(maps.Keys(r.runs)) {
+		if run := r.runs[job]; run.why != "" && !run.independent && !run.over(now) && now.Sub(run.last) < InquireEvery {
+			all = append(all, "the worker could not "+job+": "+run.why)
 		}
 	}
 	return strings.Join(all, "; ")
@@ -88,47 +87,15 @@ func (r *Retries) Refused(now time.Time) string {
 func (r *Retries) Hindrances(worker string, now time.Time) (list []control.Hindrance) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, what := range slices.Sorted(maps.Keys(r.runs)) {
-		run := r.runs[what]
+	for _, job := range slices.Sorted(maps.Keys(r.runs)) {
+		run := r.runs[job]
 		if run.count < minRetries || run.last.Sub(run.first) < control.LongWait || run.over(now) {
 			continue
 		}
 		list = append(list, control.Hindrance{
-			Kind: control.HindranceRetrying, What: "worker " + worker + " " + what + ", again and again", Why: run.why, Since: &run.first,
+			Kind: control.HindranceRetrying, What: "worker " + worker + " could not " + job + ", again and again", Why: run.why, Since: &run.first,
 			Advice: "Find the error in the worker's log, and check topics and rights with statefun-kafka doctor; the worker tries again by itself",
 		})
 	}
 	return list
-}
-
-// retryHandler shows all warnings to Retries, also those that the level of the log leaves out.
-type retryHandler struct {
-	slog.Handler
-	retries *Retries
-}
-
-// Enabled reports whether a level is logged or noted.
-func (h retryHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return level == slog.LevelWarn || h.Handler.Enabled(ctx, level)
-}
-
-// Handle notes a warning, and passes the line on if its level is logged.
-func (h retryHandler) Handle(ctx context.Context, line slog.Record) error {
-	if line.Level == slog.LevelWarn {
-		h.retries.note(&line)
-	}
-	if !h.Handler.Enabled(ctx, line.Level) {
-		return nil
-	}
-	return h.Handler.Handle(ctx, line)
-}
-
-// WithAttrs returns a handler with further attributes that reports to the same Retries.
-func (h retryHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return retryHandler{h.Handler.WithAttrs(attrs), h.retries}
-}
-
-// WithGroup returns a handler with a group that reports to the same Retries.
-func (h retryHandler) WithGroup(name string) slog.Handler {
-	return retryHandler{h.Handler.WithGroup(name), h.retries}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -27,6 +28,7 @@ type Worker struct {
 	// Finisher ends the transactions that other workers have left open.
 	Finisher *transaction.Finisher
 	Log      *slog.Logger
+	Retries  retried.Reporter
 }
 
 // TransactionalID names one of the worker's producers. Ids are stable and few: a broker remembers each for days.

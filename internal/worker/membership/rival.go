@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -52,6 +53,7 @@ func (m *Member) holderOfName(ctx context.Context) (holder cluster.Member, found
 	defer cancel()
 	members, err := m.config.Group.Members(bounded)
 	if err != nil && ctx.Err() == nil {
+		m.config.Retries.Report(retried.Failure{Job: "ask who has this worker's name", Err: err})
 		m.config.Log.Warn("could not ask who has this worker's name, trying again", "error", err)
 	}
 	at := slices.IndexFunc(members, func(one cluster.Member) bool { return one.Name == m.config.Name })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -20,6 +21,8 @@ const (
 	// firstPause and longestPause bound the wait before items are tried again that could not be delivered.
 	firstPause   = 100 * time.Millisecond
 	longestPause = 5 * time.Second
+	// lastingPause is the pause from which failures count for the status. A target that fails now and then, and takes the next attempt, is no problem.
+	lastingPause = time.Second
 
 	// roundTime ends a round that takes its time, so that what was delivered is settled now and then: the more of it a
 	// crash finds unsettled, the more is delivered again.
@@ -50,6 +53,7 @@ type Config struct {
 	Failed  func(error)
 	Metrics *Metrics
 	Logger  *slog.Logger
+	Retries retried.Reporter
 }
 
 // Lane delivers the rows of one partition to one target, in the order of their numbers.
@@ -241,6 +245,9 @@ func (l *Lane) wait(ctx context.Context, fault error) {
 		l.Logger.Warn("the outbox could not deliver: its rows are kept, trying again", "target", l.Target, "partition", l.Partition, "error", fault)
 	}
 	l.pause = backoff.Next(l.pause, firstPause, longestPause)
+	if l.pause >= lastingPause {
+		l.Retries.Report(retried.Failure{Job: "deliver to " + l.Target, Err: fault, Independent: true})
+	}
 	backoff.Sleep(ctx, backoff.Jitter(l.pause, 1, 1.25))
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -39,6 +40,8 @@ type Destination struct {
 	Cluster string
 	// Shown is set when its metrics show that nothing waits, also before there is a row.
 	Shown bool
+	// Retries gets the failures of its lanes. It is nil for a destination that reports its problems itself.
+	Retries retried.Reporter
 	// Taken is set for records that are held back: the target only says that they can go on, and Taken puts one into the transaction that
 	// removes its row. They count for no limit: reading would wait for a topic that only some records need.
 	Taken func(partition int32, r Result)
@@ -272,6 +275,7 @@ func (p *Partition) openLane(name string, b *box) error {
 	}
 	b.lane = newDeliverer(Config{
 		Partition: p.id, Target: name, Store: p.source.Store, Deliver: target, Inherited: b.inherited, Metrics: all.Metrics, Logger: all.Log,
+		Retries: all.Destinations[name].Retries,
 		Settled: func(ctx context.Context, results []Result) {
 			s := &settled{p, name, results, make(chan struct{})}
 			all.Post(func() { all.settled = append(all.settled, s) })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -283,6 +284,7 @@ func (r *reader) fault(ctx context.Context, topic string, partition int32, err e
 		rs.noteDenial(name, err)
 	}
 	rs.LookSoon()
+	rs.Retries.Report(retried.Failure{Job: "read a topic", Topic: name, Err: err})
 	rs.Log.Warn("could not read a topic, trying again", "topic", name, "partition", partition, "error", err)
 	backoff.Sleep(ctx, fetchRetry) // such an error comes back with every poll
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
@@ -50,6 +51,7 @@ type Config struct {
 	Mailbox    string // topic
 	Partitions int32  // of the application
 	Log        *slog.Logger
+	Retries    retried.Reporter
 	Invalid    *prometheus.CounterVec // of invalid records, by topic, reason and handling
 	Traces     bool                   // messages take along the trace of their record
 	Loop

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -54,6 +55,7 @@ func (r *reader) checkRange(ctx context.Context, f *Feed, fault error) {
 	case !in:
 		r.retake(ctx, f, logChanged, fault)
 	default:
+		r.readers.Retries.Report(retried.Failure{Job: "fetch from a broker that is up to date", Topic: f.Source.Topic, Err: fault, Independent: true})
 		r.readers.Log.Warn("a stale broker has answered a fetch, trying again", "topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
 		r.setBack(topic, f.Source.Partition)
 		backoff.Sleep(ctx, fetchRetry)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 )
@@ -123,6 +124,7 @@ func (r *restore) poll() error {
 		case errors.Is(fault, kerr.OffsetOutOfRange):
 			err = fault
 		default:
+			r.Retries.Report(retried.Failure{Job: "read the changelog", Err: fault})
 			r.Log.Warn("could not read the changelog, trying again", "partition", p, "error", fault)
 			backoff.Sleep(r.ctx, fenceEvery) // such an error comes back with every poll
 		}
@@ -154,6 +156,7 @@ func (r *restore) poll() error {
 	}
 	if err == nil && time.Since(r.stuck) > hangingLook {
 		if fault := r.endHanging(); fault != nil {
+			r.Retries.Report(retried.Failure{Job: "read the changelog to its end", Err: fault})
 			r.Log.Warn("the changelog cannot be read to its end, trying again", "error", fault)
 		}
 		r.stuck = time.Now()
@@ -161,6 +164,7 @@ func (r *restore) poll() error {
 	if err == nil && rows == 0 && time.Since(r.fenced) > fenceEvery {
 		r.fenced = time.Now()
 		if fault := r.Fence(r.ctx, r.changelog(), r.partitions); fault != nil {
+			r.Retries.Report(retried.Failure{Job: "look for open transactions", Err: fault})
 			r.Log.Warn("could not look for open transactions, trying again", "error", fault)
 		}
 	}

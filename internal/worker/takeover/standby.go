@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -48,6 +49,7 @@ func (s *Standby) Run(ctx context.Context) error {
 		if errors.Is(err, protocol.ErrNewer) || errors.Is(err, errFinal) {
 			return err
 		}
+		s.env.Retries.Report(retried.Failure{Job: "follow the changelog as a standby", Err: err})
 		s.env.Log.Warn("could not follow the changelog as a standby, trying again", "error", err)
 		backoff.Sleep(ctx, standbyRetry)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
@@ -32,6 +33,7 @@ const lostAfter = 3 * time.Second
 // Env is what a worker gives to its take-overs. Its functions may be called by any goroutine.
 type Env struct {
 	Log     *slog.Logger
+	Retries retried.Reporter
 	Module  *module.Module
 	Plan    *topics.Plan
 	Store   *state.Store
