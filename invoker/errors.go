@@ -7,10 +7,9 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 )
 
 // The kinds of failure, for metrics and for whoever decides what to do about one.
@@ -99,11 +98,7 @@ func (e *Error) Conflict() bool { return e.Kind == KindStatus && e.Status == htt
 
 // Error names the URL, the cause and the number of attempts.
 func (e *Error) Error() string {
-	cause := fmt.Sprint(e.Err)
-	if e.Kind != KindStatus || !strings.HasPrefix(cause, "status ") { // else the cause names its kind already
-		cause = e.Kind + ": " + cause
-	}
-	return fmt.Sprintf("call %s: %s (%s)", e.URL, cause, wording.Count(e.Attempts, "attempt", "attempts"))
+	return failedcall.Failure{URL: e.URL, Kind: e.Kind, Cause: fmt.Sprint(e.Err)}.Sentence(e.Attempts)
 }
 
 // Unwrap returns the cause.

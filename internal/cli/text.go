@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/text/width"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 )
 
 // QuoteUnprintable quotes a value that has unprintable characters. Ids and values come from users and other systems, and must not break a line of
@@ -34,11 +34,8 @@ func Flatten(text string) string {
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 }
 
-// calledURL matches the start of the error of a failed call.
-var calledURL = regexp.MustCompile(`^call \S+: `)
-
 // FailureCause is Flatten without the URL of the call. A table names the function already, and has more room for the cause this way.
-func FailureCause(text string) string { return calledURL.ReplaceAllString(Flatten(text), "") }
+func FailureCause(text string) string { return failedcall.WithoutURL(Flatten(text)) }
 
 // DisplayWidth returns how many columns of a terminal a text takes.
 func DisplayWidth(text string) int {

@@ -1,19 +1,17 @@
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -110,8 +108,8 @@ func (e *endpoint) declare(fn protocol.TypeName, missing []protocol.StateSpec) {
 	}
 }
 
-// refused is the place of a failure whose answer came, and cannot be used. A worker's error has these words too.
-const refused = "answer refused"
+// refused is the place of a failure whose answer came, and cannot be used.
+const refused = failedcall.Refused
 
 func failure(where, text string) *result {
 	return &result{failures: []finding{{kind: Fails, where: where, now: text}}}
@@ -128,7 +126,8 @@ func (e *endpoint) exchange(ctx context.Context, c *recording.Call, request []by
 		return nil, fmt.Errorf("%w at %s: %w", ErrUnreachable, failed.URL, failed.Err)
 	case failed != nil:
 		ofFunction := failed.Status == 500 || failed.Kind == invoker.KindInvalidMessage
-		return failure(causeOf(failed.Error())), e.saw(ofFunction, fmt.Errorf("%w at %s: %w", ErrUnreachable, failed.URL, failed.Err))
+		cause := failedcall.Failure{Kind: failed.Kind, Cause: fmt.Sprint(failed.Err)}
+		return failure(causeOf(cause)), e.saw(ofFunction, fmt.Errorf("%w at %s: %w", ErrUnreachable, failed.URL, failed.Err))
 	}
 	answer, err := c.Generation.ParseAnswer(body)
 	if err != nil {
@@ -189,16 +188,21 @@ func (e *endpoint) check() error {
 	return e.last
 }
 
-// callError is the text of an invoker.Error, of which a recorded call has no more than that.
-var callError = regexp.MustCompile(`(?s)\bcall .+?: (?:(?:[a-z-]+: )?(status \d+):? ?|([a-z-]+): )(.*?) ?\(\d+ attempts?\)`)
+// causeOf splits a failure into what failures are counted by, and the rest.
+func causeOf(f failedcall.Failure) (where, rest string) {
+	if answer := f.Answer(); answer != nil {
+		return fmt.Sprintf("status %d", answer.Status), answer.Text
+	}
+	return f.Kind, f.Cause
+}
 
-// causeOf splits the text of a failure into what failures are counted by, and the rest.
-func causeOf(text string) (where, rest string) {
-	if m := callError.FindStringSubmatch(text); m != nil {
-		return cmp.Or(m[1], m[2]), m[3]
+// recordedCause is causeOf for a recorded call, which has only the text of its failure.
+func recordedCause(note string) (where, rest string) {
+	if f, found := failedcall.Find(note); found {
+		return causeOf(f)
 	}
-	if strings.Contains(text, refused) {
-		return refused, text
+	if failedcall.HasRefusal(note) {
+		return refused, note
 	}
-	return "error", text
+	return "error", note
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
@@ -120,9 +121,15 @@ func (r *Rehearsal) Admit(c *recording.Call) bool {
 
 // isFunctionsFailure reports whether the same code would fail the same call again. Otherwise each outage would come back as "no longer fails".
 func isFunctionsFailure(note string) bool {
-	where, _ := causeOf(note)
-	return !isAway(where) && !strings.HasSuffix(where, "-timeout") &&
-		!slices.Contains([]string{refused, invoker.KindClosed, invoker.KindCancelled, "status 429", "status 502", "status 503", "status 504"}, where)
+	f, found := failedcall.Find(note)
+	if !found {
+		return !failedcall.HasRefusal(note)
+	}
+	if answer := f.Answer(); answer != nil {
+		return !(&invoker.Error{Status: answer.Status}).Busy()
+	}
+	return !isAway(f.Kind) &&
+		!slices.Contains([]string{invoker.KindWriteTimeout, invoker.KindReadTimeout, invoker.KindCallTimeout, invoker.KindClosed, invoker.KindCancelled}, f.Kind)
 }
 
 // Run makes and compares all calls of the source. An error of the source is returned as it is.
@@ -238,7 +245,7 @@ func (r *Rehearsal) firstRun(ctx context.Context, t *trial) (err error) {
 
 func recorded(c *recording.Call) *result {
 	if c.Outcome != recording.Answered {
-		return failure(causeOf(c.Note))
+		return failure(recordedCause(c.Note))
 	}
 	return &result{answer: c.Answer, began: c.Time.Add(-c.Took), ended: c.Time}
 }

@@ -1,15 +1,15 @@
 package adminapi
 
 import (
-	"cmp"
 	"context"
-	"regexp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 )
 
 // discreet is a worker whose errors quote no value to callers below the role read-payloads. What a function answers with a failure,
@@ -109,8 +109,8 @@ func withoutValues(f *control.Failure) *control.Failure {
 	return &safe
 }
 
-// refused is the kind of an answer that the worker did not take, and answerRefused what its text begins with.
-const refused, answerRefused = "refused", "answer refused: "
+// refused is the kind of an answer that the worker did not take.
+const refused = "refused"
 
 // ownWords are the kinds of failure, and the reasons of dead letters, whose text is the worker's or the system's own. It names functions,
 // ids, states, topics and sizes.
@@ -121,37 +121,25 @@ var ownWords = map[string]bool{
 	"unknown-topic": true, "not-authorized": true, "own-topic": true, "key-required": true, "refused-by-topic": true,
 }
 
-var (
-	// failedCall is what the error of a failed call begins with: its URL, its kind, and the status of the answer. The kind "status" may be left out.
-	failedCall = regexp.MustCompile(`^call \S+: (?:([a-z-]+): (status \d{3}\b)?|(status \d{3})\b)`)
-	// quotation is what the worker quotes of an answer that it refuses. The error may be cut off in it.
-	quotation = regexp.MustCompile(`(\bstate )?"(?:[^"\\]|\\.)*(?:"|\\?$)`)
-)
-
 // reasonWithoutValues is what can be told of an error whatever it quotes. The kind may be left out if the text begins with it.
 func reasonWithoutValues(kind, text string) string {
 	const note = " (its text needs the role read-payloads)"
-	call := failedCall.FindStringSubmatch(text)
+	call, isCall := failedcall.Parse(text)
 	switch {
-	case call != nil:
-		kind = cmp.Or(call[1], "status")
-	case kind == "" && strings.HasPrefix(text, answerRefused):
+	case isCall:
+		kind = call.Kind
+	case kind == "" && failedcall.IsRefusal(text):
 		kind = refused
-	case kind == "" && strings.HasPrefix(text, "state "):
+	case kind == "" && failedcall.IsAboutState(text):
 		kind = "state-type"
 	}
-	switch {
+	switch answer := call.Answer(); {
 	case text == "" || ownWords[kind]:
 		return text
-	case kind == refused && strings.HasPrefix(text, answerRefused): // else a sink of the program has refused something, in its own words
-		return quotation.ReplaceAllStringFunc(text, func(quoted string) string {
-			if strings.HasPrefix(quoted, "state ") { // its name
-				return quoted
-			}
-			return `"…"`
-		})
-	case call != nil && call[2]+call[3] != "":
-		return "the function answered with " + call[2] + call[3] + note
+	case kind == refused && failedcall.IsRefusal(text): // else a sink of the program has refused something, in its own words
+		return failedcall.WithoutQuotations(text)
+	case answer != nil:
+		return fmt.Sprintf("the function answered with status %d%s", answer.Status, note)
 	case kind == "function" || kind == "panic":
 		return "the function failed" + note
 	case kind == "invalid-message":

@@ -21,6 +21,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -180,13 +181,15 @@ func (f *rehearseFlags) run(ctx context.Context, p *cli.Program, args []string) 
 // unreachableAdvice says what to do about a function that cannot be reached, and names a flag only if the flag may help. A server that refuses a
 // client's certificate often just closes the connection.
 func (f *rehearseFlags) unreachableAdvice(err error) string {
+	const unauthorized = 401
 	const advice = "check the URL, and that the function runs"
 	files, untrusted := &f.certificates, errors.As(err, &x509.UnknownAuthorityError{})
 	var dial *net.OpError
+	var answer *failedcall.StatusError
 	switch {
 	case errors.Is(err, login.ErrRefused):
 		return "put a valid token into " + f.tokenFile
-	case f.tokenFile == "" && strings.Contains(err.Error(), ": status 401"):
+	case f.tokenFile == "" && errors.As(err, &answer) && answer.Status == unauthorized:
 		return "give its token with --function-token-file"
 	case untrusted && files.CACert == "":
 		return "give the authority of its certificate with --function-ca-cert"

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -403,7 +404,8 @@ func endpointFailure(e *dispatch.Endpoint) *control.Failure {
 	if f.Err == nil {
 		return nil
 	}
-	return &control.Failure{First: f.At, Last: f.At, Attempts: 1, Kind: f.Kind, Status: f.Status, Error: fmt.Sprintf("call %s: %s: %v", e.Spec().Shown(), f.Kind, f.Err)}
+	text := failedcall.Failure{URL: e.Spec().Shown(), Kind: f.Kind, Cause: fmt.Sprint(f.Err)}.AttemptSentence()
+	return &control.Failure{First: f.At, Last: f.At, Attempts: 1, Kind: f.Kind, Status: f.Status, Error: text}
 }
 
 // Functions is control.Worker's.
