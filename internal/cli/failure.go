@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -42,9 +41,6 @@ var remedyTexts = map[client.Remedy]string{
 	client.CheckURL:        "check that it is the admin address of a worker, or ask another worker with --admin",
 }
 
-// queryParameter matches the name of a query parameter in an error of the API. The flag that gave the value has the same name.
-var queryParameter = regexp.MustCompile(`^query\.(\w+): `)
-
 // ExplainAPIError returns the text of an error. A message of the admin API is put on one line, and names flags in place of query parameters.
 func ExplainAPIError(err error) string {
 	var f *Failure
@@ -52,7 +48,10 @@ func ExplainAPIError(err error) string {
 	if errors.As(err, &f) || !errors.As(err, &e) {
 		return err.Error()
 	}
-	detail := Flatten(queryParameter.ReplaceAllString(e.Detail, "--$1: "))
+	detail := Flatten(e.Detail)
+	if e.Facts.Parameter != "" { // the flag that gave the value has the same name
+		detail = Flatten("--" + e.Facts.Parameter + ": " + e.Facts.Fault)
+	}
 	if remedy := remedyTexts[e.Remedy]; remedy != "" {
 		detail += ": " + remedy
 	}

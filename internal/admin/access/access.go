@@ -118,6 +118,9 @@ var (
 	ErrForbidden = errors.New("forbidden")
 )
 
+// ClientCertificate is in the text of each ErrUnknown that a valid certificate would mend. Clients of all versions tell such errors by these words.
+const ClientCertificate = "client certificate"
+
 // Caller identifies who has sent a request.
 func (g *Guard) Caller(r *http.Request) (Caller, error) {
 	if g.Open() {
@@ -130,7 +133,7 @@ func (g *Guard) Caller(r *http.Request) (Caller, error) {
 		return g.clients.Get().certified(r.TLS.PeerCertificates)
 	}
 	if g.tokens == nil {
-		return Caller{}, fmt.Errorf("%w: send a client certificate", ErrUnknown)
+		return Caller{}, fmt.Errorf("%w: send a %s", ErrUnknown, ClientCertificate)
 	}
 	return Caller{}, fmt.Errorf("%w: send a token in the header Authorization: Bearer TOKEN", ErrUnknown)
 }

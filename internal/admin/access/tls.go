@@ -78,7 +78,7 @@ func (a authorities) certified(chain []*x509.Certificate) (Caller, error) {
 		between.AddCert(c)
 	}
 	if _, err := cert.Verify(x509.VerifyOptions{Roots: a.pool, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
-		return Caller{}, fmt.Errorf("%w: the client certificate is not valid any more: %w", ErrUnknown, err)
+		return Caller{}, fmt.Errorf("%w: the %s is not valid any more: %w", ErrUnknown, ClientCertificate, err)
 	}
 	c := Caller{Name: cert.Subject.CommonName}
 	for _, name := range cert.Subject.Organization {

@@ -18,9 +18,6 @@ import (
 // readBackTime is how long a request may take that reads recorded calls and has no pages.
 const readBackTime = 12 * time.Second
 
-// ListingCalls is what the errors of a list of recorded calls begin with.
-const ListingCalls = "list the recorded calls"
-
 // CallFilter is what all lists of recorded calls are selected by.
 type CallFilter struct {
 	From    time.Time `query:"from" doc:"Only calls that ended at this time or later"`
@@ -132,7 +129,7 @@ func (s *Server) findCalls(ctx context.Context, in *CallFilter, q control.CallQu
 	limited, cancel := context.WithTimeout(ctx, readBackTime)
 	defer cancel()
 	if page, err = s.worker.Calls(limited, q); err != nil {
-		return page, problem(ListingCalls, err)
+		return page, problem(listingCalls, err)
 	}
 	page.Gaps = append([]control.Gap{}, page.Gaps...)
 	return page, nil

@@ -92,7 +92,7 @@ func (p *paths) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, huma.Error405MethodNotAllowed(fmt.Sprintf("%s is not possible here; this path accepts %s", r.Method, strings.Join(others, ", "))))
 		return
 	}
-	writeProblem(w, huma.Error404NotFound(fmt.Sprintf("there is no %s; %s/openapi.json lists all paths. A / in a name is written %%2F", r.URL.EscapedPath(), Prefix)))
+	writeProblem(w, huma.Error404NotFound(unknownPath(r.URL.EscapedPath())))
 }
 
 func (p *path) matches(parts []string) bool {

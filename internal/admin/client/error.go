@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"syscall"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
@@ -63,6 +63,7 @@ type Error struct {
 	Detail string
 	Kind   Kind
 	Remedy Remedy
+	Facts  adminapi.Detail // what the worker's text tells
 
 	again time.Duration // when the same request may succeed; only if nothing was done
 	err   error
@@ -85,12 +86,13 @@ func refused(resp *http.Response, body []byte) error {
 	var problem struct{ Title, Detail string } // of RFC 9457
 	_ = json.Unmarshal(body, &problem)         // without a text the status has to do
 	e.Title, e.Detail = problem.Title, cmp.Or(problem.Detail, "the worker answers with status "+resp.Status)
+	e.Facts = adminapi.ParseDetail(problem.Detail)
 	if pause, ok := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Second, time.Now(), time.Hour); ok && e.Kind == Unavailable {
 		e.again = max(pause, time.Second)
 	}
 	switch {
 	case resp.StatusCode != http.StatusUnauthorized:
-	case strings.Contains(e.Detail, "client certificate"):
+	case e.Facts.AboutCertificate:
 		e.Detail, e.Remedy = "the worker wants a client certificate", GiveCertificate
 	case resp.Request.Header.Get("Authorization") == "":
 		e.Detail, e.Remedy = "the worker wants a token", GiveToken

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
@@ -50,7 +49,7 @@ func recordedCalls(r *request, function, id string) *callsPart {
 	var list adminapi.CallList
 	if err := r.get(path, query, &list); err != nil {
 		if f := new(failure); errors.As(err, &f) && f.Status == http.StatusNotFound {
-			return &callsPart{Refusal: "There are none: " + strings.TrimPrefix(f.Detail, adminapi.ListingCalls+": ") + "."}
+			return &callsPart{Refusal: "There are none: " + adminapi.WhyNoCalls(f.Detail) + "."}
 		}
 		return &callsPart{Refusal: "They cannot be shown: " + err.Error() + "."}
 	}

@@ -175,11 +175,11 @@ func (s *session) printPast(answer *adminapi.StateList) error {
 // owner of the address, to which the request was forwarded.
 func explainOldWorker(err error) error {
 	var e *client.Error
-	if errors.As(err, &e) && strings.HasPrefix(e.Detail, "query.state: unknown") {
+	if errors.As(err, &e) && e.Facts.UnknownParameter && e.Facts.Parameter == "state" {
 		return &cli.Failure{Title: "Older version", ExitCode: cli.ExitNotFound,
 			Detail: "a worker runs an older version, which can only revert all states together; nothing was changed: upgrade all workers"}
 	}
-	if errors.As(err, &e) && (e.IsNoPath() && strings.Contains(e.Detail, "openapi.json lists all paths") || strings.HasPrefix(e.Detail, "query.at: unknown")) {
+	if errors.As(err, &e) && (e.IsNoPath() && e.Facts.UnknownPath || e.Facts.UnknownParameter && e.Facts.Parameter == "at") {
 		return &cli.Failure{Title: "Older version", ExitCode: cli.ExitNotFound,
 			Detail: "a worker runs an older version, which has no recorded calls; nothing was changed: upgrade all workers"}
 	}
