@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// notTaken is in the detail of a 400 that the function has decided. Workers of all versions tell it from other ones by this text.
-	notTaken = " does not take the message: "
 	// maxAnswerHeaders bounds the headers of a function's answer, so that a worker that has forwarded the request can read them.
 	maxAnswerHeaders = 256 << 10
 )
@@ -31,6 +29,11 @@ type reply struct {
 	status  int
 	header  http.Header
 	body    []byte
+
+	// reason is why an attempt was refused, without what the refusal concludes from that: its maker knows of one attempt only.
+	reason string
+	// byFunction says that the function has called the message invalid. The outcome is the same as for a request that cannot be read.
+	byFunction bool
 
 	// These are set if the body goes on at another worker.
 	rest    io.ReadCloser
@@ -67,7 +70,7 @@ func (e *exchange) answerOf(r *task.WebRequest) *reply {
 		return &reply{outcome: outcomeTaken, status: http.StatusNoContent}
 	case task.WebGivenUp:
 		if len(r.Value) > 0 {
-			return fault(outcomeInvalid, http.StatusBadRequest, "function "+e.to.Type.String()+notTaken+string(r.Value))
+			return invalidMessage(e.to.Type.String(), string(r.Value))
 		}
 		return fault(outcomeGivenUp, http.StatusBadGateway,
 			fmt.Sprintf("function %s could not process the message, which is not retried unless an operator replays it", e.to.Type))

@@ -59,7 +59,7 @@ func (s *server) readBody(w http.ResponseWriter, r *http.Request, e *exchange) *
 	}
 	// The message counts for the read budget from when the loop takes it. Until then it takes nothing from the topics.
 	if !s.service.worker.Reserve(int64(len(body))) {
-		return again(outcomeMemory, "the worker's read budget is used up by messages that wait: try again in a second, or another worker")
+		return againOrElsewhere(outcomeMemory, "the worker's read budget is used up by messages that wait")
 	}
 	s.service.worker.Free(int64(len(body)))
 	e.body = body
@@ -143,6 +143,5 @@ func (e *exchange) holdMore(bytes int) *reply {
 
 // noRoom is the answer when clients hold all that they may.
 func noRoom() *reply {
-	return again(outcomeCapacity,
-		"this request was not accepted: the worker's connections or its memory for clients are used up; try again in a second, or another worker")
+	return unavailable(outcomeCapacity, notAccepted, "the worker's connections or its memory for clients are used up", "; "+tryElsewhere)
 }

@@ -78,7 +78,7 @@ func (e *exchange) run(ctx context.Context) *reply {
 			return nil
 		}
 		if r != nil {
-			why = fmt.Errorf("a later attempt got status %d: %s", r.status, r.reason())
+			why = fmt.Errorf("a later attempt got status %d: %s", r.status, r.reason)
 		}
 		e.pause = backoff.Next(e.pause, firstPause, longestPause)
 		if r != nil && !r.isTemporary() || !e.mayTryAgain(why) || !e.rest(patience) {

@@ -176,6 +176,7 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 	}
 	r = &reply{outcome: answer.Header.Get(outcomeHeader), status: answer.StatusCode, header: answer.Header}
 	r.body, err = io.ReadAll(io.LimitReader(answer.Body, heldAnswer))
+	r.parseDetail()
 	maps.DeleteFunc(r.header, func(name string, _ []string) bool { return isOfConnection(name) })
 	if err == nil && len(r.body) == heldAnswer && r.isOfRow() {
 		r.rest, r.length = answer.Body, answer.ContentLength
@@ -191,7 +192,7 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 		e.known.accepted = e.known.accepted || r.status == http.StatusAccepted
 		return nil, false, fmt.Errorf("worker %s does not have the address any more, or cannot commit", owner)
 	case r.outcome == outcomeMoving:
-		return nil, true, fmt.Errorf("worker %s does not take the request: %s", owner, r.reason())
+		return nil, true, fmt.Errorf("worker %s does not take the request: %s", owner, r.reason)
 	case r.outcome == outcomeNotFound && len(e.states) > 0: // the client would take a 404 to mean that the states have no values
 		return nil, true, fmt.Errorf("worker %s has the address and does not know of reads for it: give all workers the same version and module", owner)
 	}

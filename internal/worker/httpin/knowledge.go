@@ -1,11 +1,9 @@
 package httpin
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 )
 
@@ -21,9 +19,6 @@ type knowledge struct {
 	accepted bool // the message is committed
 }
 
-// nothingAccepted begins the detail of a 503 when it is proven that the message has no effect.
-const nothingAccepted = "nothing was accepted: "
-
 // inDoubt reports whether the client's message may have an effect.
 func (k *knowledge) inDoubt() bool { return k.perhaps && !k.fetch }
 
@@ -31,12 +26,7 @@ func (k *knowledge) inDoubt() bool { return k.perhaps && !k.fetch }
 func (e *exchange) mayTell(r *reply) bool { return r.isOfRow() || !e.known.inDoubt() }
 
 // isOfRow reports whether a reply tells what the committed row of its request says, or the committed rows of the states that it reads.
-func (r *reply) isOfRow() bool {
-	if r.outcome == outcomeInvalid { // between workers, the function's verdict has the same outcome as a request that cannot be read
-		return bytes.Contains(r.body, []byte(`"detail":"function `)) && bytes.Contains(r.body, []byte(notTaken))
-	}
-	return isOutcomeOfRow(r.outcome)
-}
+func (r *reply) isOfRow() bool { return r.byFunction || isOutcomeOfRow(r.outcome) }
 
 func isOutcomeOfRow(outcome string) bool {
 	switch outcome {
@@ -51,28 +41,21 @@ func (r *reply) isTemporary() bool {
 	return r.status == http.StatusServiceUnavailable || r.status == http.StatusMisdirectedRequest
 }
 
-// reason is why an attempt was refused, without what the refusal concludes from that: its maker knows of one attempt only.
-func (r *reply) reason() string {
-	reason, _, _ := strings.Cut(r.detail(), "; try again")
-	reason, _, _ = strings.Cut(reason, ": try again")
-	return strings.TrimPrefix(strings.TrimPrefix(reason, nothingAccepted), "this request was not accepted: ")
-}
-
 // worded makes a 503 say what is proven, and returns other replies as they are.
 func (e *exchange) worded(r *reply) *reply {
 	if r.status != http.StatusServiceUnavailable || r.isOfRow() || e.forwarded.is() { // the first worker words it
 		return r
 	}
-	reason := r.reason() + "; try again in a second"
+	conclusion := nothingAccepted
 	switch {
 	case len(e.states) > 0:
-		return again(r.outcome, "the states cannot be read now: "+reason)
+		conclusion = "the states cannot be read now: "
 	case e.known.fetch:
-		return again(r.outcome, "the answer cannot be fetched now: "+reason)
+		conclusion = "the answer cannot be fetched now: "
 	case e.known.keyed:
-		return again(r.outcome, "this request was not accepted, but an earlier one with its key may have been, so keep the key: "+reason)
+		conclusion = "this request was not accepted, but an earlier one with its key may have been, so keep the key: "
 	}
-	return again(r.outcome, nothingAccepted+reason)
+	return unavailable(r.outcome, conclusion, r.reason, "; "+trySoon)
 }
 
 // uncertain is the answer when there is none of the owner. A worker that has forwarded the request does not give it to the client, but asks

@@ -20,13 +20,6 @@ func (p *problem) body() []byte {
 	return append(text, '\n')
 }
 
-// detail is what a reply that is an error says.
-func (r *reply) detail() string {
-	var p struct{ Detail string }
-	_ = json.Unmarshal(r.body, &p) // a reply of another form has no detail
-	return p.Detail
-}
-
 const problemType = "application/problem+json"
 
 // refuse answers with an error before it is known which ingress is asked.
@@ -40,12 +33,5 @@ func refuse(w http.ResponseWriter, p *problem) {
 // fault is an answer of the ingress that is an error.
 func fault(outcome string, status int, detail string) *reply {
 	p := problem{status, detail}
-	return &reply{outcome: outcome, status: status, header: http.Header{"Content-Type": {problemType}}, body: p.body()}
-}
-
-// again is the answer to a request of which nothing was accepted, and which may succeed soon.
-func again(outcome, detail string) *reply {
-	r := fault(outcome, http.StatusServiceUnavailable, detail)
-	r.header.Set("Retry-After", "1")
-	return r
+	return &reply{outcome: outcome, status: status, header: http.Header{"Content-Type": {problemType}}, body: p.body(), reason: detail}
 }
