@@ -11,7 +11,7 @@ import (
 
 // call makes a call that began at begin. An attempt that fails, with status 500 for example, is followed by another one after
 // a pause, until one is answered, another one cannot help, or the time of the call is up. What becomes of the messages then is
-// decided in internal/worker/call_failed.go.
+// decided in internal/worker/failures.
 //
 // try makes an attempt, and keeps its answer. explain makes an Inquiry after an attempt that the function has answered with a failure.
 func (c *calls) call(ctx context.Context, address protocol.Address, t *target, begin time.Time,

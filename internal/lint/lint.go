@@ -48,6 +48,7 @@ var rules = []rule{
 	{"package-names", packageNames},
 	{"package-docs", packageDocs},
 	{"wrapped-errors", wrappedErrors},
+	{"own-sentences", ownSentences},
 	{"leftovers", leftovers},
 	{"real-time", realTime},
 }
