@@ -50,7 +50,7 @@
 // # Where to look
 //
 //	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store; connecting the parts
-//	loop, housekeeping, schedule        the loop's steps; periodic jobs; the ticks of the module's schedules
+//	loop, housekeeping                  the loop's steps; periodic jobs
 //	delayed                             delayed messages fire, as far as package horizon lets them
 //	reload, password                    switching to a new version of the module, and to its new password
 //	reading, sources*                   records enter the tasks; new partitions of ingress topics, and ingresses on other clusters

@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/schedule"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
 
@@ -44,7 +45,8 @@ type housekeeping struct {
 	reading    func()        // updates readiness for denied topics and schema registries
 	logins     func()        // updates the problems of log-ins
 	trimmer    trimmer
-	schedules  scheduler
+	module     *currentModule
+	schedules  *schedule.Scheduler
 	letters    func()      // removes the marks of deleted dead letters
 	leaving    bool        // tasks still have sources that a reload has removed
 	leave      func() bool // removes those sources, and reports whether some are left
@@ -57,10 +59,10 @@ func (w *runningWorker) newHousekeeping() housekeeping {
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, nextTxn: &w.next,
 		touchAfter: w.plan.TombstoneRetention / touchShare, measure: w.measure,
 		reading: w.watchReading, logins: w.watchLogins, letters: w.forgetLetters, leave: w.leaveSources, forgotAt: time.Now(),
-		schedules: scheduler{
-			current: &w.module, count: w.plan.Partitions, partitions: w.partitions, messages: w.messages, full: w.next.fullForDue,
-			metrics: newScheduleMetrics(factory{w.config.Registerer}), log: w.log,
-		},
+		module: &w.module, schedules: schedule.New(schedule.Config{
+			Partitions: w.plan.Partitions, Task: w.partitions.runningTask, Tasks: w.partitions.runningTasks(), Messages: w.messages, Full: w.next.fullForDue,
+			Registerer: w.config.Registerer, Log: w.log,
+		}),
 		trimmer: trimmer{
 			cluster: w.group.Cluster, background: w.background, epoch: &w.epoch, partitions: w.partitions, sources: w.sources,
 			deleting: w.periodicJob("delete processed records"),
@@ -89,7 +91,7 @@ func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	if slow {
 		h.sweptAt = now
 	}
-	if err := h.schedules.run(now); err != nil {
+	if err := h.schedules.Run(h.module.get(), now); err != nil {
 		return err
 	}
 	count, bytes := h.nextTxn.capacity()
@@ -136,12 +138,13 @@ func (h *housekeeping) lookForOldest() {
 
 // wakeAt returns when the loop must wake for housekeeping. That is soon while sources are paused, messages are to be spilled or a tick is due.
 func (h *housekeeping) wakeAt(now time.Time) time.Time {
-	soonest, due := h.ranAt.Add(housekeepEvery), h.schedules.dueAt
+	soonest := h.ranAt.Add(housekeepEvery)
+	tick, due := h.schedules.DueBy(now.Add(idle))
 	switch {
-	case h.readers.Busy(), isDue(due, soonest):
+	case h.readers.Busy(), due && !tick.After(soonest):
 		return soonest
-	case isDue(due, now.Add(idle)):
-		return due
+	case due:
+		return tick
 	}
 	return now.Add(idle)
 }

@@ -126,7 +126,7 @@ func (o adminAdapter) Partitions() []operate.Partition {
 		}
 		if p.task != nil {
 			one.HeldBack = w.held.Status(p.outbox)
-			one.Schedules = w.housekeeping.schedules.describe(p, w.now)
+			one.Schedules = w.housekeeping.schedules.Describe(w.module.get(), p.task, w.now)
 		}
 		list = append(list, one)
 	}

@@ -38,7 +38,8 @@ type partition struct {
 	outbox *outbox.Partition // nil while restoring
 }
 
-// partitions maps ids to the assigned partitions whose take-over has begun or is done. Only the loop touches the map.
+// partitions maps ids to the assigned partitions whose take-over has begun or is done. Only the loop touches the map. The map is never replaced, so
+// an iterator over it may be kept, and always yields the present partitions.
 type partitions map[int32]*partition
 
 // runs reports whether t is the current task of a running partition.
@@ -51,6 +52,24 @@ func (ps partitions) running() iter.Seq[*partition] {
 	return func(yield func(*partition) bool) {
 		for _, p := range ps {
 			if p.stage == running && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// runningTask returns the task of a running partition, or nil.
+func (ps partitions) runningTask(id int32) *task.Task {
+	if p := ps[id]; p != nil && p.stage == running {
+		return p.task
+	}
+	return nil
+}
+
+func (ps partitions) runningTasks() iter.Seq[*task.Task] {
+	return func(yield func(*task.Task) bool) {
+		for p := range ps.running() {
+			if !yield(p.task) {
 				return
 			}
 		}

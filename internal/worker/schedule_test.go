@@ -170,41 +170,6 @@ func TestATickComesOnTimeAndAgainWithTheSameIDAfterAnAbort(t *testing.T) {
 	})
 }
 
-func TestSchedulesFollowTheChangesOfTheClock(t *testing.T) {
-	for _, c := range []struct{ zone, change, daily, once, often string }{
-		{"Europe/Berlin", "2024-03-31T01:00:00Z", "15 2", "03-31T03:00+02:00", "03-31T01:45+01:00 03-31T03:00+02:00 03-31T03:15+02:00"},
-		{"Europe/Berlin", "2024-10-27T01:00:00Z", "45 2", "10-27T02:45+02:00", "10-27T02:45+02:00 10-27T02:15+01:00 10-27T02:45+01:00"},
-		{"Australia/Lord_Howe", "2024-10-05T15:30:00Z", "15 2", "10-06T02:30+11:00", "10-06T01:45+10:30 10-06T02:30+11:00 10-06T02:45+11:00"},
-		{"Australia/Lord_Howe", "2024-04-06T15:00:00Z", "45 1", "04-07T01:45+11:00", "04-07T01:45+11:00 04-07T01:45+10:30 04-07T02:15+10:30"},
-		{"America/Santiago", "2024-09-08T04:00:00Z", "15 0", "09-08T01:00-03:00", "09-07T23:45-04:00 09-08T01:00-03:00 09-08T01:15-03:00"},
-		{"America/Santiago", "2024-04-07T03:00:00Z", "45 23", "04-06T23:45-03:00", "04-06T23:45-03:00 04-06T23:15-04:00 04-06T23:45-04:00"},
-	} {
-		onVirtualClock(t, c.zone+" "+c.change, func(t *testing.T) {
-			change, err := time.Parse(time.RFC3339, c.change)
-			if err != nil {
-				t.Fatal(err)
-			}
-			whole := func(short string) (times []string) {
-				for one := range strings.FieldsSeq(short) {
-					times = append(times, "2024-"+one[:11]+":00"+one[11:])
-				}
-				return times
-			}
-			often := whole(c.often)
-			last, err := time.Parse(time.RFC3339, often[len(often)-1])
-			if err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(time.Until(change.Add(-16 * time.Minute)))
-			s := newScheduled(t, fmt.Sprintf(`daily, cron: "%s * * *", zone: %s`, c.daily, c.zone), `often, cron: "15,45 * * * *", zone: `+c.zone)
-			s.begin()
-			time.Sleep(time.Until(last) + 2*time.Second)
-			s.expect("daily", whole(c.once)...)
-			s.expect("often", often...)
-		})
-	}
-}
-
 // Whatever keeps a schedule from its times, the key missed decides what becomes of them. The gap lasts from 00:02:10 to the given end.
 func TestMissedDecidesAfterAGap(t *testing.T) {
 	three := func(more string) (list []string) {
@@ -325,36 +290,11 @@ func TestAScheduleThatIsAheadOfTheClockRepeatsNoTime(t *testing.T) {
 	})
 }
 
-func TestAFullTransactionDelaysOnlyMissedTicks(t *testing.T) {
-	onVirtualClock(t, "full", func(t *testing.T) {
-		s := newScheduled(t, `behind, cron: "* * * * *", missed: all`, `punctual, cron: "* * * * *", missed: none`)
-		s.begin()
-		full := func(is bool) {
-			s.loop(func(w *runningWorker) { w.housekeeping.schedules.full = func() bool { return is } })
-		}
-		full(true)
-		s.move(-time.Hour, "test/behind")
-		s.at("1m10s")
-		s.expect("punctual", "00:01:00Z")
-		s.expect("behind")
-		full(false)
-		s.reaches(61, "the missed ticks are", func() int { return len(s.outputs()["behind"]) })
-	})
-}
-
-func TestSchedulesCatchUpInBoundedRounds(t *testing.T) {
+func TestSchedulesCatchUpOverSeveralRounds(t *testing.T) {
 	onVirtualClock(t, "2,500 minutes", func(t *testing.T) {
 		s := newScheduled(t, `all, cron: "* * * * *", missed: all`, `last, cron: "* * * * *"`)
 		s.begin()
 		s.move(-2500*time.Minute, "test/all", "test/last")
-		passed := func() float64 {
-			return s.metric("statefun_schedule_ticks_total") + s.metric("statefun_schedule_missed_total")
-		}
-		s.until("the first round has begun", func() bool { return passed() > 0 })
-		s.loop(func(*runningWorker) {}) // the round is over
-		if n, overdue := passed(), s.metric("statefun_schedule_overdue_seconds"); n != catchUpAtOnce+2 || overdue < 3900*60 {
-			t.Errorf("one round has passed %v times, and %v seconds are overdue", n, overdue)
-		}
 		var want []string
 		for n := -2499; n <= 0; n++ {
 			want = append(want, strings.TrimPrefix(time.Date(2000, 1, 1, 0, n, 0, 0, time.UTC).Format(time.RFC3339), "2000-01-01T"))

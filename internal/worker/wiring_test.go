@@ -40,13 +40,13 @@ func testAWorkerIsMadeInOneGo(t *testing.T) {
 	defer w.owned.member.Leave(true)
 	defer close(w.background.done) // nobody answers the member in place of the loop
 	none := []string{
-		"loop.paused",                                                            // no function yet
-		"loop.housekeeping.schedules.byID", "loop.housekeeping.schedules.parsed", // no schedule
+		"loop.paused", // no function yet
 		"loop.committing", "loop.stall.committing", "loop.writers.commit", "loop.standbys.now",
 		"loop.owned.groupErr", "loop.owned.sessionErr", "loop.stall.lastErr", "loop.shutdown.failure",
 	}
 	missing := slices.Concat(unset(reflect.ValueOf(w).Elem(), ""), unset(reflect.ValueOf(w.owned.member).Elem(), "member."),
-		unset(reflect.ValueOf(w.committer.Config), "committer."))
+		unset(reflect.ValueOf(w.committer.Config), "committer."),
+		unset(reflect.ValueOf(w.housekeeping.schedules.Config), "schedules."))
 	slices.Sort(missing)
 	slices.Sort(none)
 	if !slices.Equal(missing, none) {

@@ -1,8 +1,14 @@
-package worker
+// Package schedule sends the ticks of the module's schedules.
+//
+// A schedule belongs to the partition that its id decides, and only the owner of that partition sends its ticks. The owner writes the new
+// position and sends the ticks in one step of the loop, so both are in one transaction. Nothing else remembers what was sent: after an abort or
+// a take-over the task has the committed position again, and the ticks are sent again with the same ids.
+package schedule
 
 import (
 	"encoding/json"
 	"fmt"
+	"iter"
 	"log/slog"
 	"strings"
 	"time"
@@ -16,10 +22,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
-
-// A schedule belongs to the partition that its id decides, and only the owner of that partition sends its ticks. The owner writes the new
-// position and sends the ticks in one step of the loop, so both are in one transaction. Nothing else remembers what was sent: after an abort or
-// a take-over the task has the committed position again, and the ticks are sent again with the same ids.
 
 const (
 	tickType = "statefun.schedule/Tick"
@@ -106,24 +108,37 @@ func (s *schedule) describe(at task.SchedulePosition, now time.Time) control.Sch
 	}
 }
 
-// scheduler sends the ticks of the module's schedules. Only the loop touches it.
-type scheduler struct {
-	current    *currentModule
-	count      int32 // of the application's partitions
-	partitions partitions
-	messages   *router.Sender
-	full       func() bool // the next transaction has no room for missed ticks
-	metrics    scheduleMetrics
-	log        *slog.Logger
+// Config is what a Scheduler is given by the worker.
+type Config struct {
+	Partitions int32                            // how many the application has
+	Task       func(partition int32) *task.Task // returns nil unless the partition runs on this worker
+	Tasks      iter.Seq[*task.Task]             // those of the running partitions
+	Messages   *router.Sender
+	Full       func() bool // the next transaction has no room for missed ticks
+	Registerer prometheus.Registerer
+	Log        *slog.Logger
+}
+
+// Scheduler sends the ticks of the module's schedules. Only the worker's loop may use it.
+type Scheduler struct {
+	Config
+	metrics metrics
 
 	parsed *module.Module // the version of the module that byID has
 	byID   map[string]*schedule
 	dueAt  time.Time // the first planned time of the running partitions; zero: there is none
 }
 
+// New returns a Scheduler, and registers its metrics.
+func New(c Config) *Scheduler { return &Scheduler{Config: c, metrics: newMetrics(c.Registerer)} }
+
+// DueBy returns the first planned time that the last Run has left, and whether there is one up to limit.
+func (c *Scheduler) DueBy(limit time.Time) (at time.Time, due bool) {
+	return c.dueAt, isDue(c.dueAt, limit)
+}
+
 // follow parses the schedules if the module has changed.
-func (c *scheduler) follow() error {
-	m := c.current.get()
+func (c *Scheduler) follow(m *module.Module) error {
 	if m == c.parsed {
 		return nil
 	}
@@ -136,7 +151,7 @@ func (c *scheduler) follow() error {
 			return fmt.Errorf("schedule %s: %w", id, err)
 		}
 		zone := times.Next(time.Now()).Location()
-		byID[id] = &schedule{Schedule: spec, id: id, rule: spec.Cron + " " + zone.String(), times: times, zone: zone, partition: router.Partition(id, c.count)}
+		byID[id] = &schedule{Schedule: spec, id: id, rule: spec.Cron + " " + zone.String(), times: times, zone: zone, partition: router.Partition(id, c.Partitions)}
 	}
 	for id := range c.byID {
 		if byID[id] == nil {
@@ -147,27 +162,27 @@ func (c *scheduler) follow() error {
 	return nil
 }
 
-// run sends the ticks that are due. A paused schedule keeps its position, so its rule for missed times applies when it is resumed.
-func (c *scheduler) run(now time.Time) error {
-	if err := c.follow(); err != nil {
+// Run sends the due ticks of the current module. A paused schedule keeps its position, so its rule for missed times applies when it is resumed.
+func (c *Scheduler) Run(m *module.Module, now time.Time) error {
+	if err := c.follow(m); err != nil {
 		return err
 	}
 	c.dueAt = time.Time{}
 	catchUp := catchUpAtOnce
 	for _, s := range c.byID {
-		p := c.partitions[s.partition]
-		if p == nil || p.stage != running {
+		t := c.Task(s.partition)
+		if t == nil {
 			c.metrics.overdue.DeleteLabelValues(s.id)
 			continue
 		}
-		if err := c.advance(s, p.task, now, &catchUp); err != nil {
+		if err := c.advance(s, t, now, &catchUp); err != nil {
 			return err
 		}
 		if s.Paused {
 			c.metrics.overdue.DeleteLabelValues(s.id)
 			continue
 		}
-		next, overdue := p.task.Schedule(s.id).Next, 0.0
+		next, overdue := t.Schedule(s.id).Next, 0.0
 		if isDue(next, now) {
 			overdue = now.Sub(next).Seconds()
 		}
@@ -183,14 +198,14 @@ func (c *scheduler) run(now time.Time) error {
 // advance moves a schedule over its due times. The first time is free and each further one costs a unit of catchUp, so a schedule that is far
 // behind neither blocks the loop nor delays the other schedules. Only missed times wait for room in the transaction: the others are few, and a
 // flood of delayed messages must not make them late.
-func (c *scheduler) advance(s *schedule, t *task.Task, now time.Time, catchUp *int) error {
+func (c *Scheduler) advance(s *schedule, t *task.Task, now time.Time, catchUp *int) error {
 	before := t.Schedule(s.id)
 	if s.Paused && before.Next.IsZero() { // it begins when it is resumed
 		return nil
 	}
 	at := s.adopt(before, now) // also in a pause, so that the new times count from their change
 	for first := true; !s.Paused && isDue(at.Next, now); first = false {
-		if isMissed(at.Next, now) && (!first && *catchUp <= 0 || c.full()) {
+		if isMissed(at.Next, now) && (!first && *catchUp <= 0 || c.Full()) {
 			break
 		}
 		if !first {
@@ -214,67 +229,74 @@ func (c *scheduler) advance(s *schedule, t *task.Task, now time.Time, catchUp *i
 	return t.SetSchedule(s.id, at)
 }
 
-func (c *scheduler) send(s *schedule, planned time.Time, missed int64, now time.Time) error {
+func (c *Scheduler) send(s *schedule, planned time.Time, missed int64, now time.Time) error {
 	tick, err := s.tick(planned, missed)
 	if err != nil {
 		return fmt.Errorf("schedule %s: %w", s.id, err)
 	}
 	if missed > 0 {
-		c.log.Warn("a schedule has left out times that it missed", "schedule", s.id, "missed", missed, "tick", planned)
+		c.Log.Warn("a schedule has left out times that it missed", "schedule", s.id, "missed", missed, "tick", planned)
 	}
-	c.messages.Send(s.partition, tick, now)
+	c.Messages.Send(s.partition, tick, now)
 	c.metrics.ticks.WithLabelValues(s.id).Inc()
 	return nil
 }
 
 // forgetRemoved deletes the positions of schedules that have left the module, so that a schedule which returns much later begins anew. All
 // times that such a schedule has sent are long past, so none of them can be sent twice.
-func (c *scheduler) forgetRemoved(now time.Time) {
-	for p := range c.partitions.running() {
-		for id, at := range p.task.Schedules() {
+func (c *Scheduler) forgetRemoved(now time.Time) {
+	for t := range c.Tasks {
+		for id, at := range t.Schedules() {
 			if c.byID[id] == nil && now.Sub(at.Next) > forgetScheduleAfter {
-				p.task.DeleteSchedule(id)
+				t.DeleteSchedule(id)
 			}
 		}
 	}
 }
 
-// describe returns the schedules of a partition with their committed positions.
-func (c *scheduler) describe(p *partition, now time.Time) (list []control.Schedule) {
-	if len(c.current.get().Schedules) == 0 {
+// Describe returns the schedules of a partition with their committed positions.
+func (c *Scheduler) Describe(m *module.Module, t *task.Task, now time.Time) (list []control.Schedule) {
+	if len(m.Schedules) == 0 {
 		return nil
 	}
-	positions, err := p.task.CommittedSchedules()
+	positions, err := t.CommittedSchedules()
 	if err == nil {
-		err = c.follow()
+		err = c.follow(m)
 	}
 	if err != nil {
-		c.log.Warn("the schedules of a partition cannot be shown", "partition", p.id, "error", err)
+		c.Log.Warn("the schedules of a partition cannot be shown", "partition", t.Partition, "error", err)
 		return nil
 	}
 	for i := range c.parsed.Schedules {
-		if s := c.byID[c.parsed.Schedules[i].ID.String()]; s.partition == p.id {
+		if s := c.byID[c.parsed.Schedules[i].ID.String()]; s.partition == t.Partition {
 			list = append(list, s.describe(positions[s.id], now))
 		}
 	}
 	return list
 }
 
-// scheduleMetrics are the instruments of schedules. The module's limit on schedules bounds their labels.
-type scheduleMetrics struct {
+// metrics are the instruments of schedules. The module's limit on schedules bounds their labels.
+type metrics struct {
 	ticks, missed *prometheus.CounterVec
 	overdue       *prometheus.GaugeVec
 }
 
-func newScheduleMetrics(f factory) scheduleMetrics {
-	return scheduleMetrics{
-		ticks:   f.counters("statefun_schedule_ticks_total", "Ticks that a schedule has sent.", "schedule"),
-		missed:  f.counters("statefun_schedule_missed_total", "Planned times for which a schedule has sent no tick.", "schedule"),
-		overdue: f.gauges("statefun_schedule_overdue_seconds", "Age of the oldest planned time that is neither sent nor left out; 0 if there is none.", "schedule"),
+func newMetrics(r prometheus.Registerer) metrics {
+	labels := []string{"schedule"}
+	m := metrics{
+		ticks: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "statefun_schedule_ticks_total", Help: "Ticks that a schedule has sent."}, labels),
+		missed: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "statefun_schedule_missed_total", Help: "Planned times for which a schedule has sent no tick.",
+		}, labels),
+		overdue: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "statefun_schedule_overdue_seconds", Help: "Age of the oldest planned time that is neither sent nor left out; 0 if there is none.",
+		}, labels),
 	}
+	r.MustRegister(m.ticks, m.missed, m.overdue)
+	return m
 }
 
-func (m scheduleMetrics) forget(id string) {
+func (m metrics) forget(id string) {
 	m.ticks.DeleteLabelValues(id)
 	m.missed.DeleteLabelValues(id)
 	m.overdue.DeleteLabelValues(id)
