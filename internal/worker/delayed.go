@@ -54,17 +54,18 @@ func (w *runningWorker) resetGate() {
 
 // look asks Kafka in the background for what the gate needs to know.
 func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
-	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), func(name string) bool { return w.gone.Gone(name) != nil }) // no record of them will come
+	gone := func(name string) bool { return w.discoveries.GoneTopics.Gone(name) != nil }
+	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), gone) // no record of them will come
 	asked := horizon.Clusters{Group: w.group, Sources: w.sources}
-	for _, in := range w.dedicated.list {
-		if in.away != nil {
+	for _, in := range w.ingresses {
+		if in.Away() {
 			asked.Away = append(asked.Away, in.Separate)
 		}
 	}
 	w.background.run(func() {
 		answer := asked.Ask(w.background.ctx, q)
 		if answer.Grown {
-			w.discoveries.lookSoon()
+			w.discoveries.LookSoon()
 		}
 		w.background.post(func() {
 			stalled, _ := w.stall.Why()

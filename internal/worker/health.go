@@ -73,7 +73,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
-	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.hindrances(w.self.Name, w.now))
+	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.Hindrances(w.self.Name, w.now))
 	if w.loginFailure != "" { // The worker stays ready, or the outage of a token server would take all workers out of a load balancer.
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceRetrying, What: "a log-in of worker " + w.self.Name + " has no token", Why: w.loginFailure,
@@ -139,7 +139,7 @@ func (w *runningWorker) notReadyReason() (why string, since time.Time) {
 	if w.sessionsBreak() {
 		return "its last session with the group has ended, and nothing was committed since: " + w.owned.sessionErr.Error(), since
 	}
-	return cmp.Or(w.dedicated.away(), w.readWaitReason), since
+	return cmp.Or(w.discoveries.NotReady(), w.readWaitReason), since
 }
 
 // sessionsBreak reports whether the error that ended the last session may be what a take-over waits for. A group can admit the worker and then refuse its next
@@ -163,7 +163,7 @@ func (w *runningWorker) watchCommits() {
 	if !due {
 		return
 	}
-	w.discoveries.lookSoon() // an ingress topic that has gone makes commits fail
+	w.discoveries.LookSoon() // an ingress topic that has gone makes commits fail
 	written, refused := w.topics.WrittenBy(tx), cmp.Or(w.takeovers.waits(), w.retries.Refused(w.now))
 	w.background.run(func() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)
@@ -189,7 +189,7 @@ func (w *runningWorker) watchOpenTransactions(ctx context.Context) {
 			return
 		}
 		for source, partitions := range stalled {
-			at, name := w.discoveries.current.Load().ClusterOf(source)
+			at, name := w.discoveries.Sources().ClusterOf(source)
 			blocking, err := at.Blocking(ctx, name, partitions)
 			if err != nil {
 				continue // the next round asks again, and the reader of a cluster that is away reports that itself

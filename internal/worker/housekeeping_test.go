@@ -17,8 +17,8 @@ const couldNotLook = "could not look for new partitions"
 
 // looks returns when the worker has looked for new partitions n more times, and its loop knows how that went.
 func (l *lab) looks(n int) {
-	for range n + 2 { // one wish may wait in the channel, and one look be on its way
-		l.running().discoveries.lookNow <- struct{}{}
+	for range n {
+		l.running().discoveries.Look(l.t.Context())
 	}
 	l.loop(func(*runningWorker) {})
 }

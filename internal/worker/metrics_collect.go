@@ -97,7 +97,7 @@ func (w *runningWorker) lookForEnds(ctx context.Context) {
 		}
 		ends := w.endsOf(ctx, read)
 		if len(read)-len(ends) > missing { // a reader gets no error for a topic that was deleted before its first fetch
-			w.discoveries.lookSoon()
+			w.discoveries.LookSoon()
 		}
 		missing = len(read) - len(ends)
 		if missing == 0 && len(read) > 0 {
@@ -110,7 +110,7 @@ func (w *runningWorker) lookForEnds(ctx context.Context) {
 // endsOf asks each cluster once for the end offsets of all its topics. The result omits a topic if the answer for one of its partitions is
 // missing, because its lag is then unknown.
 func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) topicEnds {
-	looked := w.discoveries.current.Load()
+	looked := w.discoveries.Sources()
 	requests, found := map[*cluster.Client]*kmsg.ListOffsetsRequest{}, map[*cluster.Client]topicEnds{}
 	for source, partitions := range read {
 		at, name := looked.ClusterOf(source)

@@ -20,7 +20,7 @@ import (
 // newTakeoverEnv returns what take-overs, standbys and the search for new sources share.
 func (w *runningWorker) newTakeoverEnv() *takeover.Env {
 	return &takeover.Env{
-		Log: w.log, Retries: w.retries.Note, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources, Topics: &w.gone,
+		Log: w.log, Retries: w.retries.Note, Module: w.config.Module, Plan: w.plan, Store: w.store, Sources: w.sources, Topics: w.discoveries.GoneTopics,
 		Cluster: w.group.Cluster, Group: w.group, Settings: w.clients.settings.ForCluster(w.clusterID), ChangelogID: w.topics.ChangelogID(),
 		StateFolder: w.config.StateDir, AcceptOffsetReset: w.config.AcceptOffsetReset, TransactionTimeout: w.config.TransactionTimeout,
 		Fence: w.self.FenceDead, Unfinished: w.self.Unfinished, Finisher: w.self.Finisher,

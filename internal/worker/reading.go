@@ -20,10 +20,10 @@ import (
 // newReaders makes the readers of all sources. They read nothing yet.
 func (w *runningWorker) newReaders() *reading.Readers {
 	same := func(topic string) string { return topic }
-	seen := &readingAdapter{w: w, dedicated: map[*sources.Separate]*reading.Cluster{}}
+	seen := &readingAdapter{loopAdapter: loopAdapter{w}, dedicated: map[*sources.Separate]*reading.Cluster{}}
 	settings := w.clients.settings.ForCluster(w.clusterID)
 	seen.own = &reading.Cluster{Settings: settings, SourceName: same, TopicName: same}
-	for _, s := range w.dedicated.list {
+	for _, s := range w.ingresses {
 		seen.dedicated[s.Separate] = &reading.Cluster{Settings: s.Settings, SourceName: s.Ingress.SourceName, TopicName: s.TopicOf}
 	}
 	return reading.New(w.background.ctx, reading.Config{
@@ -34,19 +34,16 @@ func (w *runningWorker) newReaders() *reading.Readers {
 
 // readingAdapter implements reading.Loop and reading.InLoop, through which the readers reach the worker.
 type readingAdapter struct {
-	w         *runningWorker
+	loopAdapter
 	own       *reading.Cluster                       // the application's cluster
 	dedicated map[*sources.Separate]*reading.Cluster // the cluster of each dedicated ingress
 }
-
-// Post hands f to the loop.
-func (l *readingAdapter) Post(f func()) { l.w.background.post(f) }
 
 // Spawn runs f on a goroutine that the worker waits for.
 func (l *readingAdapter) Spawn(f func()) { l.w.background.run(f) }
 
 // LookSoon requests an early check for new ingress partitions.
-func (l *readingAdapter) LookSoon() { l.w.discoveries.lookSoon() }
+func (l *readingAdapter) LookSoon() { l.w.discoveries.LookSoon() }
 
 // DeadLetter builds the dead letter of an invalid record.
 func (l *readingAdapter) DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record {
@@ -63,9 +60,6 @@ func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 
 // Tasks yields the tasks of the partitions that run or are being revoked.
 func (l *readingAdapter) Tasks() iter.Seq[*task.Task] { return l.w.partitions.tasks() }
-
-// Runs reports whether t is the current task of a running partition.
-func (l *readingAdapter) Runs(t *task.Task) bool { return l.w.partitions.runs(t) }
 
 // Idle reports whether the function's endpoint could take more calls than it has ready addresses.
 func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
@@ -110,12 +104,6 @@ func (l *readingAdapter) OutboxUsedTo(part float64) bool { return l.w.outbox.Ful
 // Patience returns how long messages may wait in a topic before they are copied to the changelog.
 func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patience(topic) }
 
-// Retake gives up all partitions and takes them over again.
-func (l *readingAdapter) Retake() { l.w.takeOverAgain() }
-
-// Fail ends the loop with a fatal error.
-func (l *readingAdapter) Fail(err error) { l.w.shutdown.fail(err) }
-
 // replaceReaders starts new readers for the sources of the running partitions, or none if the worker is stopping. A newly discovered source is not read until its
 // start offset is committed, because after a crash another start offset could be found.
 func (w *runningWorker) replaceReaders() {
@@ -127,7 +115,7 @@ func (w *runningWorker) replaceReaders() {
 		return
 	}
 	w.readers.Replace(w.wantedSources())
-	w.discoveries.extend()
+	w.discoveries.Extend()
 }
 
 // wantedSources yields the committed sources of the running partitions, except those that were removed from the module.

@@ -26,7 +26,7 @@ import (
 //	prepare  callers of new endpoints are made, new ingress topics are looked up, beside the loop
 //	apply    the loop takes all of it over in one step, between two cuts
 //
-// Calls in flight end with the settings that they began with. A new source starts like a partition that was added to a topic (see sourceDiscovery). A
+// Calls in flight end with the settings that they began with. A new source starts like a partition that was added to a topic (see package discovery). A
 // removed source is no longer read, and is forgotten once all its records that were read are processed and committed (see leaveSources).
 
 // currentModule holds the module that runs. Any goroutine may read it; only the loop changes it.
@@ -236,10 +236,10 @@ func (v *moduleVersion) applyIngresses() {
 		return
 	}
 	w.sources = w.sources.With(v.after, v.plan)
-	w.discoveries.current.Store(w.sources)
 	env := *w.takeovers.env
 	env.Module, env.Sources = v.after, w.sources
-	w.takeovers.env, w.discoveries.env = &env, &env
+	w.takeovers.env = &env
+	w.discoveries.Use(&env)
 	w.housekeeping.trimmer.sources = w.sources
 	w.replaceReaders()
 }

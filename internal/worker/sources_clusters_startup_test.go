@@ -65,7 +65,7 @@ func testATopicThatIsSeenDuringAStartBeginsByTheStartupPosition(t *testing.T) {
 	a.reconnect()
 	a.put("late", 0, "old0", "r0")
 	a.put("late", 1, "old1", "r0")
-	l.until("the topic is seen", func() bool { _, is := l.running().dedicated.list[0].Topic("test/away:late"); return is })
+	l.until("the topic is seen", func() bool { _, is := l.running().ingresses[0].Topic("test/away:late"); return is })
 	release()
 	l.until("its starts are committed", func() bool {
 		rows := l.rows()
@@ -138,12 +138,6 @@ func testAStartThatAnotherClusterRefusesMakesTheWorkerUnready(t *testing.T) {
 	l.until("readiness says why", func() bool {
 		err := l.worker.Ready()
 		return err != nil && strings.Contains(err.Error(), "ingress test/away waits for its cluster") && strings.Contains(err.Error(), "GROUP_AUTHORIZATION_FAILED")
-	})
-	l.loop(func(w *runningWorker) {
-		w.dedicated.looked(w.dedicated.list[0], nil) // the cluster itself is there
-		if w.dedicated.away() == "" {
-			t.Error("the next look makes it ready")
-		}
 	})
 	if got := l.metric("statefun_worker_ingress_waits", "ingress", "test/away"); got != 1 {
 		t.Errorf("the metric is %v", got)

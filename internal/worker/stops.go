@@ -84,7 +84,7 @@ func (w *runningWorker) retryStopped() {
 		return
 	}
 	w.retriedAt = w.now
-	w.gone.lookAgain()
+	w.discoveries.GoneTopics.LookAgain()
 	for _, part := range w.stops.Parts() {
 		switch part := part.(type) {
 		case health.Partition:
@@ -95,7 +95,7 @@ func (w *runningWorker) retryStopped() {
 			}
 		case health.Discovery:
 			if w.stops.Due(part, w.now) {
-				w.discoveries.extend()
+				w.discoveries.Extend()
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/discovery"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -27,9 +28,9 @@ type cutTransaction struct {
 	commit.Transaction
 	waiters
 
-	tasks          []*task.Task       // the tasks with rows in the transaction
-	switches       router.Switches    // the path switches that began at this cut
-	discoveries    []*sourceDiscovery // the discoveries with progress rows in the transaction
+	tasks          []*task.Task           // the tasks with rows in the transaction
+	switches       router.Switches        // the path switches that began at this cut
+	discoveries    []*discovery.Discovery // the discoveries with progress rows in the transaction
 	effectCount    int
 	bytes          int           // the size of the effects
 	partitionsLost bool          // the worker has lost its partitions since the cut
@@ -105,7 +106,7 @@ func (w *runningWorker) cut() {
 		}
 	}
 	w.cutRecorded(tx)
-	tx.discoveries = w.discoveries.takeCut()
+	tx.discoveries = w.discoveries.TakeCut()
 	tx.Records, tx.Letters = next.records, next.letters // must follow messages.Cut, or the mailbox records that it adds would be lost
 	tx.waiters, tx.Audited = next.waiters, len(next.requests) > 0
 	tx.effectCount += len(tx.Records)

@@ -52,7 +52,7 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 		b.Committed()
 	}
 	for _, g := range tx.discoveries {
-		w.discoveries.committed(g)
+		w.discoveries.Committed(g)
 	}
 	w.messages.LearnEnds(w.epoch.ctx, tx.switches)
 	w.finishRevokes()
@@ -90,7 +90,7 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 		w.losePartitions("the changelog is not what it was")
 		w.owned.takeOverAll()
 	default:
-		w.discoveries.lookSoon() // the changelog or the mailbox may have been deleted
+		w.discoveries.LookSoon() // the changelog or the mailbox may have been deleted
 		said := []any{"transaction", tx.ID, "error", err}
 		if why, _ := w.stall.Why(); why != "" {
 			said = append(said, "why", why)

@@ -8,9 +8,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/discovery"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
@@ -30,8 +30,7 @@ type runningWorker struct {
 
 	background  *background
 	module      currentModule
-	members     memberCache // the group's members, for operators' requests
-	gone        goneTopics
+	members     memberCache       // the group's members, for operators' requests
 	watch       *membership.Watch // notices when another worker dies
 	mail        mail
 	deadLetters deadLetters
@@ -55,8 +54,7 @@ type loop struct {
 	writers      storeWriters
 	takeovers    takeovers
 	standbys     standbys
-	discoveries  sourceDiscoveries
-	dedicated    dedicatedIngresses
+	discoveries  *discovery.Discoveries
 	httpEgresses *httpEgresses
 	outbox       *outbox.Partitions
 	messages     *router.Sender // sends messages between partitions
@@ -147,26 +145,20 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 
 // connectTakeovers builds the parts that bring partitions and their sources to work: take-overs, standbys and discoveries.
 func (w *runningWorker) connectTakeovers() {
-	w.stops, w.gone = health.NewStops(w.log, w.updateReadiness), goneTopics{w: w, suspects: map[string]time.Time{}}
+	w.stops = health.NewStops(w.log, w.updateReadiness)
 	w.sources = sources.New(sources.Config{Module: w.config.Module, Plan: w.plan, Log: w.log, Client: w.admin, Separate: sourcesOf(w.ingresses), Lost: w.ownTopicLost})
-	w.dedicated = dedicatedIngresses{
-		list: w.ingresses, log: w.log, background: w.background, waiting: w.metrics.ingressWaits, topics: w.topics, sizes: w.recordSize,
-		updateReadiness: w.updateReadiness, extend: w.discoveries.extend, look: w.discoveries.lookAtOther,
-	}
+	w.discoveries = discovery.New(discovery.Config{
+		Dedicated: w.ingresses, Stops: w.stops, Topics: w.topics, Sizes: w.recordSize, TopicsAppear: topicsAppear, Looks: w.periodicJob("look for new partitions"),
+		Waiting: w.metrics.ingressWaits, Log: w.log, Loop: discoveryAdapter{loopAdapter{w}},
+	})
 	env := w.newTakeoverEnv()
+	w.discoveries.Use(env)
 	w.writers.last = map[int32]chan struct{}{}
 	w.takeovers = takeovers{env: env, background: w.background, writers: &w.writers, stops: w.stops, restored: w.runRestored, failed: w.takeoverFailed}
 	w.standbys = standbys{
 		env: env, background: w.background, writers: &w.writers, shutdown: &w.shutdown, stops: w.stops, metrics: w.metrics, partitions: w.partitions,
 		redistribute: func() { w.owned.member.Redistribute() },
 	}
-	w.discoveries = sourceDiscoveries{
-		env: env, background: w.background, shutdown: &w.shutdown, epoch: &w.epoch, partitions: w.partitions, dedicated: &w.dedicated,
-		stops: w.stops, gone: &w.gone,
-		read: func(t *task.Task, s *task.Source) { w.readers.Add(t, s) }, underWay: map[*dedicatedIngress]*sourceDiscovery{}, lookNow: make(chan struct{}, 1),
-		lookJob: w.periodicJob("look for new partitions"),
-	}
-	w.discoveries.current.Store(w.sources)
 }
 
 // run runs the loop until ctx is done, and then leaves the group. The argument cancel must end the context that newRunningWorker got.
@@ -174,7 +166,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	running := w.background.ctx
 	w.unready("not a member of the group yet")
 	w.events.Add(control.Event{Type: control.EventJoined})
-	w.background.run(func() { w.discoveries.watch(running, w.config.LookEvery) })
+	w.background.run(func() { w.discoveries.Watch(running, w.config.LookEvery) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	w.background.run(func() { w.committer.Run(w.background.done) })
@@ -182,8 +174,8 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}
-	for _, s := range w.dedicated.list {
-		w.background.run(func() { w.dedicated.watch(running, s, w.config.LookEvery) })
+	for _, s := range w.ingresses {
+		w.background.run(func() { w.discoveries.WatchOther(running, s, w.config.LookEvery) })
 	}
 	err := w.runLoop(ctx)
 	for t := range w.partitions.tasks() {

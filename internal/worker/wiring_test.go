@@ -46,7 +46,7 @@ func testAWorkerIsMadeInOneGo(t *testing.T) {
 	}
 	missing := slices.Concat(unset(reflect.ValueOf(w).Elem(), ""), unset(reflect.ValueOf(w.owned.member).Elem(), "member."),
 		unset(reflect.ValueOf(w.committer.Config), "committer."),
-		unset(reflect.ValueOf(w.housekeeping.schedules.Config), "schedules."))
+		unset(reflect.ValueOf(w.housekeeping.schedules.Config), "schedules."), unset(reflect.ValueOf(w.discoveries.Config), "discoveries."))
 	slices.Sort(missing)
 	slices.Sort(none)
 	if !slices.Equal(missing, none) {

@@ -1,4 +1,4 @@
-package worker
+package discovery
 
 import (
 	"context"
@@ -20,25 +20,25 @@ import (
 // errDeleted is the end of the error for an ingress topic that the cluster does not know.
 var errDeleted = errors.New("does not exist: if it was deleted, take it out of the module or write a topic of another name there, and run statefun-kafka reload")
 
-// goneTopics finds the ingress topics that were deleted, or created again, while the worker reads them. The partitions are then taken over again without those
+// GoneTopics finds the ingress topics that were deleted, or created again, while the worker reads them. The partitions are then taken over again without those
 // topics. To end only their reading would not be enough: the group takes no offset of such a topic, so every transaction would fail.
 //
 // Any goroutine may call Check and Gone, which implement takeover.Topics. The rest is the loop's.
-type goneTopics struct {
-	w        *runningWorker
+type GoneTopics struct {
+	ds       *Discoveries
 	why      sync.Map             // the error of each topic that is gone, by the name of its sources
 	suspects map[string]time.Time // since when a topic is unknown, or another one
 }
 
 // Gone returns why a topic is not read, or nil.
-func (g *goneTopics) Gone(name string) error {
+func (g *GoneTopics) Gone(name string) error {
 	why, _ := g.why.Load(name)
 	err, _ := why.(error)
 	return err
 }
 
 // Check asks for topics that are all on one cluster, and returns when the loop has acted on the answer.
-func (g *goneTopics) Check(ctx context.Context, all *sources.Sources, names []string) error {
+func (g *GoneTopics) Check(ctx context.Context, all *sources.Sources, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (g *goneTopics) Check(ctx context.Context, all *sources.Sources, names []st
 	if err != nil {
 		return err
 	}
-	return g.w.background.ask(ctx, func() { g.note(found) })
+	return g.ds.Loop.Ask(ctx, func() { g.note(found) })
 }
 
 // compareTopics returns what has become of each topic, which is nil if it is the same as before. A topic for which the cluster does not tell is left out.
@@ -84,12 +84,12 @@ func compareTopics(ctx context.Context, all *sources.Sources, names []string) (m
 }
 
 // note stops the topics that are gone, and resumes those that are back, as when a broker with old metadata had answered.
-func (g *goneTopics) note(found map[string]error) {
-	w, retake := g.w, false
+func (g *GoneTopics) note(found map[string]error) {
+	retake := false
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		err := found[name]
 		switch {
-		case !w.sources.Has(name):
+		case !g.ds.Sources().Has(name):
 		case err == nil:
 			g.resume(name)
 		default:
@@ -97,40 +97,40 @@ func (g *goneTopics) note(found map[string]error) {
 		}
 	}
 	if retake {
-		w.takeOverAgain()
+		g.ds.Loop.Retake()
 	}
 }
 
 // stop reports whether it has stopped a topic that was read until now. A topic that is merely unknown gets the time that brokers need to learn of a new one.
-func (g *goneTopics) stop(name string, err error) bool {
-	w := g.w
+func (g *GoneTopics) stop(name string, err error) bool {
+	now := g.ds.Loop.Step().Now
 	if g.suspects[name].IsZero() {
-		g.suspects[name] = w.now
+		g.suspects[name] = now
 	}
-	if errors.Is(err, errDeleted) && w.now.Sub(g.suspects[name]) < topicsAppear {
+	if errors.Is(err, errDeleted) && now.Sub(g.suspects[name]) < g.ds.TopicsAppear {
 		return false
 	}
-	w.stops.Stop(health.Topic(name), err, w.now)
+	g.ds.Stops.Stop(health.Topic(name), err, now)
 	_, before := g.why.Swap(name, err)
 	return !before
 }
 
-func (g *goneTopics) resume(name string) {
+func (g *GoneTopics) resume(name string) {
 	delete(g.suspects, name)
 	if _, was := g.why.LoadAndDelete(name); was {
-		g.w.stops.Resume(health.Topic(name))
-		g.w.discoveries.extend()
+		g.ds.Stops.Resume(health.Topic(name))
+		g.ds.Extend()
 	}
 }
 
-// lookAgain has the suspects checked when they are due, and forgets those that a reload has taken out of the module.
-func (g *goneTopics) lookAgain() {
+// LookAgain has the suspects checked when they are due, and forgets those that a reload has taken out of the module.
+func (g *GoneTopics) LookAgain() {
 	for name := range g.suspects {
-		if !g.w.sources.Has(name) {
-			g.w.stops.Forget(health.Topic(name))
+		if !g.ds.Sources().Has(name) {
+			g.ds.Stops.Forget(health.Topic(name))
 			g.resume(name)
-		} else if g.w.stops.Due(health.Topic(name), g.w.now) {
-			g.w.discoveries.lookSoon()
+		} else if g.ds.Stops.Due(health.Topic(name), g.ds.Loop.Step().Now) {
+			g.ds.LookSoon()
 		}
 	}
 }
