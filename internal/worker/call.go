@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -201,7 +202,7 @@ func (w *runningWorker) answered(c *calls.Call) {
 	if !w.partitions.runs(c.Task) || !c.Current() || w.shutdown.stopping() {
 		w.dispatcher.Idle(c.Endpoint(), c.Queue)
 		w.forgetLateFailure(&c.Call)
-		traceFailed(c, errDropped, w.now)
+		failures.EndTrace(c, failures.ErrDropped, w.now)
 		return
 	}
 	if trial := c.Endpoint().Trial(); trial != nil && w.trialAnswered(c, trial) {
@@ -213,7 +214,7 @@ func (w *runningWorker) answered(c *calls.Call) {
 	case errors.Is(c.Err, calls.ErrState): // The disk has failed, not the function, so onFailure must not drop the message.
 		w.shutdown.fail(fmt.Errorf("state folder %s: %w", w.config.StateDir, c.Err))
 	case c.Err != nil:
-		w.failures.failed(c, c.Err, w.now)
+		w.failures.Failed(c, c.Err, w.now)
 	case c.Asks():
 		w.resend(c)
 	default:
@@ -231,7 +232,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 			w.callAgain(c)
 			return
 		}
-		w.failures.failed(c, err, w.now)
+		w.failures.Failed(c, err, w.now)
 		return
 	}
 	if c.Bulky {
@@ -252,7 +253,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 	}
 	w.traceApplied(c)
 	w.failingEnded(control.EventRecovered, w.book.Ended(c.Target))
-	w.failures.progress.Answered(c.Target.Type, w.now.Sub(c.Started), w.now)
+	w.progress.Answered(c.Target.Type, w.now.Sub(c.Started), w.now)
 	w.metrics.flows.answered(c)
 	sender := w.metrics.function(c.Target.Type)
 	w.next.latencies = append(w.next.latencies, latency{sender.latency, since})
@@ -271,7 +272,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 		p.outbox.Put(w.now, c.Target.ID, entry.Target, entry.Payload)
 	}
 	for _, m := range c.Mismatches {
-		w.failures.mismatched(c, m, w.now)
+		w.failures.Mismatched(c, m, w.now)
 	}
 	w.calls.Release(c)
 }
@@ -294,25 +295,11 @@ func (w *runningWorker) resend(c *calls.Call) {
 		err = errKeepsAsking
 	}
 	if err != nil {
-		w.failures.failed(c, fmt.Errorf("%w: %w", calls.ErrRefused, err), w.now)
+		w.failures.Failed(c, fmt.Errorf("%w: %w", calls.ErrRefused, err), w.now)
 		return
 	}
 	c.Again()
 	w.callAgain(c)
-}
-
-// errDropped ends the trace of a call whose answer is no longer wanted.
-var errDropped = errors.New("the answer came after the partition had moved, or after an abort: its messages are sent to the function again")
-
-// traceFailed ends the span of a failed call, if the call is traced.
-func traceFailed(c *calls.Call, err error, now time.Time) {
-	switch {
-	case c.Trace == nil:
-	case errors.Is(err, errDropped):
-		c.Trace.End(now, &traces.Failure{Kind: "dropped", Cause: err})
-	default:
-		c.Trace.End(now, &traces.Failure{Kind: reason(err), Cause: err})
-	}
 }
 
 // traceApplied ends the span of an applied call, and keeps it for the transaction's span to link to.

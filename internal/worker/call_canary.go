@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/canary"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -111,14 +112,14 @@ func isMisfit(trial *canary.Trial, a protocol.Address, err error) bool {
 // unless the canary has just had its chance: then the address fails, and each retry begins at the canary. onFailure does not apply, because a
 // canary that is down must not cost a message.
 func (w *runningWorker) oldMisfit(c *calls.Call, trial *canary.Trial) {
-	traceFailed(c, c.Err, w.now)
+	failures.EndTrace(c, c.Err, w.now)
 	w.dispatcher.Admitted(&c.Call)
 	c.MarkMisfit()
 	if !c.Repeats() && trial.TakesMisfits() && !c.Endpoint().CanaryIsDown() {
 		c.Undo()
 		return
 	}
-	w.parkUnreported(c, c.Err)
+	w.failures.ParkUnreported(c, c.Err, w.now)
 }
 
 // isCurrent reports whether the function's endpoint still has this trial. A call can outlast a reload of the module.
@@ -158,7 +159,7 @@ func (w *runningWorker) passOn(c *calls.Call) (passed bool) {
 	if _, err := w.states.Register(c.Target.Type, c.Answer.Missing); err != nil || !w.states.Declared(c.Target.Type) {
 		return false
 	}
-	traceFailed(c, errPassedOn, w.now)
+	failures.EndTrace(c, errPassedOn, w.now)
 	c.Undo()
 	return true
 }
@@ -188,7 +189,7 @@ func (w *runningWorker) canaryAnswered(c *calls.Call, trial *canary.Trial) (sett
 		}
 	}
 	w.canaryFailed(c, trial, err)
-	traceFailed(c, err, w.now)
+	failures.EndTrace(c, err, w.now)
 	c.Return()
 	return true
 }
@@ -232,8 +233,8 @@ func (w *runningWorker) canaryFailed(c *calls.Call, trial *canary.Trial, err err
 		return
 	}
 	fn := c.Target.Type
-	w.metrics.canaries.failures.WithLabelValues(c.Endpoint().Name(), reason(err)).Inc()
-	if level, suppressed := w.canaryLines.level(fn, err, w.now); w.log.Enabled(c.Context, level) {
+	w.metrics.canaries.failures.WithLabelValues(c.Endpoint().Name(), failures.Reason(err)).Inc()
+	if level, suppressed := w.canaryLines.Level(fn, err, w.now); w.log.Enabled(c.Context, level) {
 		w.log.Log(c.Context, level, "call failed at the canary, its inputs go to the old version", "address", c.Target.String(), "inputs", c.Messages(),
 			"error", err, "hidden_before", suppressed)
 	}
@@ -244,7 +245,7 @@ func (w *runningWorker) canaryFailed(c *calls.Call, trial *canary.Trial, err err
 		return
 	}
 	if old := w.dispatcher.Endpoint(fn); old != nil && old.Circuit() != invoker.CircuitOpen && !errors.Is(err, invoker.ErrNoRoom) {
-		trial.Failed(fn, errors.New(reason(err)), w.now) // Only the kind: the text may quote a value, and every role can see the status.
+		trial.Failed(fn, errors.New(failures.Reason(err)), w.now) // Only the kind: the text may quote a value, and every role can see the status.
 	}
 }
 

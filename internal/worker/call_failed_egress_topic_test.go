@@ -2,20 +2,16 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -83,26 +79,6 @@ func TestAnAddressGoesOnSoonAfterItsTopicIsMended(t *testing.T) {
 				t.Errorf("%v transactions were aborted", n)
 			}
 		})
-	}
-}
-
-// Addresses whose topic may be fixed at any time are tried again after seconds, but many of them no oftener than all
-// others are. Of thousands that fail only some are tried again each second, or nobody else would be called.
-func TestTheWaitOfAFailingAddressGrowsWithItsFailuresAndWithTheOthers(t *testing.T) {
-	t.Parallel()
-	missing := fmt.Errorf("%w: %w", calls.ErrRefused, &egress.Refusal{Topic: "t", Reason: egress.UnknownTopic, Detail: errors.New("missing")})
-	for _, test := range []struct {
-		attempts, parked int
-		err              error
-		want             time.Duration
-	}{
-		{1, 1, missing, firstBackoff}, {20, 1, missing, fixableBackoff}, {20, 1000, missing, 10 * time.Second}, {20, 1 << 20, missing, maxBackoff},
-		{1, 1, calls.ErrRefused, firstBackoff}, {1, 3000, calls.ErrRefused, 3 * time.Second}, {1, 1 << 20, missing, maxBackoff}, {20, 1, calls.ErrRefused, maxBackoff},
-		{20, 1, &egress.Refusal{Topic: "t", Reason: egress.OwnTopic, Detail: errors.New("own")}, maxBackoff},
-	} {
-		if got := backoffFor(test.attempts, test.parked, test.err); got != test.want {
-			t.Errorf("after %d failures beside %d others: %v, want %v (%v)", test.attempts, test.parked, got, test.want, test.err)
-		}
 	}
 }
 

@@ -70,7 +70,7 @@ func (l *invalidLab) sendTo(prefix string, ids int, values ...string) {
 // has lets all retries that are due happen, and then checks the numbers of outputs, dead letters and failing addresses.
 func (l *lab) has(outputs, letters, failing int) {
 	l.t.Helper()
-	time.Sleep(3 * maxBackoff)
+	time.Sleep(3 * failures.MaxBackoff)
 	got := [...]int{len(l.read("out")), len(l.letters(control.LetterQuery{})), int(l.metric("statefun_function_failing_addresses"))}
 	if want := [...]int{outputs, letters, failing}; got != want {
 		l.t.Fatalf("outputs, dead letters and failing addresses are %v, want %v", got, want)

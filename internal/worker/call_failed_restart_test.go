@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -80,12 +79,6 @@ func testARestartOfTheServerMakesNoDeadLetters(t *testing.T) {
 	m.failedCalls(2)
 	m.dead.Store(false)
 	m.expect("a", "1:r0", "2:r1")
-}
-
-func TestAnAddressThatFindsNoServerIsRetriedSoon(t *testing.T) {
-	if wait := backoffFor(100, 1, &invoker.Error{Kind: invoker.KindConnect, Reach: invoker.ReachedNever}); wait != fixableBackoff {
-		t.Errorf("it waits for %v", wait)
-	}
 }
 
 func TestAMessageThatKillsItsServerTwiceIsGivenUp(t *testing.T) {

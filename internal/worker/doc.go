@@ -54,7 +54,7 @@
 //	delayed                             delayed messages fire, as far as package horizon lets them
 //	reload, password                    switching to a new version of the module, and to its new password
 //	reading, discovery                  records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
-//	call*                               a call is made, and its answer is applied; a call fails; a call goes to a canary
+//	call*                               a call is made, and its answer is applied; a message is invalid; a call goes to a canary
 //	txn_*                               the next transaction, its mailbox records and dead letters, its cut, and the handling of commit and abort
 //	partition*                          a partition starts and is lost; the group gives and takes partitions; take-overs and standbys
 //	drain                               calls and requests under way finish before a stop, and before a partition is handed over

@@ -234,7 +234,7 @@ func (w *runningWorker) endDrain(d *drain) {
 
 // admits reports whether a drain lets a function be called now.
 func (w *runningWorker) admits(d *drain, fn protocol.TypeName) bool {
-	return d.admits && !d.slow[fn] && w.failures.progress.IsQuick(fn)
+	return d.admits && !d.slow[fn] && w.progress.IsQuick(fn)
 }
 
 // heldByDrain takes an address that the dispatcher has handed out, if a drain forbids its call. A failing address is left to the next owner.

@@ -82,7 +82,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 	}
 	list = slices.Concat(list, w.recorder.Hindrances(w.self.Name), w.calls.Hindrances())
 	return slices.Concat(list, w.retries.Hindrances(w.self.Name, w.now), w.openTransactions.Hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
-		w.skipping(), w.failures.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name), w.gate.Hindrances(w.self.Name))
+		w.skipping(), w.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name), w.gate.Hindrances(w.self.Name))
 }
 
 // skipping returns a hindrance for each topic with a partition whose records are all skipped as invalid. No backlog or dead letter would show that.
@@ -112,7 +112,7 @@ func (w *runningWorker) slowCalls() (list []control.Hindrance) {
 	for call := range w.dispatcher.Calls() { // the oldest first
 		fn, started, timeout := call.Target.Type, call.Started, call.Endpoint().Spec().Transport.Call
 		late := w.now.Sub(started) >= max(control.LongWait, timeout/2)
-		silent := timeout <= defaultCallTimeout && w.failures.progress.IsSilent(fn, started, w.now)
+		silent := timeout <= defaultCallTimeout && w.progress.IsSilent(fn, started, w.now)
 		if told[fn] || !late && !silent {
 			continue
 		}

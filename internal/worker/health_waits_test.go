@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -273,7 +274,7 @@ func testAddressesWhoseCallsAreRefusedAreToldOf(t *testing.T) {
 	r.until("it is counted", func() bool { return r.metric(endpointWaited, "reason", "throttled") > 0 })
 	var book health.Waits
 	r.turned(&book, 0, "throttled")
-	r.loop(func(w *runningWorker) { w.dispatcher.Endpoints()[0].Refusals.Since = w.now.Add(-refusedFor) })
+	r.loop(func(w *runningWorker) { w.dispatcher.Endpoints()[0].Refusals.Since = w.now.Add(-failures.RefusedFor) })
 	r.says("endpoint refuses calls", "function=test/f")
 	r.until("its view says so", func() bool {
 		all, err := r.worker.control.Endpoints(t.Context())

@@ -159,11 +159,6 @@ func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
 	t.AbandonCall(a)
 }
 
-// RetryFunction retries all failing addresses of a function now, and returns their number. A dry run only counts them.
-func (o adminAdapter) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
-	return o.w.retryFunction(fn, dryRun)
-}
-
 // HeedPauses passes the paused functions of all partitions on to the dispatcher.
 func (o adminAdapter) HeedPauses() { o.w.heedPauses() }
 
@@ -187,40 +182,6 @@ func (o adminAdapter) Commit(r *operate.Request) {
 // Send sends an operator's message from a partition, as part of the next transaction.
 func (o adminAdapter) Send(partition int32, e protocol.Envelope) {
 	o.w.messages.Send(partition, e, o.w.now)
-}
-
-// Skipped dead-letters a message that an operator has skipped, and gives up its web request if it has one.
-func (o adminAdapter) Skipped(t *task.Task, message task.Dropped, was failures.Address) {
-	t.GiveUpWeb(&message.Envelope, o.w.now)
-	d := &o.w.deadLetters
-	d.addMessage(t.Partition, message.Target.Type, d.OfFailed(message, was, reason(errSkipped), errSkipped))
-}
-
-// retryFunction retries all failing addresses of a function now, including those whose call waits between two attempts, and returns their
-// number. A dry run only counts them.
-func (w *runningWorker) retryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
-	var waiting []*dispatch.Call
-	for call := range w.dispatcher.Calls() {
-		if _, failing := w.book.Of(call.Target); failing && call.Target.Type == fn && call.Current() {
-			waiting = append(waiting, call)
-		}
-	}
-	addresses = len(waiting)
-	if dryRun {
-		for t := range w.partitions.tasks() {
-			addresses += t.FailingAddressesOf(fn)
-		}
-		return addresses
-	}
-	for _, call := range waiting {
-		call.Narrow() // An abandoned call does not count as failed, so an impatient operator would otherwise always retry the same batch.
-		call.Abandon()
-		call.Task.AbandonCall(call.Target)
-	}
-	for t := range w.partitions.tasks() {
-		addresses += t.RetryAll(fn)
-	}
-	return addresses
 }
 
 // heedPauses tells the dispatcher which functions are paused in the running partitions.

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"errors"
 	"iter"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 )
@@ -209,11 +209,9 @@ func (w *runningWorker) deadLetterBatch(b *reading.Batch) {
 		}
 		for _, e := range envelopes {
 			w.deadLetters.addMessage(t.Partition, e.Target.Type,
-				w.deadLetters.OfMessage(task.Dropped{Envelope: e, Origin: s.Origin(r.Offset)}, reason(errOverflow), errOverflow))
+				w.deadLetters.OfMessage(task.Dropped{Envelope: e, Origin: s.Origin(r.Offset)}, failures.Reason(failures.ErrOverflow), failures.ErrOverflow))
 		}
 	}
 	s.Pass(b.End)
 	w.readers.HoldForSchema(b)
 }
-
-var errOverflow = errors.New("the pending inputs of the partition have reached their limit on disk")

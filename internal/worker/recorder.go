@@ -8,7 +8,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -103,14 +102,6 @@ func (w *runningWorker) cutRecorded(tx *cutTransaction) {
 		}
 	}
 	w.recorder.Settle(w.now)
-}
-
-// recordFailure records a failed call. Call it BEFORE the task is told of the failure, while the messages still have their origins.
-func (f *callFailures) recordFailure(c *calls.Call, outcome recording.Outcome, err error, now time.Time) {
-	if f.recorder.Wants(c.Target, outcome) {
-		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Started), Note: err.Error()}
-		f.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
-	}
 }
 
 // Changing records an operator's change of an address's states among the recorded calls, if the address is being recorded.

@@ -224,7 +224,7 @@ func (v *moduleVersion) reroute() {
 	}
 	for fn := range functions {
 		if moved(fn) {
-			w.retryFunction(fn, false)
+			w.failures.RetryFunction(fn, false)
 		}
 	}
 }

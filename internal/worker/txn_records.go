@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"errors"
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -9,12 +8,9 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
-	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -71,9 +67,6 @@ func (m *mail) release(row outbox.Result) {
 	r.Topic, r.Partition = m.held.Topic.Name, router.Partition(string(r.Key), m.count)
 	m.next.addRecord(r)
 }
-
-// errSkipped is the dead-letter reason of a message that an operator has skipped.
-var errSkipped = errors.New("skipped by an operator")
 
 // deadLetters writes the records of the dead-letter topic. Only the loop adds records.
 type deadLetters struct {
@@ -133,25 +126,4 @@ func (d *deadLetters) write(r *kgo.Record) {
 	d.next.addRecord(r)
 	d.next.letters = append(d.next.letters, r)
 	d.written.Inc()
-}
-
-// reason classifies a failure for the header of a dead letter. docs/reference/guarantees.md lists the values.
-func reason(err error) string {
-	var call *invoker.Error
-	var retyped *task.Retyped
-	switch {
-	case errors.Is(err, calls.ErrRefused):
-		return "refused"
-	case errors.As(err, &retyped):
-		return "state-type"
-	case errors.Is(err, errSkipped):
-		return "skipped"
-	case errors.Is(err, errOverflow):
-		return "overflow"
-	case isTooLarge(err):
-		return "request-too-large"
-	case errors.As(err, &call):
-		return call.Kind
-	}
-	return "other"
 }

@@ -12,10 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
-	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -79,23 +76,6 @@ func testHeadersThatFitCompressedBesideTheValueAreKept(t *testing.T) {
 	}
 	if n := r.metric("statefun_worker_transactions_aborted_total"); n > 0 {
 		t.Errorf("%v transactions were aborted", n)
-	}
-}
-
-// Every failure that ends a message has a word of its own.
-func TestTheReasonOfADeadLetter(t *testing.T) {
-	t.Parallel()
-	for want, err := range map[string]error{
-		"refused":           fmt.Errorf("%w: for a test", calls.ErrRefused),
-		"state-type":        fmt.Errorf("state: %w", &task.Retyped{Err: errors.New("for a test")}),
-		"overflow":          errOverflow,
-		"request-too-large": &invoker.Error{Kind: invoker.KindRequestTooLarge, Err: invoker.ErrTooLarge},
-		"closed":            &invoker.Error{Kind: invoker.KindClosed},
-		"other":             errors.New("for a test"),
-	} {
-		if got := reason(err); got != want {
-			t.Errorf("%v is %s, want %s", err, got, want)
-		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/discovery"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
@@ -48,7 +49,8 @@ type loop struct {
 	sources      *sources.Sources           // the sources of the current module
 	owned        ownership                  // what the group has given to this worker
 	paused       map[protocol.TypeName]bool // the paused functions, as the dispatcher knows them
-	failures     callFailures
+	failures     failures.Handler
+	progress     health.Progress
 	recorder     *recorder.Recorder
 	readers      *reading.Readers
 	writers      storeWriters
@@ -69,9 +71,9 @@ type loop struct {
 	openTransactions *health.OpenTransactions
 	waits            *health.Waits
 	spare            spareInquiry
-	readWaitReason   string     // what reading waits for, as watchReading saw it last
-	loginFailure     string     // why a log-in has no token, as watchLogins saw it last
-	canaryLines      failureLog // limits the log lines about failed canary calls
+	readWaitReason   string            // what reading waits for, as watchReading saw it last
+	loginFailure     string            // why a log-in has no token, as watchLogins saw it last
+	canaryLines      failures.Warnings // limits the log lines about failed canary calls
 	now              time.Time
 	housekeeping     housekeeping
 	unblocked        time.Time // when the messages of removed sources were last spilled to disk
@@ -121,10 +123,9 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log, Retries: w.retries.Note,
 	})
 	w.calls = w.newCalls()
-	w.canaryLines = failureLog{}
-	w.failures = callFailures{
-		log: w.log, dispatcher: w.dispatcher, deadLetters: &w.deadLetters, recorder: w.recorder, lines: failureLog{}, book: w.book, ended: w.failingEnded,
-		progress: health.Progress{},
+	w.canaryLines, w.progress = failures.Warnings{}, health.Progress{}
+	w.failures = failures.Handler{
+		Log: w.log, Dispatcher: w.dispatcher, Recorder: w.recorder, Book: w.book, Tasks: w.partitions.tasks(), Warnings: failures.Warnings{}, Loop: failuresAdapter{w},
 	}
 
 	w.connectTakeovers()
@@ -202,7 +203,7 @@ func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
 		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
-		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store,
+		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store, Failures: &w.failures,
 	}
 	if w.config.WipeOtherCluster && len(w.config.Brokers) > 0 {
 		a.DevelopmentBroker = w.config.Brokers[0]

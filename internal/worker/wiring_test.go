@@ -71,7 +71,7 @@ func testAWorkerThatCannotJoinLeavesNothing(t *testing.T) {
 	}
 }
 
-// unset are the members of a struct, and of the structs of this package, membership and health in it, that are nil.
+// unset are the members of a struct, and of the structs of this package, membership, failures and health in it, that are nil.
 func unset(v reflect.Value, path string) (list []string) {
 	for i := range v.NumField() {
 		field, name := v.Field(i), path+v.Type().Field(i).Name
@@ -81,7 +81,7 @@ func unset(v reflect.Value, path string) (list []string) {
 				list = append(list, name)
 			}
 		case reflect.Struct:
-			if slices.Contains([]string{"worker", "membership", "health"}, filepath.Base(field.Type().PkgPath())) {
+			if slices.Contains([]string{"worker", "membership", "failures", "health"}, filepath.Base(field.Type().PkgPath())) {
 				list = append(list, unset(field, name+".")...)
 			}
 		}

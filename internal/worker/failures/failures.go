@@ -1,7 +1,7 @@
-// Package failures remembers which addresses fail, and why, from the first failed attempt on.
+// Package failures decides what happens to the messages of a failed call (Handler), and remembers which addresses fail, and why (Book).
 //
 // A function's failures reach the worker's loop only when a call has used up its attempts, which may take minutes. The goroutines
-// that make calls therefore report each failed attempt here, where metrics, logs and the admin API find it at once.
+// that make calls therefore report each failed attempt to the Book, where metrics, logs and the admin API find it at once.
 //
 // The package also decides how many invalid messages may be given up before they are taken for a wrong deployment (invalid.go).
 package failures

@@ -167,12 +167,7 @@ func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (don
 		return done, nil
 	}
 	c.loop.AbandonCall(t, a)
-	skipped, err := t.Skip(a, c.loop.Now())
-	was := c.book.Ended(a)
-	for _, d := range skipped {
-		c.loop.Skipped(t, d, was)
-	}
-	return done, err
+	return done, c.app.Failures.Skip(t, a, c.loop.Now())
 }
 
 func (c *Control) isFailing(a protocol.Address) bool {

@@ -78,8 +78,6 @@ type InLoop interface {
 	// AbandonCall ends the call of an address that is in flight, if there is one. The function is not called another time for it, and
 	// an answer that still comes is dropped.
 	AbandonCall(t *task.Task, a protocol.Address)
-	// RetryFunction calls all failing addresses of a function again, and returns how many there are. A dry run only counts them.
-	RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int)
 	// HeedPauses has to be called after a function was paused or resumed in a partition.
 	HeedPauses()
 	// Hindrances are what keeps the worker from its work.
@@ -99,8 +97,6 @@ type InLoop interface {
 	Commit(r *Request)
 	// Send sends a message from a partition in the next transaction.
 	Send(partition int32, e protocol.Envelope)
-	// Skipped writes a message to the dead-letter topic that an operator has skipped. What it failed with is that of its address.
-	Skipped(t *task.Task, message task.Dropped, was failures.Address)
 }
 
 // ModuleVersion is another version of the module on its way into the worker.
@@ -136,4 +132,5 @@ type Application struct {
 	Sizes      *recordsize.Limits
 	Cluster    *cluster.Client
 	Store      *state.Store
+	Failures   *failures.Handler
 }
