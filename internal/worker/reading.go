@@ -4,12 +4,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
@@ -29,10 +25,11 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
 		Registries: w.registries, Log: w.log, Retries: w.retries.Note, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
+		DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox,
 	})
 }
 
-// readingAdapter implements reading.Loop and reading.InLoop, through which the readers reach the worker.
+// readingAdapter implements reading.Loop, through which the readers reach the worker.
 type readingAdapter struct {
 	loopAdapter
 	own       *reading.Cluster                       // the application's cluster
@@ -45,11 +42,6 @@ func (l *readingAdapter) Spawn(f func()) { l.w.background.run(f) }
 // LookSoon requests an early check for new ingress partitions.
 func (l *readingAdapter) LookSoon() { l.w.discoveries.LookSoon() }
 
-// DeadLetter builds the dead letter of an invalid record.
-func (l *readingAdapter) DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record {
-	return l.w.deadLetters.OfRecord(record, why)
-}
-
 // ClusterOf returns the cluster from which a topic is read.
 func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 	if s := l.w.sources.SeparateOf(topic); s != nil {
@@ -58,48 +50,16 @@ func (l *readingAdapter) ClusterOf(topic string) *reading.Cluster {
 	return l.own
 }
 
-// Tasks yields the tasks of the partitions that run or are being revoked.
-func (l *readingAdapter) Tasks() iter.Seq[*task.Task] { return l.w.partitions.tasks() }
-
 // Idle reports whether the function's endpoint could take more calls than it has ready addresses.
 func (l *readingAdapter) Idle(fn protocol.TypeName) bool {
 	e := l.w.dispatcher.Endpoint(fn)
 	return e != nil && e.Lacks(l.w.now, quietAfter) && !l.w.heldByStop(fn)
 }
 
-// Ready counts the ready addresses of the function's endpoint. It counts none while the endpoint is in trouble or held back.
-func (l *readingAdapter) Ready(fn protocol.TypeName) int {
-	e := l.w.dispatcher.Endpoint(fn)
-	if e == nil {
-		return 0
-	}
-	switch e.Obstacle() {
-	case dispatch.CircuitOpen, dispatch.Throttled, dispatch.Paused, dispatch.RequestsWait:
-		return 0
-	default:
-		return e.Unsuspected()
-	}
-}
-
-// Down reports whether the function's endpoint is down, and whether the endpoint has ready addresses that have not failed yet.
-func (l *readingAdapter) Down(fn protocol.TypeName) (down, untried bool) {
-	e := l.w.dispatcher.Endpoint(fn)
-	if e == nil {
-		return false, false
-	}
-	return e.Down(), e.Unsuspected() > 0
-}
-
-// RefusesAll reports whether the function's endpoint refuses every call as one too many.
-func (l *readingAdapter) RefusesAll(fn protocol.TypeName) bool { return l.w.refusesAll(fn) }
-
 // LeftToNextOwner reports whether the drain of a hand-over holds back all of these functions in the partition of a task.
 func (l *readingAdapter) LeftToNextOwner(t *task.Task, functions []protocol.TypeName) bool {
 	return l.w.heldByHandOver(t.Partition, functions)
 }
-
-// OutboxUsedTo reports whether the outbox has used the given fraction of its limits.
-func (l *readingAdapter) OutboxUsedTo(part float64) bool { return l.w.outbox.Full(part) }
 
 // Patience returns how long messages may wait in a topic before they are copied to the changelog.
 func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patience(topic) }
@@ -127,12 +87,6 @@ func (w *runningWorker) wantedSources() iter.Seq2[*task.Task, *task.Source] {
 			}
 		}
 	}
-}
-
-// refusesAll reports whether the endpoint of a function refuses every call because there are too many.
-func (w *runningWorker) refusesAll(fn protocol.TypeName) bool {
-	e := w.dispatcher.Endpoint(fn)
-	return e != nil && e.RefusesAll()
 }
 
 // arrive hands the records of a reader's batch to their task, or passes them on if they are invalid or belong to another partition.

@@ -1,7 +1,6 @@
 package reading
 
 import (
-	"iter"
 	"testing"
 	"time"
 
@@ -10,13 +9,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-type noTasks struct{ Loop }
-
-func (noTasks) Tasks() iter.Seq[*task.Task] { return func(func(*task.Task) bool) {} }
-
 func TestAReaderThatIsFarEnoughAheadGoesOnForASourceOfAnotherFunction(t *testing.T) {
 	rs := &Readers{Budget: NewBudget(1 << 20)}
-	rs.Loop = noTasks{}
+	rs.Tasks = func(func(*task.Task) bool) {}
 	r := &reader{valve: rs.Budget.Valve(), ahead: &readAhead{}, feeds: map[module.TopicPartition]*Feed{}}
 	rs.now = []*reader{r}
 	waitsWith := func(topic, function string) bool {

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
@@ -52,16 +51,11 @@ type decoding struct {
 type decodingLoop struct {
 	Loop     // nil: decoding needs no more of it
 	decoding *decoding
-	letters  *deadletter.Topic
 }
 
 func (l *decodingLoop) Post(f func()) { f() }
 
 func (l *decodingLoop) Fail(err error) { l.decoding.failed = err }
-
-func (l *decodingLoop) DeadLetter(r *kgo.Record, why *ingress.Invalid) *kgo.Record {
-	return l.letters.OfRecord(r, why)
-}
 
 func newDecoding(t *testing.T, handling string) *decoding {
 	file := filepath.Join(t.TempDir(), "module.yaml")
@@ -79,7 +73,7 @@ func newDecoding(t *testing.T, handling string) *decoding {
 		Module: m, Router: router.New(m), Mailbox: "app-mailbox", Partitions: 1, Log: slog.New(slog.DiscardHandler),
 		Sizes:   sizes,
 		Invalid: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "invalid"}, []string{"topic", "reason", "handling"}),
-		Loop:    &decodingLoop{decoding: d, letters: &deadletter.Topic{Name: "letters", Application: "app", Limits: sizes}},
+		Loop:    &decodingLoop{decoding: d}, DeadLetters: &deadletter.Topic{Name: "letters", Application: "app", Limits: sizes},
 	})
 	policy, in := module.InvalidHandling{Type: handling}, &m.Ingresses[0]
 	d.reader = &reader{readers: rs, cluster: &Cluster{SourceName: same, TopicName: same}, feeds: map[module.TopicPartition]*Feed{

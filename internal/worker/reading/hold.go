@@ -58,7 +58,7 @@ func (rs *Readers) Hold(b *Batch) {
 	}
 	if rs.Budget.UsedTo(Pressing) {
 		for _, fn := range f.targets {
-			rs.shares.Recount(fn, rs.Tasks())
+			rs.shares.Recount(fn, rs.Tasks)
 		}
 	}
 	if why := rs.mustWait(f, 1); why != NoReason {
@@ -92,7 +92,7 @@ func (rs *Readers) stillWaits(f *Feed, now time.Time) Reason {
 		return SchemaMissing
 	}
 	why := rs.mustWait(f, continueBelow)
-	if why == FunctionDown && !now.Before(f.tryAt) && slices.ContainsFunc(f.targets, rs.RefusesAll) {
+	if why == FunctionDown && !now.Before(f.tryAt) && slices.ContainsFunc(f.targets, rs.refusesAll) {
 		return NoReason
 	}
 	return why
@@ -178,7 +178,7 @@ func (rs *Readers) mustWait(f *Feed, part float64) Reason {
 		if rs.Budget.UsedTo(2 * part) {
 			return BudgetUsed
 		}
-	case rs.OutboxUsedTo(part):
+	case rs.Outbox.Full(part):
 		return OutboxFull
 	case limits.PendingFull == module.PendingPause && rs.fillsDisk(f.Task, f.targets, part):
 		return DiskFull
@@ -210,7 +210,7 @@ func (rs *Readers) IsFull(t *task.Task, fn protocol.TypeName) bool {
 	if t.Rows().Bytes >= pending/2 && rs.shares.crowdsTopics(fn, slices.Values([]*task.Task{t}), pending, func(u task.Use) int64 { return u.Rows }) {
 		return true
 	}
-	return rs.Budget.UsedTo(0.5) && rs.shares.crowdsTopics(fn, rs.Tasks(), rs.Budget.Limit(), func(u task.Use) int64 { return u.Heap + u.Entries })
+	return rs.Budget.UsedTo(0.5) && rs.shares.crowdsTopics(fn, rs.Tasks, rs.Budget.Limit(), func(u task.Use) int64 { return u.Heap + u.Entries })
 }
 
 // waitsForDisk reports whether a topic waits because of what a partition has on disk.
@@ -249,7 +249,7 @@ func (rs *Readers) fillsDisk(t *task.Task, targets []protocol.TypeName, part flo
 // may look so because of a few addresses. Then one that is well has to be found, to be called next.
 func (rs *Readers) feedsOutage(f *Feed, part float64) bool {
 	for _, fn := range f.targets {
-		down, untried := rs.Down(fn)
+		down, untried := rs.down(fn)
 		if !down {
 			return false
 		}

@@ -34,5 +34,5 @@ func (r *reader) invalid(f *Feed, record *kgo.Record, err error) *kgo.Record {
 				record.Topic, record.Partition, record.Offset, why))
 		})
 	}
-	return rs.DeadLetter(record, why)
+	return rs.DeadLetters.OfRecord(record, why)
 }

@@ -37,6 +37,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -54,10 +57,17 @@ type Config struct {
 	Retries    retried.Reporter
 	Invalid    *prometheus.CounterVec // of invalid records, by topic, reason and handling
 	Traces     bool                   // messages take along the trace of their record
+
+	DeadLetters *deadletter.Topic // makes the dead letters of invalid records
 	Loop
+
+	// Only the loop's goroutine may use these.
+	Tasks      iter.Seq[*task.Task] // those of the partitions that run or are being revoked
+	Dispatcher *dispatch.Dispatcher
+	Outbox     *outbox.Partitions
 }
 
-// Loop is the worker with its loop, as far as its readers need it. Any goroutine may use this part of it.
+// Loop is the worker with its loop, as far as its readers need it. Any goroutine may call its first three methods.
 type Loop interface {
 	// Post lets the loop run f.
 	Post(f func())
@@ -65,34 +75,19 @@ type Loop interface {
 	Spawn(f func())
 	// LookSoon asks for a look at the partitions that ingress topics have.
 	LookSoon()
-	// DeadLetter makes the record for the dead-letter topic that an invalid record becomes.
-	DeadLetter(record *kgo.Record, why *ingress.Invalid) *kgo.Record
 
-	InLoop
-}
+	// The rest is for the loop's goroutine: the methods of Readers, and the functions that Post gives to it.
 
-// InLoop is what only the loop's goroutine may use: the methods of Readers, and the functions that Post gives to it.
-type InLoop interface {
 	// ClusterOf is the cluster of a topic, by the name that the application gives to the topic.
 	ClusterOf(topic string) *Cluster
-	// Tasks are those of the partitions that run or are being revoked.
-	Tasks() iter.Seq[*task.Task]
 	// Runs reports whether a task is that of a running partition.
 	Runs(t *task.Task) bool
 
 	// Idle reports whether the endpoint of a function could take more calls than there are addresses for.
 	Idle(fn protocol.TypeName) bool
-	// Ready counts the addresses that wait only for their turn at the endpoint of a function.
-	Ready(fn protocol.TypeName) int
-	// Down reports whether the endpoint of a function serves nobody. Untried says that it has addresses that did not fail yet.
-	Down(fn protocol.TypeName) (down, untried bool)
-	// RefusesAll reports whether the endpoint of a function serves nobody because it refuses every call.
-	RefusesAll(fn protocol.TypeName) bool
 	// LeftToNextOwner reports whether the partition of a task is being handed over, and none of these functions is called there meanwhile.
 	LeftToNextOwner(t *task.Task, functions []protocol.TypeName) bool
 
-	// OutboxUsedTo reports whether records for other clusters use a part of the memory or the rows for them.
-	OutboxUsedTo(part float64) bool
 	// Patience is how long messages of a topic may wait there: topics delete old records.
 	Patience(topic string) time.Duration
 

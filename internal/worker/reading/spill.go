@@ -62,7 +62,7 @@ func (rs *Readers) count(now time.Time) {
 		}
 		apart = apart || !f.alike(first)
 	}
-	rs.shares.Count(rs.Tasks(), rs.fed, apart, now)
+	rs.shares.Count(rs.Tasks, rs.fed, apart, now)
 }
 
 // fed visits the functions that ingress topics name as their targets.
@@ -78,7 +78,7 @@ func (rs *Readers) fed(yield func(protocol.TypeName) bool) {
 
 // running returns the tasks of the running partitions, ordered by partition.
 func (rs *Readers) running() (tasks []*task.Task) {
-	for t := range rs.Tasks() {
+	for t := range rs.Tasks {
 		if rs.Runs(t) {
 			tasks = append(tasks, t)
 		}
@@ -103,7 +103,7 @@ func (rs *Readers) limitCopies(o SpillOptions) {
 	if !rs.hurried() {
 		o.Bytes /= unhurriedShare
 	}
-	for t := range rs.Tasks() {
+	for t := range rs.Tasks {
 		if rs.Runs(t) {
 			t.LimitCopies(max(o.Effects/share, 1), max(o.Bytes/int64(share), 1), o.Every)
 		}
@@ -117,7 +117,7 @@ func (rs *Readers) hurried() bool {
 		return true
 	}
 	lacks := func(fn protocol.TypeName) bool {
-		down, _ := rs.Down(fn)
+		down, _ := rs.down(fn)
 		return !down && rs.shares.LacksMessages(fn)
 	}
 	copied := func(fn protocol.TypeName) bool { return rs.shares.Of(fn).Rows > 0 }
@@ -136,7 +136,7 @@ func (rs *Readers) nearlyWaits(s *task.Source) bool {
 
 // copying counts the partitions that have messages to copy.
 func (rs *Readers) copying() (n int) {
-	for t := range rs.Tasks() {
+	for t := range rs.Tasks {
 		if rs.Runs(t) && t.Copies() {
 			n++
 		}
@@ -184,7 +184,7 @@ func (rs *Readers) lacksMessages(f *Feed) bool {
 // unblock copies the messages that hold up sources: by a full window, and by their age.
 func (rs *Readers) unblock(o SpillOptions) {
 	limits, tasks := rs.Module.Application.Limits, 0
-	for range rs.Tasks() {
+	for range rs.Tasks {
 		tasks++
 	}
 	portion := max(limits.TransactionEffects/4/max(tasks, 1), 1)
