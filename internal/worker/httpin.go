@@ -8,7 +8,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpin"
-	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
 // Web returns the service for web clients. It also answers below httpin.Prefix at the admin address, to which other workers forward requests.
@@ -16,7 +15,15 @@ func (w *Worker) Web() *httpin.Service { return w.web }
 
 func (w *Worker) newWeb() (*httpin.Service, error) {
 	return httpin.New(httpin.Config{
-		Ingresses: w.given.Module.HTTPIngresses, Worker: webAdapter{w}, Registerer: w.given.Registerer, Logger: w.log, Listen: w.given.Listen,
+		Ingresses: w.given.Module.HTTPIngresses, Worker: webAdapter{w}, Loop: webAdapter{w},
+		Registerer: w.given.Registerer, Logger: w.log, Listen: w.given.Listen,
+	})
+}
+
+// openWeb lets web clients in. Worker.running must be set, because webAdapter needs it.
+func (w *runningWorker) openWeb() {
+	w.web.Open(httpin.Application{
+		Worker: w.self.Name, Partitions: w.plan.Partitions, Router: w.router, Store: w.store, Sizes: w.recordSize, Budget: w.readers.Budget,
 	})
 }
 
@@ -25,28 +32,11 @@ type webAdapter struct{ w *Worker }
 
 func (a webAdapter) running() *runningWorker { return a.w.running.Load() }
 
-// Begun reports whether the loop has begun. Most other methods need the runningWorker, which is nil until then.
-func (a webAdapter) Begun() bool { return a.running() != nil }
-
-// Serves reports whether the current module has an endpoint for a function.
-func (a webAdapter) Serves(fn protocol.TypeName) bool {
-	_, served := a.w.router.Endpoint(fn)
-	return served
-}
-
 // Wake makes the loop take a step, by posting an empty function.
 func (a webAdapter) Wake() { a.running().background.post(func() {}) }
 
-// Name returns the worker's name in its group.
-func (a webAdapter) Name() string { return a.running().self.Name }
-
 // Ready returns why the worker is not ready, or nil.
 func (a webAdapter) Ready() error { return a.w.Ready() }
-
-// Partition returns the application's partition for an id.
-func (a webAdapter) Partition(id string) int32 {
-	return router.Partition(id, a.running().plan.Partitions)
-}
 
 // Owner returns the owner of an address's partition, from the cached list of group members.
 func (a webAdapter) Owner(ctx context.Context, of protocol.Address) (control.Member, error) {
@@ -63,29 +53,6 @@ func (a webAdapter) Owns(ctx context.Context, of protocol.Address) bool {
 	owner, err := a.Owner(ctx, of)
 	return err == nil && owner.Self
 }
-
-// Read returns a committed row from the local store, or nil.
-func (a webAdapter) Read(partition int32, key []byte) ([]byte, error) {
-	return a.running().store.Get(partition, key)
-}
-
-// Fits returns an error if a message is too large for the application's topics.
-func (a webAdapter) Fits(e protocol.Envelope) error {
-	return a.running().recordSize.CheckEnvelopes([]protocol.Envelope{e})
-}
-
-// Reserve takes bytes from the read budget, which web clients share with the readers. It reports false if too few are left.
-func (a webAdapter) Reserve(bytes int64) bool {
-	budget := a.running().readers.Budget
-	if budget.Used()+bytes > budget.Limit() {
-		return false
-	}
-	budget.Add(bytes)
-	return true
-}
-
-// Free returns reserved bytes to the read budget.
-func (a webAdapter) Free(bytes int64) { a.running().readers.Budget.Add(-bytes) }
 
 // Now returns the time at which the loop's step began.
 func (a webAdapter) Now() time.Time { return a.running().now }

@@ -25,7 +25,7 @@ type simReads struct {
 
 // barrierTime tells when the owner took a partition over, as far as this worker's store knows.
 func (w crowded) barrierTime(partition int32) time.Time {
-	row, _ := w.Read(partition, state.BarrierKey())
+	row, _ := w.running().store.Get(partition, state.BarrierKey())
 	barrier, _ := state.ParseBarrier(row) // a closed store has none
 	return barrier.Time
 }

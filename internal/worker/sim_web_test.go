@@ -58,7 +58,8 @@ func newSimWeb(s *sim) *simWeb {
 func (c *simWeb) plug(p *process) {
 	w := p.worker
 	web, err := httpin.New(httpin.Config{
-		Ingresses: w.given.Module.HTTPIngresses, Worker: crowded{webAdapter{w}, c}, Registerer: prometheus.NewRegistry(), Logger: w.log, Listen: w.given.Listen,
+		Ingresses: w.given.Module.HTTPIngresses, Worker: crowded{webAdapter{w}, c}, Loop: crowded{webAdapter{w}, c},
+		Registerer: prometheus.NewRegistry(), Logger: w.log, Listen: w.given.Listen,
 	})
 	if err != nil {
 		c.s.t.Fatal(err)

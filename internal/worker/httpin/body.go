@@ -58,10 +58,9 @@ func (s *server) readBody(w http.ResponseWriter, r *http.Request, e *exchange) *
 		r.Header.Del("Content-Length")
 	}
 	// The message counts for the read budget from when the loop takes it. Until then it takes nothing from the topics.
-	if !s.service.worker.Reserve(int64(len(body))) {
+	if budget := s.service.app.Load().Budget; budget.Used()+int64(len(body)) > budget.Limit() {
 		return againOrElsewhere(outcomeMemory, "the worker's read budget is used up by messages that wait")
 	}
-	s.service.worker.Free(int64(len(body)))
 	e.body = body
 	return nil
 }

@@ -35,14 +35,14 @@ func (w *fake) stall(text string) {
 
 func TestABodyTakesMemoryAsItComesAndNoPlace(t *testing.T) {
 	inBubble(t, func(t *testing.T, _ *application, w *fake) {
-		w.servers[0].MaxBodyBytes, w.servers[0].MaxOpen = w.budget, 1
+		w.servers[0].MaxBodyBytes, w.servers[0].MaxOpen = w.budget.Limit(), 1
 		w.servers[0].functions[account].Anonymous = true // a pipe has no address of this machine
-		head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: shop\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", pay, w.budget)
+		head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: shop\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", pay, w.budget.Limit())
 		w.stall(head)
 		silent := w.metrics.clients.Used().Bytes
 		w.stall(head + strings.Repeat("1", 100_000))
-		if sending := w.metrics.clients.Used().Bytes - silent; silent > 32<<10 || sending < 100_000 || w.used != 0 {
-			t.Errorf("a silent client holds %d bytes, one that sends %d, and they have %d of the read budget", silent, sending, w.used)
+		if sending := w.metrics.clients.Used().Bytes - silent; silent > 32<<10 || sending < 100_000 || w.budget.Used() != 0 {
+			t.Errorf("a silent client holds %d bytes, one that sends %d, and they have %d of the read budget", silent, sending, w.budget.Used())
 		}
 		w.request("POST", pay, `1`).gets(200, "1")
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
 const (
@@ -108,7 +109,7 @@ func (e *exchange) rest(ctx context.Context) bool {
 // try makes one attempt. It returns no answer if another one may help, and why.
 func (e *exchange) try(ctx context.Context) (*reply, error) {
 	s := e.server.service
-	partition := s.worker.Partition(e.to.ID)
+	partition := router.Partition(e.to.ID, s.app.Load().Partitions)
 	if owner, known := s.owners.of(partition); known && !e.forwarded.is() {
 		return e.there(partition, owner)
 	}
@@ -198,7 +199,7 @@ func (e *exchange) ticket(partition int32) (*ticket, error) {
 	t.stored.Read, t.fresh = true, !e.repeated && !e.forwarded.is()
 	if !t.fresh {
 		var err error
-		if t.stored.Row, err = s.worker.Read(partition, task.WebRow(t.request.Address)); err != nil {
+		if t.stored.Row, err = s.app.Load().Store.Get(partition, task.WebRow(t.request.Address)); err != nil {
 			return nil, fmt.Errorf("the worker's disk cannot be read: %w", err)
 		}
 	}

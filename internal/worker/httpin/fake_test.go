@@ -18,10 +18,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
 // application has one partition with committed rows, and workers of which one may own it.
@@ -72,10 +75,10 @@ type fake struct {
 	posts    chan func()
 	registry *prometheus.Registry
 
-	readable     []string // the states of shop/account that clients can read
-	budget, used int64
-	function     func(*fake, message)  // what a call does; nil: calls are not made
-	unreadable   atomic.Pointer[error] // what Task would return now; the loop publishes it, because reads do not go through the loop
+	readable   []string // the states of shop/account that clients can read
+	budget     *reading.Budget
+	function   func(*fake, message)  // what a call does; nil: calls are not made
+	unreadable atomic.Pointer[error] // what Task would return now; the loop publishes it, because reads do not go through the loop
 
 	// The loop's.
 	task      *task.Task
@@ -84,7 +87,6 @@ type fake struct {
 	held      bool // transactions do not end by themselves
 	full      bool
 	filled    protocol.TypeName // of which too much waits
-	starting  atomic.Bool
 	stopping  bool
 	restoring bool
 	failure   error
@@ -117,18 +119,30 @@ func (a *application) join(name string, change func(*module.HTTPIngress)) *fake 
 	if change != nil {
 		change(&in)
 	}
-	w := &fake{name: name, app: a, posts: make(chan func(), 64), registry: prometheus.NewRegistry(), budget: 1 << 20, function: echo}
+	w := &fake{name: name, app: a, posts: make(chan func(), 64), registry: prometheus.NewRegistry(), budget: reading.NewBudget(1 << 20), function: echo}
 	w.readable = in.Functions[0].Read
 	w.publish()
 	var err error
-	w.Service, err = New(Config{Ingresses: []module.HTTPIngress{in}, Worker: w, Registerer: w.registry, Logger: slog.New(slog.DiscardHandler)})
+	w.Service, err = New(Config{Ingresses: []module.HTTPIngress{in}, Worker: w, Loop: w, Registerer: w.registry, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	w.ForwardBy(hops{a})
+	w.open()
 	a.workers[name] = w
 	go w.run()
 	return w
+}
+
+// open ends the start of the worker. No endpoint serves shop/gone.
+func (w *fake) open() {
+	m := &module.Module{}
+	for function := range w.servers[0].functions {
+		if function.Name != "gone" {
+			m.Endpoints = append(m.Endpoints, module.Endpoint{Functions: module.Pattern(function)})
+		}
+	}
+	w.Open(Application{Worker: w.name, Partitions: 1, Router: router.New(m), Store: w, Sizes: recordsize.New(recordsize.Config{RecordBytes: 64 << 20}), Budget: w.budget})
 }
 
 func echo(w *fake, m message) {
@@ -261,19 +275,13 @@ func (w *fake) Has(t *task.Task) bool                          { return w.task =
 func (w *fake) Full() bool                                     { return w.full }
 func (w *fake) Stopping() bool                                 { return w.stopping }
 func (w *fake) IsFull(_ *task.Task, fn protocol.TypeName) bool { return fn == w.filled }
-func (w *fake) Serves(fn protocol.TypeName) bool               { return fn.Name != "gone" }
-func (w *fake) Sent(protocol.TypeName)                         {}
-func (w *fake) Fail(err error)                                 { w.failure = err }
-func (w *fake) Begun() bool                                    { return !w.starting.Load() }
-func (w *fake) Wake()                                          { w.posts <- func() {} }
-func (w *fake) Name() string {
-	if w.starting.Load() {
-		panic("the worker was asked before it has begun")
-	}
-	return w.name
-}
-func (w *fake) Ready() error           { return w.failure }
-func (w *fake) Partition(string) int32 { return 0 }
+
+func (w *fake) Sent(protocol.TypeName) {}
+func (w *fake) Fail(err error)         { w.failure = err }
+
+func (w *fake) Wake() { w.posts <- func() {} }
+
+func (w *fake) Ready() error { return w.failure }
 
 func (w *fake) Owner(context.Context, protocol.Address) (control.Member, error) {
 	owner := w.app.owner.Load()
@@ -283,8 +291,7 @@ func (w *fake) Owner(context.Context, protocol.Address) (control.Member, error) 
 	return control.Member{Name: owner.name, Admin: owner.name + ":9090", Self: owner == w}, nil
 }
 
-func (w *fake) Read(_ int32, key []byte) ([]byte, error) { return w.app.Get(key) }
-func (w *fake) Fits(protocol.Envelope) error             { return nil }
+func (w *fake) Get(_ int32, key []byte) ([]byte, error) { return w.app.Get(key) }
 
 func (w *fake) Readable(_ string, fn protocol.TypeName) []string {
 	if fn != account {
@@ -302,22 +309,6 @@ func (w *fake) States(_ context.Context, _ int32, a protocol.Address, names []st
 		}
 	}
 	return err
-}
-
-func (w *fake) Reserve(bytes int64) bool {
-	w.app.mu.Lock()
-	defer w.app.mu.Unlock()
-	if w.used+bytes > w.budget {
-		return false
-	}
-	w.used += bytes
-	return true
-}
-
-func (w *fake) Free(bytes int64) {
-	w.app.mu.Lock()
-	defer w.app.mu.Unlock()
-	w.used -= bytes
 }
 
 // hops bring requests to the admin addresses of workers.

@@ -218,11 +218,11 @@ func TestAFullTransactionKeepsRequestsWaiting(t *testing.T) {
 func TestAStartingWorkerTakesNothing(t *testing.T) {
 	inBubble(t, func(_ *testing.T, a *application, w *fake) {
 		b := a.join("b", nil)
-		w.starting.Store(true)
+		w.Service.app.Store(nil)
 		w.request("POST", pay, `1`).gets(503, "starting")
 		c := b.request("POST", pay, `1`)
 		c.waits()
-		w.starting.Store(false)
+		w.open()
 		time.Sleep(time.Second)
 		c.gets(200, "1")
 	})
@@ -273,18 +273,18 @@ func TestLimits(t *testing.T) {
 
 		w.request("POST", pay, strings.Repeat("1", 1001)).gets(413, "maxBody")
 		w.request("POST", pay, strings.Repeat("1", 1000)).gets(200, "1")
-		w.budget = 10
+		w.budget.Add(w.budget.Limit() - 10)
 		refused := w.request("POST", pay, `"more than there is"`)
 		refused.gets(503, "read budget")
 		if refused.answer.Header().Get("Retry-After") != "1" || refused.answer.Header().Get("Content-Type") != "application/problem+json" {
 			t.Errorf("headers %v", refused.answer.Header())
 		}
-		w.budget = 1000
+		w.budget.Add(10 - w.budget.Limit())
 		w.do(func() { w.filled = account })
 		w.request("POST", pay, `1`).gets(503, "limits.pending")
 		w.request("POST", "/shop/log/x", `1`).gets(204, "")
-		if w.used != 0 {
-			t.Errorf("%d bytes of the read budget are not given back", w.used)
+		if w.budget.Used() != 0 {
+			t.Errorf("%d bytes of the read budget are not given back", w.budget.Used())
 		}
 		for outcome, want := range map[string]float64{outcomeFull: 1, outcomeGone: 1, outcomeAnswered: 2, outcomeTooLarge: 1, outcomeMemory: 1, outcomePending: 1} {
 			if got := count(t, w, outcome); got != want {

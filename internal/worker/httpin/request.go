@@ -124,7 +124,7 @@ func (s *server) readMessage(w http.ResponseWriter, e *exchange, caller string, 
 	argument := protocol.AppendTypedValue(nil, typename, value)
 	invocation := make([]byte, 0, trace.Size()+protocol.SizeInvocation(&address, argument, metadata...))
 	e.message = &protocol.Envelope{Target: e.to, Invocation: protocol.AppendInvocation(trace.AppendTo(invocation), &address, argument, metadata...)}
-	if err := s.service.worker.Fits(*e.message); err != nil {
+	if err := s.service.app.Load().Sizes.CheckEnvelopes([]protocol.Envelope{*e.message}); err != nil {
 		return fault(outcomeTooLarge, http.StatusRequestEntityTooLarge, err.Error())
 	}
 	e.status = task.WebTaken
