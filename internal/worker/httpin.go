@@ -59,11 +59,8 @@ func (a webAdapter) Now() time.Time { return a.running().now }
 
 // Task returns the task of a running partition, or else control.ErrRestoring or control.ErrNotOwned.
 func (a webAdapter) Task(partition int32) (*task.Task, error) {
-	r := adminAdapter{a.running()}
-	if _, err := r.Owned(partition); err != nil {
-		return nil, err
-	}
-	return r.Task(partition), nil
+	t, _, err := adminAdapter{a.running()}.Owned(partition)
+	return t, err
 }
 
 // Has reports whether t is still the task of its partition, also during a hand-over.

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -13,12 +12,9 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
-	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
@@ -30,7 +26,16 @@ import (
 // Control returns the API through which operators inspect and change the worker.
 func (w *Worker) Control() *operate.Control { return w.control }
 
-// adminAdapter implements operate.Loop and operate.InLoop, through which the requests of operators reach the worker.
+// openControl lets operators in.
+func (w *runningWorker) openControl() {
+	parts := operate.Parts{
+		Tasks: w.partitions.tasks(), Functions: maps.Keys(w.metrics.functions), Dispatcher: w.dispatcher, Failures: &w.failures, Recorder: w.recorder,
+		Messages: w.messages, Outbox: w.outbox, Web: w.web,
+	}
+	w.control.Open(adminAdapter{w}, adminAdapter{w}, parts, w.application())
+}
+
+// adminAdapter implements operate.Worker and operate.Loop, through which the requests of operators reach the worker.
 type adminAdapter struct{ w *runningWorker }
 
 // Ask runs f on the loop and waits for it. It returns control.ErrNotRunning if the loop has ended.
@@ -42,16 +47,10 @@ func (o adminAdapter) Ask(ctx context.Context, f func()) error {
 	return err
 }
 
-// Ended returns a channel that is closed when the loop has ended.
-func (o adminAdapter) Ended() <-chan struct{} { return o.w.background.done }
-
 // Members returns the members of the group, from a short-lived cache.
 func (o adminAdapter) Members(ctx context.Context) ([]membership.Peer, error) {
 	return o.w.members.ask(ctx, o.w.askMembers)
 }
-
-// Group returns the workers' consumer group.
-func (o adminAdapter) Group() *cluster.Group { return o.w.group }
 
 // View reads the committed state of an address, as Worker.View does.
 func (o adminAdapter) View(ctx context.Context, a protocol.Address) (view.State, error) {
@@ -83,36 +82,20 @@ func (o adminAdapter) Now() time.Time { return o.w.now }
 // Tick advances the loop's time to the present, and by at least a microsecond.
 func (o adminAdapter) Tick() { o.w.now = o.w.now.Add(max(time.Since(o.w.now), time.Microsecond)) }
 
-// RecordsChanges reports whether the recorder wants operators' changes of an address.
-func (o adminAdapter) RecordsChanges(a protocol.Address) bool {
-	return o.w.recorder.Wants(a, recording.Changed)
-}
-
 // Stopping reports whether the worker was told to stop.
 func (o adminAdapter) Stopping() bool { return o.w.shutdown.stopping() }
 
-// Owned returns an error unless the partition runs here. The epoch is the *partition, which each take-over allocates anew.
-func (o adminAdapter) Owned(partition int32) (epoch any, err error) {
+// Owned returns the task of a partition that runs here. The epoch is the *partition, which each take-over allocates anew.
+func (o adminAdapter) Owned(partition int32) (t *task.Task, epoch any, err error) {
 	p := o.w.partitions[partition]
 	switch {
 	case p != nil && p.stage == running:
-		return p, nil
+		return p.task, p, nil
 	case p != nil && p.stage == restoring, o.w.owned.assigned[partition] && p == nil:
-		return nil, control.ErrRestoring
+		return nil, nil, control.ErrRestoring
 	}
-	return nil, control.ErrNotOwned
+	return nil, nil, control.ErrNotOwned
 }
-
-// Task returns the task of a running partition, or nil.
-func (o adminAdapter) Task(partition int32) *task.Task {
-	if p := o.w.partitions[partition]; p != nil && p.stage == running {
-		return p.task
-	}
-	return nil
-}
-
-// Tasks returns the tasks of the partitions that run or are being handed over.
-func (o adminAdapter) Tasks() iter.Seq[*task.Task] { return o.w.partitions.tasks() }
 
 // Partitions describes the worker's partitions in ascending order, with the progress of their restores and their held-back records.
 func (o adminAdapter) Partitions() []operate.Partition {
@@ -141,34 +124,11 @@ func (o adminAdapter) Standby() []int32 {
 	return nil
 }
 
-// Dispatcher returns the dispatcher, which has the endpoints and the calls in flight.
-func (o adminAdapter) Dispatcher() *dispatch.Dispatcher { return o.w.dispatcher }
-
-// Functions returns the functions that have their own metrics: those that had a message since the start, up to mostFunctions.
-func (o adminAdapter) Functions() iter.Seq[protocol.TypeName] {
-	return maps.Keys(o.w.metrics.functions)
-}
-
-// AbandonCall cancels the call in flight for an address, if there is one. An answer that still arrives is dropped.
-func (o adminAdapter) AbandonCall(t *task.Task, a protocol.Address) {
-	for call := range o.w.dispatcher.Calls() {
-		if call.Target == a && call.Current() {
-			call.Abandon()
-		}
-	}
-	t.AbandonCall(a)
-}
-
 // HeedPauses passes the paused functions of all partitions on to the dispatcher.
 func (o adminAdapter) HeedPauses() { o.w.heedPauses() }
 
 // Hindrances returns everything that keeps the worker from its work.
 func (o adminAdapter) Hindrances() []control.Hindrance { return o.w.hindrances() }
-
-// Backlog returns what waits in the outbox, and the web clients that wait for an answer.
-func (o adminAdapter) Backlog() control.Waiting {
-	return control.Waiting{Egresses: o.w.outbox.Backlog(), Clients: o.w.web.WaitingClients()}
-}
 
 // Full reports whether the next transaction has no room for changes. They share the reserve for delayed messages, which answers cannot fill.
 func (o adminAdapter) Full() bool { return o.w.next.fullForDue() }
@@ -177,11 +137,6 @@ func (o adminAdapter) Full() bool { return o.w.next.fullForDue() }
 func (o adminAdapter) Commit(r *operate.Request) {
 	o.w.next.addRecord(r.Record)
 	o.w.next.requests = append(o.w.next.requests, r)
-}
-
-// Send sends an operator's message from a partition, as part of the next transaction.
-func (o adminAdapter) Send(partition int32, e protocol.Envelope) {
-	o.w.messages.Send(partition, e, o.w.now)
 }
 
 // heedPauses tells the dispatcher which functions are paused in the running partitions.

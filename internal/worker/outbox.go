@@ -161,12 +161,10 @@ func (w *runningWorker) newHTTPEgresses() (*httpEgresses, error) {
 	return s, nil
 }
 
-// HTTPEgresses returns the services of the HTTP egresses, sorted by id.
-func (o adminAdapter) HTTPEgresses() []*httpout.Service {
-	all := o.w.httpEgresses.all
-	list := make([]*httpout.Service, 0, len(all))
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		list = append(list, all[name])
+// sorted returns the services in the order of their ids.
+func (s *httpEgresses) sorted() (list []*httpout.Service) {
+	for _, name := range slices.Sorted(maps.Keys(s.all)) {
+		list = append(list, s.all[name])
 	}
 	return list
 }

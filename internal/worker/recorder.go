@@ -4,10 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -102,13 +99,6 @@ func (w *runningWorker) cutRecorded(tx *cutTransaction) {
 		}
 	}
 	w.recorder.Settle(w.now)
-}
-
-// Changing records an operator's change of an address's states among the recorded calls, if the address is being recorded.
-func (o adminAdapter) Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
-	if o.w.recorder.Wants(a, recording.Changed) {
-		o.w.recorder.AddChange(t, a, note, changes, o.w.now)
-	}
 }
 
 // prepareRecording prepares the topic of recorded calls if the new version turns recording on.

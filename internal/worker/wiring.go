@@ -203,7 +203,8 @@ func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
 		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
-		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store, Failures: &w.failures,
+		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store,
+		Group: w.group, HTTPEgresses: w.httpEgresses.sorted(), Ended: w.background.done,
 	}
 	if w.config.WipeOtherCluster && len(w.config.Brokers) > 0 {
 		a.DevelopmentBroker = w.config.Brokers[0]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -44,7 +45,7 @@ func (c *Control) isFree(partition int32, a protocol.Address, o *control.Change)
 		return true
 	}
 	_, failing := c.book.Of(a)
-	return failing || !c.loop.Task(partition).Busy(a)
+	return failing || !c.task(partition).Busy(a)
 }
 
 func needsIdle(a control.Action) bool {
@@ -60,7 +61,7 @@ func (c *Control) change(partition int32, a protocol.Address, o *control.Change)
 	if err := c.ownedNow(partition); err != nil {
 		return "", err
 	}
-	t := c.loop.Task(partition)
+	t := c.task(partition)
 	switch o.Action {
 	case control.ActionSetState, control.ActionDeleteState:
 		return c.editState(t, a, o)
@@ -90,8 +91,8 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	}
 	if o.Action == control.ActionDeleteState {
 		if !o.DryRun {
-			c.loop.AbandonCall(t, a)
-			c.loop.Changing(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Delete: true})
+			c.abandonCall(t, a)
+			c.recordChange(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Delete: true})
 			t.DeleteValue(a, o.State)
 		}
 		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), nil
@@ -104,8 +105,8 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	if !o.DryRun {
-		c.loop.AbandonCall(t, a)
-		c.loop.Changing(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
+		c.abandonCall(t, a)
+		c.recordChange(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
 		t.SetValue(a, o.State, after, c.loop.Now())
 	}
 	return fmt.Sprintf("set state %q of %s to a value of type %s (%d bytes)", o.State, a, after.Type, len(after.Bytes)), nil
@@ -117,6 +118,23 @@ func (c *Control) checkSize(a protocol.Address, name, typename string, value []b
 		return fmt.Errorf("a value of %d bytes is larger than the changelog topic's limit of %d", len(value), most)
 	}
 	return nil
+}
+
+// abandonCall cancels the call in flight for an address, if there is one. An answer that still arrives is dropped.
+func (c *Control) abandonCall(t *task.Task, a protocol.Address) {
+	for call := range c.parts.Dispatcher.Calls() {
+		if call.Target == a && call.Current() {
+			call.Abandon()
+		}
+	}
+	t.AbandonCall(a)
+}
+
+// recordChange adds an operator's change to the recorded calls, if the address is being recorded. Call it BEFORE the states are written or deleted.
+func (c *Control) recordChange(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
+	if c.parts.Recorder.Wants(a, recording.Changed) {
+		c.parts.Recorder.AddChange(t, a, note, changes, c.loop.Now())
+	}
 }
 
 // changeNote is what the recorded calls say of a change.
@@ -160,14 +178,14 @@ func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (don
 			return "", fmt.Errorf("%w: %s. A skip would let them be called one by one", control.ErrConflict, several)
 		}
 		t.Single(a)
-		c.loop.AbandonCall(t, a)
+		c.abandonCall(t, a)
 		t.Retry(a)
 		return "", fmt.Errorf("%w: %s. They are called one by one now: skip again once one fails", control.ErrConflict, several)
 	case o.DryRun:
 		return done, nil
 	}
-	c.loop.AbandonCall(t, a)
-	return done, c.app.Failures.Skip(t, a, c.loop.Now())
+	c.abandonCall(t, a)
+	return done, c.parts.Failures.Skip(t, a, c.loop.Now())
 }
 
 func (c *Control) isFailing(a protocol.Address) bool {
@@ -189,7 +207,7 @@ func (c *Control) retry(t *task.Task, a protocol.Address, o *control.Change) (do
 	}
 	if !o.DryRun {
 		t.Narrow(a) // a call that is given up does not count as failed, so an impatient caller would always get the same batch
-		c.loop.AbandonCall(t, a)
+		c.abandonCall(t, a)
 		t.Retry(a)
 		t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
 	}

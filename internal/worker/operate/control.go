@@ -46,7 +46,9 @@ type Control struct {
 
 	// Open gives these. Whoever comes from outside asks started before he uses them.
 	opened chan struct{}
+	worker Worker
 	loop   Loop
+	parts  Parts
 	app    Application
 
 	awaited atomic.Pointer[string]                // see StartWaits
@@ -69,8 +71,8 @@ func New(book *failures.Book, log *events.Log, files func() (*module.Module, err
 }
 
 // Open lets it answer for a worker whose loop is about to begin, and for the application that this worker has found.
-func (c *Control) Open(loop Loop, a Application) {
-	c.loop, c.app = loop, a
+func (c *Control) Open(w Worker, loop Loop, parts Parts, a Application) {
+	c.worker, c.loop, c.parts, c.app = w, loop, parts, a
 	close(c.opened)
 }
 
@@ -103,11 +105,17 @@ func (c *Control) Left() <-chan struct{} { return c.left }
 // Leave notes that the worker has told the group that it leaves.
 func (c *Control) Leave() { close(c.left) }
 
+// task returns the task of a partition, or nil unless this worker owns it. Only the loop may call it.
+func (c *Control) task(partition int32) *task.Task {
+	t, _, _ := c.loop.Owned(partition)
+	return t
+}
+
 // running are the tasks of the partitions that this worker owns. Only the loop may use it.
 func (c *Control) running() iter.Seq[*task.Task] {
 	return func(yield func(*task.Task) bool) {
-		for t := range c.loop.Tasks() {
-			if c.loop.Task(t.Partition) == t && !yield(t) {
+		for t := range c.parts.Tasks {
+			if c.task(t.Partition) == t && !yield(t) {
 				return
 			}
 		}
@@ -118,7 +126,7 @@ func (c *Control) running() iter.Seq[*task.Task] {
 type tasks struct{ *Control }
 
 // Task is view.Tasks'.
-func (t tasks) Task(partition int32) *task.Task { return t.loop.Task(partition) }
+func (t tasks) Task(partition int32) *task.Task { return t.task(partition) }
 
 // Partitions is view.Tasks'.
 func (t tasks) Partitions() (ids []int32) {
@@ -132,8 +140,8 @@ func (t tasks) Partitions() (ids []int32) {
 // Calls is view.Tasks'.
 func (t tasks) Calls() iter.Seq[protocol.Address] {
 	return func(yield func(protocol.Address) bool) {
-		for c := range t.loop.Dispatcher().Calls() {
-			if t.loop.Task(c.Task.Partition) == c.Task && !yield(c.Target) {
+		for c := range t.parts.Dispatcher.Calls() {
+			if t.task(c.Task.Partition) == c.Task && !yield(c.Target) {
 				return
 			}
 		}
@@ -164,7 +172,7 @@ func (c *Control) ask(ctx context.Context, f func()) error {
 	if err := c.started(); err != nil {
 		return err
 	}
-	return c.loop.Ask(ctx, f)
+	return c.worker.Ask(ctx, f)
 }
 
 // Application is control.Worker's.
@@ -172,7 +180,7 @@ func (c *Control) Application(context.Context) (a control.Application, err error
 	if err := c.started(); err != nil {
 		return a, err
 	}
-	m, _ := c.loop.Module()
+	m, _ := c.worker.Module()
 	text, err := m.YAML()
 	a = control.Application{ID: c.app.ID, Partitions: c.app.Partitions, Module: string(text), DevelopmentBroker: c.app.DevelopmentBroker}
 	a.StandbyReplicas = m.Application.StandbyReplicas
@@ -223,7 +231,7 @@ func (c *Control) State(ctx context.Context, a protocol.Address) ([]control.Stat
 	if err := c.owned(ctx, a); err != nil {
 		return nil, err
 	}
-	found, err := c.loop.View(ctx, a)
+	found, err := c.worker.View(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +255,7 @@ func (c *Control) owned(ctx context.Context, a protocol.Address) (err error) {
 
 // ownedNow is owned for the loop.
 func (c *Control) ownedNow(partition int32) error {
-	_, err := c.loop.Owned(partition)
+	_, _, err := c.loop.Owned(partition)
 	return err
 }
 
@@ -256,7 +264,7 @@ func (c *Control) Workers(ctx context.Context) ([]control.Member, error) {
 	if err := c.started(); err != nil {
 		return nil, err
 	}
-	live, err := c.loop.Members(ctx)
+	live, err := c.worker.Members(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", control.ErrNoGroup, err)
 	}
@@ -291,7 +299,9 @@ func (c *Control) Hindrances(ctx context.Context) (list []control.Hindrance, err
 
 // Backlog is control.Worker's.
 func (c *Control) Backlog(ctx context.Context) (all control.Waiting, err error) {
-	err = c.ask(ctx, func() { all = c.loop.Backlog() })
+	err = c.ask(ctx, func() {
+		all = control.Waiting{Egresses: c.parts.Outbox.Backlog(), Clients: c.parts.Web.WaitingClients()}
+	})
 	return all, err
 }
 
@@ -382,8 +392,8 @@ func (c *Control) countUnread(ctx context.Context, list []control.Partition, nex
 func (c *Control) Endpoints(ctx context.Context) (list []control.Endpoint, err error) {
 	err = c.ask(ctx, func() {
 		list = []control.Endpoint{}
-		names := c.loop.Dispatcher().Names()
-		for _, e := range c.loop.Dispatcher().Endpoints() {
+		names := c.parts.Dispatcher.Names()
+		for _, e := range c.parts.Dispatcher.Endpoints() {
 			function := ""
 			if fn, is := names[e]; is {
 				function = fn.String()
@@ -440,18 +450,18 @@ func (c *Control) Functions(ctx context.Context) ([]control.Function, error) {
 }
 
 func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
-	m, _ := c.loop.Module()
+	m, _ := c.worker.Module()
 	for i := range m.Endpoints {
 		if fn := m.Endpoints[i].Functions; !fn.Whole() {
 			of(protocol.TypeName(fn))
 		}
 	}
-	for fn := range c.loop.Functions() { // those that had a message since the worker began; a name that is not served may come from a mistyped message
+	for fn := range c.parts.Functions { // those that had a message since the worker began; a name that is not served may come from a mistyped message
 		if _, served := c.app.Router.Endpoint(fn); served {
 			of(fn)
 		}
 	}
-	for t := range c.loop.Tasks() {
+	for t := range c.parts.Tasks {
 		t.Backlog(func(fn protocol.TypeName, messages int) {
 			if messages > 0 {
 				f := of(fn)
@@ -461,7 +471,7 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 			}
 		})
 	}
-	for call := range c.loop.Dispatcher().Calls() {
+	for call := range c.parts.Dispatcher.Calls() {
 		of(call.Target.Type).CallsInFlight++
 	}
 	for t := range c.running() {

@@ -34,7 +34,7 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 		}
 	}
 	if !o.DryRun {
-		for t := range c.loop.Tasks() {
+		for t := range c.parts.Tasks {
 			t.Touch() // as for a retry of one address: there may be no row to write
 		}
 	}
@@ -42,7 +42,7 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 	case control.FunctionPause, control.FunctionResume:
 		return c.pauseFunction(fn, o)
 	case control.FunctionRetry:
-		return control.SayRetried(c.app.Failures.RetryFunction(fn, o.DryRun), fn), nil
+		return control.SayRetried(c.parts.Failures.RetryFunction(fn, o.DryRun), fn), nil
 	}
 	return "", fmt.Errorf("%w: there is no action %q", control.ErrInvalid, o.Action)
 }
@@ -56,7 +56,7 @@ func (c *Control) pauseFunction(fn protocol.TypeName, o *control.FunctionChange)
 		return fmt.Sprintf(done, fn), nil
 	}
 	ids := router.IDs(c.app.Partitions)
-	for t := range c.loop.Tasks() {
+	for t := range c.parts.Tasks {
 		t.SetFunctionPaused(ids[t.Partition], fn, paused, o.Caller)
 	}
 	c.loop.HeedPauses()

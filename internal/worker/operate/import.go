@@ -38,7 +38,7 @@ func (c *Control) Import(ctx context.Context, in control.Import) (control.Import
 		return control.Imported{}, err
 	}
 	if !in.DryRun {
-		if err := c.loop.PrepareAudit(ctx); err != nil {
+		if err := c.worker.PrepareAudit(ctx); err != nil {
 			return control.Imported{}, err
 		}
 	}
@@ -90,7 +90,7 @@ func (i *importing) free() bool {
 // isBusy reports whether a call of an address is in flight that a change of its state has to wait for, as isFree does for one change.
 func (c *Control) isBusy(a protocol.Address) bool {
 	partition := c.partitionOf(a)
-	return c.ownedNow(partition) == nil && c.loop.Task(partition).Busy(a) && !c.isFailing(a)
+	return c.ownedNow(partition) == nil && c.task(partition).Busy(a) && !c.isFailing(a)
 }
 
 // apply writes all values that can be written.
@@ -116,11 +116,11 @@ func (i *importing) apply() (done string, err error) {
 	}
 	note := changeNote(control.ActionImport, i.Caller)
 	for _, v := range written {
-		t := i.c.loop.Task(i.c.partitionOf(v.Address))
+		t := i.c.task(i.c.partitionOf(v.Address))
 		if t.Busy(v.Address) { // with a call that fails
-			i.c.loop.AbandonCall(t, v.Address)
+			i.c.abandonCall(t, v.Address)
 		}
-		i.c.loop.Changing(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
+		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
 		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
 	}
 	return done, nil
@@ -142,7 +142,7 @@ func (c *Control) takes(v *control.NewState, dryRun bool) error {
 	case !dryRun && c.isBusy(v.Address):
 		return control.ErrBusy
 	}
-	if err := c.loop.Task(partition).CheckValue(v.Address, v.Name, v.Type); err != nil {
+	if err := c.task(partition).CheckValue(v.Address, v.Name, v.Type); err != nil {
 		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return nil

@@ -15,24 +15,23 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpin"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// Loop is the worker with its loop, as far as the requests of operators reach into it. Any goroutine may use this part of it.
-type Loop interface {
+// Worker is what any goroutine may ask of the worker.
+type Worker interface {
 	// Ask lets the loop run f, and returns when it has. If it returns an error, f has not run and never will.
 	Ask(ctx context.Context, f func()) error
-	// Ended is closed when the loop has ended.
-	Ended() <-chan struct{}
 
 	// Members are the workers of the application, as the group has told of them a moment ago. The list must not be changed.
 	Members(ctx context.Context) ([]membership.Peer, error)
-	// Group is the consumer group of the workers.
-	Group() *cluster.Group
 	// View reads the committed state of an address.
 	View(ctx context.Context, a protocol.Address) (view.State, error)
 	// Module is the module that runs, and since when it does.
@@ -43,15 +42,11 @@ type Loop interface {
 	// PrepareAudit sees to it that the audit topic takes a record. The record of a change is in one transaction with the effects of
 	// everybody else, so one that is refused would cost them all that transaction.
 	PrepareAudit(ctx context.Context) error
-	// HTTPEgresses are those of the module, sorted by their ids. Each is the same until the worker ends.
-	HTTPEgresses() []*httpout.Service
-
-	InLoop
 }
 
-// InLoop is what only the loop's goroutine may use: the functions that Ask and a Request give to it, and the methods of Control that
+// Loop is what only the loop's goroutine may use: the functions that Ask and a Request give to it, and the methods of Control that
 // it calls.
-type InLoop interface {
+type Loop interface {
 	// Now is when the loop's step began.
 	Now() time.Time
 	// Tick moves Now on by a microsecond at least, so that a change is recorded with a later time than the call that it has waited for.
@@ -59,44 +54,35 @@ type InLoop interface {
 	// Stopping reports whether the worker is about to end, and makes no changes any more.
 	Stopping() bool
 
-	// Owned returns why this worker cannot answer for a partition: control.ErrRestoring or control.ErrNotOwned. If it can, the epoch
+	// Owned returns the task of a partition, or why this worker cannot answer for it: control.ErrRestoring or control.ErrNotOwned. The epoch
 	// is another one whenever the partition has been with somebody else.
-	Owned(partition int32) (epoch any, err error)
-	// Task returns the task of a partition, nil unless it is owned.
-	Task(partition int32) *task.Task
-	// Tasks are those of the partitions that are owned, or are being handed over.
-	Tasks() iter.Seq[*task.Task]
+	Owned(partition int32) (t *task.Task, epoch any, err error)
 	// Partitions are all that are assigned to this worker and taken over, or about to be, in ascending order.
 	Partitions() []Partition
 	// Standby are the partitions of others that this worker keeps a copy of.
 	Standby() []int32
 
-	// Dispatcher has the endpoints and the calls in flight.
-	Dispatcher() *dispatch.Dispatcher
-	// Functions are those that had a message since the worker began.
-	Functions() iter.Seq[protocol.TypeName]
-	// AbandonCall ends the call of an address that is in flight, if there is one. The function is not called another time for it, and
-	// an answer that still comes is dropped.
-	AbandonCall(t *task.Task, a protocol.Address)
 	// HeedPauses has to be called after a function was paused or resumed in a partition.
 	HeedPauses()
 	// Hindrances are what keeps the worker from its work.
 	Hindrances() []control.Hindrance
-	// Backlog is what waits beside the inputs of functions.
-	Backlog() control.Waiting
-
-	// Changing has to be called before an operator's change writes or deletes states of an address, so that it is among the recorded calls.
-	// The note says who does what.
-	Changing(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation)
-	// RecordsChanges reports whether Changing records anything of an address.
-	RecordsChanges(a protocol.Address) bool
 
 	// Full reports whether the next transaction has no room for more changes.
 	Full() bool
 	// Commit adds the record of a request to the next transaction, which answers the request when it has ended.
 	Commit(r *Request)
-	// Send sends a message from a partition in the next transaction.
-	Send(partition int32, e protocol.Envelope)
+}
+
+// Parts are the parts of the worker that operators see and change. Like Loop, they are only for the loop's goroutine.
+type Parts struct {
+	Tasks      iter.Seq[*task.Task]        // those of the partitions that are owned, or are being handed over
+	Functions  iter.Seq[protocol.TypeName] // those that had a message since the worker began
+	Dispatcher *dispatch.Dispatcher
+	Failures   *failures.Handler
+	Recorder   *recorder.Recorder
+	Messages   *router.Sender
+	Outbox     *outbox.Partitions
+	Web        *httpin.Service
 }
 
 // ModuleVersion is another version of the module on its way into the worker.
@@ -132,5 +118,9 @@ type Application struct {
 	Sizes      *recordsize.Limits
 	Cluster    *cluster.Client
 	Store      *state.Store
-	Failures   *failures.Handler
+	Group      *cluster.Group // the consumer group of the workers
+	// HTTPEgresses are those of the module, sorted by their ids.
+	HTTPEgresses []*httpout.Service
+	// Ended is closed when the loop has ended.
+	Ended <-chan struct{}
 }

@@ -22,7 +22,7 @@ func (c *Control) Module(context.Context) (m control.Module, err error) {
 	if err := c.started(); err != nil {
 		return m, err
 	}
-	used, since := c.loop.Module()
+	used, since := c.worker.Module()
 	text, err := used.YAML()
 	sum, template := sha256.Sum256(text), sha256.Sum256([]byte(redact.WithPlaceholders(used, string(text))))
 	return control.Module{
@@ -77,7 +77,7 @@ func (c *Control) reload(ctx context.Context, r control.Reload) (done control.Re
 		return done, nil //nolint:nilerr // the answer has the problem
 	}
 	done.Warnings = warningsOf(m)
-	before, _ := c.loop.Module()
+	before, _ := c.worker.Module()
 	after := revision.Settled(before, m)
 	if changes := revision.Compare(before, after, c.app.Partitions); len(changes) > 0 {
 		done.Changes = changes
@@ -86,7 +86,7 @@ func (c *Control) reload(ctx context.Context, r control.Reload) (done control.Re
 		done.Problem = refusal(refused)
 		return done, nil
 	}
-	v, err := c.loop.PrepareModule(ctx, after, done.Changes, r.DryRun)
+	v, err := c.worker.PrepareModule(ctx, after, done.Changes, r.DryRun)
 	if err != nil {
 		done.Problem = err.Error()
 		if ctx.Err() != nil {

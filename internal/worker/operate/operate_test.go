@@ -18,7 +18,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -26,7 +28,8 @@ import (
 
 // still is a loop that runs only when it is asked. It has one partition, with a task as workers have it.
 type still struct {
-	Loop // nil: the tests ask for nothing else
+	Worker
+	Loop // both nil: the tests ask for nothing else
 
 	step   sync.Mutex // held while something runs
 	task   *task.Task
@@ -42,17 +45,12 @@ func (s *still) Ask(_ context.Context, f func()) error {
 	f()
 	return nil
 }
-func (s *still) Ended() <-chan struct{}                                     { return s.ended }
 func (s *still) PrepareAudit(context.Context) error                         { return nil }
 func (s *still) View(context.Context, protocol.Address) (view.State, error) { return view.State{}, nil }
 func (s *still) Now() time.Time                                             { return time.Now() }
 func (s *still) Stopping() bool                                             { return false }
 func (s *still) Tick()                                                      {}
-func (s *still) Owned(int32) (any, error)                                   { return s.task, nil }
-func (s *still) Task(int32) *task.Task                                      { return s.task }
-func (s *still) AbandonCall(t *task.Task, a protocol.Address)               { t.AbandonCall(a) }
-
-func (s *still) Changing(*task.Task, protocol.Address, string, ...protocol.Mutation) {}
+func (s *still) Owned(int32) (*task.Task, any, error)                       { return s.task, s, nil }
 
 func (s *still) Commit(r *Request) {
 	s.writes = append(s.writes, r)
@@ -74,8 +72,8 @@ func operated(t *testing.T) (*Control, *still) {
 	})
 	m := &module.Module{Endpoints: []module.Endpoint{{Functions: module.Pattern{Namespace: "test", Name: "*"}}}}
 	c := New(failures.NewBook(0), events.New(), nil)
-	c.Open(s, Application{
-		ID: "app", Partitions: 1, Worker: "w1", Router: router.New(m), Sizes: recordsize.New(recordsize.Config{RecordBytes: 1 << 20}), Store: store,
+	c.Open(s, s, Parts{Dispatcher: &dispatch.Dispatcher{}, Recorder: recorder.New(recorder.Config{})}, Application{
+		ID: "app", Partitions: 1, Worker: "w1", Router: router.New(m), Sizes: recordsize.New(recordsize.Config{RecordBytes: 1 << 20}), Store: store, Ended: s.ended,
 	})
 	return c, s
 }

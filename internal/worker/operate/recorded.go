@@ -33,7 +33,7 @@ func (t recordedTopic) Stamps(ctx context.Context) ([]recording.Stamp, error) {
 	for p := range t.app.Partitions {
 		mailbox[p] = module.TopicPartition{Topic: t.app.Mailbox, Partition: p}
 	}
-	offsets, err := t.loop.Group().Offsets(ctx, mailbox)
+	offsets, err := t.app.Group.Offsets(ctx, mailbox)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (t recordedTopic) Bounds(ctx context.Context) (first, end []int64, err erro
 
 // explain says what to do about a topic that cannot be read.
 func (t recordedTopic) explain(err error) error {
-	m, _ := t.loop.Module()
+	m, _ := t.worker.Module()
 	missing, forbidden := errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed)
 	switch {
 	case m.Application.Recording == nil && (missing || forbidden):

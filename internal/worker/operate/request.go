@@ -56,7 +56,7 @@ const requestsWaiting = 1000
 // commit has a request carried out. The entry is for the audit topic; nil: the request only checks something.
 func (c *Control) commit(ctx context.Context, entry *control.AuditEntry, r *Request) (done control.Committed, err error) {
 	if entry != nil {
-		if err := c.loop.PrepareAudit(ctx); err != nil {
+		if err := c.worker.PrepareAudit(ctx); err != nil {
 			return done, err
 		}
 		if err := c.record(r, *entry); err != nil {
@@ -80,7 +80,7 @@ func (c *Control) await(ctx context.Context, r *Request) (done control.Committed
 			return done, fmt.Errorf("%w: %w", control.ErrBusy, ctx.Err())
 		}
 		return done, fmt.Errorf("%w: %w", control.ErrUnknown, ctx.Err())
-	case <-c.loop.Ended():
+	case <-c.app.Ended:
 		select {
 		case out := <-r.result:
 			return out.Committed, out.err

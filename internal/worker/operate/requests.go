@@ -17,7 +17,7 @@ func (c *Control) HTTPEgresses(ctx context.Context) (list []control.HTTPEgress, 
 	if err := c.started(); err != nil {
 		return nil, err
 	}
-	for _, s := range c.loop.HTTPEgresses() {
+	for _, s := range c.app.HTTPEgresses {
 		one := control.HTTPEgress{Egress: s.Egress.ID.String(), URL: s.Egress.Shown(), OpenRequests: s.Waiting(), Paused: s.Paused()}
 		if since, why, busy := s.Down(); !since.IsZero() {
 			one.Down = &control.ServiceDown{Since: since, Why: why, Busy: busy}
@@ -58,7 +58,7 @@ func (c *Control) OpenRequests(ctx context.Context, q control.RequestQuery) (pag
 	if q.After != nil {
 		which.After = httpout.Place(*q.After)
 	}
-	for _, s := range c.loop.HTTPEgresses() {
+	for _, s := range c.app.HTTPEgresses {
 		if q.Egress != "" && q.Egress != s.Egress.ID.String() {
 			continue
 		}
@@ -114,7 +114,7 @@ func (c *Control) findRequest(ctx context.Context, id string) (*httpout.Service,
 	if err := c.started(); err != nil {
 		return nil, nil, err
 	}
-	for _, s := range c.loop.HTTPEgresses() {
+	for _, s := range c.app.HTTPEgresses {
 		some, err := s.Open(ctx, httpout.Selection{ID: id})
 		if err != nil {
 			return nil, nil, cmp.Or(ctx.Err(), whyNot(err))
@@ -159,7 +159,7 @@ func (c *Control) RetryRequest(ctx context.Context, id string, by control.Change
 		return done, err
 	}
 	if !by.DryRun {
-		if err := c.loop.PrepareAudit(ctx); err != nil {
+		if err := c.worker.PrepareAudit(ctx); err != nil {
 			return done, err
 		}
 	}
@@ -168,7 +168,7 @@ func (c *Control) RetryRequest(ctx context.Context, id string, by control.Change
 	}
 	for {
 		done, err = c.commit(ctx, entryOf(found, &by), &Request{free: func() bool { return true }, apply: func() (string, error) {
-			if t := c.loop.Task(found.Partition); t != nil && !by.DryRun {
+			if t := c.task(found.Partition); t != nil && !by.DryRun {
 				t.Touch() // as for a retry of an address
 			}
 			return fmt.Sprintf("tried the request %s of %s to %s again", id, found.Sender, s.Egress.ID), nil
@@ -197,7 +197,7 @@ func (c *Control) EndRequest(ctx context.Context, id string, by control.Change) 
 		}
 		return done, err
 	}
-	if err := c.loop.PrepareAudit(ctx); err != nil {
+	if err := c.worker.PrepareAudit(ctx); err != nil {
 		return done, err
 	}
 	var written *Request // of the last transaction that was tried

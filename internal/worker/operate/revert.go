@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/lookback"
+	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -33,7 +34,7 @@ func (c *Control) stateAt(ctx context.Context, a protocol.Address, at time.Time)
 		return nil, nil, err
 	}
 	err = c.ask(ctx, func() {
-		if t := c.loop.Task(c.partitionOf(a)); t != nil {
+		if t := c.task(c.partitionOf(a)); t != nil {
 			q.Declared = slices.Clone(t.Registry.States(a.Type))
 		}
 	})
@@ -109,27 +110,27 @@ func (r *reverting) selects(name string) bool {
 
 // apply checks all states before it writes one.
 func (r *reverting) apply() (done string, err error) {
-	a, loop := r.address, r.c.loop
+	a := r.address
 	if err := r.c.ownedNow(r.c.partitionOf(a)); err != nil {
 		return "", err
 	}
-	t := loop.Task(r.c.partitionOf(a))
+	t := r.c.task(r.c.partitionOf(a))
 	changes, err := r.changes(t)
 	if err != nil || r.DryRun {
 		return r.sentence(changes), err
 	}
-	loop.AbandonCall(t, a)
+	r.c.abandonCall(t, a)
 	t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
 	if len(changes) == 0 {
 		return r.sentence(changes), nil
 	}
 	undo := r.undo(t, changes)
-	loop.Changing(t, a, changeNote(fmt.Sprintf("%s to %s", r.Action, exactly(r.to)), r.Caller), changes...)
+	r.c.recordChange(t, a, changeNote(fmt.Sprintf("%s to %s", r.Action, exactly(r.to)), r.Caller), changes...)
 	for _, m := range changes {
 		if m.Delete {
 			t.DeleteValue(a, m.Name)
 		} else {
-			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, loop.Now())
+			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, r.c.loop.Now())
 		}
 	}
 	return r.sentence(changes) + "; " + undo, nil
@@ -137,9 +138,9 @@ func (r *reverting) apply() (done string, err error) {
 
 // undo says how changes that are about to be made can be taken back.
 func (r *reverting) undo(t *task.Task, changes []protocol.Mutation) string {
-	m, _ := r.c.loop.Module()
+	m, _ := r.c.worker.Module()
 	setting := m.Application.Recording
-	if setting == nil || !r.c.loop.RecordsChanges(r.address) {
+	if setting == nil || !r.c.parts.Recorder.Wants(r.address, recording.Changed) {
 		return "the address is not recorded now, so no revert can undo this"
 	}
 	for _, change := range changes {
