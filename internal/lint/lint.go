@@ -43,6 +43,7 @@ var rules = []rule{
 	{"clients", clients},
 	{"pure-task", pureTask},
 	{"goroutines", goroutines},
+	{"narrow-interfaces", narrowInterfaces},
 	{"nesting", nesting},
 	{"if-headers", ifHeaders},
 	{"package-names", packageNames},
