@@ -2,6 +2,8 @@
 // nothing. Run it in the top folder, with some commits of process.Releases, or without any for all:
 //
 //	go run ./test/harness/process/released [COMMIT...]
+//
+// With --last it only prints the commit of the last release.
 package main
 
 import (
@@ -16,6 +18,10 @@ import (
 )
 
 func main() {
+	if slices.Equal(os.Args[1:], []string{"--last"}) {
+		fmt.Println(process.Releases[len(process.Releases)-1])
+		return
+	}
 	if err := build(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "released:", err)
 		os.Exit(1)
