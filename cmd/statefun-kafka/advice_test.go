@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -16,7 +17,7 @@ func runAdvised(t *testing.T, text, pattern string) (out string) {
 	if advised == nil {
 		t.Fatalf("no command like %q is advised:\n%s", pattern, text)
 	}
-	out, _ = run(t, exitOK, strings.Fields(advised[1]))
+	out, _ = clitest.Run(t, clitest.ExitOK, strings.Fields(advised[1]))
 	return out
 }
 
@@ -25,19 +26,19 @@ func TestAdvisedCommandsWorkAsTheyArePrinted(t *testing.T) {
 }
 
 func testAdvisedCommandsWorkAsTheyArePrinted(t *testing.T) {
-	addr := startBroker(t)
-	path := writeModule(t, greeter, "nowhere:1")
+	addr := clitest.StartBroker(t)
+	path := clitest.WriteModule(t, clitest.Greeter, "nowhere:1")
 	flags := []string{"--module", path, "--brokers", addr}
 
-	_, stderr := run(t, exitFailure, append([]string{"run", "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(t.TempDir(), "state")}, flags...))
-	has(t, runAdvised(t, stderr, `topics .* --create-ingress`), "created")
+	_, stderr := clitest.Run(t, clitest.ExitFailure, append([]string{"run", "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(t.TempDir(), "state")}, flags...))
+	clitest.Has(t, runAdvised(t, stderr, `topics .* --create-ingress`), "created")
 
-	out, _ := run(t, exitOK, append([]string{"doctor", "--endpoints=false", "--topic", "greetings"}, flags...))
+	out, _ := clitest.Run(t, clitest.ExitOK, append([]string{"doctor", "--endpoints=false", "--topic", "greetings"}, flags...))
 	runAdvised(t, out, `topics .* --create --topic greetings`)
-	out, _ = run(t, exitOK, append([]string{"doctor", "--endpoints=false", "--topic", "greetings"}, flags...))
-	has(t, out, "ok  egress.topics  1 topic exists")
+	out, _ = clitest.Run(t, clitest.ExitOK, append([]string{"doctor", "--endpoints=false", "--topic", "greetings"}, flags...))
+	clitest.Has(t, out, "ok  egress.topics  1 topic exists")
 
-	_, stderr = run(t, exitFailure, append([]string{"send", "--topic", "audit", "ada=1"}, flags...))
+	_, stderr = clitest.Run(t, clitest.ExitFailure, append([]string{"send", "--topic", "audit", "ada=1"}, flags...))
 	runAdvised(t, stderr, `topics .* --create --topic audit`)
-	run(t, exitOK, append([]string{"send", "--topic", "audit", "ada=1"}, flags...))
+	clitest.Run(t, clitest.ExitOK, append([]string{"send", "--topic", "audit", "ada=1"}, flags...))
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -61,14 +62,14 @@ type bridged struct{ net.Conn }
 func (bridged) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 40000} }
 
 // start runs a worker with the command, environment and mounted files of the service. It returns the URL that stands for the published port.
-func (s composeService) start(t *testing.T, brokerAddr string) (console string, environment setting) {
+func (s composeService) start(t *testing.T, brokerAddr string) (console string, environment clitest.Setting) {
 	var mounts []string
 	for _, volume := range s.Volumes {
 		if parts := strings.Split(volume, ":"); strings.HasPrefix(volume, "./") {
 			mounts = append(mounts, parts[1], "../../"+parts[0])
 		}
 	}
-	here := strings.NewReplacer(append(mounts, "redpanda:9092", brokerAddr, "http://greeter:8000", serveGreeter(t).URL)...)
+	here := strings.NewReplacer(append(mounts, "redpanda:9092", brokerAddr, "http://greeter:8000", clitest.ServeGreeter(t).URL)...)
 	variables := []string{"STATEFUN_STATE_DIR", t.TempDir()}
 	for name, value := range s.Environment {
 		variables = append(variables, name, here.Replace(value))
@@ -77,7 +78,7 @@ func (s composeService) start(t *testing.T, brokerAddr string) (console string, 
 	for _, arg := range s.Command {
 		args = append(args, here.Replace(arg))
 	}
-	c := start(t, args, withEnv(variables...), func(p *cli.Program) {
+	c := clitest.Start(t, args, clitest.WithEnv(variables...), func(p *cli.Program) {
 		p.Network.Listen = func(network, address string) (net.Listener, error) {
 			if want := "0.0.0.0:" + strings.Split(s.Ports[0], ":")[2]; address != want {
 				return nil, fmt.Errorf("the published port leads to %s", want)
@@ -86,7 +87,7 @@ func (s composeService) start(t *testing.T, brokerAddr string) (console string, 
 			return bridge{listener}, err
 		}
 	})
-	return "http://localhost:" + c.err.await(t, `"admin":"127.0.0.1:(\d+)"`), withEnv(variables...)
+	return "http://localhost:" + c.Err.Await(t, `"admin":"127.0.0.1:(\d+)"`), clitest.WithEnv(variables...)
 }
 
 func TestTheDemoPublishesPortsOnLoopbackOnly(t *testing.T) {
@@ -109,16 +110,16 @@ func testTheDemoShowsItsConsole(t *testing.T) {
 		t.Fatal("the README does not name the address and the token of the console")
 	}
 	port, token := told[1], told[2]
-	has(t, topFile(t, "docker-compose.yml"), told[0])
-	has(t, services["worker-1"].Ports[0], "127.0.0.1:"+port+":")
+	clitest.Has(t, topFile(t, "docker-compose.yml"), told[0])
+	clitest.Has(t, services["worker-1"].Ports[0], "127.0.0.1:"+port+":")
 
-	addr := startBroker(t, broker.Topic{Name: "names", Partitions: 6}, broker.Topic{Name: "greetings", Partitions: 6})
+	addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 6}, broker.Topic{Name: "greetings", Partitions: 6})
 	first, environment := services["worker-1"].start(t, addr)
 	second, _ := services["worker-2"].start(t, addr)
 	for _, console := range []string{first, second} {
 		open := newBrowser(t)
-		has(t, open(console, nil), `name="token"`)
-		has(t, open(console+"/login", url.Values{"token": {"wrong"}}), "This token is not known here")
+		clitest.Has(t, open(console, nil), `name="token"`)
+		clitest.Has(t, open(console+"/login", url.Values{"token": {"wrong"}}), "This token is not known here")
 		open(console+"/login", url.Values{"token": {token}})
 		var page string
 		// A worker knows the partitions of the other one only if that one lets it in too.
@@ -130,11 +131,11 @@ func testTheDemoShowsItsConsole(t *testing.T) {
 		}
 		wait.Until(t, "both workers in the overview", func() bool { return strings.Contains(open(console, nil), "greeter runs on 2 workers") })
 		// Prometheus and the health check have no token.
-		has(t, newBrowser(t)(console+"/metrics", nil), "statefun_worker_partitions")
-		wait.Until(t, "the health check", func() bool { status, _ := get(t, console+"/readyz"); return status == http.StatusOK })
+		clitest.Has(t, newBrowser(t)(console+"/metrics", nil), "statefun_worker_partitions")
+		wait.Until(t, "the health check", func() bool { status, _ := clitest.Get(t, console+"/readyz"); return status == http.StatusOK })
 	}
-	out, _ := run(t, exitOK, []string{"status", "--admin", first}, environment)
-	has(t, out, "worker-1", "worker-2")
+	out, _ := clitest.Run(t, clitest.ExitOK, []string{"status", "--admin", first}, environment)
+	clitest.Has(t, out, "worker-1", "worker-2")
 }
 
 // newBrowser returns a function that gets a page, or posts a form if there is one. It keeps cookies and follows redirects.

@@ -1,19 +1,12 @@
-// Command statefun-kafka runs stateful functions on Kafka. This file lists its commands, which are in the packages below internal/cli.
+// Command statefun-kafka runs stateful functions on Kafka. Package internal/cli/commands lists its commands.
 package main
 
 import (
 	"context"
 	"os"
-	"slices"
-
-	"github.com/spf13/cobra"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
-	"github.com/statefun-kafka/statefun-kafka/internal/cli/admin"
-	"github.com/statefun-kafka/statefun-kafka/internal/cli/check"
-	"github.com/statefun-kafka/statefun-kafka/internal/cli/records"
-	"github.com/statefun-kafka/statefun-kafka/internal/cli/serve"
-	"github.com/statefun-kafka/statefun-kafka/internal/cli/transfer"
+	"github.com/statefun-kafka/statefun-kafka/internal/cli/commands"
 	"github.com/statefun-kafka/statefun-kafka/internal/headroom"
 )
 
@@ -24,49 +17,7 @@ func main() {
 	headroom.Manage()
 	ctx, release := cli.StopOnSignal(context.Background(), os.Exit)
 	p := &cli.Program{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, LookupEnv: os.LookupEnv, Version: version}
-	code := p.Execute(ctx, newRoot(p), os.Args[1:])
+	code := p.Execute(ctx, commands.NewRoot(p), os.Args[1:])
 	release()
 	os.Exit(code)
-}
-
-func newRoot(p *cli.Program) *cobra.Command {
-	root := &cobra.Command{
-		Use:   "statefun-kafka",
-		Short: "Stateful functions on Kafka",
-		Long: `Run stateful functions on Kafka. You need a Kafka cluster, and functions that are served over HTTP.
-
-The file module.yaml connects topics and functions, and has the URLs of the functions.
-Every flag can also be set as an environment variable: --state-dir is STATEFUN_STATE_DIR.
-Flags override environment variables, and both override the module.`,
-		Example: `  statefun-kafka dev --module module.yaml                         # worker and broker in one process
-  statefun-kafka send --module module.yaml ada=hello              # write a record to the ingress topic
-  statefun-kafka tail --module module.yaml --topic greetings      # read the output of the functions
-  statefun-kafka run --module module.yaml --brokers kafka:9092    # a worker on a real Kafka`,
-	}
-	root.SetHelpCommandGroupID("run")
-	root.SetCompletionCommandGroupID("run")
-	addGroup(root, "run", "Run an application, and set it up:",
-		serve.NewRun(p), serve.NewDev(p), serve.NewBroker(p),
-		check.NewValidate(p), check.NewTopics(p), check.NewDoctor(p), check.NewRehearse(p), check.NewHealth(p),
-		records.NewSend(p), records.NewTail(p), records.NewBench(p),
-		transfer.NewRescale(p), transfer.NewBackup(p), transfer.NewRestore(p), transfer.NewRecover(p),
-		cli.NewVersion(p), cli.NewMan(), cli.NewReference())
-	addGroup(root, "inspect", "Inspect a running application:",
-		admin.NewStatus(p), admin.NewFunctions(p), admin.NewAddresses(p), admin.NewAddress(p), admin.NewCalls(p), admin.NewDeadLetters(p),
-		transfer.NewWorkflows(p, admin.NewWorkflowsShow(p), admin.NewWorkflowsCancel(p)),
-		admin.NewBacklog(p), admin.NewWorkers(p), admin.NewPartitions(p), admin.NewEvents(p), admin.NewAudit(p))
-	addGroup(root, "change", "Change a running application:", slices.Concat(admin.NewRetrySkipPauseResume(p), admin.NewReplayDrop(p), []*cobra.Command{
-		admin.NewState(p, transfer.NewStateExport(p), transfer.NewStateImport(p)),
-		admin.NewTimers(p), admin.NewRequests(p), admin.NewOperations(p), admin.NewReload(p),
-	})...)
-	return root
-}
-
-// addGroup adds commands that the help lists under one title.
-func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
-	root.AddGroup(&cobra.Group{ID: id, Title: title})
-	for _, cmd := range commands {
-		cmd.GroupID = id
-		root.AddCommand(cmd)
-	}
 }

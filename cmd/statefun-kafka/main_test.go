@@ -1,18 +1,9 @@
 package main
 
 import (
-	"io"
-	"log"
-	"os"
-	"os/signal"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
 )
 
-func TestMain(m *testing.M) {
-	// The first Notify of a process starts goroutines that never end, which must not happen on a virtual clock.
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt)
-	signal.Stop(signals)
-	log.SetOutput(io.Discard) // the SDK logs every registration
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { clitest.Main(m) }

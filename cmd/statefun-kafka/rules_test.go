@@ -13,8 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli/commands"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
 )
 
 // ruledModule is a module with an application document that has a line of its own, and the address of its ingress.
@@ -126,15 +128,15 @@ func (v ruled) inProgram(text string) error {
 
 func (v ruled) byFlag(text string) error {
 	var said strings.Builder
-	p := newProgram()
+	p := clitest.NewProgram()
 	p.Err = &said
-	root := newRoot(p)
+	root := commands.NewRoot(p)
 	cmd, _, err := root.Find([]string{v.command})
 	if err != nil {
 		return err
 	}
 	cmd.RunE = func(*cobra.Command, []string) error { return nil } // only the flags are checked
-	if p.Execute(context.Background(), root, []string{v.command, "--" + v.flag, text}) != exitOK {
+	if p.Execute(context.Background(), root, []string{v.command, "--" + v.flag, text}) != clitest.ExitOK {
 		return errors.New(said.String())
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"testing"
 	"time"
@@ -87,12 +86,4 @@ func testChangedModuleFilesAreReadAgain(t *testing.T) {
 	expect("a file that was replaced", "kind: renamed\nspec: {}\n")
 	write("more.yaml", "kind: more\nspec: {}\n")
 	expect("a new file", "kind: renamed\nspec: {}\n")
-}
-
-func TestMain(m *testing.M) {
-	// The first Notify of a process starts goroutines that never end, which must not happen on a virtual clock.
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt)
-	signal.Stop(signals)
-	os.Exit(m.Run())
 }

@@ -1,0 +1,86 @@
+package admin_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func TestStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
+	virtual.Test(t, testStatusTellsFirstWhatIsWrongAndWhatToDo)
+}
+
+func testStatusTellsFirstWhatIsWrongAndWhatToDo(t *testing.T) {
+	app := clitest.ServeApplication(t, access.Config{})
+	out, _ := app.Run(clitest.ExitOK, "status", "--check")
+	clitest.Has(t, out, "all is well", "application test", "4 partitions on 1 worker: worker-0")
+	app.GiveUp(control.DeadLetter{Time: time.Now().UTC(), Reason: "skipped", Function: "shop/cart", Detail: "skipped by an operator"})
+	out, _ = app.Run(clitest.ExitOK, "status", "--check")
+	clitest.Has(t, out, "all is well")
+	app.SendText("ada", "hello")
+	app.Fail(clitest.Cart("ada"), "status 500: {\"error\":\"no such user\"}")
+	out, _ = app.Run(clitest.ExitOK, "status")
+	first, _, _ := strings.Cut(out, "\n")
+	clitest.Has(t, first, "1 address of shop/cart fails", "no such user")
+	clitest.Has(t, out, "next: statefun-kafka addresses --function shop/cart --status failing --admin "+app.URL, "the oldest has waited for")
+	found := app.RunJSON(clitest.ExitFailure, "status", "--check")
+	if found["healthy"] != false || len(found["troubles"].([]any)) != 1 {
+		t.Errorf("status as JSON: %v", found)
+	}
+}
+
+// Such a worker may have missed a reload, and would take over with the old module.
+func TestStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
+	virtual.Test(t, testStatusNamesTheWorkersThatItCannotAsk)
+}
+
+func testStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
+	app := clitest.ServeApplication(t, access.Config{})
+	spare := app.Join("spare")
+	out, _ := app.Run(clitest.ExitFailure, "status", "--check")
+	clitest.Has(t, out, "worker spare has no partitions, and cannot be checked or reloaded from here", "SIGHUP")
+	app.Run(clitest.ExitPartial, "reload")
+	app.Run(clitest.ExitOK, "backlog")
+	spare.Advertise(clitest.ServeWorker(t, spare, access.Config{}))
+	app.Run(clitest.ExitOK, "status", "--check")
+	out, _ = app.Run(clitest.ExitOK, "reload")
+	clitest.Has(t, out, "spare: no differences")
+}
+
+func TestTheBacklogHasRequestsRecordsAndClients(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		sent := time.Now().Add(-2 * time.Second)
+		app.Worker.Waits = control.Waiting{Clients: 1, Egresses: []control.EgressBacklog{
+			{Egress: "shop/bank", Kind: control.EgressHTTP, Waiting: 7, Oldest: &sent}, {Egress: "shop/old", Kind: control.EgressRemoved, Waiting: 2},
+		}}
+		spare := app.Join("spare")
+		spare.Waits.Clients = 2
+		spare.Advertise(clitest.ServeWorker(t, spare, access.Config{}))
+		out, _ := app.Run(clitest.ExitOK, "backlog")
+		clitest.Has(t, out, "7 requests to services wait", "2 outputs of functions are not delivered", "3 web clients wait", "shop/bank", "not in the module")
+		_, said := app.Run(clitest.ExitOK, "requests")
+		clitest.Has(t, said, "not in the module", "shop/old")
+	})
+}
+
+// One worker continues with an older module, which only its log said.
+func TestStatusTellsOfRefusedModuleFiles(t *testing.T) {
+	virtual.Test(t, testStatusTellsOfRefusedModuleFiles)
+}
+
+func testStatusTellsOfRefusedModuleFiles(t *testing.T) {
+	app := clitest.ServeApplication(t, access.Config{})
+	app.Worker.Refused = &control.ModuleRefusal{Problem: "module.yaml:3: unknown kind\nmodule.yaml:5: no id", Since: time.Now().Add(-2 * time.Hour)}
+	out, _ := app.Run(clitest.ExitFailure, "status", "--check")
+	clitest.Has(t, out, "the worker worker-0 continues with an older module than its files have, since 2h: module.yaml:3: unknown kind module.yaml:5: no id",
+		"next: restart the workers if the change needs that. Otherwise correct the module files, then statefun-kafka reload --admin "+app.URL)
+	if strings.Contains(out, "all is well") {
+		t.Errorf("status says %q", out)
+	}
+}

@@ -1,0 +1,468 @@
+package transfer_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/router"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+)
+
+// stocked is an application with rows of each kind. Its function t/f does what a message says.
+type stocked struct {
+	t               *testing.T
+	brokers, far    string // far is the other cluster; localhost:1 while it is away
+	functions, bank string // URLs
+	web, admin      string
+	partitions      int
+	bankPaused      bool
+	bankCalls       atomic.Int32
+	stopped         time.Time              // when the worker stopped that has stocked the application
+	hears           *clitest.Output        // a line for each call: id, command, count
+	asker           atomic.Pointer[string] // the name of the request whose answer is put into the mailbox
+}
+
+const stockedModule = `
+kind: statefun-kafka.v1/application
+spec: {id: app, partitions: %d, brokers: BROKER}
+---
+kind: io.statefun.endpoints.v2/http
+spec: {functions: t/*, urlPathTemplate: %q, maxAttempts: 1, onFailure: dead-letter}
+---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: t/in
+  address: BROKER
+  consumerGroupId: app
+  startupPosition: {type: earliest}
+  topics: [{topic: in, valueType: t/Command, targets: [t/f]}]
+---
+kind: io.statefun.kafka.v1/egress
+spec: {id: t/far, address: %q}
+---
+kind: statefun-kafka.v1/http-egress
+spec: {id: t/bank, url: %q, paused: %v}
+---
+kind: statefun-kafka.v1/http-ingress
+spec:
+  listen: %q
+  functions: [{function: t/f, valueType: t/Command}, {function: t/g, valueType: t/Command, answer: false}]
+---
+kind: statefun-kafka.v1/schedule
+spec: {id: t/often, cron: "* * * * *", function: t/ticked, missed: all}
+`
+
+// stockedDelay is longer than all that happens before the application goes on.
+const stockedDelay = 10 * time.Minute
+
+var commandType = statefun.MakeJsonType(statefun.TypeNameFrom("t/Command"))
+
+func (s *stocked) function(ctx statefun.Context, m statefun.Message) error {
+	command := "answered"
+	if m.Is(commandType) {
+		if err := m.As(commandType, &command); err != nil {
+			return err
+		}
+	}
+	var n int32
+	ctx.Storage().Get(stockedCount, &n)
+	ctx.Storage().Set(stockedCount, n+1)
+	fmt.Fprintf(s.hears, "%s %s %d\n", ctx.Self().Id, command, n+1)
+	to := func(a statefun.Address, value any) statefun.MessageBuilder {
+		return statefun.MessageBuilder{Target: a, Value: value, ValueType: commandType}
+	}
+	token, err := statefun.NewCancellationToken("reminder")
+	switch command {
+	case "count":
+		ctx.Send(to(*ctx.Caller(), n+1))
+	case "count later":
+		ctx.SendAfter(stockedDelay, to(*ctx.Caller(), n+1))
+	case "remember":
+		name := ctx.Caller().FunctionType.GetType()
+		s.asker.Store(&name)
+	case "remind":
+		ctx.SendAfterWithCancellationToken(stockedDelay, token, to(ctx.Self(), "reminded"))
+	case "ask":
+		ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("t/bank"), Topic: "http", Value: []byte(`{"path": "charges"}`)})
+	case "tell":
+		ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("t/far"), Topic: "out", Value: []byte("told")})
+	case "fail":
+		return fmt.Errorf("it was told to %s", command)
+	}
+	return err
+}
+
+// ticked is the function of the schedule. It has no state.
+func (s *stocked) ticked(_ statefun.Context, m statefun.Message) error {
+	_, err := fmt.Fprintf(s.hears, "%s\n", m.RawValue())
+	return err
+}
+
+var stockedCount = statefun.ValueSpec{Name: "n", ValueType: statefun.Int32Type, Expiration: statefun.ExpireAfterWrite(24 * time.Hour)}
+
+func newStocked(t *testing.T) *stocked {
+	t.Helper()
+	s := &stocked{t: t, far: "localhost:1", partitions: 4, bankPaused: true, hears: clitest.NewOutput()}
+	s.brokers = clitest.StartBroker(t, broker.Topic{Name: "in", Partitions: 2})
+	builder := statefun.StatefulFunctionsBuilder()
+	if err := builder.WithSpec(statefun.StatefulFunctionSpec{FunctionType: statefun.TypeNameFrom("t/ticked"), Function: statefun.StatefulFunctionPointer(s.ticked)}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"t/f", "t/g"} {
+		err := builder.WithSpec(statefun.StatefulFunctionSpec{
+			FunctionType: statefun.TypeNameFrom(name), States: []statefun.ValueSpec{stockedCount}, Function: statefun.StatefulFunctionPointer(s.function),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.functions = clitest.ServeHTTP(t, builder.AsHandler()).URL
+	s.bank = clitest.ServeHTTP(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.bankCalls.Add(1) })).URL
+	free, err := memnet.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.web = free.Addr().String()
+	if err := free.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s *stocked) module() string {
+	return clitest.WriteModule(s.t, fmt.Sprintf(stockedModule, s.partitions, s.functions, s.far, s.bank, s.bankPaused, s.web), s.brokers)
+}
+
+// start runs a worker until stop.
+func (s *stocked) start() (stop func()) {
+	s.t.Helper()
+	c := clitest.Start(s.t, []string{"run", "--module", s.module(), "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(s.t.TempDir(), "state"), "--log-format", "text"})
+	addr := c.Err.Await(s.t, clitest.AdminPattern)
+	clitest.AwaitReady(s.t, c, addr)
+	s.admin = "http://" + addr
+	return func() {
+		c.Stop()
+		if code := c.Wait(s.t); code != clitest.ExitOK {
+			s.t.Fatalf("the worker ended with %d:\n%s", code, c.Err)
+		}
+	}
+}
+
+// offline runs a command that needs no worker.
+func (s *stocked) offline(args ...string) string {
+	s.t.Helper()
+	out, _ := clitest.Run(s.t, clitest.ExitOK, append(args, "--module", s.module()))
+	return out
+}
+
+// view is what a command prints, or the page of the console that has this path.
+func (s *stocked) view(command string) string {
+	s.t.Helper()
+	if strings.HasPrefix(command, "/") {
+		_, page := clitest.Get(s.t, s.admin+command)
+		return page
+	}
+	c := clitest.Start(s.t, append(strings.Fields(command), "--admin", s.admin))
+	c.Wait(s.t)
+	return c.Out.String() + c.Err.String()
+}
+
+func (s *stocked) change(command string) {
+	s.t.Helper()
+	clitest.Run(s.t, clitest.ExitOK, append(strings.Fields(command), "--yes", "--admin", s.admin))
+}
+
+func (s *stocked) shows(command, text string) {
+	s.t.Helper()
+	var shown string
+	if _, is := wait.Poll(s.t.Context(), func() (int, bool) { // the ages in a view are no progress
+		shown = "\n" + s.view(command)
+		return 0, strings.Contains(shown, text)
+	}); !is {
+		s.t.Errorf("%s does not show %q:\n%s", command, text, shown)
+	}
+}
+
+// post sends a command as a web client, always with the same key, and returns the status and the body.
+func (s *stocked) post(address, command, prefer string) string {
+	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.web+"/"+address, strings.NewReader(`"`+command+`"`))
+	if err != nil {
+		return err.Error()
+	}
+	r.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {command}, "Prefer": {prefer}}
+	answer, err := memnet.HTTPClient().Do(r)
+	if err != nil {
+		return err.Error()
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(answer.StatusCode, " ", strings.TrimSpace(string(body)))
+}
+
+func (s *stocked) gets(address, command, want string) {
+	s.t.Helper()
+	if got := s.post(address, command, "wait=5"); !strings.HasPrefix(got, want) {
+		s.t.Errorf("%s to %s gets %s, want %s", command, address, got, want)
+	}
+}
+
+func (s *stocked) produce(r *kgo.Record) {
+	s.t.Helper()
+	client, err := virtual.NewClient(kgo.SeedBrokers(s.brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(s.t.Context(), r).FirstErr(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *stocked) send(id, command string) {
+	s.t.Helper()
+	s.produce(&kgo.Record{Topic: "in", Key: []byte(id), Value: []byte(`"` + command + `"`)})
+}
+
+// stock leaves the application stopped, with rows of each kind. The worker runs while look does.
+func (s *stocked) stock(look func()) {
+	s.t.Helper()
+	stop := s.start()
+	s.change("pause t/f/paused")
+	s.change("pause --function t/g")
+	for id, command := range map[string]string{"paused": "wait", "timer": "remind", "bank": "ask", "far": "tell", "letter": "fail"} {
+		s.send(id, command)
+	}
+	s.gets("t/f/kept", "count", "200 1")
+	s.gets("t/f/delayed", "count later", "202")
+	s.gets("t/f/mailed", "remember", "202")
+	s.gets("t/f/open", "say nothing", "202")
+	s.shows("dead-letters", "t/f/letter")
+	s.change("drop --function t/f")
+	look()
+	stop()
+	s.stopped = time.Now()
+	// So another worker leaves an answer for the owner of the request.
+	request := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: *s.asker.Load()}, ID: "mailed"}
+	key, value := router.Encode(protocol.Envelope{Target: request, Invocation: protocol.AppendInvocation(nil, nil, protocol.AppendTypedValue(nil, "t/Command", []byte("77")))})
+	s.produce(&kgo.Record{Topic: "app-mailbox", Partition: router.Partition(request.ID, 4), Key: key, Value: value})
+}
+
+// handling says what becomes of a kind of row of the stocked application.
+type handling struct {
+	rows     int               // that a backup and a rescale report; 0: some, -1: none
+	exported string            // in the output of state export
+	shown    map[string]string // what a command or a page shows while the worker runs
+	goesOn   func(s *stocked)  // checks that the rows do their work after a rescale or a restore
+	exempt   string            // why some of the above are missing
+}
+
+var handlings = map[task.RowKind]handling{
+	task.RowState: {rows: 7, exported: "7 states exported",
+		shown:  map[string]string{"state get t/f/kept n": "\n1\n", "/address?function=t/f&id=kept": "io.statefun.types/int"},
+		goesOn: func(s *stocked) { s.shows("state get t/f/kept n", "\n1\n") }},
+	task.RowExpiry: {exempt: "it is exported in the line of its state",
+		shown:  map[string]string{"/address?function=t/f&id=kept": "expires in"},
+		goesOn: func(s *stocked) { s.shows("/address?function=t/f&id=kept", "expires in") }},
+	task.RowPending: {rows: 1, exported: "waiting messages (1)",
+		shown:  map[string]string{"backlog": "t/f", "status": "1 message", "/": "1 message waits"},
+		goesOn: func(s *stocked) { s.change("resume t/f/paused"); s.hears.Await(s.t, "paused wait 1") }},
+	task.RowTimer: {rows: 1, exported: "delayed messages (1)",
+		shown:  map[string]string{"timers t/f/timer": "reminded", "/address?function=t/f&id=timer": "reminded"},
+		goesOn: func(s *stocked) { s.hears.Await(s.t, "timer reminded 2") }},
+	task.RowToken: {rows: 1, shown: map[string]string{"timers t/f/timer": "reminder"},
+		exempt: "it is a part of its delayed message; the tests of rescale and restore cancel messages by it"},
+	task.RowProgress: {shown: map[string]string{"/workers": "in/0: 0"}, exempt: "another application reads its topics from their startupPosition"},
+	task.RowIngress:  {exempt: "it only tells workers which partitions a topic has got since"},
+	task.RowBarrier:  {rows: -1, exempt: "it belongs to the changelog topic that has it"},
+	task.RowOutbox: {rows: 1, exported: "output records for other clusters or sinks (1)",
+		shown: map[string]string{"backlog --output json": `"undeliveredRecords": 1`, "status --output json": `"undeliveredRecords": 1`, "/": "1 output of a function"},
+		goesOn: func(s *stocked) {
+			wait.Until(s.t, "the other cluster has the record", func() bool { return len(committed(s.t, s.far, "out")) == 1 })
+		}},
+	task.RowHTTPRequest: {rows: 1, exported: "open HTTP requests to services (1)",
+		shown: map[string]string{
+			"backlog --output json": `"openRequests": 1`, "status": "t/bank", "requests": "t/f/bank", "/": "/service?name=t%2Fbank", "/service?name=t/bank": "t/f/bank",
+		},
+		goesOn: func(s *stocked) { s.hears.Await(s.t, "bank answered 2") }},
+	task.RowWebEnded: {rows: 1, exported: "kept answers and Idempotency-Keys of web clients (1)", exempt: "nothing waits, and only its client may see an answer",
+		goesOn: func(s *stocked) { s.gets("t/f/kept", "count", "200 1") }},
+	task.RowWebOpen: {rows: 3, exported: "open requests of web clients (3)",
+		shown:  map[string]string{"backlog --output json": `"waitingClients": 1`, "status --output json": `"waitingClients": 1`, "/": "1 web client"},
+		goesOn: func(s *stocked) { s.gets("t/f/open", "say nothing", "202"); s.shows("state get t/f/open n", "\n1\n") }},
+	task.RowWebAnswer: {rows: 1, exported: "answers on their way to web clients (1)", exempt: "while workers run, it is an unread record of the mailbox for a moment",
+		goesOn: func(s *stocked) { s.gets("t/f/mailed", "remember", "200 77") }},
+	task.RowWebDelayedAnswer: {rows: 1, exported: "delayed answers to web clients (1)",
+		shown:  map[string]string{"timers t/f/delayed": protocol.HTTPNamespace, "/address?function=t/f&id=delayed": protocol.HTTPNamespace},
+		goesOn: func(s *stocked) { s.gets("t/f/delayed", "count later", "200 1") }},
+	task.RowAddressPause: {rows: 1, exported: "pauses of addresses (1)",
+		shown:  map[string]string{"status": "addresses are paused", "/addresses?status=paused": "id=paused"},
+		goesOn: func(s *stocked) { s.shows("status", "addresses are paused") }},
+	task.RowFunctionPause: {exported: "pauses of functions (1)",
+		shown: map[string]string{"status": "t/g is paused", "/function?name=t/g": "This function is paused"},
+		goesOn: func(s *stocked) {
+			s.shows("status", "t/g is paused")
+			s.change("resume --function t/g")
+		}},
+	task.RowLetterMark: {rows: 1, exported: "marks of dead letters that were replayed or dropped (1)",
+		shown:  map[string]string{"dead-letters": "dropped", "/dead-letters": "dropped by"},
+		goesOn: func(s *stocked) { s.shows("dead-letters", "dropped") }},
+	task.RowSchedule: {rows: 1, exported: "positions of schedules (1)",
+		shown: map[string]string{"status": "* * * * * in UTC", "status --output json": `"id": "t/often"`, "/": "<code>* * * * *</code> in UTC"},
+		goesOn: func(s *stocked) { // a schedule that has lost its position would begin after this time
+			s.hears.Await(s.t, s.stopped.Truncate(time.Minute).Add(time.Minute).UTC().Format(time.RFC3339))
+		}},
+}
+
+func TestEachKindOfRowIsHandledOrExempt(t *testing.T) {
+	for _, d := range task.RowKinds {
+		if h := handlings[d.Kind]; h.exempt == "" && (h.exported == "" || len(h.shown) < 2 || h.goesOn == nil) {
+			t.Errorf("let the stocked application have rows of the kind %s, and say in handlings how they are exported, shown and go on", d.Kind)
+		}
+	}
+}
+
+// counts checks that the report of a backup, a restore or a rescale has the rows of each kind.
+func (s *stocked) counts(args ...string) {
+	s.t.Helper()
+	var report struct {
+		Kinds []struct {
+			Kind              task.RowKind
+			Rows, WrittenRows int
+		}
+	}
+	if err := json.Unmarshal([]byte(s.offline(append(args, "--output", "json")...)), &report); err != nil {
+		s.t.Fatal(err)
+	}
+	written := map[task.RowKind]int{}
+	for _, k := range report.Kinds {
+		written[k.Kind] = min(k.Rows, k.WrittenRows)
+	}
+	for _, d := range task.RowKinds {
+		if got, want := written[d.Kind], handlings[d.Kind].rows; want == 0 && got == 0 || want > 0 && got != want {
+			s.t.Errorf("%s has %d rows of the kind %s, want %d (0: some)", args[0], got, d.Kind, want)
+		}
+	}
+}
+
+// goOn lets all that waits happen, and checks that nothing is left.
+func (s *stocked) goOn() {
+	s.t.Helper()
+	s.far, s.bankPaused = clitest.StartBroker(s.t, broker.Topic{Name: "out", Partitions: 1}), false
+	time.Sleep(time.Minute) // the schedule misses a time
+	defer s.start()()
+	time.Sleep(stockedDelay)
+	for i := len(task.RowKinds) - 1; i >= 0; i-- { // a pause is looked at before the message behind it
+		if h := handlings[task.RowKinds[i].Kind]; h.goesOn != nil {
+			h.goesOn(s)
+		}
+	}
+	s.shows("backlog --output json", `"total": 0`)
+	clitest.Run(s.t, clitest.ExitOK, []string{"status", "--check", "--admin", s.admin})
+	if n := s.bankCalls.Load(); n != 1 {
+		s.t.Errorf("the service got %d requests, want 1", n)
+	}
+}
+
+func TestEachKindOfRowIsShownAndOutlastsARescale(t *testing.T) {
+	virtual.Test(t, testEachKindOfRowIsShownAndOutlastsARescale)
+}
+
+func testEachKindOfRowIsShownAndOutlastsARescale(t *testing.T) {
+	s := newStocked(t)
+	s.stock(func() {
+		waited := make(chan string, 1)
+		go func() { waited <- s.post("t/f/open", "say nothing", "wait=20") }()
+		for _, h := range handlings {
+			for command, text := range h.shown {
+				s.shows(command, text)
+			}
+		}
+		clitest.Has(t, <-waited, "202")
+	})
+	s.counts("rescale", "--partitions", "3")
+	s.partitions = 3
+	s.goOn()
+	s.offline("doctor", "--endpoints=false")
+}
+
+func TestEachKindOfRowOutlastsABackup(t *testing.T) {
+	virtual.Test(t, testEachKindOfRowOutlastsABackup)
+}
+
+func testEachKindOfRowOutlastsABackup(t *testing.T) {
+	s := newStocked(t)
+	s.stock(func() {})
+	file := filepath.Join(t.TempDir(), "app.backup")
+	s.counts("backup", file)
+	s.lose("app-changelog", "app-mailbox")
+	out, _ := clitest.Run(t, clitest.ExitOK, []string{"restore", file, "--dry-run", "--application-id", "app", "--brokers", s.brokers})
+	clitest.Has(t, out, "HTTP egress t/bank is in no module", "that wait in the backup (1)")
+	s.partitions = 5
+	s.counts("restore", file)
+	s.goOn()
+}
+
+func (s *stocked) lose(topics ...string) {
+	s.t.Helper()
+	client, err := virtual.NewClient(kgo.SeedBrokers(s.brokers))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer client.Close()
+	deleted, err := kadm.NewClient(client).DeleteTopics(s.t.Context(), topics...)
+	if err := errors.Join(err, deleted.Error()); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestAnExportNamesEachKindOfRowThatItLeavesOut(t *testing.T) {
+	virtual.Test(t, testAnExportNamesEachKindOfRowThatItLeavesOut)
+}
+
+func testAnExportNamesEachKindOfRowThatItLeavesOut(t *testing.T) {
+	s := newStocked(t)
+	s.stock(func() {})
+	file := filepath.Join(t.TempDir(), "states.jsonl")
+	out := s.offline("state", "export", file)
+	for _, h := range handlings {
+		clitest.Has(t, out, h.exported)
+	}
+	clitest.Has(t, s.offline("state", "export", file, "--output", "json"), `"waitingInputs": 2`, `"delayedMessages": 2`, `"undeliveredOutput": 2`, `"kind": "web-ended"`)
+
+	// An import into the same application leaves all other rows alone, also if an older version has exported a request as a state.
+	lines, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines = fmt.Appendf(lines, `{"function":"statefun.http/%s","id":"mailed","state":"request","type":"t/T","bytes":"AA=="}`+"\n", *s.asker.Load())
+	if err := os.WriteFile(file, lines, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	clitest.Has(t, s.offline("state", "import", file), "7 states imported", "1 kept answer or Idempotency-Key of a web client is not imported")
+	s.goOn()
+
+	s.lose("app-mailbox")
+	clitest.Has(t, s.offline("state", "export", file), "8 states exported", "it is unknown how many messages wait in the mailbox")
+}

@@ -1,0 +1,9 @@
+package transfer_test
+
+import (
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }
