@@ -150,3 +150,32 @@ def test_a_class_that_would_notice_gets_all_fields_at_once(cls):
     classes = []
     assert answer_of(cls, stored(), lambda ctx: classes.append(type(ctx.state))).states == {}
     assert classes == [cls]
+
+
+@dataclass(eq=False)
+class Compared(Cart):
+    def __eq__(self, other):
+        return type(self) is type(other) and self.visits == other.visits
+
+
+@dataclass
+class Merged(Cart):
+    def merge(self, *others):
+        return all(isinstance(other, type(self)) for other in others)
+
+
+@dataclass
+class Registered(Cart):
+    @property
+    def label(self):
+        return {Registered: "known"}.get(type(self))
+
+
+@pytest.mark.parametrize(
+    ("cls", "use"),
+    [(Compared, lambda state: state == Compared()), (Merged, lambda state: state.merge(Merged())), (Registered, lambda state: state.label)],
+)
+def test_the_methods_of_a_state_see_its_own_class(cls, use):
+    results = []
+    answer_of(cls, stored(), lambda ctx: results.append(bool(use(ctx.state))))
+    assert results == [True]

@@ -7,10 +7,12 @@ own class back when all is read, or when it is used as a whole.
 from __future__ import annotations
 
 import dataclasses
+import dis
+import inspect
 import threading
 from collections.abc import Callable
 from functools import cache
-from types import MemberDescriptorType
+from types import CodeType, FunctionType, MemberDescriptorType
 from typing import Any, NamedTuple
 
 LARGE = 4096
@@ -40,7 +42,18 @@ def can_wait(cls: Any) -> bool:
     attributes = [vars(base).get(each.name) for base in cls.__mro__ for each in dataclasses.fields(cls)]
     if any(hasattr(each, "__set__") and not isinstance(each, MemberDescriptorType) for each in attributes):
         return False
-    return not any(hook in vars(base) for base in cls.__mro__[:-1] for hook in _HOOKS)
+    return not any(name in _HOOKS or _uses_type(member) for base in cls.__mro__[:-1] for name, member in vars(base).items())
+
+
+def _uses_type(member: Any) -> bool:
+    """Whether a method may ask for type(self). That would give the subclass, so that two equal states would differ once one is large."""
+    if isinstance(member, property):
+        return _uses_type(member.fget) or _uses_type(member.fset)
+    code = getattr(inspect.unwrap(member), "__code__", None) if isinstance(member, FunctionType) else member
+    if not isinstance(code, CodeType):
+        return False
+    names = [each.argval for each in dis.get_instructions(code) if each.opname == "LOAD_GLOBAL"]
+    return "type" in names or any(map(_uses_type, code.co_consts))
 
 
 @cache
