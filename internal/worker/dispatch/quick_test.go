@@ -53,3 +53,21 @@ func TestMessagesGatherOnlyBrieflyAndNotBesideUrgentOnes(t *testing.T) {
 		t.Error("a message of a function waits")
 	}
 }
+
+// Records that come slowly would need many seconds to gather, and those of other topics would wait behind them.
+func TestMessagesDoNotGatherBehindOneThatHasWaitedLong(t *testing.T) {
+	for waited, want := range map[time.Duration]bool{longestWait - time.Millisecond: true, longestWait: false} {
+		d, fn, now := newPatternDispatcher(64), protocol.TypeName{Namespace: "shop", Name: "cart"}, time.UnixMilli(0).Add(waited)
+		e := d.Endpoint(fn)
+		if begun, err := d.Begin(t.Context(), &Call{}, e, queueOf(t, "arrived at 0"), now); !begun {
+			t.Fatal(err)
+		}
+		if _, waits := d.Gather(fn, now); waits != want {
+			t.Errorf("after a call that has waited %v, messages gather: %v", waited, waits)
+		}
+		e.called = now.Add(longestGather)
+		if _, waits := d.Gather(fn, e.called); !waits {
+			t.Errorf("after a call that has waited %v, messages never gather again", waited)
+		}
+	}
+}
