@@ -18,9 +18,13 @@ const (
 	gatherShare = 0.5
 )
 
-// noteBacklog notes whether a batch promises more messages for the addresses that wait.
-func (a *readAhead) noteBacklog(b *Batch) {
-	if a.repeats() && len(b.Records) >= RecordsPerPoll/2 && b.Readable-b.End >= RecordsPerPoll {
+// noteBacklog notes whether a batch promises more messages for the addresses that wait. A source that is nearly at its limit promises none:
+// its reader would wait for the calls, and the calls for the reader.
+func (rs *Readers) noteBacklog(a *readAhead, b *Batch) {
+	switch {
+	case rs.nearlyWaits(b.Feed.Source):
+		a.gatherUntil = time.Time{}
+	case a.repeats() && len(b.Records) >= RecordsPerPoll/2 && b.Readable-b.End >= RecordsPerPoll:
 		a.gatherUntil = time.Now().Add(gatherFor)
 	}
 }
