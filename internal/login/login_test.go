@@ -285,6 +285,15 @@ func TestAnErrorLosesATokenThatIsCutOffOrEncoded(t *testing.T) {
 	}
 }
 
+func TestAnErrorKeepsAWordThatTheTokenHasToo(t *testing.T) {
+	token, _ := newToken("Authorization", "dev-functions-token", time.Time{}, nil)
+	for _, text := range []string{"http://functions:8000/", "the function gives no reason"} {
+		if got := token.Hide(text); got != text {
+			t.Errorf("%q becomes %q", text, got)
+		}
+	}
+}
+
 func TestNoSecretLeaksFromAnErrorWithAToken(t *testing.T) {
 	leaks.Check(t, "[hidden]", func(secret, text string) string {
 		token := Token{recent: []Recent{newRecent(secret)}} // newToken would refuse the secret that has spaces

@@ -36,7 +36,7 @@ type Recent struct {
 }
 
 func newRecent(value string) Recent {
-	return Recent{value, redact.New(value, shortestInError, redact.Pieces)}
+	return Recent{value, redact.New(value, shortestInError, redact.Beginning)}
 }
 
 var errUnfit = errors.New("the token has a space, a line break or a character that is not ASCII: a file must have one token and nothing else, in UTF-8")
@@ -72,7 +72,7 @@ func (t *Token) Line() []byte {
 // Recent returns this token and the one before it. The result is not to be changed.
 func (t *Token) Recent() []Recent { return t.recent }
 
-// Hide takes the token and the one before it out of the text of an error, also if the text has only a piece of one.
+// Hide takes the token and the one before it out of the text of an error, also if the text has only the beginning or a long piece of one.
 func (t *Token) Hide(text string) string {
 	if t == nil {
 		return text

@@ -16,8 +16,10 @@ const (
 	// LongPieces finds each piece of 16 bytes, and the beginning of the secret at the end of the text. It is for errors that people read, if
 	// the secret may be made of words that these errors have too.
 	LongPieces
-	// Pieces finds each piece of 8 bytes. From the first piece it hides up to the next space or quote, which also covers a spelling that this
-	// package does not know. It is for credentials in errors that people read.
+	// Beginning finds each piece of 16 bytes, and the first 8 bytes. From those it hides up to the next space or quote, which also covers a spelling
+	// that this package does not know. It is for tokens in errors: a token that somebody has made up often has the name of its service in it.
+	Beginning
+	// Pieces is Beginning, and also finds each piece of 8 bytes. It is for passwords in errors that people read.
 	Pieces
 )
 
@@ -50,6 +52,8 @@ func (m Match) appendSpans(found []span, text, spelling string) []span {
 		return appendTruncated(found, text, spelling)
 	case LongPieces:
 		return appendAtEnd(appendPieces(found, text, spelling, longPiece), text, spelling)
+	case Beginning:
+		return appendWords(appendPieces(found, text, spelling, longPiece), text, spelling)
 	case Pieces:
 		return appendWords(appendPieces(found, text, spelling, shortPiece), text, spelling)
 	}

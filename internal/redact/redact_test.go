@@ -9,7 +9,7 @@ import (
 )
 
 func TestNoSecretLeaks(t *testing.T) {
-	for _, match := range []Match{Truncated, LongPieces, Pieces} {
+	for _, match := range []Match{Truncated, LongPieces, Beginning, Pieces} {
 		leaks.Check(t, "#", func(secret, text string) string { return Hide(text, "#", New(secret, 4, match)) })
 	}
 	leaks.CheckWhole(t, "#", func(secret, text string) string { return Hide(text, "#", New(secret, 4, Whole)) })
@@ -17,16 +17,16 @@ func TestNoSecretLeaks(t *testing.T) {
 
 func TestHowMuchOfASecretEachMatchNeeds(t *testing.T) {
 	const secret, same = "account0123456789ab.Zq7Xw4Kv9J", ""
-	for text, want := range map[string][4]string{ // Whole, Truncated, LongPieces, Pieces
-		secret + "&a=1 b":                {"#&a=1 b", "#&a=1 b", "#&a=1 b", "# b"},
-		"account0123456789ab.Zq7 b":      {same, "# b", "# b", "# b"},
-		"account0123456789ab... b":       {same, "#... b", "#.. b", "# b"},
-		`"account0123456789ab"`:          {same, same, `"#"`, `"#"`},
-		"account0123456789ab.Zq-another": {same, same, "#-another", "#"},
-		"account012... b":                {same, same, same, "# b"},
-		"ends in 7Xw4Kv9J":               {same, same, same, "ends in #"},
-		"POST /acco":                     {same, same, "POST /#", same},
-		"no account here":                {same, same, same, same},
+	for text, want := range map[string][5]string{ // Whole, Truncated, LongPieces, Beginning, Pieces
+		secret + "&a=1 b":                {"#&a=1 b", "#&a=1 b", "#&a=1 b", "# b", "# b"},
+		"account0123456789ab.Zq7 b":      {same, "# b", "# b", "# b", "# b"},
+		"account0123456789ab... b":       {same, "#... b", "#.. b", "# b", "# b"},
+		`"account0123456789ab"`:          {same, same, `"#"`, `"#"`, `"#"`},
+		"account0123456789ab.Zq-another": {same, same, "#-another", "#", "#"},
+		"account012... b":                {same, same, same, "# b", "# b"},
+		"ends in 7Xw4Kv9J":               {same, same, same, same, "ends in #"},
+		"POST /acco":                     {same, same, "POST /#", same, same},
+		"no account here":                {same, same, same, same, same},
 	} {
 		for match, want := range want {
 			if want == same {

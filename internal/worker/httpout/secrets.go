@@ -93,7 +93,7 @@ func secretsInErrors(e *module.HTTPEgress, headers []module.HTTPHeader, echoes [
 	for _, one := range echoes {
 		one.secret.Match = redact.LongPieces
 		if one.reach == inAll {
-			one.secret.Match = redact.Pieces
+			one.secret.Match = redact.Beginning
 		}
 		all = append(all, one.secret)
 	}

@@ -150,6 +150,13 @@ func TestNoSecretLeaksFromTheErrorOfAConnection(t *testing.T) {
 	leaks.Check(t, "…", func(secret, text string) string { return headersWith(secret).failed(errors.New(text), false).why })
 }
 
+func TestTheErrorOfAConnectionKeepsAWordThatAKeyHasToo(t *testing.T) {
+	const text = "lookup payments.example.com: no such host"
+	if got := headersWith("sk-payments-Zq7Xw4Kv9Jy4").failed(errors.New(text), false).why; got != text {
+		t.Errorf("%q becomes %q", text, got)
+	}
+}
+
 // egressOf reads an egress from a module, which knows the placeholders.
 func egressOf(t *testing.T, path, header string) *module.HTTPEgress {
 	t.Helper()
