@@ -53,9 +53,6 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 				t.Fatalf("the README compares with %s, which was not measured", name)
 			}
 			cell := strings.TrimSpace(tableRow(t, measured, system)[1])
-			if cell == "varies" && shown == cell { // Neither page claims a figure.
-				continue
-			}
 			if want := source.round(firstFigure(t, cell)); firstFigure(t, shown) != want {
 				t.Errorf("%s of %s: the README has %s, and docs/reference/performance.md has %v", source.row, system, shown, want)
 			}
