@@ -31,7 +31,7 @@ func TestTheDelayedMessagesOfASenderAreFoundWithoutReadingAll(t *testing.T) {
 		}
 		d.commit()
 		d.sentBy(t, "7") // divides the new rows
-		if found := d.sentBy(t, "12345"); len(found) != round+1 || d.read > 8*spanRows {
+		if found := d.sentBy(t, "12345"); len(found) != round+1 || d.read > n/5 {
 			t.Errorf("round %d: %d messages are found in %d rows", round, len(found), d.read)
 		}
 	}

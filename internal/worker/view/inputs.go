@@ -73,7 +73,7 @@ func valueOf(argument []byte) (v control.Value, err error) {
 
 // Timers lists the first delayed messages that an address has sent and that are not due, at most limit.
 func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (timers []control.Timer, err error) {
-	var senders *task.Senders
+	var senders *state.Senders
 	if err := l.Ask(ctx, func(t Tasks) {
 		if of := t.Task(router.Partition(a.ID, l.Count)); of != nil {
 			senders = of.Senders()
