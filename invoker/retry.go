@@ -38,9 +38,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 		}
 		c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
 		failure.function = t.function
-		if before != nil && before.Reach != failure.Reach {
-			failure.Reach = ReachedPartly
-		}
+		failure.Reach = reachOfBoth(before, failure)
 		deadline, last = deadline.Add(failure.loginWait), last.Add(failure.loginWait)
 		if failure.stack != nil && !panicked {
 			panicked = true // once a call: the attempts that follow mostly end in the same place
@@ -189,3 +187,11 @@ func (b *retrySchedule) next(remaining time.Duration) (time.Duration, bool) {
 
 // spread moves d by up to half of it either way, so that addresses that failed together do not come back together.
 func spread(d time.Duration) time.Duration { return backoff.Jitter(d, 0.5, 1.5) }
+
+// reachOfBoth returns how far the attempts of a call have come. Before is nil for the first attempt.
+func reachOfBoth(before, now *Error) Reach {
+	if before != nil && before.Reach != now.Reach {
+		return ReachedPartly
+	}
+	return now.Reach
+}
