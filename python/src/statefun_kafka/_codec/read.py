@@ -1,6 +1,7 @@
 """Reads a message from JSON into a class of the program. docs/reference/json.md has the rules.
 
 Most messages are written as the class declares them, and go straight to msgspec or pydantic. The others are rewritten first.
+A state needs none of this, because this package has written it: see json_reader in _app/types.py.
 """
 
 from __future__ import annotations
