@@ -96,7 +96,6 @@ func startServer(log string, command []string) (*measured, string, error) {
 	defer pipe.Close()
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdout = write
-	cmd.Env = append(os.Environ(), "GOGC=400") // as the performance page advises for a server of Go functions
 	server, err := startMeasured(cmd, log)
 	write.Close()
 	if err != nil {
