@@ -84,9 +84,9 @@ func testTheMailboxIsReadInBatchesThatFitTheBudget(t *testing.T) {
 	first.expect(id, want...)
 }
 
-// mostOfBudget watches the read budget for a while.
+// mostOfBudget watches the read budget for longer than the loop sleeps, because only the loop sets the gauge.
 func mostOfBudget(l *lab) (most float64) {
-	for range 100 {
+	for range (idle + idle/2) / (5 * time.Millisecond) {
 		most = max(most, l.metric("statefun_worker_read_budget_used_bytes"))
 		time.Sleep(5 * time.Millisecond)
 	}
