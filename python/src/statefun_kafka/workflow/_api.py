@@ -11,13 +11,13 @@ from types import CoroutineType, UnionType
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 from uuid import UUID
 
-import msgspec
-
 from .._app.app import Function, Target
 from .._app.context import Context
 from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
 from .._app.service import Service
+from ._journal import AGAIN
 from ._messages import Failed, Timeout
+from ._requests import begin_request
 from ._run import NOTHING, Run
 from ._tasks import Abort, Expired, Limit, Step, first_done
 from ._values import kinds_of, name_of, pack
@@ -66,21 +66,25 @@ class Workflow:
         self._run.shown = value
 
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: type[T]) -> Step[T]: ...
+    def call(self, to: Target[M] | str, id: str, message: M, reply: type[T], *, again: bool = False) -> Step[T]: ...
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: None) -> Step[None]: ...
+    def call(self, to: Target[M] | str, id: str, message: M, reply: None, *, again: bool = False) -> Step[None]: ...
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: UnionType) -> Step[Any]: ...
-    def call(self, to: Target[M] | str, id: str, message: Any, reply: Any) -> Step[Any]:
-        """Sends a message to a function or a workflow, and gives its reply, which is of the class in reply."""
+    def call(self, to: Target[M] | str, id: str, message: M, reply: UnionType, *, again: bool = False) -> Step[Any]: ...
+    def call(self, to: Target[M] | str, id: str, message: Any, reply: Any, *, again: bool = False) -> Step[Any]:
+        """Sends a message to a function or a workflow, and gives its reply, which is of the class in reply.
+
+        A workflow that has failed runs again if this run has had its failure already, and with again in any case.
+        """
         run, kinds = self._run, kinds_of(reply, self._app.namespace)
         function = to.name if isinstance(to, Function) else str(to)
-        effect = None if run.effects is None else partial(self._call, to, id, message)  # a replay needs none
+        again = again or (function, id) in run.failed_calls
+        effect = None if run.skips_effects else partial(self._call, to, id, message, again)  # a replay needs none
         return run.begin(f"call {function}/{id} {name_of(message.__class__)}", message, effect, kinds, (function, id))
 
-    def _call(self, to: Target[Any] | str, id: str, message: Any, ctx: Context[Any], step: str) -> None:
+    def _call(self, to: Target[Any] | str, id: str, message: Any, again: bool, ctx: Context[Any], step: str) -> None:
         waiting = f"{self._run.journal.waiting} {self._run.definition.address(self.id)}"[-_CHAIN:]
-        ctx.send(to, id, message, headers={CALL: step, WAITING: waiting})
+        ctx.send(to, id, message, headers={CALL: step, WAITING: waiting, AGAIN: ""} if again else {CALL: step, WAITING: waiting})
 
     def send(self, to: Target[M] | str, id: str, message: M) -> None:
         """Sends a message, and does not wait for a reply."""
@@ -90,14 +94,7 @@ class Workflow:
 
     def request(self, service: Service | str, request: Request) -> Step[Answer]:
         """Has the worker ask a service, and gives the answer. Without a key, the request gets one of its own."""
-        if request.tag is not None or not request.answer:
-            raise ValueError("a request of a workflow has neither tag= nor answer=: use a variable, and leave out await for no answer")
-
-        def effect(ctx: Context[Any], step: str) -> None:
-            ctx.request(service, msgspec.structs.replace(request, key=request.key or ctx.message.id, tag=step))
-
-        name = f"request {self._app._service_name(service)} {request.path}".rstrip()
-        return self._run.begin(name, request, effect, kinds_of(Answer, self._app.namespace))
+        return begin_request(self._run, service, request)
 
     def publish(self, topic: str, value: Any, *, key: str | None = None, headers: Headers | None = None) -> None:
         """Writes a record, as ctx.publish does."""

@@ -20,6 +20,7 @@ from ._journal import Caller, Journal
 from ._run import Run
 from ._states import States
 from ._tasks import Step
+from ._versions import resume
 
 if TYPE_CHECKING:
     from ._definition import Definition
@@ -44,7 +45,7 @@ class Call:
     def resumed(self, journal: Journal) -> Run:
         """The run, which is replayed only if a message needs its code. So a misfit can still be asked, and ended by force."""
         if self.run is None:
-            self.run = self.definition.resume(self.id, journal)
+            self.run = resume(self.definition, self.id, journal)
             self.run.effects = self.effects
         return self.run
 

@@ -11,9 +11,10 @@ import msgspec
 from .._app.app import App
 from .._app.log import log
 from .._codec.invalid import short
-from ._definition import ADVICE, Definition
+from ._definition import Definition
 from ._messages import Misfit
 from ._states import read_journal
+from ._versions import ADVICE, resume
 
 # Further groups of one workflow and version are counted together.
 _MOST_GROUPS = 1000
@@ -81,7 +82,7 @@ def _place(workflow: Definition | None, line: _Line) -> tuple[str | None, str]:
         return None, "the application has no such workflow"
     try:
         with workflow.watched():
-            run = workflow.resume(line.id, read_journal(line.data))
+            run = resume(workflow, line.id, read_journal(line.data))
     except (Misfit, msgspec.DecodeError) as error:
         return None, _PARTICULAR.sub(r"\1", str(error).removesuffix(ADVICE).removeprefix("the run fits no version of the code: "))
     waits = dict.fromkeys(_PARTICULAR.sub(r"\1", name) for name in run.awaited())

@@ -15,6 +15,8 @@ from ._messages import Status
 
 FORMAT = 1
 
+AGAIN = "statefun.workflow/again"  # the header of a start that begins a new run if the last one has failed
+
 # A replay has to refuse the same steps as the run did, so these numbers are a part of the format. Undoing has as much room as all else
 # together, and the sum with CALLERS_BYTES stays below Kafka's default max.message.bytes.
 STEPS_BYTES = 384 << 10  # no step begins in a larger journal

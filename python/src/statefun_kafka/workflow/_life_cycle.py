@@ -7,12 +7,12 @@ from typing import Any
 from .._codec.invalid import InvalidMessage
 from . import _inbox, _replies
 from ._call import Call
+from ._failures import failure_of
 from ._journal import FORMAT, NO_JSON, Ended, Journal, Packed, digest
-from ._messages import Cancelled, Failure
+from ._messages import Cancelled, Failed
 from ._run import Run, key_of
 from ._values import pack
-
-_LONGEST_REASON = 10_000
+from ._versions import new_run
 
 
 def begin(call: Call, start: Packed, asked: str, before: Journal | None = None) -> None:
@@ -23,7 +23,7 @@ def begin(call: Call, start: Packed, asked: str, before: Journal | None = None) 
     elif start.caller:
         journal.waiting, journal.callers = start.caller.waiting, [start.caller]
     call.states.journal, call.states.ended = journal, None
-    call.run = call.definition.new_run(call.id, journal, call.effects)
+    call.run = new_run(call.definition, call.id, journal, call.effects)
 
 
 def next_start(call: Call) -> Packed | None:
@@ -47,20 +47,20 @@ def begin_queued(call: Call, start: Packed) -> None:
         assert call.states.journal is not None
         call.states.journal.steps.clear()
         call.warn(f"an invalid start: {error}")
-        end(call, call.states.journal, "failed", str(error))
+        end(call, call.states.journal, "failed", Failed(str(error)))
 
 
 def conclude(call: Call, run: Run) -> None:
     """Ends or restarts a run whose code has ended."""
     journal, value, error = run.journal, run.root.value, run.root.error
     if error is not None:
-        end(call, journal, "cancelled" if isinstance(error, Cancelled) else "failed", str(error))
+        end(call, journal, "cancelled" if isinstance(error, Cancelled) else "failed", error)
     elif run.restart is None:
         end(call, journal, "done", value)
     elif value is not run.restart:
         raise TypeError(f"{run.version.place}: the workflow has to return what wf.restart gives: write return wf.restart(…)")
-    elif run.tasks.cancelled and Cancelled not in run.root.had:  # the new journal would not know of it
-        end(call, journal, "cancelled", "it was cancelled")
+    elif run.tasks.owes_cancel(run.root):  # the new journal would not know of it
+        end(call, journal, "cancelled", Cancelled("it was cancelled"))
     else:
         _stop(call, journal)
         run.restart.run = digest(journal.run.encode(), 12)
@@ -75,10 +75,10 @@ def _stop(call: Call, journal: Journal) -> None:
 
 
 def end(call: Call, journal: Journal, how: str, value: Any) -> None:
-    """The value is the result of a run that is done, and else the reason."""
+    """The value is the result of a run that is done, and else its exception."""
     states, run = call.states, call.run
     if how != "done":
-        value = Failure(value[:_LONGEST_REASON].encode(errors="backslashreplace").decode())
+        value = failure_of(value)
     result = None if value is None else pack(value, call.namespace).limited(f"the result of {call.definition.name}")
     at = max(call.at, run.now) if run else call.at  # a reply has the time of its cause, which can lie before a later signal
     states.ended = Ended(how, at, journal.asked, result, shown=run.shown_json() if run else NO_JSON)

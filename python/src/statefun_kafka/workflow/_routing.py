@@ -13,7 +13,7 @@ from .._wire.protobuf import Message, answer, read_address
 from . import _inbox, _journal, _late, _life_cycle, _replies, _signals
 from ._call import WEB, Call, past_start
 from ._journal import Caller, Packed, Wake, digest
-from ._messages import Cancel, Result, Status
+from ._messages import Cancel, Cancelled, Result, Status
 from ._tasks import Step
 from ._values import pack, start_digests
 
@@ -157,7 +157,7 @@ def _cancel(call: Call, cancel: Cancel, asker: Caller | None) -> None:
         _replies.fail(call, asker, "a web client cannot end a run by force, because nothing would be undone", 403)
     else:
         if cancel.force:
-            _life_cycle.end(call, journal, "cancelled", "it was ended by force")
+            _life_cycle.end(call, journal, "cancelled", Cancelled("it was ended by force"))
         else:
             past_start(lambda: call.resumed(journal).cancel(call.at))
         _replies.tell(call, asker, None)

@@ -18,13 +18,15 @@ from .._app.messages import EPOCH, LAST_DATE, MILLISECOND
 from .._codec.invalid import short
 from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
+from ._failures import error_of
 from ._journal import NO_JSON, Entry, Journal, Packed, Wake, digest
 from ._messages import Done, Failed, Failure, Misfit, Status
 from ._tasks import Step, Task, Tasks, running_place
 from ._values import Kinds, digest_of
 
 if TYPE_CHECKING:
-    from ._definition import Definition, Version
+    from ._definition import Definition
+    from ._versions import Version
 
 NOTHING = object()  # what a step sends that only waits
 
@@ -52,11 +54,13 @@ class Run:
 
     def __init__(self, definition: Definition, id: str, journal: Journal, version: Version) -> None:
         self.definition, self.id, self.journal, self.version = definition, id, journal, version
-        self.tasks = Tasks()
+        self.rules = journal.format
+        self.tasks = Tasks(self.rules)
         self.effects: Effects | None = None  # None while the journal is replayed
         self.steps: dict[str, Step[Any]] = {}
         self.receives: list[Step[Any]] = []
         self.dates: set[int] = set()  # the timers whose due time in the journal is that of the worker too
+        self.failed_calls: set[tuple[str, str]] = set()
         self.now = journal.began
         self.shown: Any = None
         self.restart: Packed | None = None
@@ -74,11 +78,13 @@ class Run:
         """Whether the code takes steps that the journal has already, which have no effect."""
         return self.effects is None
 
+    skips_effects = replaying
+
     def replay(self, workflow: Any) -> None:
         """Brings the code to where the run stands."""
         entries = self.journal.steps
         self.root = self.tasks.spawn(self.version.code(workflow, self.version.start.unpack(self.journal.start)))
-        self.tasks.recall = self._recall
+        self.tasks.recall, self.tasks.replaying = self._recall, self.replaying
         self.tasks.run()
         while self._results:
             entry = self._results.pop()
@@ -87,7 +93,7 @@ class Run:
             elif entry.name not in self.steps:
                 break
             self._deliver(entry)
-        self.tasks.recall = None
+        self.tasks.recall, self.tasks.replaying = None, False
         if not self.replaying:
             return
         if self._recorded:
@@ -116,19 +122,13 @@ class Run:
     ) -> Step[Any]:
         """A step of the journal, or else a new one, which has its effect. Kinds reads its result, and a call goes to an address."""
         tasks = self.tasks
-        task, handling = tasks.current, None
-        if tasks.stop is not None or sys.exception() is not None:
-            if tasks.is_stuck():
-                return Step(tasks, -1, kinds, to)
-            handling = tasks.handling()
-        if tasks.cancelled or task.limits:  # after one that came while the code was spared, nothing new must begin
-            tasks.interrupt(handling)
-        undoing = task.undoing or handling is not None
+        if (undoing := tasks.before_step()) is None:
+            return Step(tasks, -1, kinds, to)
         if self._size > (_journal.UNDO_BYTES if undoing else _journal.STEPS_BYTES):
             self._refusals += 1
             error = Failed("the journal is full: use wf.restart, or split the work among several workflows")
             raise error if self._refusals < _MOST_REFUSALS else tasks.abort(RuntimeError(f"the code goes on although {error}"))
-        sent = "" if content is NOTHING else digest_of(content)
+        sent = "" if content is NOTHING else digest_of(content, self.rules)
         first = name
         while name in self.steps:
             number = self._counts[first] = self._counts.get(first, 1) + 1
@@ -138,7 +138,11 @@ class Run:
             index = self._add(name, sent, effect, self.effects)
         else:
             index = self._recorded.pop(name, -1)
-            if index < 0 or (entry := self.journal.steps[index]).turn != self._turn or entry.input != sent:
+            if (
+                index < 0
+                or (entry := self.journal.steps[index]).turn != self._turn
+                or (entry.input != sent and self.version.compares_values)
+            ):
                 raise self._other_step(name, index)
         if undoing:
             self._undoing.add(index)
@@ -245,7 +249,7 @@ class Run:
             value = self._context.run(step._kinds.unpack, result)
             self._size += result.size()
             if type(value) is Failure:
-                step._error = Failed(value.reason)
+                step._error = error_of(value, self.rules)
             elif type(value) is not Done:
                 step._value = value
         elif step is not None and entry.full:

@@ -121,10 +121,13 @@ class Tasks:
 
     current: Task
 
-    def __init__(self) -> None:
+    def __init__(self, rules: int) -> None:
+        self.rules = rules  # the format in which the run began
+        self.replaying = False
         self.recall: Callable[[Step[Any]], bool] | None = None  # in a replay, gives a step its result, if that is the next one
         self.stop: BaseException | None = None  # why the code must not go on
         self.cancelled = False
+        self.cancels = 0
         self._escapes = 0  # exceptions that were to make the code leave
         self._alive: dict[Task, None] = {}
         self._ready: deque[Task] = deque()
@@ -169,6 +172,21 @@ class Tasks:
             if timer._done:
                 raise task.note(Expired(timer))
         return timers
+
+    def before_step(self) -> bool | None:
+        """Raises what keeps a step from beginning, or else says whether the step undoes something. With None, the code is stuck."""
+        task, handling = self.current, None
+        if self.stop is not None or sys.exception() is not None:
+            if self.is_stuck():
+                return None
+            handling = self.handling()
+        if self.cancelled or task.limits:  # after one that came while the code was spared, nothing new must begin
+            self.interrupt(handling)
+        return task.undoing or handling is not None
+
+    def owes_cancel(self, task: Task) -> bool:
+        """Whether a Cancel has come that was not raised in the branch."""
+        return self.cancelled and Cancelled not in task.had
 
     def spawn(
         self, work: Awaitable[Any], limits: Iterable[Limit] = (), undoing: bool = False, had: frozenset[object] = frozenset()
@@ -217,6 +235,7 @@ class Tasks:
     def cancel(self) -> None:
         """Makes all branches ready, so that each finds out whether the cancellation reaches it."""
         self.cancelled = True
+        self.cancels += 1
         for task in self._alive:
             self._wake(task)
 

@@ -171,7 +171,7 @@ def _canonical_extra(model: Any) -> dict[str, Any]:
     return {key: _canonical(each) for key, each in sorted((model.model_extra or {}).items())}
 
 
-def digest_of(value: Any) -> str:
+def digest_of(value: Any, rules: int = 1) -> str:
     """What a journal keeps of a value that a step sends."""
     return digest(_text_json(_canonical(value)))
 
