@@ -52,7 +52,7 @@ func (c *Census) Add(at protocol.Address, name, typename string, value []byte) {
 	var run Run
 	var err error
 	switch {
-	case typename == JournalType: // The status says all that is needed, in a fraction of the bytes.
+	case typename == JournalType, typename == HistoryType: // The status and the end say all that is needed, in a fraction of the bytes.
 		err = checkFormat(value)
 	case typename != InboxType || name == earlyState:
 		err = run.Add(typename, value)

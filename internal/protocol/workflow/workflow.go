@@ -8,18 +8,27 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
-// The types of a workflow's states, of the message that cancels a run, and of the delayed message that ends a timer.
+// The types of a workflow's states, of the messages that cancel and retry a run, of the delayed message that ends a timer, and of a failed result.
 const (
 	StatusType  = "statefun.workflow/Status"
 	JournalType = "statefun.workflow/Journal"
 	InboxType   = "statefun.workflow/Inbox"
 	EndedType   = "statefun.workflow/Ended"
+	HistoryType = "statefun.workflow/History"
+	PageType    = "statefun.workflow/Page"
+	RetryType   = "statefun.workflow/Retry"
 	CancelType  = "statefun.workflow/Cancel"
 	WakeType    = "statefun.workflow/Wake"
+	FailureType = "statefun.workflow/Failure"
 )
+
+// bareType is the type of the result of a step function, which is no message.
+const bareType = "json"
 
 // earlyState is the name of the inbox while no run is under way.
 const earlyState = "early"
@@ -34,11 +43,15 @@ const (
 	ReplyHeader = "statefun.workflow/reply-to"
 )
 
-// Cancelled is the state of a run that a Cancel has ended.
-const Cancelled = "cancelled"
+// The states of a run that has ended.
+const (
+	Done      = "done"
+	Failed    = "failed"
+	Cancelled = "cancelled"
+)
 
 // format is the newest format of a journal that this package knows.
-const format = 1
+const format = 2
 
 // Run is what one address has stored. Status and Journal are nil unless a run is under way.
 type Run struct {
@@ -46,6 +59,7 @@ type Run struct {
 	Journal *Journal
 	Inbox   *Inbox
 	Ended   *Ended
+	History *Journal // of the last run whose steps were kept
 
 	timers map[int]time.Time // by the index of their step
 }
@@ -58,25 +72,60 @@ type Status struct {
 	Version string          `json:"version"`
 }
 
-// Journal has the steps of a run in the order in which they began. Its times are milliseconds since 1970.
+// Journal has the steps of a run in the order in which they began. Its times are milliseconds since 1970. Start and Steps are complete only after
+// Run.ReadPages.
 type Journal struct {
-	Run   string   `json:"run"`
-	Began int64    `json:"began"`
-	Asked string   `json:"asked"` // a digest of the first start, which stays after a restart; empty for a start that has waited for its turn
-	Start *Message `json:"start"`
-	Steps []Step   `json:"steps"`
+	Format int      `json:"format"`
+	Run    string   `json:"run"`
+	Began  int64    `json:"began"`
+	Asked  string   `json:"asked"` // a digest of the first start, which stays after a restart; empty for a start that has waited for its turn
+	Start  *Message `json:"start"`
+	Steps  []Step   `json:"steps"`
+	Epoch  int      `json:"epoch"` // how often the run was retried
+	Pages  []int    `json:"pages"` // their sizes in bytes
+	End    End      `json:"end"`   // of a history
 }
 
 // Step is one entry of a journal.
 type Step struct {
+	Index  int      `json:"n"` // format 1 has none
 	Name   string   `json:"name"`
 	Turn   int      `json:"turn"` // how many results had come when the step began
 	Done   int      `json:"done"` // the number of its result, from 1; 0: it has none
 	At     int64    `json:"at"`   // when its result came
-	Due    int64    `json:"due"`  // of a timer
+	Due    int64    `json:"due"`  // of a timer, or of the pause before the next attempt
 	Left   bool     `json:"left"` // a time-out whose block was left in time
 	Result *Message `json:"result"`
 	Full   bool     `json:"full"` // the journal had no room for the result
+	Undo   bool     `json:"undo"` // it began while the code handled an exception
+
+	// These are of a step function.
+	Failures int    `json:"failures"` // how many attempts have failed
+	Error    string `json:"error"`    // of the last attempt that failed
+	Took     int64  `json:"took"`     // milliseconds of the last attempt
+}
+
+// The kinds of steps that have an effect outside the run, and that of the entry which notes a Cancel.
+const (
+	runStep     = "run"
+	callStep    = "call"
+	requestStep = "request"
+	sendStep    = "send"
+	publishStep = "publish"
+	cancelStep  = "cancel"
+)
+
+// is reports whether the step is of one of the kinds. The kind is the first word of the name.
+func (s *Step) is(kinds ...string) bool {
+	kind, _, _ := strings.Cut(s.Name, " ")
+	return slices.Contains(kinds, kind)
+}
+
+func (s *Step) hasFailed() bool { return s.Result != nil && s.Result.Type == FailureType }
+
+// failure is the value of a result of FailureType.
+type failure struct {
+	Reason string `json:"reason"`
 }
 
 // Inbox has the signals that were not received yet, and the starts that wait for their turn.
@@ -116,6 +165,19 @@ func (r *Run) Unread() (signals, starts int) {
 	return signals, starts
 }
 
+// CancelWaits reports whether a Cancel has come before the start, and is kept for it.
+func (r *Run) CancelWaits() bool {
+	if r.Inbox == nil {
+		return false
+	}
+	for _, m := range r.Inbox.Signals {
+		if m.Type == CancelType {
+			return true
+		}
+	}
+	return false
+}
+
 // Ended is how the last run of an address has ended.
 type Ended struct {
 	State  string          `json:"state"` // done, failed or cancelled
@@ -124,6 +186,8 @@ type Ended struct {
 	Result *Message        `json:"result"`
 	Unread int             `json:"unread"`
 	Shown  json.RawMessage `json:"shown"`
+	Run    string          `json:"run"`  // SDKs that write format 1 leave it out
+	Ends   []End           `json:"ends"` // of all runs that ended in the call that wrote the state
 }
 
 // Message is a value with its type. It has Bytes if the value is no JSON.
@@ -138,6 +202,8 @@ func (m *Message) Text() string {
 	switch {
 	case m == nil:
 		return ""
+	case m.Type == bareType:
+		return string(m.Value)
 	case len(m.Bytes) > 0:
 		return m.Type + " base64:" + base64.StdEncoding.EncodeToString(m.Bytes)
 	case len(m.Value) > 0:
@@ -149,11 +215,13 @@ func (m *Message) Text() string {
 // Cancel is the message of type CancelType.
 type Cancel struct {
 	Force bool `json:"force,omitempty"`
+	// Number says which Cancel of the run this is meant to be, from 1. A run that has got so many ignores it.
+	Number int `json:"number,omitempty"`
 }
 
 // IsState reports whether Run.Add reads the states of a type.
 func IsState(typename string) bool {
-	return typename == StatusType || typename == JournalType || typename == InboxType || typename == EndedType
+	return typename == StatusType || typename == JournalType || typename == InboxType || typename == EndedType || typename == HistoryType
 }
 
 // Add reads one state of the address, and ignores those of other types.
@@ -165,6 +233,10 @@ func (r *Run) Add(typename string, value []byte) (err error) {
 		r.Inbox, err = read[Inbox]("inbox", value)
 	case EndedType:
 		r.Ended, err = read[Ended]("end", value)
+	case HistoryType:
+		if err = checkFormat(value); err == nil {
+			r.History, err = read[Journal]("history", value)
+		}
 	case JournalType:
 		if err = checkFormat(value); err == nil {
 			r.Journal, err = read[Journal]("journal", value)
@@ -181,12 +253,9 @@ func read[T any](what string, value []byte) (*T, error) {
 	return found, nil
 }
 
-// usualStart is how the SDKs begin a journal.
-var usualStart = fmt.Appendf(nil, `{"format":%d,`, format)
-
 // checkFormat looks at the format alone, because all other fields may mean something else in a newer one.
 func checkFormat(journal []byte) error {
-	if bytes.HasPrefix(journal, usualStart) {
+	if bytes.HasPrefix(journal, []byte(`{"format":2,`)) || bytes.HasPrefix(journal, []byte(`{"format":1,`)) { // as the SDKs write it
 		return nil
 	}
 	head, err := read[struct{ Format int }]("journal", journal)

@@ -1,0 +1,76 @@
+package workflow
+
+import "encoding/json"
+
+// End is how one run has ended. A retry keeps Run, and raises Epoch.
+type End struct {
+	Run     string `json:"run,omitempty"`
+	Epoch   int    `json:"epoch,omitempty"`
+	State   string `json:"state"` // done, failed or cancelled
+	Reason  string `json:"reason,omitempty"`
+	Version string `json:"version,omitempty"`
+	Step    string `json:"step,omitempty"` // the step that failed, or else the last one
+	Steps   int    `json:"steps,omitempty"`
+	Began   int64  `json:"began,omitempty"`
+	At      int64  `json:"at,omitempty"`
+}
+
+// Current returns the journal of the newest run of the address, or nil if its steps are not kept. In a queue, the history may be that of an earlier run.
+func (r *Run) Current() *Journal {
+	switch h := r.History; {
+	case r.Journal != nil:
+		return r.Journal
+	case h != nil && (r.Ended == nil || r.Ended.Run == h.Run && r.Ended.State == h.End.State):
+		return h
+	}
+	return nil
+}
+
+// Earlier returns the end of the run in the history, if a later run has begun since.
+func (r *Run) Earlier() *End {
+	if r.History == nil || r.History == r.Current() {
+		return nil
+	}
+	return &r.History.End
+}
+
+// Past returns the run of the history without any later run. It is empty if there is no history.
+func (r *Run) Past() *Run {
+	if r.History != nil && r.Earlier() == nil {
+		return r
+	}
+	return &Run{History: r.History}
+}
+
+// Outcome returns how the newest run has ended, or nil if it has not. The history is kept for longer than the result.
+func (r *Run) Outcome() *Ended {
+	switch {
+	case r.Journal != nil:
+		return nil
+	case r.Ended != nil || r.History == nil:
+		return r.Ended
+	}
+	end := &r.History.End
+	ended := &Ended{Run: r.History.Run, State: end.State, At: end.At}
+	if end.State != Done {
+		reason, _ := json.Marshal(failure{end.Reason}) // a text can always be encoded
+		ended.Result = &Message{Type: FailureType, Value: reason}
+	}
+	return ended
+}
+
+// EndOf returns the end of a run in one epoch, if the states still have it.
+func (r *Run) EndOf(run string, epoch int) *End {
+	if h := r.History; h != nil && h.Run == run && h.Epoch == epoch {
+		return &h.End
+	}
+	if r.Ended == nil {
+		return nil
+	}
+	for i := range r.Ended.Ends {
+		if end := &r.Ended.Ends[i]; end.Run == run && end.Epoch == epoch {
+			return end
+		}
+	}
+	return nil
+}

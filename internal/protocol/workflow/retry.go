@@ -1,0 +1,68 @@
+package workflow
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Retry is the message of type RetryType. It names the run and the epoch of the history, so a repeat of the message does nothing.
+type Retry struct {
+	Run    string `json:"run"`
+	Epoch  int    `json:"epoch"`
+	Step   string `json:"step,omitempty"`    // by default that of the run's end
+	NewKey bool   `json:"new_key,omitempty"` // for that step alone
+	Force  bool   `json:"force,omitempty"`
+}
+
+// A Plan says what a Retry does outside the run. It follows the rules of the SDKs, which carry it out. Its lists have the names of steps.
+type Plan struct {
+	From string `json:"from,omitempty"` // empty: from the start
+	// Again are the steps that begin again at once. Later are those that the run forgets, and that repeat if the code comes to them again.
+	Again []string `json:"again,omitempty"`
+	Later []string `json:"later,omitempty"`
+	// Undone are those of Later that may have undone steps whose results stay. A Retry needs Force then.
+	Undone []string `json:"undoing,omitempty"`
+	Kept   int      `json:"keptResults"`
+}
+
+// PlanRetry returns what a Retry from a step does to a history. An empty name stands for the step of its end. It returns nil if there is no such step.
+func (j *Journal) PlanRetry(step string) *Plan {
+	plan := &Plan{From: cmp.Or(step, j.End.Step)}
+	from := slices.IndexFunc(j.Steps, func(s Step) bool { return s.Name == plan.From })
+	if from < 0 && plan.From != "" {
+		return nil
+	}
+	cut := j.cutAt(from)
+	for i := range j.Steps {
+		switch s := &j.Steps[i]; {
+		case !s.is(runStep, callStep, requestStep, sendStep, publishStep):
+		case s.Turn >= cut:
+			plan.Later = append(plan.Later, s.Name)
+			if s.Undo && !s.is(publishStep) {
+				plan.Undone = append(plan.Undone, s.Name)
+			}
+		case s.is(sendStep, publishStep):
+		case i == from, s.Done == 0, s.Done >= cut && s.hasFailed():
+			plan.Again = append(plan.Again, s.Name)
+		default:
+			plan.Kept++
+		}
+	}
+	return plan
+}
+
+// cutAt returns the first turn whose steps are forgotten by a Retry from the step with an index.
+func (j *Journal) cutAt(from int) int {
+	if from < 0 {
+		return 0
+	}
+	s := &j.Steps[from]
+	cut := cmp.Or(s.Done, s.Turn+1)
+	if s.is(sendStep, publishStep) {
+		cut = s.Turn
+	}
+	if first := slices.IndexFunc(j.Steps, func(s Step) bool { return s.is(cancelStep) }); first >= 0 {
+		return min(cut, j.Steps[first].Done)
+	}
+	return cut
+}
