@@ -22,10 +22,13 @@ const (
 // hatchling builds this project's Python package. The test of a release needs the version of release/wheels.go.
 const hatchling = "hatchling==1.33.0"
 
+// openai is the client library of examples/agent-python.
+const openai = "openai==3.76.1"
+
 // The packages with which this project's Python SDK is tested, and those with which it is also checked.
 var (
 	testPackages   = []string{ownNeeds, pytest, "pydantic==2.14.4"}
-	linterPackages = []string{ownNeeds, pytest, mypy, ruff, hatchling}
+	linterPackages = []string{ownNeeds, pytest, mypy, ruff, hatchling, openai}
 )
 
 // AdapterTools are the paths of the tools that test and lint the adapters and this project's Python SDK.

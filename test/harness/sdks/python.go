@@ -13,7 +13,7 @@ func Python(ctx context.Context) (interpreter string, err error) {
 	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(officialPython) })
 }
 
-// PythonTools is python3 with what this project's SDK and its tests need, pytest among it.
+// PythonTools is python3 with what this project's SDK and its tests need, pytest among it, and with what its examples import.
 func PythonTools(ctx context.Context) (interpreter string, err error) {
 	return get(ctx, "core", (*installer).pythonTools)
 }
@@ -79,7 +79,7 @@ func (i *installer) pythonTools() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return i.environment("python3", testPackages, "python"+version+"-"+testPackages[0])
+	return i.environment("python3", slices.Concat(testPackages, []string{openai}), "python"+version+"-"+testPackages[0])
 }
 
 // python3Version is the version of python3, such as 3.11. It fails if that is too old for this project's SDK.
