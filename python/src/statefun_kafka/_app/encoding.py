@@ -12,7 +12,7 @@ from .._codec.classes import fields_of
 from .._codec.invalid import InvalidMessage
 from .._codec.read import Reader
 from .._codec.round_trips import Check
-from .._codec.write import Unfit, exact_json, to_json, with_class_names
+from .._codec.write import Unfit, exact_json, to_json, with_class_names, with_sorted_sets
 from .messages import Answer, Request, tag_reader
 from .types import Value, json_type, message_types
 
@@ -55,7 +55,7 @@ def _readable(value: Any) -> bytes:
             return data
     except Exception:  # the steps below say what is wrong
         pass
-    return check.readable(value, exact_json(value), decode)
+    return check.readable(value, exact_json(value, sorts=False), decode)
 
 
 def readable_json(value: Any) -> bytes:
@@ -69,7 +69,7 @@ def readable_json(value: Any) -> bytes:
 def _readable_for(receiver: Bound, name: bytes, message: Any) -> bytes:
     """Asks the receiver's own decoder, which is slower and reads more, and which may be for another class of the same type name."""
     cls: Any = type(message)
-    data = exact_json(message)
+    data = exact_json(message, sorts=False)
     if name not in receiver.takes:  # a workflow reads a reply with the class of its step
         return readable_json(message) if receiver.takes_batches else data
 
@@ -85,13 +85,13 @@ def _readable_for(receiver: Bound, name: bytes, message: Any) -> bytes:
 
 def json_for_registry(value: Any) -> bytes:
     """JSON for a record that the worker writes with a schema. Avro and Protobuf have inf and nan, which the worker takes as texts."""
-    return with_class_names(value, exact_json(value, numbers_as_texts=True))
+    return with_sorted_sets(value, with_class_names(value, exact_json(value, numbers_as_texts=True, sorts=False)))
 
 
 def _readable_tag(tag: Any, read: Callable[[bytes], Any]) -> bytes:
     """JSON from which read makes the object again. It has the names of classes only if they are needed."""
     cls: Any = type(tag)
-    check, data = _reading(cls)[0], exact_json(tag)
+    check, data = _reading(cls)[0], exact_json(tag, sorts=False)
     try:
         return check.readable(tag, data, read)
     except Unfit:

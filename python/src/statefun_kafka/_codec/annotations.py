@@ -48,7 +48,7 @@ _PYDANTIC_RULES = _RULES | {
     bytes: _BYTES._replace(respell=lambda value: "" if value is None else value),  # the model says how its bytes are written
 }
 # Pydantic's own types, by their names. Each takes what the other type does, and checks more.
-_PYDANTIC_TYPES: dict[str, type] = {
+PYDANTIC_TYPES: dict[str, type] = {
     **dict.fromkeys(("AwareDatetime", "NaiveDatetime", "PastDatetime", "FutureDatetime"), datetime),
     **dict.fromkeys(("PastDate", "FutureDate"), date),
 }
@@ -64,7 +64,7 @@ class _Foreign(Shape):
     same, kinds = frozenset(), (object,)
 
     def fix(self, value: Any, memo: Memo) -> Any:
-        value, cls = plain(value), _bare(self.annotation)[0]
+        value, cls = plain(value), bare(self.annotation)[0]
         if not isinstance(value, get_origin(cls) or cls):
             raise TypeError(f"JSON cannot be read into {cls}: declare the field with another type, such as str, list or dict")
         return value
@@ -81,7 +81,7 @@ class Shapes:
 
     def of(self, annotation: Any, mode: Mode) -> Shape:
         """The Shape of an annotation. A TypeError says that no JSON can be read into it."""
-        core, marks = _bare(annotation)
+        core, marks = bare(annotation)
         if mode is Mode.PYDANTIC and any(map(json_fields.parses, marks)):
             mode = Mode.VALIDATOR
         if core in self._open and not json_fields.has_fields(get_origin(core) or core):  # it holds itself, without a Record between
@@ -119,7 +119,7 @@ class Shapes:
         if cls is msgspec.Raw:
             return Raw(annotation, mode)
         if mode is Mode.PYDANTIC and getattr(cls, "__module__", "") == "pydantic.types":
-            cls = _PYDANTIC_TYPES.get(cls.__name__, cls)
+            cls = PYDANTIC_TYPES.get(cls.__name__, cls)
         rule = _rule(cls, arguments, mode)
         if rule is None:
             return Shape(annotation, mode)
@@ -179,7 +179,7 @@ class Shapes:
                     raise TypeError(f"{record.cls.__name__}.{field.attribute} cannot be read from JSON: {error}") from None
 
 
-def _bare(annotation: Any) -> tuple[Any, list[Any]]:
+def bare(annotation: Any) -> tuple[Any, list[Any]]:
     """The type behind an Annotated, a NewType or the name of a type, and what each Annotated adds."""
     marks: list[Any] = []
     while True:

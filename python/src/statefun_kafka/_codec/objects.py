@@ -19,7 +19,7 @@ TYPE = "@type"
 """The key that names the class of an object."""
 
 
-def _folded(key: str) -> str:
+def folded(key: str) -> str:
     """What all spellings of a name have in common."""
     return key.replace("_", "").replace("-", "").replace(" ", "").lower()
 
@@ -79,7 +79,7 @@ class Record(Shape):
             # Two fields of a model may read one key, and then need its value as it came.
             self._exact[key] = (field, Shape(Any, self.inner) if key in self._exact else shape)
         # A private field, such as _total, is not meant by the key total.
-        for key in {_folded(each) for each in (*field.keys, field.written_as) if each and each[0] != "_"}:
+        for key in {folded(each) for each in (*field.keys, field.written_as) if each and each[0] != "_"}:
             self._spelled.setdefault(key, []).append((field, shape))
 
     @property
@@ -140,7 +140,7 @@ class Record(Shape):
         for key in keys:
             if key in self._exact:
                 continue
-            fields = self._spelled.get(_folded(key), []) if type(key) is str else []
+            fields = self._spelled.get(folded(key), []) if type(key) is str else []
             if len(fields) > 1:
                 fields = [each for each in fields if key in (camel(each[0].keys[0]), each[0].written_as)] or fields
             wanting = [each for each in fields if each[0].attribute not in exact]

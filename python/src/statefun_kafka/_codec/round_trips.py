@@ -16,7 +16,7 @@ from .classes import Unresolved, compares_all_fields, declared, fields_of, has_h
 from .invalid import explain, short
 from .write import WRITE_ERRORS, Unfit, refuse_lost_numbers, to_json, to_round_trip_json, with_keys_for_reading
 
-_SCALARS = (NoneType, str, int, float, bool, bytes, bytearray, Decimal, UUID, datetime, date, time, timedelta)
+SCALARS = (NoneType, str, int, float, bool, bytes, bytearray, Decimal, UUID, datetime, date, time, timedelta)
 _CONTAINERS = (list, dict, set, frozenset, tuple, Union, UnionType, Literal)
 
 
@@ -76,7 +76,7 @@ def _is_plain(annotation: Any) -> bool:
     if not isinstance(annotation, type) or is_model(annotation):
         return False
     if fields_of(annotation) is None:
-        return annotation in _SCALARS or issubclass(annotation, enum.Enum)
+        return annotation in SCALARS or issubclass(annotation, enum.Enum)
     return not has_hooks(annotation) and not annotation.__subclasses__()
 
 
@@ -100,10 +100,10 @@ _KINDS = (dict, list, tuple, deque, (set, frozenset))  # objects of two kinds ar
 def _pairs(value: Any, back: Any) -> list[tuple[str, Any, Any, Any]] | None:
     """The parts of two values side by side, each with the form and the content of its step. None: the parts do not match up."""
     cls: Any = type(value)
-    if cls in _SCALARS:
+    if cls in SCALARS:
         return None
     if (fields := fields_of(cls)) is not None:
-        if _unbound(cls) is not _unbound(type(back)):
+        if unbound(cls) is not unbound(type(back)):
             return None
         names = [each.name for each in fields if each.init or each.compare]
         pairs = [(".{}", name, getattr(value, name, _ABSENT), getattr(back, name, _ABSENT)) for name in names]
@@ -135,7 +135,7 @@ def hidden(value: Any) -> dict[str, Any]:
     return (getattr(value, "__pydantic_private__", None) or {}) | (getattr(value, "__pydantic_extra__", None) or {})
 
 
-def _unbound(cls: Any) -> Any:
+def unbound(cls: Any) -> Any:
     """The class without its parameters: to pydantic, Box and Box[int] are two classes whose objects can be equal."""
     return getattr(cls, "__pydantic_generic_metadata__", {}).get("origin") or cls
 

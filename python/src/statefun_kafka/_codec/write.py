@@ -6,7 +6,7 @@ import json
 import math
 import re
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Set
 from functools import lru_cache, partial
 from itertools import combinations
 from types import UnionType
@@ -15,7 +15,9 @@ from typing import Any, Union, get_args, get_origin
 import msgspec
 
 from .classes import declared, fields_of, hints_of, is_model
+from .defaults import fill, may_lack_defaults
 from .invalid import short
+from .sets import rank
 
 
 class Unfit(ValueError):
@@ -53,16 +55,38 @@ WRITE_ERRORS = (TypeError, ValueError, OverflowError, RecursionError)
 """What encoders raise over a value."""
 
 
-def exact_json(value: Any, *, numbers_as_texts: bool = False) -> bytes:
-    """JSON of a value. It refuses inf and nan, or writes them as "Infinity" and "NaN"."""
+def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True) -> bytes:
+    """JSON of a value, the same for equal objects. It refuses inf and nan, or writes them as "Infinity" and "NaN".
+
+    JSON that is still to be amended must have the members of a set in the set's own order, so it needs sorts=False.
+    """
+    fills, has_sets = _needs(value.__class__)
     try:
-        data = to_json(value)
+        data = to_json(fill(value) if fills else value)
     except WRITE_ERRORS as error:
         raise unwritable(value, error) from error
-    if not _may_have_lost_numbers(value, data):
-        return data
-    amended = _amended(value, data, _lost_number_as_text if numbers_as_texts else _refuse_lost_number)
-    return amended if numbers_as_texts else data
+    if data.find(b"null") >= 0 and _may_have_lost_numbers(value, data):
+        amended = _amended(value, data, _lost_number_as_text if numbers_as_texts else _refuse_lost_number)
+        data = amended if numbers_as_texts else data
+    return with_sorted_sets(value, data) if has_sets and sorts else data
+
+
+@lru_cache(maxsize=4096)
+def _needs(cls: Any) -> tuple[bool, bool]:
+    """Whether objects of a class may lack defaults, and whether the class declares sets. Other classes pay for neither."""
+    within = (get_origin(each) or each for each in declared(cls))
+    return may_lack_defaults(cls), any(isinstance(each, type) and issubclass(each, Set) for each in within)
+
+
+def with_sorted_sets(value: Any, data: bytes) -> bytes:
+    """The JSON of a value with the members of its sets in sorted order, if its class declares sets."""
+
+    def amend(each: Any, written: Any) -> Any:
+        if not isinstance(each, set | frozenset) or not isinstance(written, list):
+            return written
+        return sorted(written, key=lambda member: rank(member if type(member) in (str, int) else json.loads(to_json(member))))
+
+    return _amended(value, data, amend) if _needs(value.__class__)[1] else data
 
 
 def parts(value: Any) -> list[tuple[str, Any]]:
