@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.log import Failures
 from statefun_kafka._serve import calls as _calls
 from statefun_kafka._serve.server import Server, listen
 from statefun_kafka._wire.frames import answer
@@ -355,7 +356,7 @@ def test_a_server_for_asgi_serves_the_functions():
 
 
 def test_the_stack_of_a_repeated_failure_is_logged_once_a_minute():
-    failures = _calls.Failures()
+    failures = Failures()
     assert [failures.is_new("shop/cart", "KeyError: 'a'", now) for now in (0, 1, 59, 60)] == [True, False, False, True]
     assert sum(failures.is_new("shop/cart", f"KeyError: {id}", 61) for id in range(100)) == 9
     assert failures.is_new("shop/order", "KeyError: 'a'", 61)

@@ -20,10 +20,12 @@ A function is called for each record of a topic, with the state of its key::
 
 from ._app import pickles as _pickles  # noqa: F401
 from ._app.app import App, Function
+from ._app.attempts import step_key
 from ._app.context import Context
 from ._app.messages import Address, Answer, Busy, Headers, MessageInfo, Request, Tick, WebRequest
 from ._app.service import Service
 from ._app.state import State
+from ._app.steps import StepFunction
 from ._app.types import Value, typename
 from ._codec.invalid import InvalidMessage
 from ._serve.server import serve
@@ -42,10 +44,12 @@ __all__ = [
     "Request",
     "Service",
     "State",
+    "StepFunction",
     "Tick",
     "Value",
     "WebRequest",
     "asgi",
     "serve",
+    "step_key",
     "typename",
 ]

@@ -58,8 +58,8 @@ class _Application:
         elif many:
             await _many(self._handler, bytes(body), send)
         else:
-            done: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
-            await _respond(send, begin(self._handler, bytes(body), done.set_result) or await done)
+            done: asyncio.Queue[Outcome] = asyncio.Queue()  # A future would refuse the outcome after the server has cancelled the request.
+            await _respond(send, begin(self._handler, bytes(body), done.put_nowait) or await done.get())
 
 
 def _header(scope: Scope, name: bytes) -> str:
@@ -82,6 +82,8 @@ async def _respond(send: Send, outcome: Outcome) -> None:
     headers = [(b"content-type", kind), (b"content-length", b"%d" % len(content)), (b"statefun-calls", b"1")]
     if status == 401:
         headers.append((b"www-authenticate", CHALLENGE.encode()))
+    if status == 421:  # A new connection may reach a replica that has the step.
+        headers.append((b"connection", b"close"))
     if seconds:
         headers.append((b"retry-after", b"%d" % seconds))
     await send({"type": "http.response.start", "status": status, "headers": headers})

@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from ._app.app import App
-from ._app.log import log
+from ._app.log import log, shortened
 from ._app.module import Addresses, write
 from ._codec.write import to_json
-from ._serve.calls import Handler, shortened
+from ._serve.calls import Handler
 from ._serve.load import NotFound, load
 from ._serve.processes import Job, Pool, Worker, log_to_terminal
 from ._serve.server import DRAIN, listen, serve
@@ -122,14 +122,15 @@ def _serve(arguments: list[str]) -> None:
     parser.add_argument("--port", type=int, default=_PORT, help="port to listen at (default %(default)s)")
     parser.add_argument("--processes", type=int, default=1, help="processes that share the calls: one uses one core (default %(default)s)")
     parser.add_argument("--token-file", metavar="FILE", help="demand one of the tokens in this file, one on each line, of every call")
-    text = "how long running calls may take after SIGTERM (default %(default)s, or $STATEFUN_DRAIN)"
-    parser.add_argument("--drain", metavar="DURATION", type=_seconds, default=os.environ.get("STATEFUN_DRAIN") or f"{DRAIN:g}s", help=text)
+    text = f"how long running calls may take after SIGTERM (default {DRAIN:g}s, with steps up to 2m, or $STATEFUN_DRAIN)"
+    parser.add_argument("--drain", metavar="DURATION", type=_seconds, default=os.environ.get("STATEFUN_DRAIN") or None, help=text)
     given = parser.parse_args(arguments)
     log_to_terminal()
     if given.processes < 1:
         parser.error("--processes is below 1")
     if given.processes == 1:
-        serve(_load(given.file), given.host, given.port, token_file=given.token_file, drain=timedelta(seconds=given.drain))
+        drain = None if given.drain is None else timedelta(seconds=given.drain)
+        serve(_load(given.file), given.host, given.port, token_file=given.token_file, drain=drain)
         return
     if os.name == "nt":
         parser.error("--processes does not work on Windows: start several servers, each with its own --port, behind a load balancer")
@@ -166,7 +167,7 @@ def _add_web_address(parser: argparse.ArgumentParser) -> None:
 def _module(arguments: list[str]) -> None:
     parser = _parser(
         "module",
-        "Print the module of the functions: their topics, services, web clients and schedules, and where a worker reaches them. "
+        "Print the module of the functions: their topics, services, steps, web clients and schedules, and where a worker reaches them. "
         "To change keys of it, write documents with 'override:' in place of 'spec:' into a second module file.",
     )
     parser.add_argument("--url", default=Addresses().functions, help="URL of the functions (default %(default)s)")

@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import sys
-import typing
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, get_args, get_origin, overload
+from typing import TYPE_CHECKING, Any, overload
 
-from .._codec.invalid import REFUSALS, WrongType, bug_behind, short, unreadable
-from .._codec.read import Reader, of_topic
-from .._codec.shortcuts import Read
-from .._wire.protobuf import Call, Message, Nest, Stored, function_head, missing_states, read_address, read_call, text, value_head
-from .answers import read_answer
+from .._wire.protobuf import Call, Nest, function_head, missing_states, read_address, read_call, text, value_head
+from .attempts import Attempts
 from .context import Context, Effects
-from .inputs import Inputs, Missed, check_read, check_schedule, several, web_types
-from .log import log
-from .messages import Answer, Tick
+from .functions import Bound, Function, Target, decoders, read_message
+from .hints import hints_in, state_and_message
+from .inputs import Inputs, Missed, several
 from .service import Service, duration, whole
 from .state import Layout
-from .types import WIDER, Type, Value, check_name, is_record, members, message_types
+from .steps import PREFIX, AsyncStep, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
+from .types import Type, Value, check_name, is_record, members, message_types
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -36,131 +34,14 @@ else:
     S = TypeVar("S")
     M = TypeVar("M")
 
+__all__ = ["App", "Bound", "Function", "Target", "decoders", "hints_in", "read_message"]
+
 _RECORD = value_head("type.googleapis.com/io.statefun.sdk.egress.KafkaProducerRecord")
-_TICK = b"statefun.schedule/Tick"
 
 Topics = str | Iterable[str]
 
 # How many names are kept encoded.
 _KEPT = 1000
-
-_BYTES_REMEDY = "set val_json_bytes and ser_json_bytes of the model to 'base64', or to 'utf8' to keep the text"
-
-
-class Accepted:
-    """What tells a Function from all else that can be called, for type checkers."""
-
-
-Target = Callable[[M], Accepted]
-"""A Function that takes a message. With Function[M] in its place, mypy would not tell what a function takes that gets another one."""
-
-
-class Function(Generic[M]):
-    """A function that messages can be sent to, with the types of messages that it takes.
-
-    ``Function[Charge | Refund]("bank/card")`` is one of another program, in any language.
-    """
-
-    __slots__ = ("head", "name")
-
-    def __init__(self, name: str) -> None:
-        """The name is NAMESPACE/NAME."""
-        check_name(name)
-        self.name = name
-        self.head = function_head(name)
-
-    def __repr__(self) -> str:
-        return f"<function {self.name}>"
-
-    if TYPE_CHECKING:
-
-        def __call__(self, message: M, /) -> Accepted: ...  # see Target
-
-
-class Bound:
-    """A function of this program, with what its annotations say."""
-
-    takes_batches = False
-    """Whether answer handles a whole call, and the function is not called for each message."""
-
-    def __init__(
-        self,
-        app: App,
-        name: str,
-        call: Callable[..., Any],
-        inputs: Inputs,
-        layout: Layout | None,
-        taken: list[Any],
-        also: Iterable[type] = (),
-    ) -> None:
-        """The function takes the classes in taken, and those in also, for which no record of its first class is mistaken."""
-        self.app = app
-        self.name = name
-        self.call = call
-        self.inputs = inputs
-        topics = inputs.topics
-        self.is_async = inspect.iscoroutinefunction(inspect.unwrap(call))  # a decorator may hide it
-        self.layout = layout
-        self.specs = self.layout.specs if self.layout else {}
-        self.takes_values = any(member is Value or member is Any for member in taken)
-        taken = [member for member in taken if member is not Value and member is not Any]
-        readers = {member: Reader(member) for member in taken if is_record(member) and member not in (Answer, Tick)}
-        self.takes = decoders([*taken, *also], readers | {each: Reader(each) for each in also if each is not Answer}, app.namespace)
-        first = next((name.decode() for name in self.takes if name != _TICK), None)
-        self.topics = dict.fromkeys(topics, first)  # with the type of their records
-        if topics and first is None and not self.takes_values:
-            raise TypeError("it has a topic, but takes only ticks: add the class of the records to the annotation of its message")
-        self.web = web_types(inputs, app.namespace, None if self.takes_values else self.takes)
-        check_read(inputs, self.layout)
-        check_schedule(inputs, self.takes_values or _TICK in self.takes)
-        self._takes_records = self.takes | {
-            message_types(cls, app.namespace)[0].name.encode(): of_topic(reader, readers.values(), by_keys=bool(app.registry and topics))
-            for cls, reader in readers.items()
-        }
-        # It is no error, because a program may decode the text itself, or only pass it on.
-        for field in (field for each in readers.values() for field in each.bytes_as_text() if topics):
-            log.warning("%s gets the base64 that producers write for bytes: %s", field, _BYTES_REMEDY)
-
-    def decode(self, message: Message) -> Any:
-        """The value of a message. An InvalidMessage says why it has none."""
-        caller, typename, value, _, _ = message
-        read = (self.takes if caller else self._takes_records).get(typename)
-        if read is not None:
-            return read_message(read, typename, value)
-        if self.takes_values:
-            return Value(typename.decode(), value)
-        names = ", ".join(sorted({name.decode() for name in self.takes}))
-        raise WrongType(f"{self.name} takes no message of the type {short(typename.decode(errors='replace'))}, but {names}")
-
-    def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
-        """Answers a call, if takes_batches says so."""
-        raise NotImplementedError
-
-
-def read_message(read: Read, typename: bytes, value: bytes) -> Any:
-    """The value that a decoder makes of a message. An InvalidMessage says why it makes none."""
-    try:
-        return read(value)
-    except REFUSALS as error:
-        raise bug_behind(error) or unreadable(typename.decode(), error) from None
-    except IndexError:
-        if not typename.startswith(b"io.statefun.types/"):  # a bug in a class of the program
-            raise
-        raise unreadable(typename.decode(), ValueError("it ends too early")) from None
-
-
-def decoders(taken: list[Any], readers: dict[Any, Reader], namespace: str) -> dict[bytes, Read]:
-    """What decodes the messages of a function, by their type names."""
-    found: dict[bytes, Read] = {}
-    for member in taken:
-        for kind in message_types(member, namespace):
-            if kind.name.encode() in found:
-                raise TypeError(f"two of its messages have the type {kind.name}: give one another name with @statefun_kafka.typename")
-            found[kind.name.encode()] = read_answer if member is Answer else readers[member].read if member in readers else kind.decode
-    for member in taken:
-        for kind in WIDER.get(member, ()):
-            found.setdefault(kind.name.encode(), kind.decode)
-    return found
 
 
 class App:
@@ -181,6 +62,8 @@ class App:
         self.egress = egress or f"{namespace}/kafka"
         check_name(self.egress)
         self.services: dict[str, Service] = {}
+        self.steps: dict[str, Declaration] = {}
+        self._attempts: Attempts | None = None
         self.names_mistakes = False  # whether workflows are watched for what would not replay, which makes them slow
         self.places: dict[str, str] = {}  # FILE:LINE of each function
         self._waiting: list[Callable[[], Bound]] = []  # functions whose annotations are not looked at yet
@@ -230,7 +113,7 @@ class App:
         inputs = Inputs(several(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
 
         def bind(name: str, call: Callable[..., Any], scope: Mapping[str, Any]) -> Bound:
-            state, message = _annotations(call, scope)
+            state, message = state_and_message(call, scope)
             layout = None if state is None else Layout(state, self.namespace, lambda cls: hints_in(cls, scope))
             return Bound(self, name, call, inputs, layout, members(message))
 
@@ -305,6 +188,49 @@ class App:
 
         return decorate(name) if callable(name) else decorate
 
+    @overload
+    def step(self, name: Callable[P, Awaitable[T]], /) -> AsyncStep[P, T]: ...  # type: ignore[overload-overlap]
+
+    @overload
+    def step(self, name: Callable[P, T], /) -> BlockingStep[P, T]: ...
+
+    @overload
+    def step(self, name: str | None = None, /, *, attempts: int = 3, timeout: timedelta = ..., concurrent: int = 100) -> StepDecorator: ...
+
+    def step(self, name: Any = None, /, *, attempts: int = 3, timeout: timedelta = timedelta(minutes=10), concurrent: int = 100) -> Any:
+        """Lets workflows run a Python function with ``await wf.run(function, …)``. Its annotations say how values travel.
+
+        An attempt fails by an exception or by the time-out. Failed ends the attempts at once, and Busy counts as none. Concurrent limits
+        the attempts under way, in all runs together. A def runs in a thread. Without a name, the step has that of the Python function.
+        """
+        from ..workflow._failures import failure_of  # which imports this module
+        from ..workflow._messages import Failed
+
+        frame = sys._getframe(1)
+        place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+
+        def decorate(code: Callable[..., Any]) -> StepFunction[..., Any]:
+            step = Declaration(
+                self.namespace,
+                name if isinstance(name, str) else getattr(code, "__name__", repr(code)),
+                code,
+                attempts,
+                timeout,
+                concurrent,
+                place,
+                lambda: hints_in(code.func if isinstance(code, partial) else code, frame.f_locals),
+                lambda error: failure_of(error) if isinstance(error, Failed) else None,
+            )
+            if self._has_egress(step.egress):
+                raise ValueError(f'there are two steps or egresses {step.egress}: give the step another name, with @app.step("NAME")')
+            self.steps[step.name] = step
+            return StepFunction(step, step.name)
+
+        return decorate(name) if callable(name) else decorate
+
+    def _has_egress(self, name: str) -> bool:
+        return name in self.services or name == self.egress or any(name == each.egress for each in self.steps.values())
+
     def service(
         self,
         name: str,
@@ -327,7 +253,7 @@ class App:
         """
         name = self._service_name(name)
         check_name(name)
-        if name in self.services or name == self.egress:
+        if self._has_egress(name):
             raise ValueError(f"there are two egresses {name}: give the service another name")
         headers = dict(headers or {})
         if not all(isinstance(text, str) for text in (url, key_header or "", *headers, *headers.values())):
@@ -351,7 +277,9 @@ class App:
         return self.services[name]
 
     def functions(self) -> list[Bound]:
-        """All functions. What is wrong with the declaration of one is an error."""
+        """All functions. What is wrong with the declaration of one, or of a step, is an error."""
+        for step in self.steps.values():
+            _ = step.codecs
         while self._waiting:
             bound = self._waiting[0]()
             self._functions[function_head(bound.name)] = bound
@@ -363,9 +291,11 @@ class App:
         return [bound.name for bound in self.functions()]
 
     def call(self, body: bytes) -> bytes | Coroutine[Any, Any, bytes]:
-        """Answers a ToFunction with a FromFunction, at once or after waiting. An exception says why the call failed."""
+        """Answers a ToFunction with a FromFunction, or the request for a step, at once or after waiting. An exception says why not."""
         if self._waiting:
             self.functions()
+        if body.startswith(PREFIX):
+            return self._answer_step(body)
         call = function, id, states, messages = read_call(body)
         bound = self._functions.get(function)
         if bound is None:
@@ -389,6 +319,16 @@ class App:
             if result is not None and inspect.isawaitable(result):
                 raise TypeError(f"{bound.name} returns something to wait for: declare it with async def")
         return effects.answer()
+
+    async def _answer_step(self, body: bytes) -> bytes:
+        return await self._attempts_here().answer(body)
+
+    def _attempts_here(self) -> Attempts:
+        """The attempts of the running event loop. A server has one loop, but a test or a serverless host may have one after the other."""
+        attempts = self._attempts
+        if attempts is None or attempts.loop is not asyncio.get_running_loop():
+            attempts = self._attempts = Attempts(self.steps)
+        return attempts
 
     async def _wait(self, bound: Bound, call: Call) -> bytes:
         _, id, states, messages = call
@@ -451,43 +391,3 @@ class App:
         if isinstance(service, Service):
             return service.name
         return service if "/" in service else f"{self.namespace}/{service}"
-
-
-def hints_in(what: Any, scope: Mapping[str, Any]) -> dict[str, Any]:
-    """The annotations of a function or a class, which may name what is local to where it is declared."""
-    if "<locals>" not in what.__qualname__:
-        return typing.get_type_hints(what, include_extras=True)
-    hints = typing.get_type_hints(what, localns=scope, include_extras=True)
-    for hint in hints.values():
-        _settle(hint, scope)
-    return hints
-
-
-def _settle(annotation: Any, scope: Mapping[str, Any]) -> None:
-    """Replaces annotations that are texts in local classes: msgspec would look for their names in the module alone."""
-    for part in get_args(annotation):
-        _settle(part, scope)
-    if is_record(annotation) and "<locals>" in annotation.__qualname__:
-        own = inspect.get_annotations(annotation)
-        if any(isinstance(each, str) for each in own.values()):
-            hints = typing.get_type_hints(annotation, localns=scope, include_extras=True)
-            annotation.__annotations__ = {name: hints[name] for name in own}
-            hints_in(annotation, scope)
-
-
-def _annotations(call: Callable[..., Any], scope: Mapping[str, Any]) -> tuple[Any, Any]:
-    """The types of the state, None if it has none, and of the messages."""
-    parameters = list(inspect.signature(call).parameters.values())
-    if isinstance(call, partial):
-        call = call.func
-    if len(parameters) != 2:
-        raise TypeError("it must take a context and a message: async def NAME(ctx: Context[…], message: …)")
-    hints = hints_in(call, scope)
-    context, message = (hints.get(parameter.name) for parameter in parameters)
-    origin = get_origin(context) or context
-    if origin is not Context:
-        raise TypeError(f"its first parameter needs the annotation Context[…], not {context!r}")
-    if message is None:
-        raise TypeError("its message needs an annotation with the types that it takes")
-    state = next(iter(get_args(context)), None)
-    return (None if state is type(None) else state), message

@@ -7,6 +7,8 @@ import re
 from typing import Any, NamedTuple
 
 from .app import App, Bound
+from .service import duration
+from .steps import MARGIN, Declaration, drain_for
 
 # What YAML reads as a text without quotes, whatever version of YAML it is.
 _PLAIN = re.compile(r"(?!(?:true|false|yes|no|on|off|null|y|n)$)[A-Za-z][\w./*{}-]*(?::[\w./*{}-]+)*", re.ASCII | re.IGNORECASE)
@@ -31,6 +33,10 @@ def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
     documents += _kafka(app, addresses.brokers)
     for name, service in app.services.items():
         documents.append(_document("statefun-kafka.v1/http-egress", {"id": name, **service.keys}, service.place if with_places else None))
+    # Each endpoint of the module leads to this program.
+    endpoint = f"{app.namespace if app.namespace in namespaces or not namespaces else namespaces[0]}/*"
+    for step in app.steps.values():
+        documents.append(_document("statefun-kafka.v1/http-egress", _step(app, step, endpoint), step.place if with_places else None))
     if web := [_for_web_clients(bound) for bound in functions if bound.web or bound.inputs.read]:
         documents.append(_document("statefun-kafka.v1/http-ingress", {"listen": addresses.web, "functions": web}))
     for bound in functions:
@@ -62,6 +68,20 @@ def _kafka(app: App, brokers: str) -> list[str]:
         }
         documents.append(_document("io.statefun.kafka.v1/ingress", ingress))
     return [*documents, _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats})]
+
+
+def _step(app: App, step: Declaration, endpoint: str) -> dict[str, Any]:
+    return {
+        "id": step.egress,
+        "endpoint": endpoint,
+        "concurrent": step.concurrent,
+        "perAddress": step.concurrent,
+        "timeout": duration("timeout", step.timeout + MARGIN),
+        "drain": duration("drain", drain_for(app.steps)),  # An application document would clash with that of the user.
+        "maxAttempts": 5,  # These are for lost connections: the workflow counts the attempts of the step.
+        "giveUpAfter": "365d",  # A step outlasts an outage of the server, as a call does.
+        "maxAnswer": "1mb",
+    }
 
 
 def _for_web_clients(bound: Bound) -> dict[str, Any]:

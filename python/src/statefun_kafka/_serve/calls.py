@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import importlib
 import math
 import sys
 import time
 from collections.abc import Callable, Coroutine
 from functools import partial
-from pathlib import Path
 from typing import Any, Protocol
 
-from .._app.log import log
+from .._app.log import failures as failures
+from .._app.log import is_new_failure, log, shortened
 from .._app.messages import Busy
+from .._app.steps import PREFIX, Misdirected
 from .._codec.invalid import Conflict, complaint
 from .._wire.frames import Outcome, answer
 from .._wire.protobuf import RequestError, read_address, read_call
@@ -96,17 +96,19 @@ def _failed(error: BaseException, body: bytes) -> Outcome:
         return 429, text.encode(errors="replace"), seconds
     if isinstance(cause, RequestError):
         return 400, text.encode(errors="replace"), 0
+    if body.startswith(PREFIX):  # The failure of an attempt is no exception here, so this is another version or a server that ends.
+        return 421 if isinstance(cause, Misdirected) else 500, text.encode(errors="replace"), 0
     function, id, _, _ = read_call(body)
     if isinstance(cause, Conflict):
-        if failures.is_new(read_address(function)[0], text, time.monotonic()):
+        if is_new_failure(read_address(function)[0], text):
             log.error("%s cannot go on for %r (repeats are hidden for up to a minute): %s", read_address(function)[0], id, text)
         return 409, text.encode(errors="replace"), 0
     name, text = read_address(function)[0], f"{type(cause).__name__}: {text}"
     if invalid is not None:
-        if failures.is_new(f"messages of {name}", invalid, time.monotonic()):  # counted apart, so that they hide no bug
+        if is_new_failure(f"messages of {name}", invalid):  # counted apart, so that they hide no bug
             log.warning("%s refuses a message for %r (repeats are hidden for up to a minute): %s", name, id, invalid)
         return 422, invalid.encode(), 0
-    if failures.is_new(name, text, time.monotonic()):
+    if is_new_failure(name, text):
         log.error("a call of %s for %r failed (repeats are hidden for up to a minute)", name, id, exc_info=shortened(error))
     first, end, rest = text.encode(errors="replace").partition(b"\n")
     if place := place_of(cause):  # on the first line, which is what tables show
@@ -114,41 +116,6 @@ def _failed(error: BaseException, body: bytes) -> Outcome:
         first, room = first.rstrip(), max(_KEPT_BYTES - len(ending), _KEPT_BYTES // 2)
         first = (first if len(first) <= room else (first[: room - 3].decode(errors="ignore") + "…").encode()) + ending
     return 500, first + end + rest, 0
-
-
-class Failures:
-    """Chooses the failures whose stack is logged. The worker retries a call many times a second, which would bury the rest of the log."""
-
-    _WINDOW = 60.0  # seconds
-    _MOST = 10  # for each function in a window, because texts may differ for each id
-
-    def __init__(self) -> None:
-        self._seen: dict[str, set[str]] = {}
-        self._end = -math.inf
-
-    def is_new(self, function: str, text: str, now: float) -> bool:
-        """Whether the failure is to be logged."""
-        if now >= self._end:
-            self._seen, self._end = {}, now + self._WINDOW
-        seen = self._seen.setdefault(function, set())
-        if text in seen or len(seen) >= self._MOST:
-            return False
-        seen.add(text)
-        return True
-
-
-failures = Failures()
-
-
-_OTHERS = (str(Path(__file__).parents[1]), importlib.__file__, "<frozen")
-
-
-def shortened(error: BaseException) -> BaseException:
-    """The error without the lines of this package and of the import system, in which nobody looks for the mistake."""
-    trace = error.__traceback__
-    while trace is not None and trace.tb_frame.f_code.co_filename.startswith(_OTHERS):
-        trace = trace.tb_next
-    return error.with_traceback(trace)
 
 
 class ManyCalls:

@@ -18,11 +18,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._app.app import App
-from .._app.log import log
+from .._app.log import log, shortened
 from .._app.module import Addresses, write
-from .calls import shortened
 from .load import NotFound, load
-from .server import DRAIN, Server
+from .server import Server, default_drain
 from .tokens import Tokens
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
@@ -35,7 +34,7 @@ class Job(NamedTuple):
     target: str
     token_file: str | None = None
     addresses: Addresses | None = None  # of the module that it is to generate
-    drain: float = DRAIN  # seconds for the calls that run when it is to end
+    drain: float | None = None  # seconds for the calls that run when it is to end; None: as its steps need
 
 
 class Worker:
@@ -51,10 +50,10 @@ class Worker:
         """Hands a connection over. An OSError says that the process is gone."""
         socket.send_fds(self._channel, [b"c"], [connection.fileno()])
 
-    async def end(self, drain: float) -> None:
+    async def end(self) -> None:
         """Lets the process end the calls that run. It takes no signals, and never ends if a function blocks it, so then it is killed."""
         self._channel.close()
-        limit = drain + _END
+        limit = self.about["drain"] + _END
         try:
             await asyncio.wait_for(self.process.wait(), limit)
         except TimeoutError:
@@ -121,7 +120,7 @@ class Pool:
             if worker in self._workers:  # it may have ended meanwhile
                 self._workers.remove(worker)
                 self._replaced.add(worker)
-                self._keep(worker.end(self._job.drain))
+                self._keep(worker.end())
         return True
 
     def is_replaced(self) -> bool:
@@ -152,7 +151,7 @@ class Pool:
         """Ends all processes."""
         self._replaced.update(self._workers)
         self._workers = []
-        await asyncio.gather(*(worker.end(self._job.drain) for worker in self._replaced))
+        await asyncio.gather(*(worker.end() for worker in self._replaced))
         for task in self._watches:
             task.cancel()
 
@@ -190,7 +189,7 @@ def about(job: Job) -> tuple[Any, dict[str, Any]]:
     module = write(handler, Addresses(*job.addresses), with_places=True) if job.addresses and isinstance(handler, App) else None
     # Without a topic there is no consumer group, after which the application would be named.
     id = handler.namespace if isinstance(handler, App) and not any(bound.topics for bound in handler.functions()) else None
-    return handler, {"files": own, "module": module, "id": id}
+    return handler, {"files": own, "module": module, "id": id, "drain": default_drain(handler) if job.drain is None else job.drain}
 
 
 async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, drain: float) -> None:
@@ -243,7 +242,7 @@ def main(job_in_json: str, descriptor: str) -> None:
         sys.exit(1)
     channel.sendall(json.dumps(facts).encode() + b"\n")
     with contextlib.suppress(KeyboardInterrupt):
-        asyncio.run(_serve(handler, channel, tokens, job.drain))
+        asyncio.run(_serve(handler, channel, tokens, facts["drain"]))
 
 
 def log_to_terminal() -> None:

@@ -13,8 +13,10 @@ from datetime import timedelta
 from http import HTTPStatus
 from typing import NamedTuple, cast
 
+from .._app.app import App
 from .._app.log import log
 from .._app.messages import Busy
+from .._app.steps import drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 from .calls import Handler, ManyCalls, begin
 from .stop import stop_on_signal
@@ -249,6 +251,8 @@ class Connection(asyncio.Protocol):
         status, content, seconds = outcome
         if headers is None:
             headers = _PLAIN if status == 200 else _TEXT
+        if status == 421:  # A new connection may reach a replica that has the step.
+            self._closing = True
         if seconds:
             headers += b"Retry-After: %d\r\n" % seconds
         self._write(_begin(status) + headers + self._common() + b"Content-Length: %d\r\n\r\n" % len(content) + content * with_body)
@@ -354,6 +358,7 @@ class Server:
     async def close(self, drain: float = DRAIN) -> None:
         """Lets the calls that run end, for so many seconds. The worker repeats the others."""
         self._watch.cancel()
+        steps = self.handler._attempts_here().running if isinstance(self.handler, App) else {}
         self.loop.call_later(_LAST, self._refuse_calls)
         for connection in list(self.connections):
             connection.end()
@@ -364,7 +369,9 @@ class Server:
                 while self.connections:
                     self._left.clear()
                     await self._left.wait()
-        if busy := self._busy():
+                if steps:  # Their workers have gone, but a step should not end in the middle of its effects.
+                    await asyncio.wait(steps.values())
+        if busy := self._busy() or len(steps):
             log.warning("the calls of %d requests are cut off after %g seconds, and the worker repeats them: raise --drain", busy, drain)
 
     def _refuse_calls(self) -> None:
@@ -377,6 +384,11 @@ class Server:
         """Forgets a connection that has ended."""
         self.connections.discard(connection)
         self._left.set()
+
+
+def default_drain(handler: Handler) -> float:
+    """The seconds that calls and steps get when the server is to stop, unless somebody gives a drain."""
+    return max(DRAIN, drain_for(handler.steps).total_seconds()) if isinstance(handler, App) else DRAIN
 
 
 async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, tokens: Tokens | None, drain: float = DRAIN) -> None:
@@ -396,13 +408,15 @@ def serve(
     port: int = 8000,
     *,
     token_file: TokenFile | None = None,
-    drain: timedelta = timedelta(seconds=DRAIN),
+    drain: timedelta | None = None,
 ) -> None:
     """Serves functions until the program is interrupted or told to end. ``statefun-kafka serve FILE`` can use more processes.
 
     With a token file, a call needs one of its tokens, which stand one on each line. Drain is how long running calls may take
-    after the signal. A second signal ends the process.
+    after the signal: by default ten seconds more than the longest time-out of a step, up to two minutes. A second signal ends the process.
     """
+    if drain is None:
+        drain = timedelta(seconds=default_drain(handler))
     if not isinstance(drain, timedelta) or drain < timedelta():
         raise ValueError(f"drain is {drain!r}: give a timedelta that is not negative")
     tokens = None if token_file is None else Tokens(token_file)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_left, insort
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, timezone
+from itertools import takewhile
 from types import SimpleNamespace
 from typing import Any, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
@@ -41,6 +43,7 @@ from .._app.messages import (
     milliseconds,
 )
 from .._app.service import Service
+from .._app.steps import PREFIX, StepFunction
 from .._app.types import Type, Value
 from .._codec.invalid import complaint
 from .._codec.write import exact_json
@@ -48,7 +51,7 @@ from .._wire.protobuf import Stored, address, function_head, header, read_addres
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
-from ._queues import Queued, Queues, Way
+from ._queues import Queued, Queues, Way, head_of
 from ._refusals import (
     WEB_CLIENTS,
     Deployment,
@@ -61,6 +64,7 @@ from ._refusals import (
     request_in,
     within,
 )
+from ._steps import run_step
 from ._web import Response
 
 M = TypeVar("M")
@@ -70,6 +74,9 @@ _MOST_CALLS = 100_000
 
 # The type of the timers of workflows.
 _WAKE = b"statefun.workflow/Wake"
+
+# Begins the request for a step, which waits among the messages. No message begins so.
+_STEP = b'{"json":' + PREFIX
 
 # The topic of a record for which the test names none.
 _TOPIC = "test"
@@ -150,7 +157,8 @@ class TestKit:
         keep_dead_letters: bool = False,
     ) -> None:
         """A seed chooses by chance what is delivered next, and how many messages are in a call: a test with a hundred seeds finds what
-        depends on the order. Repeat makes each call twice, and fails if the answers differ.
+        depends on the order. Repeat makes each call twice, and fails if the answers differ. It also runs each attempt of a step twice
+        under one key, as after a crash, and the second outcome counts.
 
         The deployment has the limits that depend on the module and the cluster. With keep_dead_letters, an invalid record does not raise,
         and is found in dead_letters().
@@ -164,8 +172,9 @@ class TestKit:
         self._keeps_dead_letters = keep_dead_letters
         self._dead_letters: list[DeadLetter] = []
         self._held: set[bytes] = set()
+        self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
         self._queues = Queues(seed)
-        self._waiting: list[_Waiting] = []
+        self._waiting: list[_Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
         self._records: dict[str, list[Record]] = {}
@@ -180,6 +189,7 @@ class TestKit:
         self._app.names_mistakes = True
         self._names = frozenset(app.names())
         self._own = {function_head(name) for name in self._names}
+        self._steps = {each.egress: Service(each.egress, {}, each.place) for each in self._app.steps.values()}
 
     def deploy(self, app: App) -> None:
         """Puts another version of the application in the place of this one. States, messages and timers stay."""
@@ -260,23 +270,46 @@ class TestKit:
         if time < timedelta():
             raise ValueError("the clock does not go back")
         end = self.now + time
-        while self._waiting and (first := min(self._waiting)).due <= end:
+        while self._waiting and (first := self._waiting[0]).due <= end:
             self.now = max(self.now, first.due)
             self._release(first)
-            if not any(each.due <= self.now for each in self._waiting):
+            if not self._waiting or self._waiting[0].due > self.now:
                 self._deliver()
         self.now = end
 
     @contextmanager
-    def hold(self, function: Function[Any] | str) -> Iterator[None]:
-        """Within it, the function gets no messages, as if its server was down. They are delivered at the end."""
-        head = self._app._head(function)
+    def hold(self, function: Function[Any] | StepFunction[..., Any] | str) -> Iterator[None]:
+        """Within it, the function gets no messages, or the step does not begin, as if its server was down. They go on at the end."""
+        head = function.declaration.head if isinstance(function, StepFunction) else self._app._head(function)
         self._held.add(head)
         try:
             yield
         finally:
             self._held.discard(head)
         self._deliver()
+
+    def mock(self, step: StepFunction[..., Any], fake: Callable[..., Any]) -> None:
+        """Runs the fake, a def or an async def, in place of a step. It gets all arguments of the step, also those with defaults.
+
+        An exception of the fake fails the attempt, and the next attempt needs an advance. Only an AssertionError is raised in the test.
+        """
+        if not isinstance(step, StepFunction) or step.declaration.name not in self._app.steps:
+            raise LookupError(f"{step!r} is no step of the App that the test runs: it needs the decorator @app.step")
+        if not callable(fake):
+            raise TypeError(f"the fake of {step.label} is no function: write, for example, kit.mock({step.label}, lambda *_: RESULT)")
+        self._fakes[step.declaration.name] = fake
+
+    def retry(self, workflow: Function[Any] | str, id: str, *, step: str | None = None, new_key: bool = False, force: bool = False) -> None:
+        """Runs a failed or cancelled run again, as the command workflows retry does. If the workflow refuses, this raises a ValueError."""
+        name = self._bound(workflow).name
+        history = self._stored(address(function_head(name), id), b"history")
+        if history is None:
+            raise LookupError(f"{name} has no history for {id!r}: no run has failed or was cancelled there, or keep_failed is over")
+        end = msgspec.json.decode(history[1])["end"]
+        retry = {"run": end["run"], "epoch": end.get("epoch", 0), "step": step or "", "new_key": new_key, "force": force}
+        self.send(name, id, Value("statefun.workflow/Retry", exact_json(retry)))
+        if self._stored(address(function_head(name), id), b"history") == history:
+            raise ValueError(f"{name} has refused to run {id!r} again: its log says why")
 
     def published(self, topic: str) -> list[Record]:
         """The records that functions have written to a topic since the last look.
@@ -410,13 +443,21 @@ class TestKit:
     def _deliver(self) -> None:
         """Calls functions until there is nothing to deliver at this time."""
         for _ in range(_MOST_CALLS):
-            taken = self._queues.take(lambda target: self._head_of(target) not in self._held)
+            taken = self._queues.take(self._held)
             if taken is None:
                 return
             target, batch = taken
-            if errors := self._process(target, [(each.sender, self._delivered(each)) for each in batch]):
+            if batch[0].value.startswith(_STEP):
+                self._run_step(batch[0])
+            elif errors := self._process(target, [(each.sender, self._delivered(each)) for each in batch]):
                 raise errors[0]
         raise RecursionError(f"after {_MOST_CALLS} calls there are still messages: functions send to each other for ever")
+
+    def _run_step(self, request: Queued) -> None:
+        if self._repeat:
+            run_step(self._app, request.value, self._fakes)
+        answer, id = run_step(self._app, request.value, self._fakes), f"test/{self._count + 1}"
+        self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
 
     def _delivered(self, message: Queued) -> bytes:
         """The value of a message. As a worker does, the kit tells a workflow when its timer was due and when it fired."""
@@ -444,13 +485,9 @@ class TestKit:
             self._dead_letters.append(DeadLetter(to, reason))
         return []
 
-    @staticmethod
-    def _head_of(target: bytes) -> bytes:
-        return function_head(read_address(target)[0])
-
     def _call(self, target: bytes, batch: list[tuple[bytes, bytes]]) -> None:
         """Delivers a batch, as often as the function asks for further states, and applies the answer."""
-        specs = self._specs.setdefault(self._head_of(target), {})
+        specs = self._specs.setdefault(head_of(target), {})
         refusal = f"a worker refuses the answer of {read_address(target)[0]}"
         while True:
             body = write_call(target, {name: self._stored(target, name) for name in specs}, batch)
@@ -468,7 +505,7 @@ class TestKit:
             specs.update(answer.missing)
         with within(refusal):
             check_answer_size(self._deployment, data, len(batch))
-            check_answer(self._deployment, self._names, self._app.services, target, answer)
+            check_answer(self._deployment, self._names, self._app.services | self._steps, target, answer)
         if not isinstance(self._handler, App):
             answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
         self._apply(target, specs, answer)
@@ -510,34 +547,38 @@ class TestKit:
         message: Sent
         for message in answer.messages:
             self._route(target, message.target, message.value)
-        for past in sorted(each for each in waiting if each.due <= self.now and _needs_no_advance(each.message)):
+        for past in [each for each in takewhile(lambda each: each.due <= self.now, waiting) if _needs_no_advance(each.message)]:
             self._release(past)
         for egress, output in answer.outputs:
             self._write(target, egress, output)
 
     def _timers(self, target: bytes, answer: CallAnswer) -> list[_Waiting]:
         """The delayed messages after an answer."""
-        waiting, id = list(self._waiting), read_address(target)[1]
-
-        def same(each: _Waiting, token: str) -> bool:
-            return each.message.token == token and read_address(each.sender)[1] == id
-
+        if not answer.delayed:
+            return self._waiting
+        waiting, id, named = list(self._waiting), read_address(target)[1], {each.token for each in answer.delayed if each.token}
+        tokens = {each.message.token: each for each in waiting if each.message.token in named and read_address(each.sender)[1] == id}
         for delayed in answer.delayed:
             if not delayed.target:
-                waiting = [each for each in waiting if not same(each, delayed.token)]
+                if delayed.token in tokens:
+                    del waiting[bisect_left(waiting, tokens.pop(delayed.token))]
                 continue
-            if delayed.token and any(same(each, delayed.token) for each in waiting):
+            if delayed.token and delayed.token in tokens:
                 raise AssertionError(
                     f"{read_address(target)[0]} sends a delayed message with the token {delayed.token!r}, and one with this token still "
                     "waits: a worker rejects the call. Cancel the token first"
                 )
             self._count += 1
             due = self.now + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
-            waiting.append(_Waiting(due, self._count, target, delayed))
+            tokens[delayed.token] = _Waiting(due, self._count, target, delayed)
+            insort(waiting, tokens[delayed.token])
         return waiting
 
     def _write(self, sender: bytes, egress: str, output: bytes) -> None:
         typename, value = read_value(output)
+        if egress in self._steps:  # Each request has an address of its own, because steps run side by side.
+            self._queue(Way(address(function_head(egress), str(self._count)), sender), value)
+            return
         if (content := request_in(self._deployment, egress, output)) is not None:
             members = msgspec.json.decode(content, type=dict[str, msgspec.Raw])
             given = {key: member for key, member in members.items() if bytes(member) != b"null"}  # which a worker takes for absent

@@ -3,13 +3,25 @@
 from __future__ import annotations
 
 import random
-from collections import deque
-from collections.abc import Callable
+from collections import OrderedDict, deque
+from collections.abc import Collection, Iterable
 from datetime import datetime
+from functools import lru_cache
 from typing import NamedTuple
+
+from .._wire.protobuf import function_head, read_address
 
 # The largest batch that a seed makes.
 _LARGEST_BATCH = 8
+
+# Among more ways than these, a seed draws one and sees whether it is open, instead of looking at them all.
+_MANY_WAYS = 64
+
+
+@lru_cache(maxsize=1 << 16)
+def head_of(target: bytes) -> bytes:
+    """The function of an address."""
+    return function_head(read_address(target)[0])
 
 
 class Way(NamedTuple):
@@ -36,23 +48,31 @@ class Queues:
     def __init__(self, seed: int | None) -> None:
         self._random = None if seed is None else random.Random(seed)
         self._ways: dict[Way, deque[Queued]] = {}  # none is empty
+        # These find messages without a walk through all ways, of which a workflow has one for each open step.
+        self._by_target: dict[bytes, dict[Way, None]] = {}
+        self._by_function: dict[bytes, OrderedDict[int, Way]] = {}  # by the orders of the messages
+        self._by_token: dict[tuple[bytes, str], list[tuple[Way, Queued]]] = {}
         self._taken = 0  # the lowest order in the last batch
 
     def put(self, way: Way, message: Queued) -> None:
         """Adds a message, whose order is above that of all others."""
         self._ways.setdefault(way, deque()).append(message)
+        self._by_target.setdefault(way.target, {})[way] = None
+        self._by_function.setdefault(head_of(way.target), OrderedDict())[message.order] = way
+        if message.token:
+            self._by_token.setdefault((way.target, message.token), []).append((way, message))
 
-    def take(self, is_ready: Callable[[bytes], bool]) -> tuple[bytes, list[Queued]] | None:
-        """Chooses an address that is ready, and removes its next batch."""
-        ways = self._open(is_ready)
-        if not ways:
+    def take(self, held: Collection[bytes]) -> tuple[bytes, list[Queued]] | None:
+        """Chooses an address of a function that is not held, and removes its next batch."""
+        oldest = [next(iter(orders.items())) for head, orders in self._by_function.items() if orders and head not in held]
+        if not oldest:
             return None
-        first = min(ways, key=lambda way: self._ways[way][0]) if self._random is None else self._random.choice(ways)
+        first = min(oldest)[1] if self._random is None else self._draw(self._random, self._ways, held)
         batch = [self._pop(first)]
         if self._random is not None:
             size = 1 + self._random.randrange(_LARGEST_BATCH)
-            while len(batch) < size and (ways := self._open(lambda target: target == first.target)):
-                way = self._random.choice(ways)
+            while len(batch) < size and (ways := self._by_target.get(first.target)):
+                way = self._draw(self._random, ways, held)
                 if self._ways[way][0].token:  # the batch may cancel it
                     break
                 batch.append(self._pop(way))
@@ -61,14 +81,21 @@ class Queues:
 
     def cancel(self, target: bytes, token: str) -> None:
         """The last batch of an address cancels a timer that is due. That works for an earlier batch, and by chance for a later one."""
-        for way, queue in list(self._ways.items()):
-            for timer in [each for each in queue if way.target == target and each.token == token]:
-                if self._taken < timer.order or (self._random is not None and self._random.random() < 0.5):
-                    self._remove(way, timer)
+        for way, timer in list(self._by_token.get((target, token), ())):
+            if self._taken < timer.order or (self._random is not None and self._random.random() < 0.5):
+                self._remove(way, timer)
 
-    def _open(self, is_wanted: Callable[[bytes], bool]) -> list[Way]:
+    def _draw(self, chance: random.Random, ways: Collection[Way], held: Collection[bytes]) -> Way:
+        """One of the ways whose first message may come next."""
+        if len(ways) > _MANY_WAYS:
+            way = chance.choice(list(ways))
+            if head_of(way.target) not in held and (self._ways[way][0].due is None or way in self._open(self._by_target[way.target])):
+                return way
+        return chance.choice(self._open(way for way in ways if head_of(way.target) not in held))
+
+    def _open(self, ways: Iterable[Way]) -> list[Way]:
         """The ways whose first message may come next. A delayed message does not overtake an earlier record."""
-        firsts = {way: queue[0] for way, queue in self._ways.items() if is_wanted(way.target)}
+        firsts = {way: self._ways[way][0] for way in ways}
         oldest_record: dict[bytes, int] = {}
         for way, first in firsts.items():
             if not way.sender:
@@ -82,5 +109,8 @@ class Queues:
 
     def _remove(self, way: Way, message: Queued) -> None:
         self._ways[way].remove(message)
+        del self._by_function[head_of(way.target)][message.order]
+        if message.token:
+            self._by_token[way.target, message.token].remove((way, message))
         if not self._ways[way]:
-            del self._ways[way]
+            del self._ways[way], self._by_target[way.target][way]

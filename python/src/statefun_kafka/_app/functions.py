@@ -1,0 +1,148 @@
+"""A function as those who send to it see it, and as the program that has it does."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, Generic
+
+from .._codec.invalid import REFUSALS, WrongType, bug_behind, short, unreadable
+from .._codec.read import Reader, of_topic
+from .._codec.shortcuts import Read
+from .._wire.protobuf import Message, Stored, function_head
+from .answers import read_answer
+from .inputs import Inputs, check_read, check_schedule, web_types
+from .log import log
+from .messages import Answer, Tick
+from .state import Layout
+from .types import WIDER, Value, check_name, is_record, message_types
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar
+
+    M = TypeVar("M", default=Any)
+
+    from .app import App
+else:
+    from typing import TypeVar
+
+    M = TypeVar("M")
+
+_TICK = b"statefun.schedule/Tick"
+_BYTES_REMEDY = "set val_json_bytes and ser_json_bytes of the model to 'base64', or to 'utf8' to keep the text"
+
+
+class Accepted:
+    """What tells a Function from all else that can be called, for type checkers."""
+
+
+Target = Callable[[M], Accepted]
+"""A Function that takes a message. With Function[M] in its place, mypy would not tell what a function takes that gets another one."""
+
+
+class Function(Generic[M]):
+    """A function that messages can be sent to, with the types of messages that it takes.
+
+    ``Function[Charge | Refund]("bank/card")`` is one of another program, in any language.
+    """
+
+    __slots__ = ("head", "name")
+
+    def __init__(self, name: str) -> None:
+        """The name is NAMESPACE/NAME."""
+        check_name(name)
+        self.name = name
+        self.head = function_head(name)
+
+    def __repr__(self) -> str:
+        return f"<function {self.name}>"
+
+    if TYPE_CHECKING:
+
+        def __call__(self, message: M, /) -> Accepted: ...  # see Target
+
+
+class Bound:
+    """A function of this program, with what its annotations say."""
+
+    takes_batches = False
+    """Whether answer handles a whole call, and the function is not called for each message."""
+
+    def __init__(
+        self,
+        app: App,
+        name: str,
+        call: Callable[..., Any],
+        inputs: Inputs,
+        layout: Layout | None,
+        taken: list[Any],
+        also: Iterable[type] = (),
+    ) -> None:
+        """The function takes the classes in taken, and those in also, for which no record of its first class is mistaken."""
+        self.app = app
+        self.name = name
+        self.call = call
+        self.inputs = inputs
+        topics = inputs.topics
+        self.is_async = inspect.iscoroutinefunction(inspect.unwrap(call))  # a decorator may hide it
+        self.layout = layout
+        self.specs = self.layout.specs if self.layout else {}
+        self.takes_values = any(member is Value or member is Any for member in taken)
+        taken = [member for member in taken if member is not Value and member is not Any]
+        readers = {member: Reader(member) for member in taken if is_record(member) and member not in (Answer, Tick)}
+        self.takes = decoders([*taken, *also], readers | {each: Reader(each) for each in also if each is not Answer}, app.namespace)
+        first = next((name.decode() for name in self.takes if name != _TICK), None)
+        self.topics = dict.fromkeys(topics, first)  # with the type of their records
+        if topics and first is None and not self.takes_values:
+            raise TypeError("it has a topic, but takes only ticks: add the class of the records to the annotation of its message")
+        self.web = web_types(inputs, app.namespace, None if self.takes_values else self.takes)
+        check_read(inputs, self.layout)
+        check_schedule(inputs, self.takes_values or _TICK in self.takes)
+        self._takes_records = self.takes | {
+            message_types(cls, app.namespace)[0].name.encode(): of_topic(reader, readers.values(), by_keys=bool(app.registry and topics))
+            for cls, reader in readers.items()
+        }
+        # It is no error, because a program may decode the text itself, or only pass it on.
+        for field in (field for each in readers.values() for field in each.bytes_as_text() if topics):
+            log.warning("%s gets the base64 that producers write for bytes: %s", field, _BYTES_REMEDY)
+
+    def decode(self, message: Message) -> Any:
+        """The value of a message. An InvalidMessage says why it has none."""
+        caller, typename, value, _, _ = message
+        read = (self.takes if caller else self._takes_records).get(typename)
+        if read is not None:
+            return read_message(read, typename, value)
+        if self.takes_values:
+            return Value(typename.decode(), value)
+        names = ", ".join(sorted({name.decode() for name in self.takes}))
+        raise WrongType(f"{self.name} takes no message of the type {short(typename.decode(errors='replace'))}, but {names}")
+
+    def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
+        """Answers a call, if takes_batches says so."""
+        raise NotImplementedError
+
+
+def read_message(read: Read, typename: bytes, value: bytes) -> Any:
+    """The value that a decoder makes of a message. An InvalidMessage says why it makes none."""
+    try:
+        return read(value)
+    except REFUSALS as error:
+        raise bug_behind(error) or unreadable(typename.decode(), error) from None
+    except IndexError:
+        if not typename.startswith(b"io.statefun.types/"):  # a bug in a class of the program
+            raise
+        raise unreadable(typename.decode(), ValueError("it ends too early")) from None
+
+
+def decoders(taken: list[Any], readers: dict[Any, Reader], namespace: str) -> dict[bytes, Read]:
+    """What decodes the messages of a function, by their type names."""
+    found: dict[bytes, Read] = {}
+    for member in taken:
+        for kind in message_types(member, namespace):
+            if kind.name.encode() in found:
+                raise TypeError(f"two of its messages have the type {kind.name}: give one another name with @statefun_kafka.typename")
+            found[kind.name.encode()] = read_answer if member is Answer else readers[member].read if member in readers else kind.decode
+    for member in taken:
+        for kind in WIDER.get(member, ()):
+            found.setdefault(kind.name.encode(), kind.decode)
+    return found

@@ -1,0 +1,268 @@
+"""A step function as a workflow sees it: the request for an attempt, and the outcome.
+
+An attempt is a request of an HTTP egress to the application's own server, because only requests wait for the commit. The module attempts
+has the server's side.
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import cached_property
+from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, TypeVar, overload
+
+import msgspec
+
+from .._codec.invalid import explain, short
+from .._codec.write import Unfit, to_json
+from .._wire.protobuf import field, function_head, value_head
+from .context import Context
+from .log import is_new_failure, log
+from .messages import Answer
+from .service import duration, whole
+from .step_values import ValueCodec
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+PREFIX = b'{"step":'
+"""Begins the body of the request for an attempt. No call of a function begins so."""
+
+LARGEST_RESULT = 512 << 10
+
+MARGIN = timedelta(seconds=10)
+"""How much longer than the time-out of a step the worker waits for its outcome."""
+
+LONGEST_DRAIN = timedelta(minutes=2)
+"""How long a stop waits for steps at most, unless an operator gives a drain. The other requests of a partition wait as long."""
+
+_LONGEST_PAUSE = 60  # seconds between two attempts
+_NOT_RUN_PAUSE = timedelta(seconds=5)
+
+# With these statuses a server or a proxy says that it has not run the step. An SDK without steps answers 400.
+_NOT_RUN = frozenset((301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 407, 408, 421, 429, 503))
+_TOO_LARGE = 413
+
+_REQUEST = value_head("statefun.http/Request")
+_NAME = re.compile(r"[\w.-]{1,100}")
+
+
+class Misdirected(Exception):
+    """This version of the program cannot run the step. Another replica, or the canary, may have the version that has asked for it."""
+
+
+class Attempt(msgspec.Struct):
+    """The body of a request."""
+
+    step: str  # stands first: see PREFIX
+    key: str
+    attempt: int
+    tag: str
+    arguments: msgspec.Raw
+
+
+class Report(msgspec.Struct, omit_defaults=True):
+    """The body of an answer. Its status is 200 also for a failed attempt, so that the failure holds up no other request."""
+
+    took: int
+    value: msgspec.Raw = msgspec.Raw()
+    error: str = ""
+    failure: msgspec.Raw = msgspec.Raw()
+    final: bool = False
+    busy: timedelta | None = None
+
+
+read_attempt = msgspec.json.Decoder(Attempt).decode
+_read_report = msgspec.json.Decoder(Report).decode
+_read_members = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+
+
+class Outcome(NamedTuple):
+    """What has become of an attempt."""
+
+    value: bytes | None = None
+    """The result as JSON on one line, if the attempt has succeeded."""
+    error: str = ""
+    failure: bytes | None = None
+    """The JSON of a Failure, if the step has raised Failed."""
+    final: bool = False
+    """Whether another attempt would be of no use."""
+    busy: timedelta | None = None
+    """If it is set, the attempt does not count, and the next one follows after this time."""
+    took: int = 0
+    """Milliseconds."""
+
+
+@dataclass(eq=False)
+class Declaration:
+    """A step function with its options."""
+
+    namespace: str
+    name: str
+    code: Callable[..., Any]
+    attempts: int
+    timeout: timedelta
+    concurrent: int
+    place: str  # FILE:LINE
+    hints: Callable[[], dict[str, Any]]  # They may name what stands further down in the file, so they are read later.
+    failure_of: Callable[[BaseException], object]  # gives None for another exception than Failed
+
+    def __post_init__(self) -> None:
+        if not _NAME.fullmatch(self.name):
+            raise TypeError(f"{self.name!r} is no name by which another process can find a step: write a def with @app.step")
+        if inspect.isgeneratorfunction(self.code) or inspect.isasyncgenfunction(self.code):
+            raise TypeError(f"the step {self.name} has a yield, and a step has one result: return a list")
+        for option, number in (("attempts", self.attempts), ("concurrent", self.concurrent)):
+            if (whole(option, number) or 0) < 1:
+                raise ValueError(f"the step {self.name} has {option}={number}: give 1 or more")
+        if duration("timeout", self.timeout) is None:
+            raise TypeError(f"the step {self.name} needs a time-out: write, for example, timeout=timedelta(hours=1)")
+        self.egress = f"{self.namespace}/step.{self.name}"
+        self.head = function_head(self.egress)
+        self.signature = inspect.signature(self.code)
+
+    @cached_property
+    def codecs(self) -> dict[str, ValueCodec]:
+        """The codec of each parameter, and that of the result under the name return."""
+        try:
+            hints = self.hints()
+            found = {name: ValueCodec(_annotation(each, hints.get(name, Any))) for name, each in self.signature.parameters.items()}
+            return found | {"return": ValueCodec(hints.get("return", Any))}
+        except (TypeError, NameError) as error:
+            raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
+
+    def read_arguments(self, data: msgspec.Raw) -> inspect.BoundArguments:
+        """The arguments of a request. Misdirected says that they are for another version of the step."""
+        given, bound = _read_members(data), self.signature.bind_partial()
+        for name, value in given.items():
+            if name not in self.signature.parameters:
+                raise Misdirected(f"the step {self.name} has no parameter {short(name)} here")
+            try:
+                bound.arguments[name] = self.codecs[name].read(value)
+            except Exception as error:  # also of the program's validators
+                raise Misdirected(f"the step {self.name} cannot read its argument {name} here: {short(explain(error)[1])}") from None
+        bound.apply_defaults()
+        if missing := self.signature.parameters.keys() - bound.arguments.keys():
+            raise Misdirected(f"the step {self.name} needs the argument {min(missing)} here")
+        return bound
+
+
+def _annotation(parameter: inspect.Parameter, hint: Any) -> Any:
+    """The annotation of all that a parameter collects."""
+    if parameter.kind is parameter.VAR_POSITIONAL:
+        return tuple[hint, ...]
+    return dict[str, hint] if parameter.kind is parameter.VAR_KEYWORD else hint
+
+
+class StepFunction(Generic[P, T]):
+    """A function that workflows run with ``wf.run``. ``App.step`` makes one. Other code can call it as the plain function that it is."""
+
+    def __init__(self, declaration: Declaration, label: str) -> None:
+        self.declaration = declaration
+        self.label = label  # its name in a journal
+        self.attempts = declaration.attempts
+        # With these, libraries that make a model's tool of a function see the plain one.
+        code = self.__wrapped__ = declaration.code
+        self.__name__, self.__doc__, self.__annotations__ = declaration.name, code.__doc__, getattr(code, "__annotations__", {})
+
+    def __repr__(self) -> str:
+        return f"<step {self.label}>"
+
+    def __call__(self, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Calls the plain function, with no attempts and no time-out."""
+        return self.declaration.code(*args, **kwargs)
+
+    def named(self, label: str) -> StepFunction[P, T]:
+        """The same function under another name in the journal, so that its result is found wherever the code moves it to."""
+        if not isinstance(label, str) or not 0 < len(label) <= 200 or not label.isprintable() or "#" in label:
+            raise ValueError(f"{label!r:.300} is no name for a step: give a text of 1 to 200 printable characters, without #")
+        return StepFunction(self.declaration, label)
+
+    def pause(self, failures: int) -> timedelta:
+        """The time before the next attempt, which doubles from a second."""
+        return timedelta(seconds=min(1 << max(failures - 1, 0), _LONGEST_PAUSE))
+
+    def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+        """The JSON of the arguments, by the names of their parameters."""
+        step, written = self.declaration, {}
+        try:
+            given = step.signature.bind(*args, **kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"the step {step.name} cannot be run: {error}") from None
+        for name, value in given.items():
+            try:
+                written[name] = msgspec.Raw(step.codecs[name].write(value))
+            except Unfit as fault:
+                raise ValueError(f"the step {step.name} cannot be run: {fault.within(name)}") from None
+        return to_json(written)
+
+    def request(self, ctx: Context[Any], arguments: bytes, key: str, attempt: int, tag: str) -> None:
+        """Has the worker ask for an attempt, after the commit."""
+        step = self.declaration
+        if ctx._bound.app.steps.get(step.name) is not step:
+            raise TypeError(f"the step {step.name} is of another App than {ctx.function}: declare both with the same one")
+        request = to_json({"json": Attempt(step.name, key, attempt, tag, msgspec.Raw(arguments)), "key": key, "tag": tag})
+        ctx._open().outputs.append(field(b"\x22", step.head + field(b"\x1a", _REQUEST + field(b"\x1a", request))))
+
+    def outcome(self, answer: Answer) -> Outcome:
+        """What the answer to a request says."""
+        if answer.status != 200 or answer.error:
+            outcome = _unreported(answer)
+            if is_new_failure(self.declaration.egress, outcome.error):
+                log.warning("the step %s has no result (repeats are hidden for up to a minute): %s", self.declaration.name, outcome.error)
+            return outcome
+        try:
+            report = _read_report(answer.base64 or b"")
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            return Outcome(error="its outcome is unknown: the answer is none of a step, or its type is not application/octet-stream")
+        return Outcome(bytes(report.value) or None, report.error, bytes(report.failure) or None, report.final, report.busy, report.took)
+
+    def read(self, json: bytes) -> T:
+        """The result that a journal has."""
+        result: T = self.declaration.codecs["return"].read(json)
+        return result
+
+
+def _unreported(answer: Answer) -> Outcome:
+    """The outcome of a request for which the server has sent no report."""
+    said = answer.error or f"status {answer.status} {short(answer.text or '')}".strip()
+    if answer.status in _NOT_RUN:  # A deployment or an operator mends this, so the run waits as it would for a function.
+        return Outcome(error=f"the server of the functions has not run it: {said}", busy=_NOT_RUN_PAUSE)
+    if answer.status == _TOO_LARGE:
+        return Outcome(error=f"its arguments are too large for the server of the functions, or for a proxy before it: {said}", final=True)
+    if answer.error == "too-large":
+        return Outcome(error="its result is too large for maxAnswer of its egress, or for the application's topics", final=True)
+    if answer.error == "ended":
+        return Outcome(error="an operator has ended its request, and its outcome is unknown", final=True)
+    return Outcome(error=f"its outcome is unknown, because its request has failed: {said}")
+
+
+class BlockingStep(StepFunction[P, T]):
+    """Tells type checkers what a plain call of a step with def returns."""
+
+    __call__: Callable[P, T]
+
+
+class AsyncStep(StepFunction[P, T]):
+    """Tells type checkers what a plain call of a step with async def returns."""
+
+    __call__: Callable[P, Coroutine[Any, Any, T]]
+
+
+class StepDecorator(Protocol):
+    """What ``app.step(…)`` returns."""
+
+    @overload
+    def __call__(self, code: Callable[P, Awaitable[T]], /) -> AsyncStep[P, T]: ...  # type: ignore[overload-overlap]
+
+    @overload
+    def __call__(self, code: Callable[P, T], /) -> BlockingStep[P, T]: ...
+
+
+def drain_for(steps: Mapping[str, Declaration]) -> timedelta:
+    """How long a stop waits for these steps, in whole seconds."""
+    longest = max((each.timeout + MARGIN for each in steps.values()), default=timedelta())
+    return min(longest - longest % timedelta(seconds=1), LONGEST_DRAIN)
