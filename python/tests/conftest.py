@@ -3,12 +3,18 @@ import zoneinfo
 import pytest
 
 from statefun_kafka._app.log import failures
+from statefun_kafka.workflow import _cache
 
 
 @pytest.fixture(autouse=True)
 def _no_earlier_failures(monkeypatch: pytest.MonkeyPatch) -> None:
     """The failure of an earlier test would hide the same one of this test."""
     monkeypatch.setattr(failures, "_end", float("-inf"))
+
+
+@pytest.fixture
+def each_call_replays(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_cache, "runs", _cache.Cache(0))
 
 
 # Some builds of Python look for time zones in their own folder alone, and come without any.

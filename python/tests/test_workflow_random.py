@@ -1,20 +1,25 @@
-"""Random workflows give the same result and effects however their messages are cut into calls."""
+"""Random workflows give the same result and effects however their messages are cut into calls, and whatever the caches hold."""
 
 import random
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 
+import msgspec
 import pytest
 
 import statefun_kafka as sf
 from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
 from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
-from statefun_kafka.testing._answer import read_answer, write_call
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow
+from statefun_kafka.testing._answer import read_answer, read_value, write_call
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow, _cache, _pages
+from statefun_kafka.workflow._journal import Retry
+from statefun_kafka.workflow._states import read_journal
 
 TARGET = address(function_head("t/w"), "x")
 HOUR = timedelta(hours=1)
+STEPS = {}  # by application
 
 
 @dataclass
@@ -24,7 +29,7 @@ class Note:
 
 def program(chance, depth):
     if depth == 0:
-        return (chance.choices(["call", "sleep", "receive", "first", "fail"], [8, 3, 3, 3, 1])[0], chance.randrange(3))
+        return (chance.choices(["call", "sleep", "receive", "first", "fail", "run"], [6, 3, 3, 3, 1, 6])[0], chance.randrange(3))
     kind = chance.choice(["both", "both", "gather", "timeout", "except", "finally", "shield", "ignore", "later", "shared"])
     return (kind, program(chance, chance.randrange(depth)), program(chance, depth - 1))
 
@@ -33,6 +38,8 @@ async def play(wf, node):
     match node:
         case "call", n:
             value = await wf.call("other/f", str(n), n, int)
+        case "run", n:
+            value = await wf.run(STEPS[wf._app], n)
         case "sleep", _:
             value = await wf.sleep(HOUR)
         case "receive", _:
@@ -79,51 +86,100 @@ async def behind(wf, step, node):
     return [await step, await play(wf, node)]
 
 
+def replica(tree):
+    """The application in one more process: the cache has the runs of each by themselves."""
+    app = sf.App("t")
+
+    @app.step
+    def work(n: int) -> int: ...
+
+    @app.workflow("w", signals=Note, keep_steps=True)
+    async def code(wf: Workflow, start: int) -> str:
+        return str(await play(wf, tree))
+
+    STEPS[app] = work
+    return app
+
+
 class Address:
     """The states of the run, and all that it has done."""
 
-    def __init__(self, app):
-        self.app = app
-        self.states = dict.fromkeys(app.functions()[0].specs)
+    def __init__(self):
+        self.states = {}
         self.effects = ([], [], [])
 
-    def call(self, messages):
-        answer = read_answer(self.app.call(write_call(TARGET, self.states, messages)))
+    def ask(self, app, messages):
+        while (answer := read_answer(app.call(write_call(TARGET, self.states, messages)))).missing:
+            self.states |= dict.fromkeys(answer.missing)
+        return answer
+
+    def call(self, app, messages):
+        answer = self.ask(app, messages)
         self.states |= answer.states
         for effects, new in zip(self.effects, (answer.messages, answer.delayed, answer.outputs), strict=True):
             effects.extend(new)
         return answer
 
+    def end(self):
+        """All that is left of the run. The list of ends is that of the last call alone."""
+        states = {name: value[1] for name, value in self.states.items() if value}
+        return states | {b"ended": msgspec.json.decode(states[b"ended"]) | {"ends": 0}, b"history": read_journal(states[b"history"])}
 
-@pytest.mark.parametrize("seed", range(100))
-def test_calls_cut_at_random_give_what_one_straight_run_gives(seed):
-    chance, app = random.Random(seed), sf.App("t")
+
+def what_can_follow(chance, app, answer):
+    """For each thing that the run has begun, a function that makes a random outcome. A cancelled timer may still arrive."""
+
+    def reply(sent):
+        value = app._encode(Failure("no") if chance.random() < 0.1 else chance.randrange(100))
+        return sent.target, value + header(REPLY_TO, dict(read_headers(sent.value))[CALL])
+
+    def report(output):
+        outcome = chance.choice([{"value": chance.randrange(100)}, {"error": "down"}, {"error": "down"}, {"busy": "PT1S"}])
+        tag = msgspec.json.decode(read_value(output)[1])["tag"]
+        return b"", app._encode(sf.Answer(status=200, base64=msgspec.json.encode({"took": 1, **outcome}), tag=tag))
+
+    timers = [partial(tuple, (TARGET, each.value)) for each in answer.delayed if each.target]
+    steps = [partial(report, output) for egress, output in answer.outputs if egress != "t/kafka"]
+    return [partial(reply, each) for each in answer.messages] + timers + steps
+
+
+@pytest.mark.parametrize("seed", range(150))
+def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch):
+    for name, size in (("HEAD_BYTES", 700), ("TAIL_BYTES", 1200), ("PAGE_BYTES", 3000)):
+        monkeypatch.setattr(_pages, name, size)
+    chance = random.Random(seed)
     tree = program(chance, 5)
+    app, *_ = replicas = [replica(tree) for _ in range(3)]
 
-    @app.workflow("w", signals=Note)
-    async def code(wf: Workflow, start: int) -> str:
-        return str(await play(wf, tree))
+    def stamped(caller, value):
+        return caller, value + header(ID, b"m%d" % len(messages)) + header(SENT, b"%d000" % len(messages))
 
-    # With one message in each call, the test learns which messages can come next. A cancelled timer may still arrive.
-    single, messages, possible = Address(app), [], [(b"", app._encode(1))]
-    while single.states[b"ended"] is None:
+    # With one message in each call, and a replay for each, the test learns which messages can come next.
+    single, messages, others, retries = Address(), [], [], 2
+    possible = [lambda: (b"", app._encode(1))]
+    while not (ended := single.states.get(b"ended")) or (retries and b'"state":"done"' not in ended[1]):
         assert len(messages) < 1000, "the run does not end"
-        if messages and (not possible or chance.random() < 0.15):
-            caller, value = b"", app._encode(Cancel() if chance.random() < 0.1 else Note(str(len(messages))))
+        others.append(stamped(*chance.choice(possible or [lambda: (b"", app._encode(Cancel()))])()))
+        if ended:
+            message, retries = (b"", app._encode(Retry(force=True))), retries - 1
+        elif messages and (not possible or chance.random() < 0.15):
+            message = b"", app._encode(Cancel() if chance.random() < 0.1 else Note(str(len(messages))))
         else:
-            caller, value = possible.pop(chance.randrange(len(possible)))
-        messages.append((caller, value + header(ID, b"m%d" % len(messages)) + header(SENT, b"%d000" % len(messages))))
-        answer = single.call(messages[-1:])
-        for sent in answer.messages:
-            reply = app._encode(Failure("no") if chance.random() < 0.1 else chance.randrange(100))
-            possible.append((sent.target, reply + header(REPLY_TO, dict(read_headers(sent.value))[CALL])))
-        possible += [(TARGET, each.value) for each in answer.delayed if each.target]
+            message = possible.pop(chance.randrange(len(possible)))()
+        messages.append(stamped(*message))
+        _cache.runs.clear()
+        possible += what_can_follow(chance, app, single.call(app, messages[-1:]))
+    assert single.end()[b"history"].epoch == 2 - retries
 
-    straight, cut = Address(app), Address(app)
-    straight.call(messages)  # which replays nothing
+    straight, cut = Address(), Address()
+    straight.call(app, messages)  # which replays only for a Retry
     while messages:
-        size = chance.randint(1, 5)
-        cut.call(messages[:size])
-        del messages[:size]
+        size = chance.randint(1, 3)
+        if chance.random() < 0.3:  # an answer whose transaction is aborted
+            cut.ask(chance.choice(replicas), others[:1])
+        if chance.random() < 0.1:
+            _cache.runs.clear()
+        cut.call(chance.choice(replicas), messages[:size])
+        del messages[:size], others[:size]
     assert single.effects == straight.effects == cut.effects
-    assert single.states == straight.states == cut.states
+    assert single.end() == straight.end() == cut.end()

@@ -153,6 +153,7 @@ def may_be_refused(message):
 
 
 @pytest.mark.parametrize("role", ["start", "signal", "reply", "result", "restart"])
+@pytest.mark.usefixtures("each_call_replays")
 def test_a_value_comes_back_equal_or_is_refused_by_name(role):
     for seed in range(SEEDS):
         chance = random.Random(f"{role} {seed}")

@@ -135,6 +135,11 @@ class App:
         earlier: Sequence[Callable[[Workflow, Any], Awaitable[object]]] = (),
         queue: bool = False,
         keep: timedelta = ...,
+        keep_failed: timedelta = ...,
+        keep_steps: bool = False,
+        cron: str | None = None,
+        zone: str | None = None,
+        missed: Missed | None = None,
     ) -> Callable[[Callable[[Workflow, Any], Awaitable[object]]], Function[Any]]: ...
 
     def workflow(
@@ -149,6 +154,11 @@ class App:
         earlier: Sequence[Callable[..., Any]] = (),
         queue: bool = False,
         keep: timedelta = timedelta(days=1),
+        keep_failed: timedelta = timedelta(days=14),
+        keep_steps: bool = False,
+        cron: str | None = None,
+        zone: str | None = None,
+        missed: Missed | None = None,
     ) -> Any:
         """Makes ``async def order(wf: Workflow, start: Place) -> Receipt`` a workflow, with one run for each id.
 
@@ -157,11 +167,14 @@ class App:
 
         The same start again gets the result of the run, which stays for keep. With queue, each start begins a run of its own after the
         one before. A run whose journal does not fit the code goes on in the first of the earlier versions that it fits.
+
+        The steps of a failed or cancelled run stay for keep_failed, and with keep_steps also those of a run that is done. With cron, each
+        Tick starts a run, whose id is its time in UTC. With queue too, these runs have one id, and so never overlap.
         """
         from ..workflow._definition import Definition, Options  # which imports this module
 
-        inputs = Inputs(several(topic), several(web), (), None, None, None)
-        options = Options(several(signals), dict(signal_topics or {}), tuple(earlier), queue, keep)
+        inputs = Inputs(several(topic), several(web), (), cron, zone, missed)
+        options = Options(several(signals), dict(signal_topics or {}), tuple(earlier), queue, keep, keep_failed, keep_steps)
         return self._declare(name, lambda name, code, scope: Definition(self, name, code, inputs, scope, options))
 
     def _declare(self, name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:

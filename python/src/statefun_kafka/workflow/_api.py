@@ -8,13 +8,15 @@ from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial
 from types import CoroutineType, UnionType
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
 from uuid import UUID
 
 from .._app.app import Function, Target
 from .._app.context import Context
 from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
 from .._app.service import Service
+from .._app.steps import StepFunction
+from . import _attempts
 from ._journal import AGAIN
 from ._messages import Failed, Timeout
 from ._requests import begin_request
@@ -22,6 +24,7 @@ from ._run import NOTHING, Run
 from ._tasks import Abort, Expired, Limit, Step, first_done
 from ._values import kinds_of, name_of, pack
 
+P = ParamSpec("P")
 T = TypeVar("T")
 U = TypeVar("U")
 M = TypeVar("M")
@@ -85,6 +88,10 @@ class Workflow:
     def _call(self, to: Target[Any] | str, id: str, message: Any, again: bool, ctx: Context[Any], step: str) -> None:
         waiting = f"{self._run.journal.waiting} {self._run.definition.address(self.id)}"[-_CHAIN:]
         ctx.send(to, id, message, headers={CALL: step, WAITING: waiting, AGAIN: ""} if again else {CALL: step, WAITING: waiting})
+
+    def run(self, step: StepFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]:
+        """Runs a function with @app.step after the commit, and gives its result. After its last attempt, it raises Failed."""
+        return _attempts.begin(self._run, step, args, kwargs)
 
     def send(self, to: Target[M] | str, id: str, message: M) -> None:
         """Sends a message, and does not wait for a reply."""

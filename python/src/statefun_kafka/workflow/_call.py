@@ -1,22 +1,21 @@
 """What the messages of one call of a workflow share: the states of the address, its run, and the effects.
 
-Four modules work on a Call, each using only those after it: _routing, _signals, _life_cycle and _replies.
+Five modules work on a Call, each using only those after it: _routing, _retry, _signals, _life_cycle and _replies.
 """
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .._app.context import Context, Effects
-from .._app.log import log
+from .._app.log import is_new_failure, log
 from .._codec.invalid import InvalidMessage
 from .._codec.write import to_json
-from .._serve.calls import failures
-from .._wire.protobuf import Stored
-from . import _inbox, _late
+from .._wire.protobuf import Stored, answer
+from . import _cache, _inbox, _late
 from ._journal import Caller, Journal
+from ._pages import Damaged
 from ._run import Run
 from ._states import States
 from ._tasks import Step
@@ -27,6 +26,10 @@ if TYPE_CHECKING:
 
 WEB = "statefun.http/"
 
+# A replay is what finds code that is not deterministic. So where mistakes are named, each call replays a run of fewer steps than the first
+# number. A longer run is replayed about as often as the second number says while its length doubles.
+_SHORT_RUN, _REPLAYS = 32, 8
+
 
 class Call:
     """One call. Its attributes key, at and caller are those of the message at hand."""
@@ -35,25 +38,50 @@ class Call:
         self.definition, self.id = definition, id
         self.namespace = definition.app.namespace
         self.effects = Effects(definition, stored)
-        self.states = States(definition.states, stored)
+        self.states = States(definition, stored)
         self.key, self.at = "", 0
         self.caller: Caller | None = None
         self.run: Run | None = None
+        self._kept: Run | None = None  # from the cache, until a message needs it: the answer must not depend on the cache
         self.probe: _late.Probe | None = None  # if the message at hand is one
         self.by_arrival = False  # no signal waits for a probe
+
+    def open(self) -> None:
+        """Reads the journal, and finds the run in the cache if it is there."""
+        kept = _cache.runs.take(self.definition, self.id)
+        try:
+            self._kept = self.states.open(kept)
+        finally:
+            if kept and not self._kept:
+                _cache.drop(kept.run)
 
     def resumed(self, journal: Journal) -> Run:
         """The run, which is replayed only if a message needs its code. So a misfit can still be asked, and ended by force."""
         if self.run is None:
-            self.run = resume(self.definition, self.id, journal)
+            if self.states.is_damaged:
+                raise Damaged
+            self.run, self._kept = self._kept or resume(self.definition, self.id, journal), None
             self.run.effects = self.effects
         return self.run
 
+    def answer(self) -> bytes:
+        """The answer of the call, after which the run waits in the cache."""
+        states, run = self.states, self.run or self._kept
+        self.note_status()
+        if run:
+            states.changed |= run.suspend()
+        data = answer(states.changes(self.is_busy()), self.effects.messages, self.effects.delayed, self.effects.outputs)
+        if run and states.head and not (self.definition.app.names_mistakes and len(run.steps) < max(_SHORT_RUN, run.calls * _REPLAYS)):
+            self.run = self._kept = None
+            _cache.runs.put(run, states.head, states.changed)
+        return data
+
     def close(self) -> None:
-        """Ends the code of the run, if it was replayed."""
-        if self.run is not None:
-            self.run.tasks.close()
-            self.run = None
+        """Ends the code of the run, unless it is in the cache."""
+        if run := self.run or self._kept:
+            self.run = self._kept = None
+            self.states.changed |= run.suspend()
+            run.tasks.close()
 
     def is_busy(self) -> bool:
         """Whether there is a run, or a start that waits for its turn."""
@@ -66,11 +94,22 @@ class Call:
     def open_step(self, name: Any) -> Step[Any] | None:
         """The step that a reply, an answer or a timer names, if it is of this run and has no result yet."""
         journal = self.states.journal
-        run, _, index = str(name).partition(".")
-        if journal is None or run != journal.run or not index.isdecimal() or int(index) >= len(journal.steps):
+        run, number, *_ = f"{name}.".split(".")
+        if journal is None or run != journal.run or not number.isdecimal():
             return None
-        entry = journal.steps[int(index)]
-        return None if entry.done or entry.left else self.resumed(journal).steps.get(entry.name)
+        if self.states.is_damaged:
+            raise Damaged
+        if (index := int(number)) >= len(journal.steps) or not journal.steps[index].is_open() or name != journal.tag(index):
+            return None
+        return self.resumed(journal).open.get(index)
+
+    def has_open_call(self, function: str) -> bool:
+        """Whether the run may wait for a reply of a function. It is not replayed to find that out."""
+        journal, run = self.states.journal, self.run or self._kept
+        if journal is None:
+            return False
+        entries = map(journal.steps.__getitem__, run.open) if run else journal.steps
+        return self.states.is_damaged or any(each.is_open() and each.name.startswith(f"call {function}/") for each in entries)
 
     def context(self, key: str) -> Context[Any]:
         """A context at the time of the message at hand, whose messages have ids that come of the key."""
@@ -83,7 +122,7 @@ class Call:
 
     def warn(self, what: str) -> None:
         """Logs that something is ignored."""
-        if failures.is_new(f"messages of {self.definition.name}", what, time.monotonic()):
+        if is_new_failure(f"messages of {self.definition.name}", what):
             log.warning("%s/%r ignores %s (repeats are hidden for up to a minute)", self.definition.name, self.id, what)
 
 

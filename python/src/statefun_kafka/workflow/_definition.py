@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
@@ -15,11 +16,11 @@ from .._app.messages import ID, SENT, Answer, MessageInfo
 from .._app.state import Layout
 from .._wire.protobuf import Message, Stored
 from ._call import Call
-from ._journal import Wake, digest, states_class
+from ._journal import Retry, Wake, digest, states_class
 from ._messages import Cancel, Result, Status
 from ._mistakes import watch
 from ._routing import answer_call
-from ._values import kinds_of
+from ._values import kinds_of, name_of
 from ._versions import Code, Version, start_classes
 
 
@@ -31,6 +32,8 @@ class Options(NamedTuple):
     earlier: Sequence[Code]
     queue: bool
     keep: timedelta
+    keep_failed: timedelta
+    keep_steps: bool
 
 
 class Definition(Bound):
@@ -41,7 +44,7 @@ class Definition(Bound):
     def __init__(self, app: App, name: str, code: Code, inputs: Inputs, scope: Mapping[str, Any], options: Options) -> None:
         namespace = app.namespace
         self.versions = [Version(each, namespace, scope) for each in (code, *options.earlier)]
-        self.queue = options.queue
+        self.queue, self.keep_failed, self.keep_steps = options.queue, options.keep_failed, options.keep_steps
         signals = [each for each in dict.fromkeys([*options.signals, *options.signal_topics.values()]) if each is not Cancel]
         self.starts = {name for each in start_classes(self.versions) for name in kinds_of(each, namespace).names}
         self.signals = {name for each in signals for name in kinds_of(each, namespace).names}
@@ -49,13 +52,13 @@ class Definition(Bound):
             raise TypeError("a run starts with a dataclass, str, int, float or bool, and not with a Value")
         if both := self.starts & self.signals:
             raise TypeError(f"{min(both)} starts a run, so it cannot be a signal too: give the signal a class of its own")
-        self.states = Layout(states_class(options.keep), namespace)
+        self.states = Layout(states_class(options.keep, options.keep_failed), namespace)
         taken = [*start_classes(self.versions), *signals]
-        super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Status, Wake, Answer])
+        super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Retry, Status, Wake, Answer])
         self.topics |= {topic: kinds_of(each, namespace).names[0] for topic, each in options.signal_topics.items()}
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
-        """Answers a call. The journal is replayed once, however many messages the call has."""
+        """Answers a call. The journal is replayed at most once, however many messages the call has."""
         hooks = sys.get_asyncgen_hooks()
         sys.set_asyncgen_hooks(None, None)  # or the server's loop would end the generators that the code leaves, after the call
         try:
@@ -72,6 +75,13 @@ class Definition(Bound):
     def address(self, id: str) -> str:
         """A short name of an address, by which a circle of calls is found."""
         return digest(f"{self.name}/{id}".encode())
+
+    def is_start_of_single_run(self, function: str, call: str) -> bool:
+        """Whether the call with this name starts a workflow of the application, whose result can be asked for again."""
+        child = next((each for each in self.app.functions() if each.name == function), None)
+        if not isinstance(child, Definition) or child.queue:
+            return False
+        return re.sub(r" #\d+$", "", call).rpartition(" ")[2] in map(name_of, start_classes(child.versions))
 
     def context(self, id: str, effects: Effects, key: str, now: int) -> Context[Any]:
         """A context whose messages have ids that come of the key."""

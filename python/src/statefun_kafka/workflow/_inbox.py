@@ -8,7 +8,7 @@ import msgspec
 
 from .._codec.write import to_json
 from . import _journal
-from ._journal import Inbox, Packed, Wake
+from ._journal import Inbox, Packed, Wake, digest
 
 
 def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | None:
@@ -18,6 +18,8 @@ def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | N
     or signals that nobody receives would keep out the one that the run waits for.
     """
     left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), len(to_json(_bare(signal)))
+    if 0 < number <= back:  # a dead letter of it was replayed
+        return None
     is_next = number == back + 1 if number else left == back
     has_room = inbox.size + size <= _journal.INBOX_BYTES or (
         (is_awaited or inbox.size + size <= 4 * _journal.INBOX_BYTES) and all(each.type != signal.type for each in inbox.signals)
@@ -56,6 +58,22 @@ def remove(inbox: Inbox, signal: Packed) -> Packed:
     signal = _bare(signal)
     inbox.size -= len(to_json(signal))
     return signal
+
+
+def take_all(inbox: Inbox | None) -> list[Packed]:
+    """Takes all signals out that are not on their way round."""
+    if inbox is None:
+        return []
+    signals, inbox.signals, inbox.size = inbox.signals, [], 0
+    return signals
+
+
+def forget_round(inbox: Inbox) -> int:
+    """Waits no longer for the probe and for the signals on their way round, and counts these. One that does come back is taken as new."""
+    count = inbox.count() - len(inbox.signals)
+    inbox.former, inbox.id = inbox.id, digest(inbox.id.encode())
+    inbox.left, inbox.back, inbox.away, inbox.probing = {}, {}, 0, False
+    return count
 
 
 def _bare(signal: Packed) -> Packed:

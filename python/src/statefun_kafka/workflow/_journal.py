@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import timedelta
 from functools import cache
 from hashlib import blake2b
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import msgspec
 
@@ -13,15 +14,28 @@ from .._app.state import State
 from .._app.types import typename
 from ._messages import Status
 
-FORMAT = 1
+FORMAT = 2
+
+# The types of stored messages.
+CANCEL = "statefun.workflow/Cancel"
+FAILURE = "statefun.workflow/Failure"
+JSON = "json"  # what a step function has returned
 
 AGAIN = "statefun.workflow/again"  # the header of a start that begins a new run if the last one has failed
 
+
+class Room(NamedTuple):
+    """How many bytes a journal may have."""
+
+    steps: int  # no step begins in a larger journal
+    results: int  # no result is added beyond it
+    undo: int  # both, for steps that handle an exception
+
+
 # A replay has to refuse the same steps as the run did, so these numbers are a part of the format. Undoing has as much room as all else
-# together, and the sum with CALLERS_BYTES stays below Kafka's default max.message.bytes.
-STEPS_BYTES = 384 << 10  # no step begins in a larger journal
-RESULTS_BYTES = 448 << 10  # no result is added beyond it
-UNDO_BYTES = 896 << 10  # both, for steps that handle an exception
+# together. A journal of format 1 is one state, which with CALLERS_BYTES stays below Kafka's default max.message.bytes. One of format 2
+# moves to the history in one answer, which may have 32 MiB.
+ROOM = {1: Room(384 << 10, 448 << 10, 896 << 10), 2: Room(8 << 20, 9 << 20, 18 << 20)}
 STEP_BYTES = 112  # of a step, besides its name and its result
 
 CALLERS_BYTES = 64 << 10
@@ -54,6 +68,7 @@ class Packed(msgspec.Struct, omit_defaults=True, gc=False):
     caller: Caller | None = None  # of such a start too
     at: int = 0  # the time of a signal or a start, while it is in the inbox
     source: str = ""  # a digest of the sender or the partition of such a signal
+    seen: msgspec.Raw = NO_JSON  # the value as the run sees it, or true if value has that form
 
     def size(self) -> int:
         """About how many bytes it takes."""
@@ -72,16 +87,59 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     name: str
     turn: int = 0  # how many results had come when it began
     input: str = ""  # a digest of what it has sent
-    due: int = 0  # of a timer
-    left: bool = False  # a time-out whose block was left in time
+    due: int = 0  # of a timer, or of the pause before the next attempt
+    left: bool = False  # a time-out whose block was left in time, or a step that was taken back
     done: int = 0  # which result of the run its result was
     at: int = 0
     result: Packed | None = None
     full: bool = False  # the journal had no room for the result
+    n: int = 0  # its index, from format 2 on
+    undo: bool = False  # it began while an exception was handled
+    failures: int = 0  # of the attempts of a step function
+    round: int = 0  # how many requests it has made before the present one
+    error: str = ""  # of the last attempt that was repeated
+    took: int = 0  # the milliseconds of the last attempt
+
+    def kind(self) -> str:
+        """The first word of its name."""
+        return self.name.partition(" ")[0]
+
+    def asks(self) -> bool:
+        """Whether it has somebody do something, and waits for the outcome."""
+        return self.name.startswith(("run ", "call ", "request "))
+
+    def is_open(self) -> bool:
+        """Whether it has no result, and was not given up."""
+        return not self.done and not self.left
+
+    def reopened(self) -> Entry:
+        """The entry as it was when the step began."""
+        return Entry(self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo)
+
+
+class End(msgspec.Struct, omit_defaults=True):
+    """How a run has ended, for the worker's list of runs."""
+
+    run: str
+    state: str
+    at: int
+    began: int
+    epoch: int = 0
+    reason: str = ""
+    version: str = ""
+    step: str = ""  # the one that has failed, or else the last one
+    steps: int = 0
+    cancel: bool = False  # as in Ended
+
+    def cut(self, length: int) -> End:
+        """Itself, with texts of at most so many characters."""
+        if len(self.reason) <= length and len(self.step) <= length:
+            return self
+        return msgspec.structs.replace(self, reason=self.reason[:length], step=self.step[:length])
 
 
 class Journal(msgspec.Struct, omit_defaults=True):
-    """A run that has not ended."""
+    """The steps of a run. In a state, it has only those that are not in its pages: see _pages."""
 
     format: int
     run: str
@@ -91,6 +149,35 @@ class Journal(msgspec.Struct, omit_defaults=True):
     waiting: str = ""
     callers: list[Caller] = []
     steps: list[Entry] = []
+    rules: int = 0  # the format in which the run began, if that is an older one
+    epoch: int = 0  # how often the run was retried
+    renewed: dict[str, int] = {}  # the steps that have got a new key, and in which epoch
+    reverted: bool = False  # so timers of later steps may exist already
+    pages: list[int] = []  # their sizes
+    sum: int = 0  # their CRC-32
+    lines: int = 0  # in them
+    end: End | None = None  # only in a history
+    unread: list[Packed] = []  # in a history, the signals that the run had not received
+
+    def tag(self, index: int) -> str:
+        """The text by which a reply names a step. That of an earlier epoch or attempt names none."""
+        round = self.steps[index].round
+        return f"{self.run}.{index}.{self.epoch}.{round}" if self.epoch or round else f"{self.run}.{index}"
+
+    def raise_format(self) -> None:
+        """Keeps an older SDK from a run that gets what that SDK would misread. The run keeps the rules with which it began."""
+        if self.format < FORMAT:
+            self.rules, self.format = self.format, FORMAT
+            for index, entry in enumerate(self.steps):
+                entry.n = index
+
+    def without_pages(self) -> Journal:
+        """A whole journal, to be stored in another place."""
+        return msgspec.structs.replace(self, pages=[], sum=0, lines=0)
+
+
+class History(Journal):
+    """The journal of a run that has ended."""
 
 
 class Inbox(msgspec.Struct, omit_defaults=True):
@@ -103,6 +190,7 @@ class Inbox(msgspec.Struct, omit_defaults=True):
     back: dict[str, int] = {}  # how many of those were taken in, which happens in their order
     away: int = 0  # the bytes of the others
     probing: bool = False  # a signal waits for a probe, which is on its way
+    former: str = ""  # its id before an import or a revert
 
     def count(self) -> int:
         """How many wait, here or on their way round."""
@@ -118,6 +206,30 @@ class Ended(msgspec.Struct, omit_defaults=True):
     result: Packed | None = None
     unread: int = 0
     shown: msgspec.Raw = NO_JSON
+    run: str = ""
+    cancel: bool = False  # a Cancel has come, and has not been the cause of the end
+    ends: list[End] = []  # of all runs that have ended in the call that wrote it
+
+    def explained(self, reason: str) -> str:
+        """The reason for the status, which never hides a Cancel."""
+        if not self.cancel:
+            return reason
+        return f"{reason} (it was also cancelled)" if reason else "it was cancelled, but has gone on to its end"
+
+
+@typename("statefun.workflow/Retry")
+@dataclass
+class Retry:
+    """Lets a failed or cancelled run go on from a step, by default from the one that has failed. The steps keep their keys."""
+
+    step: str = ""
+    new_key: bool = False
+    """Gives that step another key, for a service that remembers its refusal."""
+    force: bool = False
+    """Also if the run has undone steps, is done, or has got a Cancel that did not end it."""
+    run: str = ""
+    """With epoch, it names the history that is meant, so that the same message again does nothing."""
+    epoch: int = 0
 
 
 @typename("statefun.workflow/Wake")
@@ -128,10 +240,13 @@ class Wake(msgspec.Struct, omit_defaults=True):
     inbox: str = ""
     number: int = 0
     signal: Packed | None = None
+    lost: str = ""  # of the worker: the tag of a step whose timer, request or reply may be lost, or * for all
+    run: str = ""  # with *, the run that is meant
+    steps: int | None = None  # with *, how many steps it had then
 
 
 @cache
-def states_class(keep: timedelta) -> type:
+def states_class(keep: timedelta, keep_failed: timedelta) -> type:
     """The states of a workflow. A state expires always or never, so the signals that wait for a start have a state of their own."""
     states = [
         ("status", Status, None),
@@ -139,6 +254,7 @@ def states_class(keep: timedelta) -> type:
         ("inbox", Inbox, None),
         ("ended", Ended, keep),
         ("early", Inbox, keep),
+        ("history", History, keep_failed),
     ]
     fields = [
         (name, Annotated[cls | None, State(type=f"statefun.workflow/{cls.__name__}", expire_after_write=expires)], None)

@@ -44,14 +44,14 @@ class Probe(NamedTuple):
 
 def passed_timer(run: Run, signal: Packed, probe: Probe | None) -> int | None:
     """The index of the newest open timer that may have been due when the signal was written."""
-    passed = (index for index, each in enumerate(run.journal.steps) if 0 < each.due <= signal.at and not each.done and not each.left)
+    passed = (index for index in run.timers if run.journal.steps[index].due <= signal.at)
     return max((index for index in passed if not (probe and probe.clears(signal, run, index))), default=None)
 
 
 def earlier_date(run: Run, due: int) -> Entry | None:
     """The first open timer whose date is before a time. A run that catches up sets such timers after later ones have fired."""
-    entries = (run.journal.steps[index] for index in sorted(run.dates))
-    return min((each for each in entries if each.due < due and not each.done and not each.left), key=lambda each: each.due, default=None)
+    entries = (run.journal.steps[index] for index in run.timers if index in run.dates)
+    return min((each for each in entries if each.due < due), key=lambda each: each.due, default=None)
 
 
 def next_in_time(inbox: Inbox, types: Container[str], late: range) -> Packed | None:

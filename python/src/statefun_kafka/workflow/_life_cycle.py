@@ -4,26 +4,53 @@ from __future__ import annotations
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from .._codec.invalid import InvalidMessage
 from . import _inbox, _replies
 from ._call import Call
 from ._failures import failure_of
-from ._journal import FORMAT, NO_JSON, Ended, Journal, Packed, digest
+from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Journal, Packed, digest
 from ._messages import Cancelled, Failed
 from ._run import Run, key_of
+from ._tasks import Expired
 from ._values import pack
 from ._versions import new_run
 
 
-def begin(call: Call, start: Packed, asked: str, before: Journal | None = None) -> None:
-    """Begins a run. After a restart, those who waited for the run before wait for this one."""
-    journal = Journal(FORMAT, start.run, call.at, asked, Packed(start.type, start.value, start.data))
-    if before:
-        journal.waiting, journal.callers = before.waiting, before.callers
-    elif start.caller:
+def journal_of(call: Call, start: Packed, asked: str) -> Journal:
+    """The journal of a new run."""
+    journal = Journal(FORMAT, start.run, call.at, asked, replace(start, run="", caller=None))
+    if start.caller:
         journal.waiting, journal.callers = start.caller.waiting, [start.caller]
-    call.states.journal, call.states.ended = journal, None
-    call.run = new_run(call.definition, call.id, journal, call.effects)
+    return journal
+
+
+def begin(call: Call, journal: Journal) -> None:
+    """Begins a run. If a Cancel has come before its start, none of its code runs."""
+    states = call.states
+    states.begin(journal)
+    if not call.definition.queue:
+        states.set_history(None)
+    if states.inbox and not journal.epoch and (cancel := _inbox.oldest(states.inbox, {CANCEL})):
+        _inbox.remove(states.inbox, cancel)
+        end(call, journal, "cancelled", Cancelled("it was cancelled before its start"))
+    else:
+        call.run = new_run(call.definition, call.id, journal, call.effects)
+
+
+def begin_or_fail(call: Call, journal: Journal) -> None:
+    """Begins a run whose start cannot become a dead letter. If the code calls the start invalid, the run fails, and has no effect."""
+    effects = call.effects.messages, call.effects.delayed, call.effects.outputs
+    before = [len(each) for each in effects]
+    try:
+        begin(call, journal)
+    except InvalidMessage as error:
+        for each, length in zip(effects, before, strict=True):
+            del each[length:]
+        journal.steps.clear()
+        call.warn(f"an invalid start: {error}")
+        end(call, journal, "failed", Failed(str(error)))
 
 
 def next_start(call: Call) -> Packed | None:
@@ -33,21 +60,6 @@ def next_start(call: Call) -> Packed | None:
         call.at = max(call.at, start.at)  # in a backlog, the run before may have ended before this start was written
         return _inbox.remove(inbox, start)
     return None
-
-
-def begin_queued(call: Call, start: Packed) -> None:
-    """The message of a start that has waited is gone. So if the code calls it invalid, its run fails, and has no effect."""
-    effects = call.effects.messages, call.effects.delayed, call.effects.outputs
-    before = [len(each) for each in effects]
-    try:
-        begin(call, start, "")
-    except InvalidMessage as error:
-        for each, length in zip(effects, before, strict=True):
-            del each[length:]
-        assert call.states.journal is not None
-        call.states.journal.steps.clear()
-        call.warn(f"an invalid start: {error}")
-        end(call, call.states.journal, "failed", Failed(str(error)))
 
 
 def conclude(call: Call, run: Run) -> None:
@@ -63,28 +75,64 @@ def conclude(call: Call, run: Run) -> None:
         end(call, journal, "cancelled", Cancelled("it was cancelled"))
     else:
         _stop(call, journal)
-        run.restart.run = digest(journal.run.encode(), 12)
-        begin(call, run.restart, journal.asked, journal)
+        name = digest(journal.run.encode(), 12)
+        begin(call, Journal(FORMAT, name, call.at, journal.asked, run.restart, journal.waiting, journal.callers, epoch=journal.epoch))
 
 
 def _stop(call: Call, journal: Journal) -> None:
     call.close()
     for entry in journal.steps:
-        if entry.due and not entry.done and not entry.left:
+        if entry.due and entry.is_open():
             call.context("").cancel(key_of(journal, entry.name))
 
 
 def end(call: Call, journal: Journal, how: str, value: Any) -> None:
     """The value is the result of a run that is done, and else its exception."""
-    states, run = call.states, call.run
+    states, definition = call.states, call.definition
+    run = call.run if call.run and call.run.root.has_ended() else None  # else none of its code has a part in the end
+    step, reason = journal.steps[-1].name if journal.steps else "", ""
     if how != "done":
-        value = failure_of(value)
-    result = None if value is None else pack(value, call.namespace).limited(f"the result of {call.definition.name}")
+        step, value = _failed_step(run, value) if run else _open_step(journal), failure_of(value)
+        reason = value.reason
+    result = None if value is None else pack(value, call.namespace).limited(f"the result of {definition.name}")
     at = max(call.at, run.now) if run else call.at  # a reply has the time of its cause, which can lie before a later signal
-    states.ended = Ended(how, at, journal.asked, result, shown=run.shown_json() if run else NO_JSON)
+    ended = Ended(how, at, journal.asked, result, shown=call.run.shown_json() if call.run else NO_JSON, run=journal.run)
+    ended.cancel = how != "cancelled" and run is not None and run.tasks.cancels > 0
+    summary = End(journal.run, how, at, journal.began, journal.epoch, ended.explained(reason), run.version.name if run else "", step)
+    summary.steps, summary.cancel = len(journal.steps), ended.cancel
     _stop(call, journal)
-    if states.inbox and not call.definition.queue:
-        states.ended.unread, states.inbox = states.inbox.count(), None
-    states.journal = states.status = None
+    unread: list[Packed] = []
+    if states.inbox and not definition.queue:
+        ended.unread, unread, states.inbox = states.inbox.count(), states.inbox.signals, None
+    if (how != "done" or (definition.keep_steps and not _has_failed_run(call))) and not states.is_damaged:
+        journal.raise_format()
+        states.set_history(replace(journal.without_pages(), waiting="", callers=[], end=summary, unread=unread))
+    states.end(ended, summary)
     for caller in journal.callers:
         _replies.join(call, caller)
+
+
+def _has_failed_run(call: Call) -> bool:
+    """Whether the history is that of a failed run, which the next run of a queue must not push out by succeeding."""
+    end = call.states.end_of_history() if call.definition.queue else None
+    return end is not None and end.state != "done"
+
+
+def _open_step(journal: Journal) -> str:
+    """The step from which a run that was ended by force can go on without a loss: an open one, of those that began last."""
+    return next((each.name for each in reversed(journal.steps) if each.is_open() and each.kind() not in ("send", "publish")), "")
+
+
+def _failed_step(run: Run, error: BaseException | None) -> str:
+    """The step whose failure or time-out has ended a run. If the code has raised Failed by itself, it is the step with the last result."""
+    entries, seen = run.journal.steps, set()
+    failed = {id(step._error): name for name, step in run.steps.items() if step._error is not None}
+    while error is not None and id(error) not in seen:
+        if id(error) in failed:
+            return failed[id(error)]
+        if isinstance(error, Expired):
+            return entries[error.timer._index].name
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    last = max((each for each in entries if each.done and not each.undo), key=lambda each: each.done, default=None)
+    return last.name if last else ""

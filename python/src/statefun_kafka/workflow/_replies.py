@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
 from .._app.messages import REPLY_TO, Answer
 from .._app.types import Value
 from .._codec.invalid import InvalidMessage
 from .._codec.write import to_json
 from . import _journal
 from ._call import WEB, Call
-from ._journal import Caller, Packed
+from ._journal import FAILURE, Caller, Packed
 from ._messages import Done, Failure
 from ._values import pack, wire
-
-_FAILURE = "statefun.workflow/Failure"
 
 
 def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200) -> None:
@@ -22,8 +22,8 @@ def tell(call: Call, caller: Caller | None, result: Packed | None, status: int =
     if caller is None:
         return
     reply: Any = Done() if result is None else Value(result.type, wire(result))
-    if caller.function.startswith(WEB) and (result is None or result.type == _FAILURE):
-        reply = Answer(status=status, json=result.value) if result else Answer(status=204)
+    if caller.function.startswith(WEB) and (result is None or result.type == FAILURE):
+        reply = Answer(status=status, json={"reason": msgspec.json.decode(wire(result))["reason"]}) if result else Answer(status=204)
     call.context(caller.message).send(caller.function, caller.id, reply, headers={REPLY_TO: caller.call} if caller.call else None)
 
 

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+import re
 import time
+from datetime import UTC
 from typing import Any
 
 import msgspec
 
-from .._app.messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo
+from .._app.messages import CALL, FIRED, LAST_DATE, REPLY_TO, WAITING, Address, Answer, MessageInfo, Tick
 from .._codec.invalid import InvalidMessage, WrongType
-from .._wire.protobuf import Message, answer, read_address
-from . import _inbox, _journal, _late, _life_cycle, _replies, _signals
+from .._wire.protobuf import Message, missing_states, read_address
+from . import _attempts, _inbox, _journal, _late, _life_cycle, _replies, _retry, _signals
 from ._call import WEB, Call, past_start
-from ._journal import Caller, Packed, Wake, digest
+from ._journal import AGAIN, CANCEL, Caller, Inbox, Packed, Retry, Wake, digest
 from ._messages import Cancel, Cancelled, Result, Status
+from ._states import Undeclared
 from ._tasks import Step
 from ._values import pack, start_digests
 
@@ -23,11 +26,13 @@ _WAKE = "statefun.workflow/Wake"
 def answer_call(call: Call, messages: list[Message]) -> bytes:
     """The answer of the call."""
     try:
+        call.open()
         for message in messages:
             _take(call, message)
             past_start(lambda: _signals.go_on(call))
-        call.note_status()
-        return answer(call.states.changes(call.is_busy()), call.effects.messages, call.effects.delayed, call.effects.outputs)
+        return call.answer()
+    except Undeclared as pages:
+        return missing_states(pages.specs)
     finally:
         call.close()
 
@@ -51,7 +56,14 @@ def _take(call: Call, message: Message) -> None:
         return
     if sender and not waiting and not sender.function.startswith(WEB) and _take_reply(call, sender, info, typename, data):
         return
-    _handle(call, call.definition.decode(message), message, info)
+    try:
+        value = call.definition.decode(message)
+    except InvalidMessage as error:
+        if not waiting or isinstance(error, WrongType):  # the next deployment may bring the type
+            raise
+        _replies.refuse(call, str(error), 400)
+    else:
+        _handle(call, value, message, info)
 
 
 def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None:
@@ -67,7 +79,12 @@ def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None
     elif isinstance(value, Result):
         _replies.join(call, call.caller)
     elif isinstance(value, Cancel):
-        _cancel(call, value, asker)
+        if not _is_repeated_cancel(call, data, info):
+            _cancel(call, value, asker)
+    elif isinstance(value, Retry):
+        past_start(lambda: _retry.retry(call, value, asker))
+    elif isinstance(value, Tick) and call.definition.inputs.cron and not call.definition.queue and call.id != (id := _id_of(value)):
+        call.context(call.key).send(call.definition.name, id, value)
     elif (packed := pack(value, call.namespace, data)).size() > _journal.MESSAGE_BYTES:
         _replies.refuse(call, f"a start or a signal may have {_journal.MESSAGE_BYTES} bytes: send where its data can be found", 413)
     else:
@@ -75,14 +92,19 @@ def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None
         _start_or_signal(call, value, packed, origin, data, info)
 
 
+def _id_of(tick: Tick) -> str:
+    """Each tick has an address of its own, so that a slow run holds up no other, and each failed one can be retried."""
+    return f"{tick.time.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
+
+
 def _start_or_signal(call: Call, value: Any, packed: Packed, origin: bytes, data: bytes, info: MessageInfo) -> None:
     states, asker = call.states, call.asker()
     if _inbox.is_full(states.inbox, packed.type) and (asker or call.caller is None):  # that of a plain function would be lost
         _replies.refuse(call, "too many signals and starts wait for this run: send it again later", 429)
     elif packed.type in call.definition.starts:
-        _start(call, packed, start_digests(value, packed, data), asker)
+        _start(call, packed, start_digests(value, packed, data), asker, info)
     elif states.ended and not call.definition.queue:
-        states.ended.unread += 1
+        states.ended = msgspec.structs.replace(states.ended, unread=states.ended.unread + 1)
         _replies.fail(call, asker, "the run has ended", 409)
     else:
         source = digest(origin or f"{info.topic}/{info.partition}".encode())
@@ -90,19 +112,26 @@ def _start_or_signal(call: Call, value: Any, packed: Packed, origin: bytes, data
         _replies.tell(call, asker, None)
 
 
-def _start(call: Call, start: Packed, asked: str, asker: Caller | None) -> None:
+def _start(call: Call, start: Packed, asked: str, asker: Caller | None, info: MessageInfo) -> None:
     states = call.states
     start.run, start.caller = digest(f"{call.definition.name}/{call.id} {call.key}".encode(), 12), asker
     before = states.journal or states.ended
     if call.definition.queue and call.is_busy():
         if not _replies.is_deadlock(call, asker):
             _signals.keep(call, msgspec.structs.replace(start, at=call.at))
-    elif before is None or call.definition.queue:
-        _life_cycle.begin(call, start, asked)
+    elif before is None or call.definition.queue or (_has_failed(call) and info._reserved(AGAIN) is not None):
+        begin = _life_cycle.begin_or_fail if asker and asker.waiting else _life_cycle.begin
+        begin(call, _life_cycle.journal_of(call, start, asked))
     elif set(before.asked.split()) & set(asked.split()):
+        if asker is None and states.ended and states.ended.state != "done":
+            call.warn(f"the same start again, whose run has ended as {states.ended.state}: run it again with 'workflows retry'")
         _replies.join(call, asker)
     else:
         _replies.refuse(call, "the run of this id was started with another message", 409)
+
+
+def _has_failed(call: Call) -> bool:
+    return call.states.ended is not None and call.states.ended.state == "failed"
 
 
 def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, data: bytes) -> bool:
@@ -112,7 +141,7 @@ def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, d
         step = call.open_step(named)
     elif info._reserved(CALL):
         pass  # a workflow has sent it as a step, and names the call in its reply
-    elif journal and any(not each.done and each.name.startswith(f"call {sender.function}/") for each in journal.steps):
+    elif journal and call.has_open_call(sender.function):
         step = call.resumed(journal).open_call(sender, typename)
     kinds = call.run.reply_kinds(step) if call.run and step is not None else None
     if step is not None and kinds and kinds.takes(typename):
@@ -129,13 +158,19 @@ def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, d
 
 def _wake(call: Call, value: Wake | Answer, info: MessageInfo) -> None:
     states = call.states
-    if isinstance(value, Answer):
-        if (step := call.open_step(value.tag)) is not None:
+    step = call.open_step(value.tag if isinstance(value, Answer) else value.step)
+    if step is not None and (run := call.run) and (index := step._index) in run.attempts:
+        if result := _attempts.take_answer(run, index, value, call.at) if isinstance(value, Answer) else _attempts.end_pause(run, index):
+            _finish(call, step, result)
+    elif isinstance(value, Answer):
+        if step is not None:
             _finish(call, step, pack(msgspec.structs.replace(value, tag=None), call.namespace))
+    elif value.lost:
+        past_start(lambda: _retry.recover(call, value))
     elif value.signal is None:
         past_start(lambda: _signals.end_timer(call, value.step, _late.overdue(info._reserved(FIRED))))
-    elif states.inbox and states.inbox.id == value.inbox:  # else its run has ended, or the inbox has expired
-        _signals.keep(call, value.signal, value.number)
+    elif states.inbox and value.inbox in (states.inbox.id, states.inbox.former):  # else its run has ended, or the inbox has expired
+        _signals.keep(call, value.signal, value.number if value.inbox == states.inbox.id else 0)
 
 
 def _finish(call: Call, step: Step[Any], result: Packed | None) -> None:
@@ -147,12 +182,20 @@ def _finish(call: Call, step: Step[Any], result: Packed | None) -> None:
         past_start(lambda: run.finish(step, call.at, result))
 
 
+def _is_repeated_cancel(call: Call, data: bytes, info: MessageInfo) -> bool:
+    """'workflows cancel' numbers its Cancel, so that two operators at once do not raise Cancelled twice."""
+    if call.caller or info.topic or not (numbered := re.fullmatch(rb'{"number": ?(\d+)}', data)):
+        return False
+    journal = call.states.journal
+    return journal is None or sum(each.kind() == "cancel" for each in journal.steps) >= int(numbered[1])
+
+
 def _cancel(call: Call, cancel: Cancel, asker: Caller | None) -> None:
     if not cancel.force:
         _signals.give_up_probe(call)
     journal = call.states.journal
     if journal is None:
-        _replies.fail(call, asker, "the run has ended" if call.states.ended else "there is no such run", 409 if call.states.ended else 404)
+        _cancel_without_run(call, asker)
     elif cancel.force and asker and asker.function.startswith(WEB):
         _replies.fail(call, asker, "a web client cannot end a run by force, because nothing would be undone", 403)
     else:
@@ -161,3 +204,23 @@ def _cancel(call: Call, cancel: Cancel, asker: Caller | None) -> None:
         else:
             past_start(lambda: call.resumed(journal).cancel(call.at))
         _replies.tell(call, asker, None)
+
+
+def _cancel_without_run(call: Call, asker: Caller | None) -> None:
+    """Whoever waits for a reply is told that there is no run. Any other Cancel may have overtaken its start, and waits for it."""
+    states = call.states
+    if (end := states.end_of_history()) and end.state == "failed" and not end.cancel and (history := states.history()):
+        history.end = msgspec.structs.replace(end, cancel=True)  # so that a Retry does not pass it by
+        states.set_history(history.without_pages())
+    if states.ended:
+        if _has_failed(call):
+            states.ended = msgspec.structs.replace(states.ended, cancel=True)
+        if asker is None and states.ended.state == "done":
+            call.warn("a Cancel, because the run is done")
+        _replies.fail(call, asker, "the run has ended", 409)
+    elif asker:
+        _replies.fail(call, asker, "there is no such run", 404)
+    else:
+        inbox = states.inbox = states.inbox or Inbox(digest(call.key.encode()))
+        if not _inbox.oldest(inbox, {CANCEL}):
+            _inbox.put(inbox, Packed(CANCEL, msgspec.Raw(b"{}")), 0, is_awaited=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from contextvars import copy_context
 from datetime import datetime, timedelta
@@ -19,12 +18,13 @@ from .._codec.invalid import short
 from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
 from ._failures import error_of
-from ._journal import NO_JSON, Entry, Journal, Packed, Wake, digest
+from ._journal import JSON, NO_JSON, Entry, Journal, Packed, Wake, digest
 from ._messages import Done, Failed, Failure, Misfit, Status
 from ._tasks import Step, Task, Tasks, running_place
-from ._values import Kinds, digest_of
+from ._values import Kinds, digest_of, wire
 
 if TYPE_CHECKING:
+    from ._attempts import Attempts
     from ._definition import Definition
     from ._versions import Version
 
@@ -36,14 +36,17 @@ Effect = Callable[[Context[Any], str], None]
 # Code that catches the Failed of a full journal, and tries again, would never end.
 _MOST_REFUSALS = 10_000
 
+_MOST_CANCELS = 1000  # code that has ignored so many ignores the next one too, and each takes an entry
+
 _MOST_WAITS = 5  # in a status
 
-_NAME, _TURN, _DONE = attrgetter("name"), attrgetter("turn"), attrgetter("done")
+_NAME, _DONE = attrgetter("name"), attrgetter("done")
 
 
 def key_of(journal: Journal, name: str) -> str:
     """The id of a step's message, the token of its timer and the key of its request. It is the same after a restore from a backup."""
-    return "wf-" + digest(f"{journal.run} {name}".encode(), 16)
+    run = f"{journal.run}.{journal.renewed[name]}" if name in journal.renewed else journal.run
+    return "wf-" + digest(f"{run} {name}".encode(), 16)
 
 
 class Run:
@@ -54,10 +57,20 @@ class Run:
 
     def __init__(self, definition: Definition, id: str, journal: Journal, version: Version) -> None:
         self.definition, self.id, self.journal, self.version = definition, id, journal, version
-        self.rules = journal.format
+        self.rules = journal.rules or journal.format
         self.tasks = Tasks(self.rules)
         self.effects: Effects | None = None  # None while the journal is replayed
         self.steps: dict[str, Step[Any]] = {}
+        # These are by index. No call must walk all steps, or a step would cost more in a long run.
+        self.open: dict[int, Step[Any]] = {}
+        self.timers: dict[int, None] = {}  # the open sleeps and time-outs
+        self.attempts: dict[int, Attempts] = {}
+        self.readers: dict[int, Callable[[bytes], Any]] = {}  # of what step functions return
+        self.spared: set[int] = set()  # the steps that undo, or are shielded
+        self.requests: list[tuple[int, int]] = []  # made in this call: the index of the output, and that of the step
+        self.size = journal.start.size()
+        self.argument_bytes = 0  # in attempts
+        self.calls = 0  # since its replay
         self.receives: list[Step[Any]] = []
         self.dates: set[int] = set()  # the timers whose due time in the journal is that of the worker too
         self.failed_calls: set[tuple[str, str]] = set()
@@ -68,28 +81,63 @@ class Run:
         self._results = sorted(filter(_DONE, journal.steps), key=_DONE, reverse=True)  # those that it has not got yet, the next one last
         self._context = copy_context()  # in which results are read, whatever a branch has set
         self._counts: dict[str, int] = {}
-        self._undoing: set[int] = set()
+        self._room = _journal.ROOM[self.rules]
+        self._changed: set[int] = set()  # in this call
+        self._sent: dict[int, tuple[int, int]] = {}  # where the message or the request of a step is among the effects of this call
+        self._this_turn: list[Step[Any]] = []  # the steps with a result to come that have begun since the last result
+        self._moved: dict[tuple[int, str, int], int] = {}  # the timers to which the code now gives another time
         self._timeouts: set[int] = set()  # whose blocks the code is in
         self._turn = self._refusals = 0
-        self._size = journal.start.size()
 
     @property
     def replaying(self) -> bool:
         """Whether the code takes steps that the journal has already, which have no effect."""
         return self.effects is None
 
-    skips_effects = replaying
+    @property
+    def skips_effects(self) -> bool:
+        """Whether a step needs no effect."""
+        return self.effects is None
 
     def replay(self, workflow: Any) -> None:
         """Brings the code to where the run stands."""
-        entries = self.journal.steps
         self.root = self.tasks.spawn(self.version.code(workflow, self.version.start.unpack(self.journal.start)))
+        self._follow()
+
+    def catch_up(self, journal: Journal, written: dict[int, Entry]) -> bool:
+        """Goes on with a journal that shares its list of entries with this run's, and the entries that others have written since."""
+        entries, results = journal.steps, []
+        for index in sorted(written):
+            new = written[index]
+            if index == len(entries):
+                entries.append(new)
+                self._recorded[new.name] = index
+            elif (old := entries[index]).done or (old.name, old.turn, old.input) != (new.name, new.turn, new.input):
+                if old != new:
+                    return False
+                continue
+            entries[index] = new
+            if new.done:
+                results.append(new)
+        self.journal, self._results = journal, sorted(results, key=_DONE, reverse=True)
+        self._follow()
+        return True
+
+    def suspend(self) -> set[int]:
+        """Ends the run's part in a call, and gives the entries that have changed."""
+        changed, self._changed, self.effects = self._changed, set(), None
+        self._sent.clear()
+        self.calls += 1
+        return changed
+
+    def _follow(self) -> None:
+        entries = self.journal.steps
         self.tasks.recall, self.tasks.replaying = self._recall, self.replaying
         self.tasks.run()
         while self._results:
             entry = self._results.pop()
-            if entry.name == "cancel":
-                del self._recorded["cancel"]
+            if entry.name.startswith("cancel"):
+                del self._recorded[entry.name]
             elif entry.name not in self.steps:
                 break
             self._deliver(entry)
@@ -124,31 +172,60 @@ class Run:
         tasks = self.tasks
         if (undoing := tasks.before_step()) is None:
             return Step(tasks, -1, kinds, to)
-        if self._size > (_journal.UNDO_BYTES if undoing else _journal.STEPS_BYTES):
-            self._refusals += 1
-            error = Failed("the journal is full: use wf.restart, or split the work among several workflows")
-            raise error if self._refusals < _MOST_REFUSALS else tasks.abort(RuntimeError(f"the code goes on although {error}"))
+        if self.size > (self._room.undo if undoing else self._room.steps):
+            raise self._full()
         sent = "" if content is NOTHING else digest_of(content, self.rules)
         first = name
         while name in self.steps:
             number = self._counts[first] = self._counts.get(first, 1) + 1
             name = f"{first} #{number}"
-        self._size += len(to_json(name)) + _journal.STEP_BYTES
+        self.size += len(to_json(name)) + _journal.STEP_BYTES
         if self.effects is not None:
-            index = self._add(name, sent, effect, self.effects)
+            index = self._add(Entry(name, self._turn, sent))
+            if effect is not None:
+                self.perform(index, effect)
         else:
             index = self._recorded.pop(name, -1)
-            if (
-                index < 0
-                or (entry := self.journal.steps[index]).turn != self._turn
-                or (entry.input != sent and self.version.compares_values)
-            ):
+            entry = self.journal.steps[index] if index >= 0 else None
+            if entry is None or entry.turn != self._turn or (entry.input != sent and self.version.compares_values):
                 raise self._other_step(name, index)
+            if effect is not None and not entry.done:
+                self.found_open(index, effect)
         if undoing:
-            self._undoing.add(index)
+            self.spared.add(index)
+            if self.effects is not None or self.journal.format == 1:  # an older SDK has not noted it
+                self.journal.steps[index].undo = tasks.exception() is not None or tasks.current is not self.root
         step: Step[Any] = Step(tasks, index, kinds, to)
         self.steps[name] = step
+        if kinds is not None:
+            self.open[index] = step
+            self._this_turn.append(step)
         return step
+
+    def found_open(self, index: int, effect: Effect) -> None:
+        """A replay has come to a step without a result. Its effect has happened."""
+
+    def has_room(self, steps: int) -> bool:
+        """Whether so many further steps can fit at all."""
+        return self.size + steps * _journal.STEP_BYTES <= self._room.steps
+
+    def _full(self) -> BaseException:
+        """The steps that were to begin together with the refused one are taken back, so that a fan-out is made whole or not at all."""
+        self._refusals += 1
+        error = Failed("the journal is full: use wf.restart, or split the work among several workflows")
+        for step in self._this_turn if self.rules > 1 else ():
+            if (index := step._index) in self.spared or not self.journal.steps[index].asks():
+                continue
+            if self.effects is not None:
+                self.change(index).left = True
+                message, output = self._sent[index]
+                effects, at = (self.effects.messages, message) if step._to else (self.effects.outputs, output)
+                effects[at] = b""
+            self._close(index)
+            step._error = error
+            self.tasks.finish(step, -1)
+        self._this_turn.clear()
+        return error if self._refusals < _MOST_REFUSALS else self.tasks.abort(RuntimeError(f"the code goes on although {error}"))
 
     def _other_step(self, name: str, index: int) -> BaseException:
         entries = self.journal.steps
@@ -159,34 +236,64 @@ class Run:
             cause = f'the code begins "{name}" where the run began {began}'
         return self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
 
-    def _add(self, name: str, sent: str, effect: Effect | None, effects: Effects) -> int:
+    def _add(self, entry: Entry) -> int:
         index = len(self.journal.steps)
-        self.journal.steps.append(Entry(name, self._turn, sent))
-        if effect is not None:
-            try:
-                effect(self.definition.context(self.id, effects, key_of(self.journal, name), self.now), f"{self.journal.run}.{index}")
-            except Exception as error:  # a replay would not raise it, so the code must not catch it
-                raise self.tasks.abort(error) from None
+        if self.journal.format > 1:
+            entry.n = index
+        self.journal.steps.append(entry)
+        self._changed.add(index)
         return index
+
+    def change(self, index: int) -> Entry:
+        """An entry that is about to change."""
+        self._changed.add(index)
+        return self.journal.steps[index]
+
+    def context(self, index: int, at: int | None = None) -> Context[Any]:
+        """The context for the effects of a step, whose key is the id of its message."""
+        assert self.effects is not None
+        return self.definition.context(self.id, self.effects, key_of(self.journal, self.journal.steps[index].name), at or self.now)
+
+    def perform(self, index: int, effect: Effect) -> None:
+        """Lets a step that the code begins have its effect."""
+        assert self.effects is not None
+        self._sent[index] = len(self.effects.messages), len(self.effects.outputs)
+        try:
+            effect(self.context(index), self.journal.tag(index))
+        except Exception as error:  # a replay would not raise it, so the code must not catch it
+            raise self.tasks.abort(error) from None
+
+    def set_timer(self, index: int, time: timedelta | datetime, now: int) -> None:
+        """Sends the delayed message that ends a timer or a pause."""
+        ctx, wake = self.context(index, now), Wake(self.journal.tag(index))
+        if self.journal.reverted:  # the worker refuses a token that is in use
+            ctx.cancel(ctx.message.id)
+        if isinstance(time, datetime):
+            ctx.send(self.definition.name, self.id, wake, at=max(time, EPOCH + MILLISECOND), token=ctx.message.id)
+        else:
+            ctx.send(self.definition.name, self.id, wake, after=time, token=ctx.message.id)
+
+    def cancel_timer(self, index: int) -> None:
+        """Cancels that message."""
+        assert self.effects is not None
+        self.definition.context(self.id, self.effects, "", 0).cancel(key_of(self.journal, self.journal.steps[index].name))
 
     def timer(self, name: str, time: timedelta | datetime) -> Step[None]:
         """Begins a sleep or a time-out."""
         due = self._due(name, time)
-
-        def effect(ctx: Context[Any], step: str) -> None:
-            self.journal.steps[-1].due, to, token = due, self.definition.name, ctx.message.id
-            if isinstance(time, datetime):
-                ctx.send(to, self.id, Wake(step), at=max(time, EPOCH + MILLISECOND), token=token)
-            else:
-                ctx.send(to, self.id, Wake(step), after=(due - self.now) * MILLISECOND, token=token)
-
-        step = self.begin(name, NOTHING, effect)
-        if self.replaying and step._index >= 0 and self.journal.steps[step._index].due != due:
-            self._refuse_swap(name, self.journal.steps[step._index], due)
+        step = self.begin(name, NOTHING, None)
+        if (index := step._index) < 0:
+            return step
+        entry, self.open[index], self.timers[index] = self.journal.steps[index], step, None
+        if not self.replaying:
+            entry.due = due
+            self.set_timer(index, time if isinstance(time, datetime) else (due - self.now) * MILLISECOND, self.now)
+        if entry.due != due:
+            self._refuse_swap(name, entry, due)
         elif isinstance(time, datetime):
-            self.dates.add(step._index)
+            self.dates.add(index)
         if name == "timeout":
-            self._timeouts.add(step._index)
+            self._timeouts.add(index)
         return step
 
     def _due(self, name: str, time: timedelta | datetime) -> int:
@@ -204,34 +311,47 @@ class Run:
         return max(1, due)
 
     def _refuse_swap(self, name: str, entry: Entry, due: int) -> None:
-        """A timer may have another time than it had. But with that of one that began beside it, each would end at the time of the other."""
-        entries = self.journal.steps
-        for other in entries[bisect_left(entries, entry.turn, key=_TURN) : bisect_right(entries, entry.turn, key=_TURN)]:
-            if other.due == due and other.name.partition(" ")[0] == name:
-                cause = f'"{entry.name}" has the time with which the run began "{other.name}"'
-                raise self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
+        """A timer may have another time than it had. But timers that have traded their times have traded their places in the code."""
+        self._moved[entry.turn, name, entry.due] = due
+        seen: set[int] = set()
+        while due not in seen and (entry.turn, name, due) in self._moved:
+            seen.add(due)
+            due = self._moved[entry.turn, name, due]
+        if entry.due in seen:
+            other = next(each for each in self.journal.steps if (each.turn, each.kind(), each.due) == (entry.turn, name, due))
+            cause = f'"{other.name}" and "{entry.name}" have traded the times with which the run began them'
+            raise self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
 
     def leave(self, timeout: Step[None]) -> None:
         """Ends a time-out, whose block the code has left."""
         self._timeouts.discard(timeout._index)
+        self._close(timeout._index)
         if self.effects is not None and self.tasks.stop is None and not timeout._done:
-            entry = self.journal.steps[timeout._index]
-            entry.left = True
-            self.definition.context(self.id, self.effects, "", 0).cancel(key_of(self.journal, entry.name))
+            self.change(timeout._index).left = True
+            self.cancel_timer(timeout._index)
+
+    def _close(self, index: int) -> None:
+        self.open.pop(index, None)
+        self.timers.pop(index, None)
+        if self.readers.pop(index, None) and (attempts := self.attempts.pop(index, None)):
+            self.argument_bytes -= len(attempts.arguments)
 
     def finish(self, step: Step[Any], at: int, result: Packed | None = None) -> None:
         """Notes the result of a step, and lets the code go on."""
-        entry = self.journal.steps[step._index]
-        room = _journal.UNDO_BYTES if step._index in self._undoing else _journal.RESULTS_BYTES
-        entry.full = result is not None and self._size + result.size() > room
+        entry = self.change(step._index)
+        room = self._room.undo if step._index in self.spared else self._room.results
+        entry.full = result is not None and self.size + result.size() > room
         entry.done, entry.at, entry.result = self._turn + 1, at, None if entry.full else result
         self._deliver(entry)
 
     def cancel(self, at: int) -> None:
-        """Raises Cancelled in the code, unless that has happened before."""
-        if not self.tasks.cancelled:
-            self.journal.steps.append(entry := Entry("cancel", self._turn, done=self._turn + 1, at=at))
-            self._deliver(entry)
+        """Raises Cancelled in the code."""
+        if (before := self.tasks.cancels) >= _MOST_CANCELS:
+            return
+        if before:
+            self.journal.raise_format()
+        self._add(entry := Entry(f"cancel #{before + 1}" if before else "cancel", self._turn, done=self._turn + 1, at=at))
+        self._deliver(entry)
 
     def _deliver(self, entry: Entry) -> None:
         step = self.steps.get(entry.name)
@@ -246,15 +366,23 @@ class Run:
         """Goes on to the turn of a result, and gives the step its value. If that cannot be read, nothing has changed."""
         result = entry.result
         if step is not None and result is not None and step._kinds is not None:
-            value = self._context.run(step._kinds.unpack, result)
-            self._size += result.size()
+            if result.type == JSON:
+                value = self._context.run(self.readers[step._index], wire(result))
+            else:
+                value = self._context.run(step._kinds.unpack, result)
+            self.size += result.size()
             if type(value) is Failure:
                 step._error = error_of(value, self.rules)
+                if step._to and self.rules > 1:
+                    self.failed_calls.add(step._to)
             elif type(value) is not Done:
                 step._value = value
         elif step is not None and entry.full:
             step._error = Failed(f'the journal has no room for the result of "{entry.name}"')
+        if step is not None:
+            self._close(step._index)
         self._turn = entry.done
+        self._this_turn.clear()
         if entry.at > self.now:
             self.now = entry.at
 
@@ -269,7 +397,7 @@ class Run:
 
     def open_call(self, to: tuple[str, str], typename: str) -> Step[Any] | None:
         """The oldest call of an address that has no reply yet, and takes one of the type."""
-        calls = (each for each in self.steps.values() if each._to == to and not each._done)
+        calls = (each for each in self.open.values() if each._to == to)
         return next((each for each in calls if each._kinds and each._kinds.takes(typename)), None)
 
     def races_with_signal(self, step: Step[Any]) -> bool:
@@ -278,7 +406,7 @@ class Run:
 
     def awaited(self) -> list[str]:
         """The names of the steps that the code waits for."""
-        return [name for name, step in self.steps.items() if step._waiters]
+        return [self.journal.steps[index].name for index, step in self.open.items() if step._waiters]
 
     def status(self, signals: int) -> Status:
         """Where the run stands."""

@@ -32,7 +32,7 @@ def go_on(call: Call) -> None:
         if run and run.root.has_ended():
             _life_cycle.conclude(call, run)
         elif start := _life_cycle.next_start(call):
-            _life_cycle.begin_queued(call, start)
+            _life_cycle.begin_or_fail(call, _life_cycle.journal_of(call, start, ""))
         else:
             return
     raise RecursionError(f"{call.definition.name} restarts for ever, and never waits")

@@ -1,0 +1,103 @@
+"""The attempts of a step that runs a Python function. Each is a request, which the worker makes only after its commit.
+
+All attempts share one entry of the journal, and the code of the workflow sees only the last one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import timedelta
+from typing import Any, NamedTuple
+
+import msgspec
+
+from .._app.messages import MILLISECOND, Answer
+from .._app.steps import StepFunction
+from ._failures import failure_of
+from ._journal import FAILURE, JSON, Entry, Packed
+from ._messages import Failed
+from ._run import NOTHING, Run
+from ._tasks import Step
+from ._values import _json_or_bytes, kinds_of, pack
+
+_LONGEST_ERROR = 300  # in the entry of a step that is tried again
+
+
+class Attempts(NamedTuple):
+    """What the next attempt of an open step needs. The journal has no arguments: a replay makes them again."""
+
+    function: StepFunction[..., Any]
+    arguments: bytes
+    cancels: int  # how many had come when the step began
+
+
+def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Step[Any]:
+    """Begins the step of wf.run."""
+    if not isinstance(function, StepFunction):
+        raise TypeError(f"{function!r} is no step: declare the function with @app.step, and write wf.run(function, argument, …)")
+    step = run.begin(f"run {function.label}", NOTHING, None, kinds_of(None, run.definition.app.namespace))
+    index = step._index
+    if index < 0:
+        return step
+    run.readers[index] = function.read
+    if run.journal.steps[index].is_open():
+        try:
+            arguments = function.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
+        except Exception as error:  # a later replay would not raise it, so the code must not catch it
+            raise run.tasks.abort(error) from None
+        run.attempts[index] = Attempts(function, arguments, run.tasks.cancels)
+        run.argument_bytes += len(arguments)
+        if not run.replaying:
+            run.journal.raise_format()
+            run.perform(index, lambda ctx, tag: function.request(ctx, arguments, ctx.message.id, 1, tag))
+    return step
+
+
+def request(run: Run, index: int) -> None:
+    """Makes the request of the present attempt."""
+    (function, arguments, _), entry = run.attempts[index], run.journal.steps[index]
+    ctx = run.context(index)
+    function.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index))
+
+
+def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
+    """The result of the step, if the attempt was its last one."""
+    function, entry = run.attempts[index].function, run.change(index)
+    if entry.due:
+        return None
+    outcome = function.outcome(answer)
+    entry.took = outcome.took
+    if outcome.value is not None:
+        return _json_or_bytes(JSON, outcome.value)
+    if outcome.busy is None:
+        entry.failures += 1
+    if outcome.failure is not None:
+        return Packed(FAILURE, msgspec.Raw(outcome.failure))
+    if outcome.final or (outcome.busy is None and entry.failures >= function.attempts) or _is_cancelled(run, index):
+        return _failure(run, function, entry, outcome.error)
+    pause = function.pause(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
+    entry.error, entry.round, entry.due = outcome.error[:_LONGEST_ERROR], entry.round + 1, at + pause // MILLISECOND
+    run.set_timer(index, pause, at)
+    return None
+
+
+def end_pause(run: Run, index: int) -> Packed | None:
+    """Begins the next attempt, or gives the result of a step whose run was cancelled meanwhile."""
+    entry = run.change(index)
+    if not entry.due:  # a timer that was set again has come twice
+        return None
+    entry.due = 0
+    if _is_cancelled(run, index):
+        return _failure(run, run.attempts[index].function, entry, entry.error)
+    request(run, index)
+    return None
+
+
+def _is_cancelled(run: Run, index: int) -> bool:
+    return run.tasks.cancels > run.attempts[index].cancels and index not in run.spared
+
+
+def _failure(run: Run, function: StepFunction[..., Any], entry: Entry, error: str) -> Packed:
+    entry.error = ""  # the result has it
+    reason = f"the step {function.label} failed in attempt {max(1, entry.failures)}: {error}"
+    return pack(failure_of(Failed(reason)), run.definition.app.namespace)

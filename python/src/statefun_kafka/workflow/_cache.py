@@ -1,0 +1,106 @@
+"""Keeps suspended runs between calls, so that a step does not cost a replay of all steps before it.
+
+The journal that comes with a call is the truth. A kept run is used only if that journal is its own, or continues its own, as it does
+after calls that other processes have answered. After an aborted transaction neither holds, and the run is replayed.
+"""
+
+from __future__ import annotations
+
+import atexit
+import os
+from collections import OrderedDict
+from collections.abc import Sequence
+from contextlib import suppress
+from threading import Lock
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from . import _pages
+from ._journal import Journal
+from ._run import Run
+
+_SETTING = "STATEFUN_WORKFLOW_CACHE_MIB"
+
+# Python cannot say what a coroutine holds. These are estimates for a run, for a step, and for the objects made of a byte of JSON.
+_RUN_BYTES, _STEP_BYTES, _GROWTH = 32 << 10, 512, 4
+
+
+class Kept(NamedTuple):
+    """A run, and the head of its journal as it was answered."""
+
+    run: Run
+    head: bytes
+    changed: set[int]  # the entries in that head
+    size: int
+
+
+class Cache:
+    """The runs that were called last, up to a number of bytes."""
+
+    def __init__(self, limit: int) -> None:
+        self.limit, self.size = limit, 0
+        self._runs: OrderedDict[tuple[object, str], Kept] = OrderedDict()
+        self._lock = Lock()  # a program may call an App from several threads
+
+    def take(self, definition: object, id: str) -> Kept | None:
+        """Takes a run out. So a call that fails leaves no run behind that is ahead of its journal."""
+        with self._lock:
+            if (kept := self._runs.pop((definition, id), None)) is not None:
+                self.size -= kept.size
+            return kept
+
+    def put(self, run: Run, head: bytes, changed: set[int]) -> None:
+        """Keeps a run, and drops those that have waited longest."""
+        size = _RUN_BYTES + _STEP_BYTES * len(run.steps) + _GROWTH * run.size + run.argument_bytes
+        kept, dropped = Kept(run, head, changed, size), []
+        with self._lock:
+            if size > self.limit or self._runs.setdefault((run.definition, run.id), kept) is not kept:
+                dropped.append(run)
+            else:
+                self.size += size
+            while self.size > self.limit:
+                _, oldest = self._runs.popitem(last=False)
+                self.size -= oldest.size
+                dropped.append(oldest.run)
+        for each in dropped:
+            drop(each)
+
+    def clear(self) -> None:
+        """Drops all runs."""
+        with self._lock:
+            dropped, self._runs, self.size = self._runs, OrderedDict(), 0
+        for each in dropped.values():
+            drop(each.run)
+
+
+def drop(run: Run) -> None:
+    """Ends the code of a run. Code that refuses to end must not fail the call of another run."""
+    with suppress(TypeError):
+        run.tasks.close()
+
+
+def catch_up(kept: Kept, head: Journal, pages: Sequence[bytes]) -> bool:
+    """Replays what a journal has beyond that of a kept run. If it does not continue that one, the run is of no more use."""
+    old = kept.run.journal
+    if 1 in (head.format, old.format) or (head.run, head.epoch, head.began) != (old.run, old.epoch, old.began):
+        return False
+    try:
+        entries = _pages.entries_since(head, pages, sum(old.pages), old.sum)
+        start = entries.pop(_pages.START).result if _pages.START in entries else old.start if head.pages else head.start
+        if start != old.start or not entries.keys() >= kept.changed:
+            return False
+        return kept.run.catch_up(replace(head, start=start, steps=old.steps), entries)
+    except Exception:  # a replay from the start tries the other versions too, and names the cause
+        return False
+
+
+def _limit() -> int:
+    text = os.environ.get(_SETTING, "").strip() or "128"
+    if not text.isdecimal():
+        raise ValueError(f"{_SETTING}={text} is no number of MiB: write, for example, {_SETTING}=256")
+    return int(text) << 20
+
+
+runs = Cache(_limit())
+atexit.register(runs.clear)  # or the garbage collector would end the code, whose finally blocks would then take steps

@@ -1,0 +1,187 @@
+"""Begins steps again: those of a failed run after Retry, and those whose timers, requests or replies may be lost.
+
+'workflows retry' tells beforehand what will repeat, so internal/protocol/workflow has the rule of _cut too.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import Any
+
+from msgspec.structs import replace
+
+from .._app.context import Effects
+from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer
+from . import _attempts, _inbox, _life_cycle, _replies, _signals
+from ._call import WEB, Call
+from ._journal import CANCEL, FAILURE, Caller, Entry, Journal, Packed, Retry, Wake
+from ._messages import Failure, Misfit, Result
+from ._run import Effect, Run, key_of
+from ._tasks import Step
+from ._values import pack
+from ._versions import resume
+
+
+class _Refused(Exception):
+    """Why a run is not retried."""
+
+
+class _Rerun(Run):
+    """A run whose replay notes what its open steps have sent."""
+
+    skips_effects = False
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.sent: dict[int, Effects] = {}
+        self.times: dict[int, timedelta | datetime] = {}
+
+    def found_open(self, index: int, effect: Effect) -> None:
+        """The effect is made now, because the code may change the message later."""
+        entry = self.journal.steps[index]
+        if entry.asks():
+            self.sent[index] = effects = Effects(self.definition, {})
+            effect(self.definition.context(self.id, effects, key_of(self.journal, entry.name), self.now), self.journal.tag(index))
+
+    def timer(self, name: str, time: timedelta | datetime) -> Step[None]:
+        """Notes the time, which the journal has only as a date."""
+        step = super().timer(name, time)
+        self.times[step._index] = time
+        return step
+
+    def ask_again(self, index: int, effects: Effects) -> None:
+        """Repeats a call, a request or an attempt."""
+        if index in self.attempts:
+            _attempts.request(self, index)
+        elif sent := self.sent.pop(index, None):
+            effects.messages += sent.messages
+            effects.outputs += sent.outputs
+
+
+def _rerun(call: Call, journal: Journal) -> _Rerun:
+    call.close()
+    run = resume(call.definition, call.id, journal, _Rerun)
+    assert isinstance(run, _Rerun)
+    call.run, run.effects = run, call.effects
+    return run
+
+
+def retry(call: Call, message: Retry, asker: Caller | None) -> None:
+    """Lets the run of the history go on from a step. A refusal must not fail the call, behind which all other messages would wait."""
+    try:
+        if message.force and asker and asker.function.startswith(WEB):
+            raise _Refused("a web client cannot force it")
+        history = _history(call, message)
+        journal, results, signals = _cut(history, message)
+        run = _rerun(call, journal) if journal.steps else None
+    except (_Refused, Misfit) as refusal:
+        call.warn(f"a Retry: {refusal}")
+        _replies.fail(call, asker, f"the run is not retried: {refusal}", 409)
+        return
+    call.states.set_history(None)
+    if run is None:
+        _life_cycle.begin_or_fail(call, journal)
+    else:
+        call.states.begin(journal)
+        _begin_again(call, run, results)
+    later = _inbox.take_all(call.states.inbox)
+    for signal in (*signals, *history.unread, *later):
+        if signal.type != CANCEL:
+            _signals.keep(call, signal)
+    _replies.tell(call, asker, None)
+
+
+def _history(call: Call, message: Retry) -> Journal:
+    states = call.states
+    if states.journal is not None:
+        raise _Refused("a run is under way")
+    history = states.history()
+    if history is None or history.end is None:
+        raise _Refused("no failed run is kept at this address")
+    is_outdated = states.ended and states.ended.at != history.end.at and not call.definition.queue  # an older SDK leaves the history
+    if is_outdated or (message.run and (message.run, message.epoch) != (history.run, history.epoch)):
+        raise _Refused("another run has ended since")
+    if history.end.state == "done" and not message.force:
+        raise _Refused("it is done, so it takes force")
+    if history.end.cancel and not message.force:
+        raise _Refused("a Cancel has come for it, so it takes force")
+    return history
+
+
+def _cut(history: Journal, message: Retry) -> tuple[Journal, list[Entry], list[Packed]]:
+    """The journal as it was before the result of the step, the later results that stay, and the signals that were received since."""
+    name = message.step or (history.end.step if history.end else "")
+    step = next((each for each in history.steps if each.name == name), None)
+    if name and step is None:
+        raise _Refused(f'it has no step "{name}"')
+    cut = 0 if step is None else step.done or step.turn + (step.kind() not in ("send", "publish"))
+    cut = min([cut, *(each.done for each in history.steps if each.kind() == "cancel")])
+    kept = [each for each in history.steps if each.turn < cut and each.kind() != "cancel"]
+    undone = next((each for each in history.steps[len(kept) :] if each.undo and (each.asks() or each.kind() == "send")), None)
+    if undone and not message.force:
+        raise _Refused(f'"{undone.name}" may have undone an earlier step, so it takes force')
+    later = sorted((each for each in history.steps if each.done >= cut and each.result), key=lambda each: each.done)
+    results = [
+        each for each in later if each.turn < cut and each is not step and each.asks() and each.result and each.result.type != FAILURE
+    ]
+    signals = [each.result for each in later if each.kind() == "receive" and each.result]
+    steps = [each if 0 < each.done < cut else each.reopened() for each in kept]
+    renewed = history.renewed | ({name: history.epoch + 1} if message.new_key else {})
+    return replace(history.without_pages(), steps=steps, epoch=history.epoch + 1, renewed=renewed, end=None, unread=[]), results, signals
+
+
+def _begin_again(call: Call, run: _Rerun, results: list[Entry]) -> None:
+    entries, answered = run.journal.steps, {each.n for each in results}
+    for index, entry in enumerate(entries):
+        if index not in run.open:
+            entry.left = not entry.done and (entry.asks() or index in run.times)
+        elif index in run.timers:
+            time = run.times[index]
+            if isinstance(time, timedelta):
+                time = max(time, timedelta())
+                entry.due = call.at + time // MILLISECOND
+            run.set_timer(index, time, call.at)
+        elif index not in answered:
+            run.ask_again(index, call.effects)
+    for old in results:
+        entries[old.n].failures, entries[old.n].took = old.failures, old.took
+        if not run.root.has_ended():
+            run.finish(run.open[old.n], old.at, old.result)
+
+
+def recover(call: Call, notice: Wake) -> None:
+    """Lets the step with a tag, or with * each open step, go on without what it has waited for."""
+    journal, inbox, lost = call.states.journal, call.states.inbox, notice.lost
+    if lost == "*" and inbox and (count := _inbox.forget_round(inbox)):
+        call.warn(f"{count} signals and starts that had found no room, and may be lost")
+    if journal is None or notice.run not in ("", journal.run) or (lost != "*" and call.open_step(lost) is None):
+        return
+    call.resumed(journal)
+    run = _rerun(call, journal)
+    journal.reverted |= lost == "*"
+    unknown: list[tuple[Step[Any], Failure | Answer]] = []
+    for index, step in list(run.open.items()):
+        entry = journal.steps[index]
+        if lost not in ("*", journal.tag(index)) or (notice.steps is not None and index >= notice.steps):
+            continue
+        if entry.due:
+            run.cancel_timer(index)
+            run.set_timer(index, EPOCH + entry.due * MILLISECOND, call.at)
+        elif _has_one_attempt(call, entry):
+            unknown.append((step, Answer(error="ended")))
+        elif step._to is None:
+            run.ask_again(index, call.effects)
+        elif call.definition.is_start_of_single_run(step._to[0], entry.name):
+            headers = {CALL: journal.tag(index), WAITING: f"{journal.waiting} {call.definition.address(call.id)}"}
+            run.context(index).send(*step._to, Result(), headers=headers)
+        else:  # a function would act twice on the same message
+            unknown.append((step, Failure(f'the outcome of "{entry.name}" is unknown, because the call or its reply may be lost')))
+    for step, failure in unknown:
+        if not run.root.has_ended():
+            run.finish(step, call.at, pack(failure, call.namespace))
+
+
+def _has_one_attempt(call: Call, entry: Entry) -> bool:
+    """Whether it is a request to a service that must not be asked twice."""
+    service = call.definition.app.services.get(entry.name.split()[1]) if entry.kind() == "request" else None
+    return service is not None and service.keys.get("maxAttempts") == 1
