@@ -3,6 +3,7 @@ package calls
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -13,7 +14,8 @@ import (
 
 // packRequest turns a request to a service into an outbox entry. It is checked here: a function learns only from a refused answer what is wrong with it.
 func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) error {
-	value, err := requestIn(protocol.ArgumentOf(m))
+	argument := protocol.ArgumentOf(m)
+	value, err := requestIn(argument)
 	var request httpout.Request
 	if err == nil {
 		request, err = httpout.AcceptRequest(value, to.http)
@@ -28,10 +30,19 @@ func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) erro
 	if request.Share != "" {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: httpout.HeaderShare, Value: []byte(request.Share)})
 	}
+	if overlaps(argument) {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: httpout.HeaderOverlap, Value: []byte("1")})
+	}
 	if a.Trace != nil {
 		a.traceRecord(r)
 	}
 	return c.addToOutbox(a, OutboxEntry{to.name, outbox.AppendRecord(nil, r)}, "egress "+to.name+": a request")
+}
+
+// overlaps reports whether the value of a request has httpout.HeaderOverlap.
+func overlaps(argument []byte) bool {
+	headers, err := protocol.Metadata(argument)
+	return err == nil && slices.ContainsFunc(headers, func(h protocol.KafkaHeader) bool { return h.Key == httpout.HeaderOverlap })
 }
 
 // requestIn finds the JSON of a request. The official Go SDK can only send Kafka records, whose value it is then; their topic means nothing.

@@ -68,7 +68,8 @@ func (s *Service) add(feed *partitionFeed, all []facts) {
 			s.addresses++
 		}
 		q := &request{address: a, seq: f.seq, since: f.since, id: f.id, key: f.key, bytes: f.bytes, inherited: f.seq < feed.Inherited}
-		q.doubtful = q.inherited && int(a.requests) < s.Egress.PerAddress
+		q.overlaps = f.overlaps && s.Egress.PerAddress == 1 // The default is there for the order. Any other number is a limit.
+		q.doubtful = q.inherited && a.mayHaveBegun(q, s.Egress.PerAddress)
 		feed.link(q, f.share)
 		a.requests++
 		if r := s.kept[q.id]; r != nil {
@@ -87,6 +88,7 @@ func (s *Service) resume(r *run, q *request) {
 	r.inherit(q)
 	if r.open {
 		q.address.open++
+		q.address.overlapping = q.overlaps
 	}
 	switch {
 	case r.outcome != nil:

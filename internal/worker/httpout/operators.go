@@ -78,7 +78,7 @@ func (s *Service) Retry(ctx context.Context, id string, dryRun bool) error {
 			return ErrPaused
 		case q.address.feed.leaving:
 			return ErrLeaving
-		case r == nil && (q.address.first != q || q.address.open >= s.Egress.PerAddress):
+		case r == nil && (q.address.first != q || !q.address.admits(q, s.Egress.PerAddress)):
 			return ErrBehind
 		case r != nil && r.outcome != nil:
 			return ErrEnded

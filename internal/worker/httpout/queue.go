@@ -22,6 +22,7 @@ type request struct {
 	bytes        int32
 	inherited    bool // its row was there when the worker took the partition over
 	doubtful     bool // and no earlier request of its address kept the last owner from making it
+	overlaps     bool // see HeaderOverlap
 }
 
 func (r *request) idempotencyKey() string {
@@ -53,6 +54,21 @@ type address struct {
 	open        int      // requests that have begun
 	requests    int32    // all whose rows are there; with 32 bits an address takes 64 bytes
 	turn        bool     // it is among those whose turn comes
+	overlapping bool     // the requests that have begun may overlap
+}
+
+// admits reports whether the requests that have begun leave room for the next one of the address.
+func (a *address) admits(next *request, perAddress int) bool {
+	return a.open < perAddress || next.overlaps && a.overlapping
+}
+
+// mayHaveBegun reports whether the last owner of the partition could make a request that is about to join the address.
+func (a *address) mayHaveBegun(q *request, perAddress int) bool {
+	allOverlap := a.overlapping
+	if a.last != nil {
+		allOverlap = a.last.overlaps && a.last.doubtful
+	}
+	return int(a.requests) < perAddress || q.overlaps && allOverlap
 }
 
 // push puts a request behind those of its address that wait.

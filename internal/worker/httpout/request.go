@@ -18,6 +18,9 @@ const (
 	// HeaderShare is the header of a request's row with its share. The share is not stored in the JSON: an older worker that takes the row
 	// over ignores an unknown header, but an unknown key would make the request a dead letter, and its function would get no answer.
 	HeaderShare = "statefun.http/share"
+	// HeaderOverlap marks a request that need not wait for other marked requests of its address. A function sets it on the request's value, and the
+	// row keeps it. An older worker ignores both, and makes the requests one by one.
+	HeaderOverlap = "statefun.http/overlap"
 )
 
 // A Request is what a function asks a service.

@@ -25,6 +25,7 @@ type facts struct {
 	function protocol.TypeName
 	sender   string
 	share    share
+	overlaps bool
 }
 
 // An id is that of a row as a UUID. It is the same in each repeat of a request, by whatever worker, and after a restore.
@@ -63,7 +64,7 @@ func factsOf(key, value []byte) (f facts, err error) {
 	} else if err != nil {
 		return f, nil //nolint:nilerr // it is refused when its turn comes
 	}
-	f.function, f.share = s.function, shareNamed(s.share)
+	f.function, f.share, f.overlaps = s.function, shareNamed(s.share), s.overlaps
 	if bytes.Contains(s.value, []byte(`"key"`)) {
 		var own struct{ Key string }
 		if json.Unmarshal(s.value, &own) == nil {
@@ -87,6 +88,7 @@ type stored struct {
 	function protocol.TypeName
 	value    []byte // the JSON of the request, without its share
 	share    string
+	overlaps bool
 	trace    *protocol.Trace // that goes on in the service, and with the answer; nil: none
 }
 
@@ -112,7 +114,7 @@ func storedOf(payload []byte) (s stored, err error) {
 	if s.function.Name == "" {
 		return s, errNoRequest
 	}
-	s.value, s.share = record.Value, headers[HeaderShare]
+	s.value, s.share, s.overlaps = record.Value, headers[HeaderShare], headers[HeaderOverlap] != ""
 	return s, nil
 }
 

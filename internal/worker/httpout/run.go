@@ -208,7 +208,7 @@ func (s *Service) takesTurn(a *address) {
 	case a.requests == 0:
 		delete(a.feed.addresses, a.sender)
 		s.addresses--
-	case a.first != nil && !a.turn && a.open < s.Egress.PerAddress:
+	case a.first != nil && !a.turn && a.admits(a.first, s.Egress.PerAddress):
 		a.turn = true
 		s.fresh.push(a)
 	}

@@ -177,7 +177,7 @@ func (s *Service) pickFresh(now time.Time) *run {
 		for a.first != nil && s.expired(a.first.since, now) {
 			s.giveUp(s.start(a.first, false))
 		}
-		if a.first == nil || a.open >= s.Egress.PerAddress || a.feed.leaving {
+		if a.first == nil || !a.admits(a.first, s.Egress.PerAddress) || a.feed.leaving {
 			continue
 		}
 		r := s.start(a.first, true)
@@ -219,7 +219,7 @@ func (s *Service) expire(now time.Time) (next time.Time) {
 		r := feed.first
 		for ; r != nil && s.expired(r.since, now); r = r.newer {
 			switch {
-			case r.run == nil && r.address.first == r && r.address.open < s.Egress.PerAddress:
+			case r.run == nil && r.address.first == r && r.address.admits(r, s.Egress.PerAddress):
 				s.giveUp(s.start(r, false))
 			case r.run != nil && r.run.outcome == nil && !r.run.calling:
 				s.giveUp(r.run)
@@ -243,6 +243,7 @@ func (s *Service) start(q *request, open bool) *run {
 	q.run.inherit(q)
 	if open {
 		q.address.open++
+		q.address.overlapping = q.overlaps
 	}
 	return q.run
 }
