@@ -30,6 +30,7 @@ require (
 	github.com/twmb/franz-go/pkg/kmsg v1.15.2
 	github.com/twmb/franz-go/pkg/sr v1.9.0 // tests only: a schema registry in the process, with faults on demand
 	go.opentelemetry.io/proto/otlp v1.9.0 // tests only: decodes the traces that workers send
+	golang.org/x/crypto v0.58.0 // BLAKE2, by which the call of a workflow names its sender
 	golang.org/x/oauth2 v0.38.0 // finds Google's credentials
 	golang.org/x/sync v0.24.0
 	google.golang.org/protobuf v1.36.12 // protowire for the codec of package protocol; topics in Protobuf; generated messages in tests
@@ -80,7 +81,6 @@ require (
 	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/rogpeppe/go-internal v1.14.1 // indirect
-	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp v0.0.0-20230626212559-97b1e661b5df // indirect
 	golang.org/x/sys v0.49.0
 	golang.org/x/text v0.43.0

@@ -159,6 +159,22 @@ func (c *Call) Rest() {
 	}
 }
 
+// SetAside gives the messages of a call back whose answer has to wait for room. They wait on disk, and the address is not called until Recall.
+func (c *Call) SetAside() {
+	c.Rest()
+	c.Task.Hold(c.Queue)
+	if c.Task.awaited != nil {
+		c.Task.awaited.failed(c.Queue)
+	}
+}
+
+// Recall ends SetAside. An address that waits for its turn anyway gets a second one, which does no harm.
+func (t *Task) Recall(a protocol.Address) {
+	if q := t.find(a); q != nil && q.turn != noTurn && q.flight == nil {
+		t.Ready(q)
+	}
+}
+
 // Suspect tells an address whose last call failed, or was given back because its endpoint is down: it may be its own
 // fault.
 func (q *Queue) Suspect() bool { return q.attempts > 0 || q.last == returned }

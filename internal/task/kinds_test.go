@@ -33,7 +33,6 @@ func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 		"worker/deadletter/treat.go": {RowLetterMark},
 		"worker/operate/change.go":   {RowState},
 		"worker/operate/import.go":   {RowState},
-		"worker/operate/revert.go":   {RowState},
 		"worker/outbox/partition.go": {RowOutbox},
 	}
 	writes := regexp.MustCompile(`state\.Append(Value|Pending|Timer|Outbox)\(|\.(Set|Import)Value\(`)

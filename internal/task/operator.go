@@ -123,10 +123,14 @@ func (t *Task) Single(a protocol.Address) {
 // deadLetters has states that say what has become of dead letters; control.LetterAddress is of it.
 var deadLetters = protocol.TypeName{Namespace: operatorNamespace, Name: "dead-letter"}
 
-// HasDelayed reports whether a delayed message of an id has the token.
-func (t *Task) HasDelayed(id, token string) (bool, error) {
-	row, err := t.lookup(state.TokenKey(id, token))
-	return row != nil, err
+// DelayedOf returns the delayed message of an id that has the token.
+func (t *Task) DelayedOf(id, token string) (e protocol.Envelope, found bool, err error) {
+	ref, found, err := t.tokenRef(id, token)
+	if !found {
+		return e, false, err
+	}
+	m, found, err := t.readDelayed(ref)
+	return m.message, found, err
 }
 
 // CancelDelayed deletes the delayed message of a token, if there is one.

@@ -47,7 +47,7 @@ func (s *schedule) operate(t *rapid.T) {
 func (s *schedule) cancelTimer(t *rapid.T, id string) {
 	token := rapid.SampledFrom([]string{"t", "u"}).Draw(t, "token")
 	live := func(d delayed) bool { return d.id == id && d.token == token }
-	found, err := s.task.HasDelayed(id, token)
+	_, found, err := s.task.DelayedOf(id, token)
 	if err == nil {
 		err = s.task.CancelDelayed(id, token)
 	}

@@ -42,6 +42,16 @@ func (a failuresAdapter) Mismatch(c *calls.Call, m calls.Mismatch) {
 	d.addMessage(c.Task.Partition, c.Target.Type, d.OfMismatch(c.Target, m.Egress, m.Record, m.Why))
 }
 
+// Send sends the notices for runs from a partition, in the next transaction.
+func (a failuresAdapter) Send(partition int32, messages []protocol.Envelope) {
+	for _, e := range messages {
+		a.w.messages.Send(partition, e, a.w.now)
+	}
+}
+
+// Fail ends the worker with an error of its disk.
+func (a failuresAdapter) Fail(err error) { a.w.shutdown.fail(err) }
+
 // attemptFailed enters a failed attempt in the book at once, because the loop learns of a failure only when the call has used up its attempts,
 // maybe minutes later. w.running is set by then, since only the loop starts calls.
 func (w *Worker) attemptFailed(a protocol.Address, err *invoker.Error, next time.Time) {
@@ -82,8 +92,9 @@ func (w *runningWorker) invalidMessage(c *calls.Call, err *invoker.Error) {
 		w.invalidRecord(c, origin, err)
 		return
 	}
-	policy := c.Spec.OnFailure
+	policy := failures.Policy(c)
 	if request := task.WebCaller(c.Target, c.Invocations()[0]); request != nil {
+		policy = c.Spec.OnFailure
 		if policy == module.FailureRetry {
 			policy = module.FailureDeadLetter
 		}

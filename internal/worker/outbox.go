@@ -129,17 +129,19 @@ func (w *runningWorker) refusedForGood(partition int32, target string, r outbox.
 }
 
 // httpEgresses are the HTTP egresses of the module. Each request is a row of the outbox, and its answer is a message in the transaction that
-// removes the row. Only the loop touches full and holds; all never changes, and share is atomic.
+// removes the row. The field all never changes, share is atomic, and only the loop touches the others.
 type httpEgresses struct {
 	all   map[string]*httpout.Service // by the id of the egress
 	full  map[string]bool             // egresses that have reached maxWaiting
 	holds map[protocol.TypeName]bool  // functions that are not called because they send to a full egress
-	share atomic.Uint64               // the worker's fraction of all partitions, as math.Float64bits
+	plain map[protocol.TypeName]bool  // functions that have sent a request since the start, and are no workflows
+	runs  heldRuns
+	share atomic.Uint64 // the worker's fraction of all partitions, as math.Float64bits
 }
 
 // newHTTPEgresses creates a service for each HTTP egress of the module. It opens no connection.
 func (w *runningWorker) newHTTPEgresses() (*httpEgresses, error) {
-	s := &httpEgresses{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}}
+	s := &httpEgresses{all: map[string]*httpout.Service{}, full: map[string]bool{}, holds: map[protocol.TypeName]bool{}, plain: map[protocol.TypeName]bool{}}
 	if len(w.config.Module.HTTPEgresses) == 0 {
 		return s, nil
 	}
@@ -192,7 +194,7 @@ func (w *runningWorker) reply(partition int32, e protocol.Envelope) {
 	w.partitions[partition].task.Deliver(e, w.now.UnixMilli())
 }
 
-// holdSenders stops the calls of functions that send to an HTTP egress with maxWaiting requests, until a quarter of the requests are answered.
+// holdSenders stops the calls of plain functions that send to an HTTP egress with maxWaiting requests, until a quarter of the requests are answered.
 func (w *runningWorker) holdSenders() {
 	s := w.httpEgresses
 	for name, one := range s.all {
@@ -206,6 +208,7 @@ func (w *runningWorker) holdSenders() {
 			w.log.Info("functions that send to an HTTP egress are called again", "egress", name, "waiting", n)
 		}
 	}
+	w.releaseRuns()
 	if len(s.full) == 0 && len(s.holds) == 0 {
 		return
 	}

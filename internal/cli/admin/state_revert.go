@@ -86,6 +86,7 @@ func (s *session) describeRevert(ctx context.Context, at protocol.Address, to ti
 	}
 	what := fmt.Sprintf("revert the state of %s to %s", wording.AddressWord(at.String()), cli.LocalTime(to))
 	if len(names) > 0 {
+		names = control.WithPages(names, then.Past, now.State)
 		what += ", only " + cli.Flatten(strings.Join(names, ", "))
 		maps.DeleteFunc(past, func(name string, _ control.PastState) bool { return !slices.Contains(names, name) })
 	}

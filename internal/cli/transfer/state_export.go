@@ -117,7 +117,7 @@ func printLeftOut(out io.Writer, r *statefile.Report) {
 	}
 }
 
-// printRunningWorkflows warns that the journal of a run is of little use without the messages that the run waits for.
+// printRunningWorkflows says what becomes of runs without the messages that they wait for.
 func printRunningWorkflows(out io.Writer, r *statefile.Report) {
 	if len(r.Workflows) == 0 {
 		return
@@ -127,7 +127,8 @@ func printRunningWorkflows(out io.Writer, r *statefile.Report) {
 		example := protocol.Address{Type: protocol.SplitTypeName(w.Function), ID: w.Example}
 		fmt.Fprintf(out, "  %s: %s, such as %s\n", wording.ShellWord(w.Function), cli.Count(int(w.Runs), "run"), wording.AddressWord(example.String()))
 	}
-	fmt.Fprintln(out, "After an import, a run may wait for those for ever; signals and Cancel still reach it. To move runs, use statefun-kafka backup and restore.")
+	fmt.Fprintln(out, "After an import, each run sets its timers again and repeats its open requests and steps with their keys. Its open calls of plain\n"+
+		"functions fail, because their outcome is unknown. With an older SDK it waits for ever. To move runs as they are, use statefun-kafka backup and restore.")
 }
 
 func printStateReport(out io.Writer, r *statefile.Report) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -38,7 +39,7 @@ func Import(ctx context.Context, c Config, from io.Reader, dryRun bool) (*Report
 		}
 		i.measure(from)
 		defer i.Meter.Say()
-		return i.readLines(ctx, from, i.take)
+		return i.readFile(ctx, from, i)
 	})
 }
 
@@ -219,9 +220,8 @@ func (i *importer) take(ctx context.Context, v *Value, line int) error {
 		i.refuse(line, err)
 		return nil
 	}
-	i.report.add(v)
-	i.Meter.Add(1)
-	return i.write(ctx, v)
+	i.write(ctx, v)
+	return i.endIfFull(ctx)
 }
 
 func (i *importer) refuse(line int, err error) {
@@ -250,9 +250,11 @@ func (i *importer) check(v *Value) error {
 	return nil
 }
 
-func (i *importer) write(ctx context.Context, v *Value) error {
+func (i *importer) write(ctx context.Context, v *Value) {
+	i.report.add(v)
+	i.Meter.Add(1)
 	if i.report.DryRun {
-		return context.Cause(ctx)
+		return
 	}
 	p := router.Partition(v.Address.ID, i.partitions)
 	i.put(ctx, p, state.Row{Key: state.ValueKey(v.Address, v.State), Value: state.AppendValue(nil, v.Value)})
@@ -263,11 +265,23 @@ func (i *importer) write(ctx context.Context, v *Value) error {
 	case i.replaces: // else the new value would expire as the old one did
 		i.put(ctx, p, state.Row{Key: key})
 	}
-	return i.endIfFull(ctx)
+}
+
+// putPending writes a message that waits. Its number is never above the offset of its row, as package changelog demands.
+func (i *importer) putPending(ctx context.Context, e protocol.Envelope) {
+	if i.report.DryRun {
+		return
+	}
+	p := router.Partition(e.Target.ID, i.partitions)
+	pending := state.AppendPending(nil, state.Pending{Arrived: time.Now(), Envelope: protocol.AppendEnvelope(nil, e)})
+	i.put(ctx, p, state.Row{Key: state.PendingKey(e.Target, uint64(i.next[p])), Value: pending})
 }
 
 // endIfFull goes on with another transaction when this one has enough.
 func (i *importer) endIfFull(ctx context.Context) error {
+	if i.report.DryRun {
+		return context.Cause(ctx)
+	}
 	if i.rows < offline.TransactionRows && i.bytes < offline.TransactionBytes {
 		return nil
 	}

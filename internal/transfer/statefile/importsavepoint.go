@@ -263,7 +263,7 @@ func (m *move) functionOf(full string) (fn protocol.TypeName, name string, err e
 	return all[0].fn, all[0].state, nil
 }
 
-// message writes an input that waits. Its number is never above the offset of its row, as package changelog demands.
+// message writes an input that waits.
 func (m *move) message(message *savepoint.Message) (err error) {
 	at := message.Target
 	if message.Name != "" {
@@ -272,13 +272,7 @@ func (m *move) message(message *savepoint.Message) (err error) {
 		}
 	}
 	m.report.Inputs++
-	if m.report.DryRun {
-		return nil
-	}
-	p := router.Partition(at.ID, m.partitions)
-	envelope := protocol.AppendEnvelope(nil, protocol.Envelope{Target: at, Invocation: message.Invocation})
-	pending := state.AppendPending(nil, state.Pending{Arrived: time.Now(), Envelope: envelope})
-	m.put(m.ctx, p, state.Row{Key: state.PendingKey(at, uint64(m.next[p])), Value: pending})
+	m.putPending(m.ctx, protocol.Envelope{Target: at, Invocation: message.Invocation})
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 )
 
 const (
@@ -120,7 +122,7 @@ func (r *running) run(ctx context.Context, from io.Reader) error {
 func (r *running) sendAll(ctx context.Context, from io.Reader) error {
 	r.measure(from)
 	defer r.Meter.Say()
-	if err := r.readLines(ctx, from, r.take); err != nil {
+	if err := r.readFile(ctx, from, r); err != nil {
 		return err
 	}
 	if err := r.flush(ctx); err != nil {
@@ -175,12 +177,17 @@ func (e *entry) size() int {
 	return len(e.Bytes) + len(e.Address.Type.Namespace) + len(e.Address.Type.Name) + len(e.Address.ID) + len(e.State) + len(e.Type)
 }
 
+// continues reports whether a value must be written together with the one before: a journal is of use only as a whole, and its run goes on at once.
+func (e *entry) continues(before *entry) bool {
+	return e.Address == before.Address && notice.InJournal(before.State, before.Type) && (e.line == before.line || e.Type == workflow.StatusType)
+}
+
 // isFull reports whether a value has to go with the next ones. The states of one address stay together, as they stand in an export: a
 // function must not see a part of them.
 func (b *batch) isFull(next *entry) bool {
 	n := len(b.entries)
 	switch {
-	case n == 0:
+	case n == 0, next.continues(b.entries[n-1]):
 		return false
 	case b.bytes+next.size() > togetherBytes, n >= 2*togetherValues:
 		return true

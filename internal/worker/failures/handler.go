@@ -55,6 +55,10 @@ type Loop interface {
 	DeadLetter(partition int32, message task.Dropped, was Address, err error)
 	// Mismatch adds the dead letter of an egress record that does not fit its schema to the next transaction.
 	Mismatch(c *calls.Call, m calls.Mismatch)
+	// Send sends messages from a partition in the next transaction.
+	Send(partition int32, messages []protocol.Envelope)
+	// Fail ends the worker, because its disk cannot be read.
+	Fail(err error)
 }
 
 // Failed handles a failed call: it halves the batch, gives the messages back, parks the address, or gives the messages up if onFailure says so.
@@ -80,7 +84,10 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 		c.Return()
 		return
 	}
-	policy := c.Spec.OnFailure
+	if h.yieldToCancel(c, err, now) {
+		return
+	}
+	policy := Policy(c)
 	switch reach := reachOf(err); { // The call has used up its time or its attempts.
 	case policy == module.FailureRetry, errors.Is(err, invoker.ErrNoRoom), reach == invoker.ReachedNever:
 		h.park(c, err, now)
@@ -107,7 +114,7 @@ func cutOffAgain(c *calls.Call, err error) bool {
 // so this holds only for dead letters, which can be replayed.
 func (h *Handler) timedOutTooOften(c *calls.Call, err error) bool {
 	call, is := errors.AsType[*invoker.Error](err)
-	if !is || c.Spec.MaxAttempts == 0 || c.Spec.OnFailure != module.FailureDeadLetter || errors.Is(err, invoker.ErrNoRoom) {
+	if !is || c.Spec.MaxAttempts == 0 || Policy(c) != module.FailureDeadLetter || errors.Is(err, invoker.ErrNoRoom) {
 		return false
 	}
 	timedOut := call.Kind == invoker.KindCallTimeout || call.Kind == invoker.KindReadTimeout
@@ -141,6 +148,9 @@ func (h *Handler) park(c *calls.Call, err error, now time.Time) {
 // ParkUnreported parks an address and enters the attempt in the book. The invoker reports neither invalid messages nor misfits beside a canary,
 // because most are settled at once, and their addresses never count as failing.
 func (h *Handler) ParkUnreported(c *calls.Call, err error, now time.Time) {
+	if h.yieldToCancel(c, err, now) {
+		return
+	}
 	h.Book.Failed(c.Target, c.Task.Partition, AttemptOf(err, now, time.Time{}))
 	h.park(c, err, now)
 }
@@ -154,7 +164,7 @@ func (h *Handler) tooMany(c *calls.Call, err *invoker.Error, now time.Time) {
 	}
 	singledOut := h.Dispatcher.Refused(&c.Call, now)
 	h.logRefusals(&c.Call, err, now)
-	if c.Spec.OnFailure != module.FailureRetry && singledOut >= c.Spec.Transport.Call {
+	if singledOut >= c.Spec.Transport.Call && Policy(c) != module.FailureRetry {
 		h.Dispatcher.Admitted(&c.Call)
 		h.GiveUp(c, c.Spec.OnFailure, err, now)
 		return
@@ -213,7 +223,7 @@ func (h *Handler) Drop(c *calls.Call, deadLetter bool, err error, now time.Time)
 	h.Loop.GivenUp(was)
 	h.recordFailure(c, recording.GivenUp, err, now)
 	for _, d := range c.Drop() {
-		c.Task.GiveUpWeb(&d.Envelope, now)
+		h.dropped(c.Task, &d, deadLetter, now)
 		if deadLetter {
 			h.Loop.DeadLetter(c.Task.Partition, d, was, err)
 		}
@@ -255,12 +265,12 @@ func (h *Handler) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses in
 	return addresses
 }
 
-// Skip dead-letters the first message of an address for an operator, and gives up its web request if it has one. No call of the address may be in flight.
+// Skip dead-letters the first message of an address for an operator, and tells whoever waits for it. No call of the address may be in flight.
 func (h *Handler) Skip(t *task.Task, a protocol.Address, now time.Time) error {
 	skipped, err := t.Skip(a, now)
 	was := h.Book.Ended(a)
 	for _, d := range skipped {
-		t.GiveUpWeb(&d.Envelope, now)
+		h.dropped(t, &d, true, now)
 		h.Loop.DeadLetter(t.Partition, d, was, errSkipped)
 	}
 	return err

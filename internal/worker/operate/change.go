@@ -8,6 +8,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -74,7 +75,7 @@ func (c *Control) change(partition int32, a protocol.Address, o *control.Change)
 	case control.ActionPause, control.ActionResume:
 		return pause(t, a, o)
 	case control.ActionCancelTimer:
-		return cancelTimer(t, a, o)
+		return c.cancelTimer(t, a, o)
 	}
 	return "", fmt.Errorf("%w: there is no action %q", control.ErrInvalid, o.Action)
 }
@@ -90,12 +91,8 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 		return "", fmt.Errorf("%w: state %q of %s was changed in the meantime", control.ErrConflict, o.State, a)
 	}
 	if o.Action == control.ActionDeleteState {
-		if !o.DryRun {
-			c.abandonCall(t, a)
-			c.recordChange(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Delete: true})
-			t.DeleteValue(a, o.State)
-		}
-		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), nil
+		err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Delete: true})
+		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), err
 	}
 	after := state.Value{Type: cmp.Or(o.Type, before.Type), Bytes: o.Value}
 	if after.Type == "" {
@@ -104,12 +101,32 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	if err := cmp.Or(c.checkSize(a, o.State, after.Type, after.Bytes), t.CheckValue(a, o.State, after.Type)); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
-	if !o.DryRun {
-		c.abandonCall(t, a)
-		c.recordChange(t, a, changeNote(string(o.Action), o.Caller), protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
-		t.SetValue(a, o.State, after, c.loop.Now())
+	err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
+	return fmt.Sprintf("set state %q of %s to a value of type %s (%d bytes)", o.State, a, after.Type, len(after.Bytes)), err
+}
+
+// editOne writes or deletes one state, unless the change is a dry run.
+func (c *Control) editOne(t *task.Task, a protocol.Address, o *control.Change, m protocol.Mutation) error {
+	journal, err := planJournal(t, a, m)
+	if err != nil || o.DryRun {
+		return err
 	}
-	return fmt.Sprintf("set state %q of %s to a value of type %s (%d bytes)", o.State, a, after.Type, len(after.Bytes)), nil
+	c.abandonCall(t, a)
+	c.mutate(t, a, changeNote(string(o.Action), o.Caller), m)
+	c.notify(t, journal.notices)
+	return nil
+}
+
+// mutate records and makes changes of the states of an address.
+func (c *Control) mutate(t *task.Task, a protocol.Address, note string, changes ...protocol.Mutation) {
+	c.recordChange(t, a, note, changes...)
+	for _, m := range changes {
+		if m.Delete {
+			t.DeleteValue(a, m.Name)
+		} else {
+			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, c.loop.Now())
+		}
+	}
 }
 
 // checkSize says why a value would not fit a record of the changelog.
@@ -158,12 +175,18 @@ func (c *Control) sendTo(t *task.Task, a protocol.Address, o *control.Change) (d
 	}
 	if !o.DryRun {
 		t.Deliver(e, c.loop.Now().UnixMilli())
+		if notice.EndsByForce(e.Invocation) && !t.Retry(a) { // The run must wait neither for its next attempt nor for room at an egress.
+			t.Recall(a)
+		}
 	}
 	return fmt.Sprintf("sent a message of type %s (%d bytes) to %s", o.Type, len(o.Value), a), nil
 }
 
 func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
 	done = "moved the first message of " + a.String() + " to the dead-letter topic"
+	if t.HasRun(a) {
+		done += "; if the run of its workflow waits for that message, the run is told"
+	}
 	first, err := t.Messages(a, 1)
 	switch {
 	case err != nil:
@@ -185,6 +208,9 @@ func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (don
 		return done, nil
 	}
 	c.abandonCall(t, a)
+	if !c.isFailing(a) {
+		t.Recall(a) // The next message of a run may need no room at an egress.
+	}
 	return done, c.parts.Failures.Skip(t, a, c.loop.Now())
 }
 
@@ -238,16 +264,25 @@ func pause(t *task.Task, a protocol.Address, o *control.Change) (done string, er
 	return "resumed " + a.String(), nil
 }
 
-func cancelTimer(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
-	found, err := t.HasDelayed(a.ID, o.Token)
+func (c *Control) cancelTimer(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
+	message, found, err := t.DelayedOf(a.ID, o.Token)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: %s has no delayed message with the token %q", control.ErrNotFound, a, o.Token)
 	}
 	if err != nil {
 		return "", err
 	}
-	if !o.DryRun {
-		err = t.CancelDelayed(a.ID, o.Token)
+	done = fmt.Sprintf("deleted the delayed message of %s with the token %q", a, o.Token)
+	notices := notice.ForTimer(message)
+	if len(notices) > 0 {
+		done += "; it is a timer of a workflow, so the run is told to set it again"
 	}
-	return fmt.Sprintf("deleted the delayed message of %s with the token %q", a, o.Token), err
+	if o.DryRun {
+		return done, nil
+	}
+	if err := t.CancelDelayed(a.ID, o.Token); err != nil {
+		return "", err
+	}
+	c.notify(t, notices)
+	return done, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
@@ -111,6 +112,10 @@ func (i *importing) apply() (done string, err error) {
 	if i.DryRun || len(written) == 0 {
 		return done, nil
 	}
+	notices, err := i.notices(written)
+	if err != nil {
+		return "", err
+	}
 	if err := i.c.record(&i.request, i.entry(functions)); err != nil {
 		return "", err
 	}
@@ -123,7 +128,29 @@ func (i *importing) apply() (done string, err error) {
 		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
 		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
 	}
+	for t, list := range notices {
+		i.c.notify(t, list)
+	}
 	return done, nil
+}
+
+// notices returns what runs have to be told when the values are written, by the task that sends it.
+func (i *importing) notices(values []*control.NewState) (map[*task.Task][]protocol.Envelope, error) {
+	journals, notices := map[protocol.Address][]protocol.Mutation{}, map[*task.Task][]protocol.Envelope{}
+	for _, v := range values {
+		if notice.InJournal(v.Name, v.Type) {
+			journals[v.Address] = append(journals[v.Address], protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
+		}
+	}
+	for a, mutations := range journals {
+		t := i.c.task(i.c.partitionOf(a))
+		change, err := planJournal(t, a, mutations...)
+		if err != nil {
+			return nil, err
+		}
+		notices[t] = append(notices[t], change.notices...)
+	}
+	return notices, nil
 }
 
 // takes says why a value cannot be written, or not now.

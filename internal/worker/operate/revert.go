@@ -14,7 +14,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -100,6 +99,7 @@ func (r *reverting) selectStates() error {
 				control.ErrInvalid, r.address, name, wording.Cut(fmt.Sprintf("%q", known), auditedText))
 		}
 	}
+	r.States = control.WithPages(r.States, r.past, r.today)
 	r.past = slices.DeleteFunc(r.past, func(s control.PastState) bool { return !r.selects(s.Name) })
 	return nil
 }
@@ -116,6 +116,13 @@ func (r *reverting) apply() (done string, err error) {
 	}
 	t := r.c.task(r.c.partitionOf(a))
 	changes, err := r.changes(t)
+	if err != nil {
+		return "", err
+	}
+	journal, err := planJournal(t, a, changes...)
+	if journal.damage != nil {
+		return "", fmt.Errorf("%w: the recorded calls do not have the whole journal of that time, so nothing was changed: %w", control.ErrInvalid, journal.damage)
+	}
 	if err != nil || r.DryRun {
 		return r.sentence(changes), err
 	}
@@ -125,14 +132,8 @@ func (r *reverting) apply() (done string, err error) {
 		return r.sentence(changes), nil
 	}
 	undo := r.undo(t, changes)
-	r.c.recordChange(t, a, changeNote(fmt.Sprintf("%s to %s", r.Action, exactly(r.to)), r.Caller), changes...)
-	for _, m := range changes {
-		if m.Delete {
-			t.DeleteValue(a, m.Name)
-		} else {
-			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, r.c.loop.Now())
-		}
-	}
+	r.c.mutate(t, a, changeNote(fmt.Sprintf("%s to %s", r.Action, exactly(r.to)), r.Caller), changes...)
+	r.c.notify(t, journal.notices)
 	return r.sentence(changes) + "; " + undo, nil
 }
 
