@@ -8,8 +8,8 @@
             charged = await wf.call(card, wf.id, Charge(place.cents), Charged)
         wf.publish("results", "paid" if charged.ok else "refused")
 
-To the worker, a workflow is a function whose state is a journal of steps. Each call runs the code again from its first line with the
-results of the journal, hands it the new messages, and ends when the code waits. Nothing stays in memory between calls.
+To the worker, a workflow is a function whose state is a journal of steps. A call hands the code its new messages, and ends when the
+code waits. A process that does not have the run in memory first runs the code again from its first line, with the journal's results.
 """
 
 from ._api import Workflow

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial
-from types import CoroutineType, UnionType
+from types import UnionType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
 from uuid import UUID
 
@@ -16,12 +16,14 @@ from .._app.context import Context
 from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
 from .._app.service import Service
 from .._app.steps import StepFunction
+from .._wire.protobuf import function_head
 from . import _attempts
-from ._journal import AGAIN
-from ._messages import Failed, Timeout
+from ._gather import gather
+from ._journal import AGAIN, digest
+from ._messages import Cancel, Timeout
 from ._requests import begin_request
 from ._run import NOTHING, Run
-from ._tasks import Abort, Expired, Limit, Step, first_done
+from ._tasks import Expired, Limit, Step, first_done
 from ._values import kinds_of, name_of, pack
 
 P = ParamSpec("P")
@@ -43,13 +45,22 @@ class Workflow:
     The attribute id is the id of the run's address: for a record, its key.
     """
 
-    __slots__ = ("_app", "_random", "_run", "id")
+    __slots__ = ("_app", "_random", "_run", "_uuids", "id")
 
     def __init__(self, run: Run) -> None:
         self.id = run.id
         self._run = run
         self._app = run.definition.app
         self._random: random.Random | None = None
+        self._uuids = 0
+
+    @property
+    def replaying(self) -> bool:
+        """Whether the code runs only for a replay, or to be closed. Use it to print or count a thing once, and never to choose a step.
+
+        The module logging needs no such test: its lines are dropped meanwhile.
+        """
+        return self._run.tasks.is_muted()
 
     def now(self) -> datetime:
         """The latest time of the messages that the run has had. As ctx.now(), it is not the wall clock."""
@@ -62,28 +73,50 @@ class Workflow:
 
     def uuid(self) -> UUID:
         """A new id, which is the same in each replay."""
-        return UUID(int=self.random().getrandbits(128), version=4)
+        if self._run.rules == 1:
+            return UUID(int=self.random().getrandbits(128), version=4)
+        self._uuids += 1
+        return UUID(digest(f"{self._run.journal.run} uuid {self._uuids}".encode(), 16), version=4)
 
     def show(self, value: Any) -> None:
         """Puts a value into the status, for clients and operators. It is no step."""
         self._run.shown = value
 
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: type[T], *, again: bool = False) -> Step[T]: ...
+    def call(self, to: Target[M] | str, id: str, message: M, reply: type[T], *, again: bool = False, cancel: bool = False) -> Step[T]: ...
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: None, *, again: bool = False) -> Step[None]: ...
+    def call(self, to: Target[M] | str, id: str, message: M, reply: None, *, again: bool = False, cancel: bool = False) -> Step[None]: ...
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: UnionType, *, again: bool = False) -> Step[Any]: ...
-    def call(self, to: Target[M] | str, id: str, message: Any, reply: Any, *, again: bool = False) -> Step[Any]:
+    def call(
+        self, to: Target[M] | str, id: str, message: M, reply: UnionType, *, again: bool = False, cancel: bool = False
+    ) -> Step[Any]: ...
+    def call(self, to: Target[M] | str, id: str, message: Any, reply: Any, *, again: bool = False, cancel: bool = False) -> Step[Any]:
         """Sends a message to a function or a workflow, and gives its reply, which is of the class in reply.
 
         A workflow that has failed runs again if this run has had its failure already, and with again in any case.
+        With cancel, the workflow gets a Cancel when a cancellation or a time-out interrupts the code that has called it, or awaits it.
         """
         run, kinds = self._run, kinds_of(reply, self._app.namespace)
         function = to.name if isinstance(to, Function) else str(to)
         again = again or (function, id) in run.failed_calls
         effect = None if run.skips_effects else partial(self._call, to, id, message, again)  # a replay needs none
-        return run.begin(f"call {function}/{id} {name_of(message.__class__)}", message, effect, kinds, (function, id))
+        step = run.begin(f"call {function}/{id} {name_of(message.__class__)}", message, effect, kinds, (function, id))
+        if cancel:
+            self._adopt(step, function, id)
+        return step
+
+    def _adopt(self, step: Step[Any], function: str, id: str) -> None:
+        tasks, called = self._run.tasks, self._app._functions.get(function_head(function))
+        if called is not None and (not isinstance(called, type(self._run.definition)) or called.queue):
+            why = "a plain function takes no Cancel, and in a queue it could end another run"
+            raise tasks.abort(TypeError(f"leave out cancel=True, or make {function} a workflow without queue=True: {why}"))
+
+        def cancel() -> None:
+            with self.shield():
+                self.send(function, id, Cancel())
+
+        tasks.cancellers[step] = cancel
+        tasks.current.children.append(step)
 
     def _call(self, to: Target[Any] | str, id: str, message: Any, again: bool, ctx: Context[Any], step: str) -> None:
         waiting = f"{self._run.journal.waiting} {self._run.definition.address(self.id)}"[-_CHAIN:]
@@ -120,18 +153,21 @@ class Workflow:
             raise TypeError(f"{kinds.label} is no signal of {run.definition.name}: add it to signals=[…]")
         step = run.begin(f"receive {kinds.label}", NOTHING, None, kinds)
         run.receives.append(step)
+        run.tasks.pauses.add(step._index)
         return step
 
     def sleep(self, time: timedelta | datetime) -> Step[None]:
         """Waits for a time, or until a date, which needs a time zone."""
-        return self._run.timer("sleep", time)
+        step = self._run.timer("sleep", time)
+        self._run.tasks.pauses.add(step._index)
+        return step
 
     @contextmanager
     def timeout(self, time: timedelta | datetime) -> Iterator[None]:
         """Raises Timeout if the block still waits then. Within the block, it is a Cancelled. The steps go on, and can be awaited again."""
         run = self._run
         limits, timer = run.tasks.current.limits, run.timer("timeout", time)
-        limits.append(Limit(timer, run.tasks.handling()))
+        limits.append(Limit(timer, run.tasks.handling(), run.tasks.clean_ups()))
         try:
             yield
         except Expired as error:
@@ -146,41 +182,27 @@ class Workflow:
     def shield(self) -> Iterator[None]:
         """Keeps Cancelled and the time-outs of outer blocks from the block. They are raised at the first step or wait behind it."""
         task = self._run.tasks.current
-        before, task.limits, task.undoing = (task.limits, task.undoing), [], True
+        before = task.limits, task.shielded, task.spared
+        task.limits, task.shielded, task.spared = [], True, True
         try:
             yield
         finally:
-            task.limits, task.undoing = before
+            task.limits, task.shielded, task.spared = before
 
     @overload
-    async def gather(self, first: Awaitable[T], second: Awaitable[U], /) -> tuple[T, U]: ...
+    async def gather(self, first: Awaitable[T], second: Awaitable[U], /, *, limit: int | None = None) -> tuple[T, U]: ...
     @overload
-    async def gather(self, first: Awaitable[T], second: Awaitable[U], third: Awaitable[M], /) -> tuple[T, U, M]: ...
+    async def gather(
+        self, first: Awaitable[T], second: Awaitable[U], third: Awaitable[M], /, *, limit: int | None = None
+    ) -> tuple[T, U, M]: ...
     @overload
-    async def gather(self, *branches: Awaitable[T]) -> list[T]: ...
-    async def gather(self, *branches: Awaitable[Any]) -> Any:
+    async def gather(self, *branches: Awaitable[T], limit: int | None = None) -> list[T]: ...
+    async def gather(self, *branches: Awaitable[Any], limit: int | None = None) -> Any:
         """Runs steps and coroutines side by side, and gives a list of their results, as asyncio does.
 
-        It raises only when all have ended, so that none is left half done.
+        It raises the first failure only when all have ended, so that none is left half done. With a limit, so many run at a time.
         """
-        tasks = self._run.tasks
-        try:
-            task, handling = tasks.current, tasks.handling()
-        except Abort:
-            for each in branches:  # or Python would warn that they were never awaited
-                if isinstance(each, CoroutineType):
-                    each.close()
-            raise
-        codes = [each for each in branches if not isinstance(each, Step)]
-        if not all(isinstance(each, Awaitable) for each in codes) or len(set(map(id, codes))) < len(codes):
-            raise TypeError("wf.gather takes steps and coroutines, each coroutine once: for a list, write wf.gather(*branches)")
-        limits = [each for each in task.limits if each.handling is handling]
-        spawned = [tasks.spawn(each, limits, task.undoing or handling is not None, task.had) for each in branches]
-        for branch in spawned:
-            await tasks.wait((branch.end,), limited=False)  # time-outs and cancellations reach the branches themselves
-        if errors := [branch.error for branch in spawned if branch.error is not None]:
-            raise task.note(min(errors, key=lambda error: isinstance(error, Failed)))
-        return [branch.value for branch in spawned]
+        return await gather(self._run, branches, limit)
 
     async def first(self, *steps: Step[T]) -> Step[T]:
         """The step that ends first. The others go on."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -13,7 +13,7 @@ from .._codec.invalid import Conflict
 
 
 class Failed(Exception):
-    """Ends the run, and is raised in the workflows that wait for it. Any other exception is a bug: the call is repeated."""
+    """Ends the run, and is raised in the workflows that wait for it. Any other that the code does not catch fails the call."""
 
 
 class Timeout(Failed, TimeoutError):
@@ -21,7 +21,10 @@ class Timeout(Failed, TimeoutError):
 
 
 class Cancelled(BaseException):
-    """Somebody has sent Cancel, or the time of a block around the code is over. As in asyncio, ``except Exception`` does not catch it."""
+    """Somebody has sent Cancel, or the time of a block around the code is over.
+
+    As in asyncio, ``except asyncio.CancelledError`` catches it too, and ``except Exception`` does not.
+    """
 
 
 class Misfit(Conflict):
@@ -66,6 +69,8 @@ class Failure:
     """A reply that raises Failed in the workflow that waits for it. Plain functions can send it too."""
 
     reason: str
+    raised: Any = field(default=msgspec.UNSET, repr=False, compare=False, kw_only=True)
+    """The SDK describes a subclass of Failed here, so that the workflow that waits can raise it too."""
 
 
 @typename("statefun.workflow/Done")

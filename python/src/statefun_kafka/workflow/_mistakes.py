@@ -5,6 +5,8 @@ It uses the hook of profilers, which makes the code several times as slow. So te
 
 from __future__ import annotations
 
+import asyncio
+import dis
 import os
 import random
 import socket
@@ -15,17 +17,33 @@ from contextlib import contextmanager
 from datetime import date
 from types import FrameType
 from typing import Any
+from weakref import WeakValueDictionary
 
 from .._codec.invalid import PACKAGE, package_of
-from ._tasks import Tasks, running_place
+from ._tasks import RUNS_BRANCHES, running_place
 
 _CLOCK = "reads the wall clock, which is different in a replay: write wf.now()"
 _SLEEP = "does not wait durably: write await wf.sleep(…), wf.gather(…) or with wf.timeout(…)"
 _CHANCE = "is different in a replay: write wf.random() or wf.uuid()"
-_OUTSIDE = "would be repeated by each replay: write await wf.request(…), or let a function do it and await wf.call(…)"
+_STEP = "move it into an @app.step and write await wf.run(…)"
+_OUTSIDE = f"would be repeated by each replay: {_STEP}, or write await wf.request(…)"
+
+# By the module of asyncio, or by the function.
+_ASYNCIO = dict.fromkeys(("taskgroups", "create_task", "ensure_future"), "needs an event loop: write await wf.gather(…)")
+_ASYNCIO |= dict.fromkeys(("locks", "queues"), "needs an event loop: write wf.gather(…, limit=…), or await wf.receive(…) for a signal")
+_ASYNCIO |= dict.fromkeys(("threads", "streams", "subprocess", "run_in_executor"), _OUTSIDE)
+_ASYNCIO |= dict.fromkeys(("wait", "as_completed"), "does not wait durably: write await wf.first(…) or wf.gather(…)")
+_ASYNCIO["shield"] = "needs an event loop: write with wf.shield()"
 
 _BUILTINS: dict[Any, str] = {time.sleep: _SLEEP, os.urandom: _CHANCE, os.system: _OUTSIDE}
 _BUILTINS |= dict.fromkeys((time.time, time.time_ns, time.monotonic, time.monotonic_ns, time.perf_counter, time.perf_counter_ns), _CLOCK)
+_BUILTINS |= dict.fromkeys((time.process_time, time.process_time_ns), _CLOCK)
+_BUILTINS[asyncio.current_task] = _SLEEP  # it is written in C from Python 3.12 on
+
+# With so many arguments, these are given no time, and read the clock.
+_WITHOUT_TIME: dict[Any, int] = {time.strftime: 1, time.gmtime: 0, time.localtime: 0, time.ctime: 0, time.asctime: 0}
+
+_seeded: WeakValueDictionary[int, random.Random] = WeakValueDictionary()  # those that a workflow has given a seed, by id
 
 _CLIENTS = ("http.client", "urllib.request", "requests.api", "requests.sessions", "httpx._api", "httpx._client", "aiohttp.client")
 _MODULES = dict.fromkeys((*_CLIENTS, "socket", "subprocess", "smtplib"), _OUTSIDE)
@@ -46,13 +64,13 @@ def watch() -> Iterator[None]:
 
 
 def _look(frame: FrameType, event: str, called: Any) -> None:
-    mistake = _of_builtin(called) if event == "c_call" else _of_function(frame) if event == "call" else None
+    mistake = _of_builtin(called, frame) if event == "c_call" else _of_function(frame) if event == "call" else None
     if mistake is None:
         return
     caller: FrameType | None = frame
     while caller is not None and not _is_trusted(caller):
         caller = caller.f_back
-    if caller is not None and caller is not frame and caller.f_code is Tasks.run.__code__:
+    if caller is not None and caller is not frame and caller.f_code is RUNS_BRANCHES:
         place = running_place(frame if event == "c_call" else frame.f_back or frame)
         raise caller.f_locals["self"].abort(TypeError(f"{place}: in a workflow, {mistake}"))
 
@@ -62,12 +80,17 @@ def _is_trusted(frame: FrameType) -> bool:
     return frame.f_code.co_name == "__del__" or package_of(frame) in _TRUSTED
 
 
-def _of_builtin(called: Any) -> str | None:
+def _of_builtin(called: Any, frame: FrameType) -> str | None:
     owner = getattr(called, "__self__", None)
     if isinstance(owner, type) and issubclass(owner, date) and called.__name__ in ("now", "utcnow", "today"):
         return f"{owner.__name__}.{called.__name__}() {_CLOCK}"
     if owner is getattr(random.random, "__self__", random):
         return f"the module random {_CHANCE}"
+    if isinstance(owner, random.Random) and called.__name__ in ("random", "getrandbits") and id(owner) not in _seeded:
+        return f"a random.Random() that the run has not given a seed {_CHANCE}"
+    if owner is time and called in _WITHOUT_TIME:
+        operation, arguments = frame.f_code.co_code[frame.f_lasti : frame.f_lasti + 2]  # the hook is not told the arguments
+        return f"{called.__name__}() {_CLOCK}" if (dis.opname[operation], arguments) == ("CALL", _WITHOUT_TIME[called]) else None
     if isinstance(owner, socket.socket):
         return f"a connection {_OUTSIDE}"
     advice = _BUILTINS.get(called)
@@ -76,8 +99,14 @@ def _of_builtin(called: Any) -> str | None:
 
 def _of_function(frame: FrameType) -> str | None:
     module, name = str(frame.f_globals.get("__name__")), frame.f_code.co_name
-    if module.startswith("asyncio.") and not name.startswith(("_", "iscoroutine")):
-        return f"asyncio.{name}() {_SLEEP}"
+    if module.startswith("asyncio.") and (module == "asyncio.taskgroups" or not name.startswith(("_", "iscoroutine"))):
+        advice = _ASYNCIO.get(module.removeprefix("asyncio.")) or _ASYNCIO.get(name, _SLEEP)
+        return f"asyncio.{frame.f_code.co_qualname.removesuffix('.__init__')}() {advice}"
+    if module == "random" and name in ("seed", "setstate"):
+        generator = frame.f_locals["self"]
+        _seeded[id(generator)] = generator
+        if name == "seed" and frame.f_locals.get("a") is None:
+            del _seeded[id(generator)]
     if module == "uuid" and name in ("uuid1", "uuid4", "uuid6", "uuid7"):
         return f"{name}() {_CHANCE}"
     return f"{module} {_MODULES[module]}" if module in _MODULES else None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from asyncio import CancelledError
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
 from pathlib import PurePath
@@ -13,6 +13,8 @@ from types import CoroutineType, FrameType, coroutine
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from .._codec.invalid import PACKAGE, package_of
+from ._blocks import clean_ups, closes_generator, is_expected
+from ._logs import mute_while
 from ._messages import Cancelled, Failed
 
 if TYPE_CHECKING:
@@ -21,10 +23,13 @@ if TYPE_CHECKING:
 T_co = TypeVar("T_co", covariant=True)
 
 _WAITS = object()  # what a branch yields, so that nothing of asyncio is taken for a step
+_NOTHING_YET: frozenset[object] = frozenset()
+_LONGEST_FAILURE = 1000  # characters of a branch's failure within a reason
 
 # Code that catches every exception in a loop would never end. After so many, its next await suspends it for good.
 _MOST_ESCAPES = 50_000
 _STUCK = "the workflow catches every exception, and waits again: write except Failed, or raise the exception again"
+_NOT_ASYNCIO = "write wf.sleep or wf.gather in place of asyncio's, and use a client within an @app.step, with await wf.run(…)"
 
 
 class Abort(BaseException):
@@ -39,10 +44,14 @@ class Expired(Cancelled):
         self.timer = timer
 
 
+# A run that began in format 1 gets the plain classes: it may have passed by an except asyncio.CancelledError, and its replay must too.
+_AS_IN_ASYNCIO = {cls: type(cls.__name__, (cls, CancelledError), {"__module__": cls.__module__}) for cls in (Cancelled, Expired)}
+
+
 class Step(Generic[T_co]):
     """A step that has begun. It can be awaited later, several times, or never."""
 
-    # A step has no public attribute, so that code which has forgotten await fails at step.value. Only this file and Run use the fields.
+    # A step has no public attribute, so that code which has forgotten await fails at step.value. Only this package uses the fields.
     __slots__ = ("_done", "_error", "_index", "_kinds", "_tasks", "_to", "_value", "_waiters")
 
     def __init__(self, tasks: Tasks, index: int = -1, kinds: Kinds | None = None, to: tuple[str, str] | None = None) -> None:
@@ -72,28 +81,34 @@ def first_done(steps: Iterable[Step[T_co]]) -> Step[T_co]:
 
 
 class Limit(NamedTuple):
-    """A time-out. It spares the steps that handle an exception, unless it was set for them."""
+    """A time-out. It spares the steps that handle an exception or clean up, unless it was set for them."""
 
     timer: Step[None]
     handling: BaseException | None
+    clean_ups: int  # within how many it was set
 
 
 class Task:
     """A branch."""
 
-    __slots__ = ("code", "context", "end", "had", "limits", "undoing", "waits")
+    __slots__ = ("callers", "children", "code", "context", "end", "had", "limits", "on_end", "shielded", "spared", "undoing", "waits")
 
-    def __init__(self, code: Coroutine[Any, Any, Any], end: Step[Any], limits: list[Limit], undoing: bool, had: frozenset[object]) -> None:
-        self.code = code
+    def __init__(self, work: Awaitable[Any], end: Step[Any]) -> None:
+        self.code: Coroutine[Any, Any, Any] = work if isinstance(work, CoroutineType) else _awaited(work)
         self.context = copy_context()  # as in asyncio, a branch has its own context variables, such as the precision of decimal
         self.end = end
-        self.limits = limits
-        self.undoing = undoing  # it was begun while an exception was being handled, or it is within wf.shield
-        self.had = had  # Cancelled, and the timers of time-outs, once they were raised in it
+        self.on_end: Callable[[Task], None] | None = None
+        self.callers: Sequence[FrameType] = ()  # the frames that wait for it in wf.gather
+        self.limits: list[Limit] = []
+        self.shielded = False  # it is within wf.shield
+        self.undoing = False  # it was begun while an exception was being handled
+        self.spared = False  # one of these, or it was begun within a finally
+        self.had = _NOTHING_YET  # the numbers of Cancels, and the timers of time-outs, once they were raised in it
         self.waits: tuple[Step[Any], ...] = ()
+        self.children: list[Step[Any]] = []  # its calls with cancel=True
 
     def has_ended(self) -> bool:
-        """Whether its code has returned, or has raised Failed or Cancelled."""
+        """Whether its code has returned, or has raised an exception that is no bug."""
         return self.end._done != 0
 
     @property
@@ -105,15 +120,6 @@ class Task:
     def error(self) -> BaseException | None:
         """What its code has raised."""
         return self.end._error
-
-    def note(self, error: BaseException) -> BaseException:
-        """Notes an exception that is raised in it. As in asyncio, a cancellation and a time-out come once.
-
-        If each further wait raised them, a loop that catches them would begin all of its attempts at the same time.
-        """
-        if isinstance(error, Cancelled):
-            self.had |= {error.timer if isinstance(error, Expired) else Cancelled}
-        return error
 
 
 class Tasks:
@@ -128,6 +134,11 @@ class Tasks:
         self.stop: BaseException | None = None  # why the code must not go on
         self.cancelled = False
         self.cancels = 0
+        self.pauses: set[int] = set()  # the indexes of sleeps and receives
+        self.cancellers: dict[Step[Any], Callable[[], None]] = {}  # for each call with cancel=True, what sends the Cancel
+        self.failures: dict[object, BaseException] = {}  # for each gather that still waits, the first failure of a branch
+        self._closed = False
+        self._dropping = False  # Python ends a generator that the code has left open
         self._escapes = 0  # exceptions that were to make the code leave
         self._alive: dict[Task, None] = {}
         self._ready: deque[Task] = deque()
@@ -142,6 +153,17 @@ class Tasks:
         """Whether no exception makes the code leave."""
         return self._escapes > _MOST_ESCAPES
 
+    def is_muted(self) -> bool:
+        """Whether the code does what it has done before, or runs only because it is closed."""
+        return self.replaying or self._closed
+
+    def reason(self) -> str:
+        """What the status of a run says of a cancellation or a failure that has not ended the run."""
+        reasons = ["it was cancelled, and has not ended yet"] if self.cancelled else []
+        if self.failures:
+            reasons.append(failed_branch(next(iter(self.failures.values()))))
+        return "; ".join(reasons)
+
     def exception(self) -> BaseException | None:
         """The exception that the code is handling."""
         error = sys.exception()
@@ -153,28 +175,66 @@ class Tasks:
             self._escapes += 1
             raise Abort
         error = self.exception()
-        if error is not None and not isinstance(error, Failed | Cancelled):
-            advice = "write except in place of except*" if isinstance(error, BaseExceptionGroup) else "raise Failed"
-            error.add_note(f"a workflow takes no step while it handles this exception: {advice}, or leave the block first")
-            raise self.abort(error)
-        return error
+        if error is None or isinstance(error, (Failed, Cancelled)):
+            return error
+        if isinstance(error, GeneratorExit):
+            if closes_generator(error) and not self._dropping:
+                return error
+            advice = "loop over it within async with contextlib.aclosing(…), or within with contextlib.closing(…) if it is not async"
+            raise self.abort(TypeError(f"{running_place(sys._getframe())}: a generator that was left open takes no step: {advice}"))
+        if isinstance(error, Exception) and is_expected(error, [*branch_frames(2), *self.current.callers], handled=True):
+            return error
+        advice = f"if it is no bug, write except {type(error).__name__}, or raise Failed"
+        if isinstance(error, BaseExceptionGroup):
+            advice = "write except in place of except*"
+        elif type(error) is Exception or not isinstance(error, Exception):
+            advice = "raise Failed"
+        error.add_note(f"a workflow takes no step while it handles this exception: {advice}, or leave the block first")
+        raise self.abort(error)
 
-    def interrupt(self, handling: BaseException | None) -> tuple[Step[Any], ...]:
+    def clean_ups(self) -> int:
+        """Within how many finally blocks the code stands that calls the SDK. For a run that began in format 1, they do not count."""
+        return clean_ups(branch_frames(3)) if self.rules > 1 else 0
+
+    def interrupt(self, handling: BaseException | None, steps: tuple[Step[Any], ...] = ()) -> tuple[Step[Any], ...]:
         """Raises a cancellation or a time-out that has come, unless the current branch is spared it or has had it.
 
-        It gives the timers that can still interrupt the branch.
+        It gives the timers that can still interrupt the branch. The steps are those that the branch waits for.
         """
         task = self.current
-        if self.cancelled and handling is None and not task.undoing and Cancelled not in task.had:
-            raise task.note(Cancelled("it was cancelled"))
-        timers = tuple([each.timer for each in task.limits if each.handling is handling and each.timer not in task.had])
-        for timer in timers:
-            if timer._done:
-                raise task.note(Expired(timer))
+        if self.cancelled and handling is None and not task.spared and self.owes_cancel(task) and not self.clean_ups():
+            raise self.note(self.interruption(None), steps)
+        timers: tuple[Step[Any], ...] = ()
+        for limit in task.limits:
+            if limit.handling is handling and (timer := limit.timer) not in task.had:
+                if not timer._done:
+                    timers += (timer,)
+                elif limit.clean_ups >= self.clean_ups():
+                    raise self.note(self.interruption(timer), steps)
         return timers
 
+    def interruption(self, timer: Step[None] | None) -> Cancelled:
+        """The exception of a time-out, or else that of a Cancel."""
+        cls, argument = (Cancelled, "it was cancelled") if timer is None else (Expired, timer)
+        make: Callable[[Any], Cancelled] = _AS_IN_ASYNCIO[cls] if self.rules > 1 else cls
+        return make(argument)
+
+    def note(self, error: BaseException, steps: tuple[Step[Any], ...] = ()) -> BaseException:
+        """Notes an exception that is raised in the current branch. As in asyncio, each Cancel and each time-out comes once.
+
+        If each further wait raised them, a loop that catches them would begin all of its attempts at the same time.
+        """
+        task = self.current
+        if isinstance(error, Cancelled):
+            task.had |= {error.timer if isinstance(error, Expired) else max(self.cancels, 1)}
+            since = error.timer._index if isinstance(error, Expired) else -1
+            for step in *steps, *(each for each in task.children if each._index > since):
+                if (cancel := self.cancellers.pop(step, None)) and not step._done:
+                    cancel()
+        return error
+
     def before_step(self) -> bool | None:
-        """Raises what keeps a step from beginning, or else says whether the step undoes something. With None, the code is stuck."""
+        """Raises what keeps a step from beginning, or else says whether it undoes or is shielded. With None, the code is stuck."""
         task, handling = self.current, None
         if self.stop is not None or sys.exception() is not None:
             if self.is_stuck():
@@ -182,21 +242,31 @@ class Tasks:
             handling = self.handling()
         if self.cancelled or task.limits:  # after one that came while the code was spared, nothing new must begin
             self.interrupt(handling)
-        return task.undoing or handling is not None
+        return task.shielded or task.undoing or handling is not None
+
+    def undoes(self) -> bool:
+        """Whether the code handles an exception, or runs in a branch that was begun there. To close a generator undoes nothing."""
+        return self.current.undoing or not isinstance(self.exception(), GeneratorExit | None)
+
+    def spares(self) -> bool:
+        """Whether a Cancel would be put off where the code stands."""
+        return self.current.spared or self.exception() is not None or self.clean_ups() > 0
 
     def owes_cancel(self, task: Task) -> bool:
         """Whether a Cancel has come that was not raised in the branch."""
-        return self.cancelled and Cancelled not in task.had
+        return self.cancelled and self.cancels not in task.had
 
-    def spawn(
-        self, work: Awaitable[Any], limits: Iterable[Limit] = (), undoing: bool = False, had: frozenset[object] = frozenset()
-    ) -> Task:
-        """Begins a branch."""
-        code = work if isinstance(work, CoroutineType) else _awaited(work)
-        task = Task(code, Step(self), [Limit(each.timer, None) for each in limits], undoing, had)
+    def spawn(self, work: Awaitable[Any]) -> Task:
+        """Begins the first branch."""
+        task = Task(work, Step(self))
+        task.context.run(mute_while, self.is_muted)
+        self.start(task)
+        return task
+
+    def start(self, task: Task) -> None:
+        """Lets a branch begin when those that are ready have run."""
         self._alive[task] = None
         self._ready.append(task)
-        return task
 
     def skip_wait(self, step: Step[Any]) -> bool:
         """Whether the step has got its result without a wait, which would take much of the time of a replay.
@@ -216,12 +286,15 @@ class Tasks:
         while self.is_stuck():
             self.abort(TypeError(_STUCK))
             yield _WAITS
-        task, handling = self.current, self.handling()
+        task, handling, cancels = self.current, self.handling(), self.cancels or 1
         while True:
             for step in steps:
                 if step._done:
                     return
-            task.waits = steps + self.interrupt(handling) if limited else steps
+            # A further Cancel ends a pause within except or finally. It spares the wait for a refund, as it may be a second click.
+            if self.cancels > cancels and not task.shielded and all(each._index in self.pauses for each in steps):
+                raise self.note(self.interruption(None))
+            task.waits = steps + self.interrupt(handling, steps) if limited else steps
             for step in task.waits:
                 step._waiters[task] = None
             yield _WAITS
@@ -246,13 +319,19 @@ class Tasks:
 
     def run(self) -> None:
         """Runs the code until all of it waits."""
-        self._outer = sys.exception()
+        self._outer, hooks = sys.exception(), sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(None, self._drop)  # or the server's loop would end the generators that the code leaves, after the call
+        try:
+            self._run_ready()
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
+
+    def _run_ready(self) -> None:
         while self._ready:
             task = self.current = self._ready.popleft()
             try:
                 if task.context.run(task.code.send, None) is not _WAITS:
-                    advice = "write wf.sleep or wf.gather in place of asyncio's, and wf.request or wf.call in place of a client"
-                    self.abort(TypeError(f"{_waiting_place(task)}: a workflow can await only its own steps: {advice}"))
+                    self.abort(TypeError(f"{_waiting_place(task)}: a workflow can await only its own steps: {_NOT_ASYNCIO}"))
                 if self.stop is None:
                     continue
             except StopIteration as end:
@@ -264,13 +343,27 @@ class Tasks:
             except Abort:
                 pass
             except Exception as error:
-                if task is not next(iter(self._alive)):
-                    error.add_note("wf.gather passes on no exception but Failed: catch this one in its branch, or derive it from Failed")
-                raise
+                if not is_expected(error, task.callers, handled=False):
+                    _advise(error, task)
+                    raise
+                task.end._error = error
             if self.stop is not None:
                 raise self.stop
             del self._alive[task]
             self.finish(task.end, -1)
+            if task.on_end is not None:
+                task.on_end(task)
+
+    def _drop(self, generator: AsyncGenerator[Any, Any]) -> None:
+        """Ends a generator that the code has left open. The garbage collector may choose the moment, so no step can be taken."""
+        context = copy_context()
+        context.run(mute_while, self.is_muted)
+        before, self._dropping = self._dropping, True
+        try:
+            with suppress(GeneratorExit, Abort, Cancelled, Exception):
+                context.run(generator.asend(None).throw, GeneratorExit())  # aclose refuses one that was left within an await
+        finally:
+            self._dropping = before
 
     def place(self) -> str:
         """Where the code waits."""
@@ -278,13 +371,39 @@ class Tasks:
 
     def close(self) -> None:
         """Ends the code that waits. Python runs its finally blocks, whose steps must not happen."""
-        self.stop = self.stop or Abort()
+        self.stop, self._closed = self.stop or Abort(), True
         for task in self._alive:
-            with suppress(Abort, Cancelled, Exception):
+            with suppress(Abort, Cancelled, CancelledError, SystemExit, Exception):
                 task.context.run(task.code.close)
         self._alive.clear()
         if self.is_stuck():
             raise TypeError(_STUCK)
+
+
+RUNS_BRANCHES = Tasks._run_ready.__code__
+"""The code of the frame that calls the code of a workflow."""
+
+
+def branch_frames(skip: int) -> list[FrameType]:
+    """The frames of the branch that runs, from the inside out, without so many of the innermost."""
+    frames = []
+    frame: FrameType | None = sys._getframe(skip)
+    while frame is not None and frame.f_code is not RUNS_BRANCHES:
+        frames.append(frame)
+        frame = frame.f_back
+    return frames
+
+
+def failed_branch(error: BaseException) -> str:
+    """How a reason names a failure that wf.gather has not raised."""
+    return f"a branch of wf.gather has failed: {str(error)[:_LONGEST_FAILURE].encode(errors='backslashreplace').decode()}"
+
+
+def _advise(error: Exception, task: Task) -> None:
+    if isinstance(error, RuntimeError) and "event loop" in str(error):
+        error.add_note(f"a workflow has no event loop: {_NOT_ASYNCIO}")
+    elif task.on_end is not None:
+        error.add_note("if this exception is no bug, name its class in an except around wf.gather, or derive it from Failed")
 
 
 async def _awaited(work: Awaitable[Any]) -> Any:

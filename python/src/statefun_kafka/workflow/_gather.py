@@ -1,0 +1,120 @@
+"""The branches of one wf.gather: when each of them begins, and what the gather raises."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Awaitable, Sequence
+from types import CoroutineType
+from typing import Any
+
+from ._blocks import clean_ups
+from ._messages import Cancelled, Failed
+from ._run import Run
+from ._tasks import Limit, Step, Task, branch_frames, failed_branch
+
+
+async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> list[Any]:
+    """The results of the works, when all of them have ended."""
+    tasks = run.tasks
+    try:
+        handling = tasks.handling()
+        _check(run, works, limit)
+    except BaseException:
+        for each in works:  # or Python would warn that they were never awaited
+            if isinstance(each, CoroutineType):
+                each.close()
+        raise
+    group = _Group(run, works, handling)
+    try:
+        for _ in works[:limit]:
+            tasks.start(group.queue.popleft())
+        for number, branch in enumerate(group.branches):
+            if number < len(works) - len(group.queue):  # else it never begins
+                await tasks.wait((branch.end,), limited=False)  # time-outs and cancellations reach the branches themselves
+        if (error := group.error()) is not None:
+            raise error
+        return [branch.value for branch in group.branches]
+    finally:
+        group.close()
+
+
+def _check(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> None:
+    codes = [each for each in works if not isinstance(each, Step)]
+    if not all(isinstance(each, Awaitable) for each in codes) or len(set(map(id, codes))) < len(codes):
+        raise TypeError("wf.gather takes steps and coroutines, each coroutine once: for a list, write wf.gather(*branches)")
+    if limit is not None and (not isinstance(limit, int) or limit < 1):
+        raise run.tasks.abort(ValueError(f"limit={limit!r} of wf.gather must be a whole number of at least 1, or None"))
+    if limit is not None and len(codes) < len(works):
+        advice = "take the step within an async def one(item), and write wf.gather(*map(one, items), limit=…)"
+        raise run.tasks.abort(TypeError(f"limit= of wf.gather cannot hold back a step, which begins when its method is called: {advice}"))
+    # Steps that begin together are taken back if one of them does not fit. With a limit, names and results need room beforehand too.
+    steps = 2 * len(codes) if limit else len(codes) if run.rules > 1 else 0
+    if steps and not run.has_room(steps) and not run.tasks.spares():  # a clean-up does as much as it can
+        raise Failed(f"the journal has no room for the {len(codes)} branches of wf.gather: split the work among several workflows")
+
+
+class _Group:
+    def __init__(self, run: Run, works: Sequence[Awaitable[Any]], handling: BaseException | None) -> None:
+        tasks = self._tasks = run.tasks
+        parent = self._parent = tasks.current
+        frames = self._frames = branch_frames(3)
+        depth = clean_ups(frames) if tasks.rules > 1 else 0
+        frames += parent.callers
+        self._limits = [Limit(each.timer, None, 0) for each in parent.limits if each.handling is handling and each.clean_ups >= depth]
+        self._spared = parent.spared or handling is not None or depth > 0
+        undoing = tasks.undoes()
+        self.branches = [Task(each, Step(tasks)) for each in works]
+        for branch in self.branches:
+            branch.limits, branch.had, branch.callers, branch.on_end = self._limits.copy(), parent.had, frames, self._ended
+            branch.spared, branch.shielded, branch.undoing = self._spared, parent.shielded, undoing
+        self.queue = deque(self.branches)  # those that have not begun
+        self._errors: list[BaseException] = []  # in the order in which they were raised
+        self._had: set[object] = set()  # what was raised in a branch, and not yet in the parent
+
+    def _ended(self, branch: Task) -> None:
+        tasks, error = self._tasks, branch.end._error
+        if branch.had is not self._parent.had:
+            self._had |= branch.had - self._parent.had
+        self._parent.children += branch.children
+        if error is not None:
+            self._errors.append(error)
+            if not isinstance(error, Cancelled):
+                tasks.failures.setdefault(self, error)
+        if self.queue and self._interruption() is None:
+            tasks.start(self.queue.popleft())
+
+    def _interruption(self) -> Cancelled | None:
+        """The cancellation or time-out that has reached a branch, or keeps one from beginning."""
+        tasks, parent = self._tasks, self._parent
+        if not self._had.isdisjoint(range(1, tasks.cancels + 1)) or (self.queue and not self._spared and tasks.owes_cancel(parent)):
+            return tasks.interruption(None)
+        for timer, _, _ in self._limits:
+            if timer in self._had or (self.queue and timer._done and timer not in parent.had):
+                return tasks.interruption(timer)
+        return None
+
+    def error(self) -> BaseException | None:
+        """What the gather raises. A cancellation that a failure takes the place of is raised at the parent's next step."""
+        tasks = self._tasks
+        if tasks.rules == 1 and not self.queue:
+            errors = [branch.error for branch in self.branches if branch.error is not None]
+            return tasks.note(min(errors, key=lambda each: not isinstance(each, Cancelled))) if errors else None
+        failure = tasks.failures.get(self)
+        cancelled = next((each for each in self._errors if isinstance(each, Cancelled)), None)
+        if failure is not None and cancelled is None and not self.queue:
+            return failure
+        error = self._interruption()
+        if error is None:
+            return cancelled
+        if failure is None:  # that of a gather within a branch
+            failure = next((each.__cause__ for each in self._errors if each.__cause__ is not None), None)
+        if failure is not None:
+            error.args, error.__cause__ = (f"{error}, and {failed_branch(failure)}",), failure
+        return tasks.note(error)
+
+    def close(self) -> None:
+        self._tasks.failures.pop(self, None)
+        for branch in self.queue:
+            branch.code.close()
+        for each in self._frames, self.branches:  # these are in cycles, which would leave them to the garbage collector
+            each.clear()
