@@ -85,3 +85,25 @@ func TestARunOfThousandsOfStepsIsShownInPages(t *testing.T) {
 		b.shows(step[1])
 	}
 }
+
+func TestAFailedRunOfSeveralMegabytesIsShownWithItsAttempts(t *testing.T) {
+	t.Parallel()
+	app, site := shop(t)
+	app.SetLongRun(cart("failed"), "history", 3000)
+	b := open(t, site)
+	b.do(chromedp.EmulateViewport(1280, 800))
+	b.visit("/address?function=shop/cart&id=failed")
+	b.shows("Steps 2,951 to 3,000 of 3,000")
+	if size := ask(b, chromedp.Evaluate[int](`document.documentElement.outerHTML.length`)); size > 100_000 {
+		t.Errorf("the page has %d bytes", size)
+	}
+	hasApproval(app, "failed") // the next run of a queue
+	b.shows("Earlier run")
+	b.click("Show its steps")
+	b.shows("my kettle leaks")
+	b.click("Steps with an error")
+	for _, text := range []string{"4 steps have an error", "last error: <b>overloaded</b>", "2 attempts", "3 attempts", "250 ms"} {
+		b.shows(text)
+	}
+	b.shoot("failed-run")
+}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // AddressInput is what every request about one address may have.
@@ -118,7 +118,7 @@ func (s *Server) show(shown *shown, v *control.StateValue) {
 	shown.add(&v.Value)
 }
 
-func (s *Server) isMasked(state string) bool { return protocol.MatchesAny(s.masked, state) }
+func (s *Server) isMasked(state string) bool { return workflow.IsMasked(s.masked, state) }
 
 // stateAnswer is one value with the header for a later If-Match.
 type stateAnswer struct {

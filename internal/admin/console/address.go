@@ -2,10 +2,10 @@ package console
 
 import (
 	"net/url"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 type addressPage struct {
@@ -16,6 +16,9 @@ type addressPage struct {
 	Calls  *callsPart // nil in an update
 	Run    *runPart   // nil unless the function is a workflow
 }
+
+// IsPage reports whether a state is a page of a workflow's steps, which the timeline shows better than its bytes do.
+func (*addressPage) IsPage(v control.Value) bool { return v.Type == workflow.PageType }
 
 func address(r *request) error {
 	function, id := r.query("function"), r.query("id")
@@ -40,7 +43,7 @@ func address(r *request) error {
 		}
 	}
 	page.State, page.Calls = state.State, recordedCalls(r, function, id)
-	page.Run = runOf(state.State, page.Timers.Timers, r.query("steps"), time.Now())
+	page.Run = runOf(r, &state, page.Timers.Timers)
 	return r.show("address", shownID(id)+" · "+function, &page)
 }
 

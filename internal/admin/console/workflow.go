@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
@@ -16,13 +17,16 @@ const (
 	stepRows = 50
 	// pendingSteps is the value of the parameter steps for the steps that have no result yet. Otherwise it is the number of the first step to show.
 	pendingSteps = "open"
+	// failedSteps is its value for the steps that have failed, also in an attempt only.
+	failedSteps = "failed"
 	// leastBar is the width of the bar of a step that took no time, in per cent.
 	leastBar = 0.8
 )
 
 // runPart is the run of a workflow, with a page of its steps.
 type runPart struct {
-	workflow.Run
+	*workflow.Run
+	IsPast  bool   // the user has asked for the run of the history
 	Refusal string // why a part of the run is not shown
 	Signals int    // that wait, and Starts that wait for their turn
 	Starts  int
@@ -42,20 +46,18 @@ type stepRow struct {
 }
 
 // EndedAt is when the last run has ended.
-func (p *runPart) EndedAt() time.Time { return workflow.Time(p.Ended.At) }
+func (p *runPart) EndedAt() time.Time { return workflow.Time(p.Outcome().At) }
 
 // runOf returns nil for an address that has no state of a workflow.
-func runOf(states []control.StateValue, timers []control.Timer, steps string, now time.Time) *runPart {
-	if !slices.ContainsFunc(states, func(s control.StateValue) bool { return workflow.IsState(s.Value.Type) }) {
+func runOf(r *request, states *adminapi.StateList, timers []control.Timer) *runPart {
+	if !slices.ContainsFunc(states.State, func(s control.StateValue) bool { return workflow.IsState(s.Value.Type) }) {
 		return nil
 	}
-	p := &runPart{}
-	for _, s := range states {
-		if workflow.IsState(s.Value.Type) && s.Value.Bytes == nil {
-			p.Refusal = "The state " + s.Name + " is hidden: it is masked, or you may not read values."
-		} else if err := p.Add(s.Value.Type, s.Value.Bytes); err != nil {
-			p.Refusal = "The state " + s.Name + " is not shown here: " + err.Error() + "."
-		}
+	reader := runReader(r, states)
+	run, err := reader.Read()
+	p := &runPart{Run: run, IsPast: reader.Past}
+	if err != nil {
+		p.Refusal = "A part of the run is not shown, because " + err.Error() + "."
 	}
 	for i := range timers {
 		p.AddTimer(timers[i].Value.Type, timers[i].Value.Bytes, timers[i].Due)
@@ -64,21 +66,53 @@ func runOf(states []control.StateValue, timers []control.Timer, steps string, no
 	all := p.Timeline()
 	p.Total = len(all)
 	if p.Total > 0 {
-		p.draw(p.choose(all, steps), now)
+		p.draw(p.choose(all, r.query("steps")), time.Now())
 	}
 	return p
 }
 
+// runReader reads the run of the page's address. Its first attempt uses the states that the page has listed already.
+func runReader(r *request, listed *adminapi.StateList) adminapi.RunReader {
+	get := func(into any, parts ...string) error {
+		path, query := at(r.query("function"), r.query("id"), parts...)
+		return r.get(path, query, into)
+	}
+	return adminapi.RunReader{
+		Past: r.query("run") == "history",
+		List: func() (list *adminapi.StateList, err error) {
+			list, listed = listed, nil
+			if list == nil {
+				err = get(&list, "state")
+			}
+			return list, err
+		},
+		Value: func(name string) (value *control.StateValue, err error) {
+			err = get(&value, "state", name)
+			return value, err
+		},
+	}
+}
+
+func hasError(s workflow.Span) bool { return s.State == workflow.StepFailed || s.Error != "" }
+
+// only returns the first page of the steps that have something, and sets the caption and the links.
+func (p *runPart) only(all []workflow.Span, what string, has func(workflow.Span) bool) []workflow.Span {
+	found := slices.DeleteFunc(all, func(s workflow.Span) bool { return !has(s) })
+	p.Caption = one(len(found), "step has", "steps have") + " " + what + "."
+	if len(found) > stepRows {
+		p.Caption += fmt.Sprintf(" These are the first %d.", stepRows)
+	}
+	p.Links = []link{{"", "All steps"}}
+	return found[:min(len(found), stepRows)]
+}
+
 // choose returns the steps of the page, by default the last ones, and sets the caption and the links.
 func (p *runPart) choose(all []workflow.Span, steps string) []workflow.Span {
-	pending := slices.DeleteFunc(slices.Clone(all), func(s workflow.Span) bool { return !s.Pending() })
-	if steps == pendingSteps {
-		p.Caption = one(len(pending), "step has", "steps have") + " no result yet."
-		if len(pending) > stepRows {
-			p.Caption += fmt.Sprintf(" These are the first %d.", stepRows)
-		}
-		p.Links = []link{{"", "All steps"}}
-		return pending[:min(len(pending), stepRows)]
+	switch steps {
+	case pendingSteps:
+		return p.only(all, "no result yet", func(s workflow.Span) bool { return s.Pending() })
+	case failedSteps:
+		return p.only(all, "an error", hasError)
 	}
 	last := max(len(all)-stepRows, 0) + 1
 	first, err := strconv.Atoi(steps)
@@ -93,7 +127,10 @@ func (p *runPart) choose(all []workflow.Span, steps string) []workflow.Span {
 	if first < last {
 		p.Links = append(p.Links, link{strconv.Itoa(end + 1), "Later steps"}, link{"", "Last steps"})
 	}
-	if last > 1 {
+	if last > 1 && slices.ContainsFunc(all, hasError) {
+		p.Links = append(p.Links, link{failedSteps, "Steps with an error"})
+	}
+	if last > 1 && p.Journal != nil {
 		p.Links = append(p.Links, link{pendingSteps, "Steps without a result"})
 	}
 	return all[first-1 : end]
@@ -120,6 +157,9 @@ func (p *runPart) draw(spans []workflow.Span, now time.Time) {
 	for _, s := range spans {
 		took := max(endOf(&s).Sub(s.Began), 0) // The clocks of functions and workers may differ.
 		row := stepRow{Span: &s, X: share(s.Began.Sub(p.From)), Width: leastBar + share(took)}
+		if s.Attempts > 0 && !s.Pending() { // The bar has the earlier attempts and the pauses too.
+			took = s.Took()
+		}
 		if took > 0 {
 			row.Took = elapsed(took)
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,8 +28,6 @@ const (
 )
 
 const (
-	// cancelPause is the time between two looks at a run.
-	cancelPause = 200 * time.Millisecond
 	// mostInputs is how many waiting or delayed messages the admin API lists.
 	mostInputs = 1000
 	// misfitStatus is the HTTP status by which a workflow says that no version of its code fits the run.
@@ -42,6 +41,8 @@ type cancelResult struct {
 	Waits   []string         `json:"waits,omitempty"`
 	Ahead   int              `json:"messagesAhead,omitempty"` // that wait before the Cancel
 	Failure *control.Failure `json:"failure,omitempty"`
+	// Earlier says that the run had a Cancel already, so none was sent.
+	Earlier bool `json:"sentEarlier,omitempty"`
 }
 
 // cancellation is one run of the command workflows cancel.
@@ -49,6 +50,7 @@ type cancellation struct {
 	*session
 	change  changeFlags
 	force   bool
+	again   bool
 	timeout time.Duration
 	at      protocol.Address
 }
@@ -64,14 +66,18 @@ func NewWorkflowsCancel(p *cli.Program) *cobra.Command {
 watches the run. The workflow's code gets Cancelled, and may undo its steps. With --force none of its code runs, so nothing is undone. The
 function and the id may also be two arguments.
 
+A second Cancel raises Cancelled again, and so interrupts the undoing. So without --force the command only watches if a Cancel waits
+for the run, or if the run has got one and you do not give --again. It sends none to a run that has not begun.
+
 The command succeeds only when it has seen the run end as cancelled. It exits with 6 if the run has ended in another way, and with 7 if the
-run is still undoing or has not got the message within --timeout. The message stays committed then, so do not send it again.
+run is still undoing or has not got the message within --timeout. The message stays committed then.
 It exits with 8 if it cannot see how the run has ended, because the next start of a queue has taken its place.`,
 		Example: `  statefun-kafka workflows cancel shop/order/17
   statefun-kafka workflows cancel shop/order 17 --force --yes`,
 	}
 	c.change.addWithoutAbandon(cmd.Flags())
 	cmd.Flags().BoolVar(&c.force, "force", false, "end the run without running its code, also if no version of the code fits it")
+	cmd.Flags().BoolVar(&c.again, "again", false, "send another Cancel to a run that is undoing its steps, which interrupts the undoing")
 	cmd.Flags().DurationVar(&c.timeout, "timeout", 10*time.Second, "how long to wait for the run to end")
 	return admin.runCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address) error {
 		c.session, c.at = s, at
@@ -82,31 +88,24 @@ It exits with 8 if it cannot see how the run has ended, because the next start o
 func (c *cancellation) word() string { return wording.AddressWord(c.at.String()) }
 
 func (c *cancellation) run(ctx context.Context) error {
-	before, address, err := c.findRun(ctx, c.at)
+	waits, err := c.isWaiting(ctx, c.at, workflow.CancelType) // first, because a Cancel moves from there into the journal
+	if err != nil {
+		return err
+	}
+	before, address, err := c.findRun(ctx, c.at, c.scope())
 	if err != nil {
 		return err
 	}
 	if err := c.check(before, address); err != nil {
 		return err
 	}
-	message, err := json.Marshal(workflow.Cancel{Force: c.force})
-	if err != nil {
+	result := &cancelResult{changeResult: changeResult{DryRun: c.change.dryRun}, Earlier: !c.force && (waits || before.Undoing() && !c.again)}
+	if result.Earlier {
+		result.Partition, result.Done = address.Partition, "sent nothing, because "+c.word()+" has a Cancel already"
+	} else if err := c.send(ctx, before, result); err != nil {
 		return err
 	}
-	what := "cancel the run of " + c.word() + "; its code may undo its steps"
-	if c.force {
-		what = "end the run of " + c.word() + " by force; none of its steps is undone"
-	}
-	send := client.Send(c.at, adminapi.Message{Type: workflow.CancelType, Bytes: message})
-	if err := c.confirm(ctx, &c.change, what, c.dryRunOf(ctx, send)); err != nil {
-		return err
-	}
-	done, err := c.api.Change(ctx, send, client.How{DryRun: c.change.dryRun})
-	if err != nil {
-		return err
-	}
-	result := &cancelResult{changeResult: changeResult{c.change.dryRun, *done}}
-	text, code := c.change.resultText(done.Done), cli.ExitOK
+	text, code := c.change.resultText(result.Done), cli.ExitOK
 	if !c.change.dryRun {
 		unseen := c.watch(ctx, before, result)
 		text, code = c.describe(result, unseen)
@@ -117,14 +116,49 @@ func (c *cancellation) run(ctx context.Context) error {
 	return cli.StderrOnly(&cli.Failure{Title: "Not cancelled", Detail: "the run was not seen to end as cancelled", ExitCode: code})
 }
 
-// check refuses a Cancel that cannot have an effect.
+// scope leaves the steps out for a forced Cancel, which has to end a run with damaged pages too.
+func (c *cancellation) scope() runScope {
+	if c.force {
+		return withoutSteps
+	}
+	return newestRun
+}
+
+// send asks the user, and sends the Cancel.
+func (c *cancellation) send(ctx context.Context, before *workflow.Run, result *cancelResult) error {
+	cancel := workflow.Cancel{Force: c.force}
+	if !c.force && before.Journal.Format > 1 { // Another Cancel may come while the user reads the question.
+		cancel.Number = before.Journal.Cancels() + 1
+	}
+	message, err := json.Marshal(cancel)
+	if err != nil {
+		return err
+	}
+	what := "cancel the run of " + c.word() + "; its code may undo its steps"
+	if c.force {
+		what = "end the run of " + c.word() + " by force; none of its steps is undone"
+	} else if before.Undoing() {
+		what = "cancel the run of " + c.word() + " again; this interrupts the undoing of its steps"
+	}
+	send := client.Send(c.at, adminapi.Message{Type: workflow.CancelType, Bytes: message})
+	if err := c.confirm(ctx, &c.change, what, c.dryRunOf(ctx, send)); err != nil {
+		return err
+	}
+	done, err := c.api.Change(ctx, send, client.How{DryRun: c.change.dryRun})
+	if err == nil {
+		result.Committed = *done
+	}
+	return err
+}
+
+// check refuses a Cancel that cannot end a run now. One before the start would be kept, and cancel a run that the user has not seen.
 func (c *cancellation) check(run *workflow.Run, address *control.Address) error {
 	var detail string
 	switch {
-	case run.Journal == nil && run.Ended == nil:
+	case run.Journal == nil && run.Outcome() == nil:
 		return &cli.Failure{Title: "No such run", Detail: "the run of " + c.word() + " has not begun; only signals wait for it", ExitCode: cli.ExitNotFound}
 	case run.Journal == nil:
-		detail = fmt.Sprintf("the run of %s has ended already, as %s", c.word(), run.Ended.State)
+		detail = fmt.Sprintf("the run of %s has ended already, as %s", c.word(), run.Outcome().State)
 	case !c.force && isMisfit(address.Failure): // The Cancel would fail too, and stand in the way of one with force.
 		detail = fmt.Sprintf("no version of the code fits the run of %s, so it cannot undo its steps: deploy the code that began it, or give --force", c.word())
 	default:
@@ -138,23 +172,16 @@ func isMisfit(f *control.Failure) bool { return f != nil && f.Status == misfitSt
 // watch looks at the run until it has ended or the time is up, and fills in the result. It returns why the last look has failed, if it has.
 func (c *cancellation) watch(ctx context.Context, before *workflow.Run, result *cancelResult) (unseen error) {
 	result.State = cancelSent
-	for deadline := time.Now().Add(c.timeout); ; {
+	hasEnded := lookUntil(ctx, c.timeout, func() bool {
 		var run *workflow.Run
-		run, unseen = c.readRun(ctx, c.at)
-		if unseen == nil && result.note(before, run) {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			break
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(cancelPause):
-		}
+		run, unseen = c.readRun(ctx, c.at, c.scope())
+		return unseen == nil && result.note(before, run)
+	})
+	if hasEnded {
+		return nil
 	}
-	if unseen != nil {
-		return unseen
+	if err := cmp.Or(context.Cause(ctx), unseen); err != nil {
+		return err
 	}
 	return c.findObstacles(ctx, result)
 }
@@ -162,7 +189,10 @@ func (c *cancellation) watch(ctx context.Context, before *workflow.Run, result *
 // note takes the state of the result from a look at the run, and reports whether the run has ended.
 func (r *cancelResult) note(before, now *workflow.Run) (ended bool) {
 	r.Waits = nil
-	switch {
+	switch end := now.EndOf(before.Journal.Run, before.Journal.Epoch); {
+	case end != nil:
+		r.State = end.State
+		return true
 	case isFollowed(before, now):
 		r.State = runFollowed
 		return true
@@ -217,6 +247,9 @@ func (c *cancellation) findObstacles(ctx context.Context, result *cancelResult) 
 // describe says what is known of the run and what to do next, and chooses the exit code.
 func (c *cancellation) describe(r *cancelResult, unseen error) (text string, code int) {
 	text = "the Cancel for " + c.word() + " is committed"
+	if r.Earlier {
+		text = "no Cancel was sent: an earlier one for " + c.word() + " is committed"
+	}
 	switch r.State {
 	case workflow.Cancelled:
 		return "the run of " + c.word() + " is cancelled", cli.ExitOK
@@ -256,6 +289,8 @@ func (c *cancellation) advise(r *cancelResult) (text string) {
 		return text + "\nDeploy a fix, or skip each message before the Cancel that fails, which makes it a dead letter: " + c.nextCommand("skip", address)
 	case r.State == cancelSent:
 		return text + "\nTo see why it waits: " + c.nextCommand("address", address)
+	case r.Earlier:
+		text += "\nTo interrupt the undoing: " + c.nextCommand("workflows", "cancel", address, "--again")
 	}
 	return text + "\nTo follow it: " + c.nextCommand("workflows", "show", address)
 }

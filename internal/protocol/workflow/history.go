@@ -13,6 +13,7 @@ type End struct {
 	Steps   int    `json:"steps,omitempty"`
 	Began   int64  `json:"began,omitempty"`
 	At      int64  `json:"at,omitempty"`
+	Cancel  bool   `json:"cancel,omitempty"` // a Cancel has come, and has not been the cause of the end
 }
 
 // Current returns the journal of the newest run of the address, or nil if its steps are not kept. In a queue, the history may be that of an earlier run.
@@ -59,16 +60,31 @@ func (r *Run) Outcome() *Ended {
 	return ended
 }
 
+// WasRetried reports whether the states show that a run has gone on after it failed or was cancelled in an epoch.
+func (r *Run) WasRetried(run string, epoch int) bool {
+	isLater := func(j *Journal) bool { return j != nil && j.Run == run && j.Epoch > epoch }
+	return isLater(r.Journal) || isLater(r.History) || run != "" && r.Ended != nil && r.Ended.Run == run && r.Ended.State == Done
+}
+
 // EndOf returns the end of a run in one epoch, if the states still have it.
 func (r *Run) EndOf(run string, epoch int) *End {
-	if h := r.History; h != nil && h.Run == run && h.Epoch == epoch {
+	return r.findEnd(func(of string, in int) bool { return of == run && in == epoch })
+}
+
+// EndAfter returns the end of a run in a later epoch, if the states have one.
+func (r *Run) EndAfter(epoch int) *End {
+	return r.findEnd(func(_ string, in int) bool { return in > epoch })
+}
+
+func (r *Run) findEnd(matches func(run string, epoch int) bool) *End {
+	if h := r.History; h != nil && matches(h.Run, h.Epoch) {
 		return &h.End
 	}
 	if r.Ended == nil {
 		return nil
 	}
 	for i := range r.Ended.Ends {
-		if end := &r.Ended.Ends[i]; end.Run == run && end.Epoch == epoch {
+		if end := &r.Ended.Ends[i]; matches(end.Run, end.Epoch) {
 			return end
 		}
 	}

@@ -36,13 +36,14 @@ func (j *Journal) PlanRetry(step string) *Plan {
 	for i := range j.Steps {
 		switch s := &j.Steps[i]; {
 		case !s.is(runStep, callStep, requestStep, sendStep, publishStep):
+		case s.Left && !s.Undo: // It was taken back before it had an effect.
 		case s.Turn >= cut:
 			plan.Later = append(plan.Later, s.Name)
 			if s.Undo && !s.is(publishStep) {
 				plan.Undone = append(plan.Undone, s.Name)
 			}
 		case s.is(sendStep, publishStep):
-		case i == from, s.Done == 0, s.Done >= cut && s.hasFailed():
+		case i == from, s.Done == 0, s.Done >= cut && (s.hasFailed() || s.Full):
 			plan.Again = append(plan.Again, s.Name)
 		default:
 			plan.Kept++

@@ -14,7 +14,7 @@ const (
 	StepDone      = "done"      // it has its result, or needs none
 	StepWaiting   = "waiting"   // the status names it among those that the run waits for
 	StepOpen      = "open"      // it has no result, and the status does not name it
-	StepLeft      = "left"      // a time-out whose block was left in time
+	StepLeft      = "left"      // a time-out whose block was left in time, or a step that was taken back
 	StepDropped   = "dropped"   // its result has come, and the journal had no room for it
 	StepFailed    = "failed"    // its result is a Failure; in format 1 such a step is done
 	StepAbandoned = "abandoned" // the run has ended without its result

@@ -94,7 +94,7 @@ type Step struct {
 	Done   int      `json:"done"` // the number of its result, from 1; 0: it has none
 	At     int64    `json:"at"`   // when its result came
 	Due    int64    `json:"due"`  // of a timer, or of the pause before the next attempt
-	Left   bool     `json:"left"` // a time-out whose block was left in time
+	Left   bool     `json:"left"` // a time-out whose block was left in time, or a step that was taken back
 	Result *Message `json:"result"`
 	Full   bool     `json:"full"` // the journal had no room for the result
 	Undo   bool     `json:"undo"` // it began while the code handled an exception

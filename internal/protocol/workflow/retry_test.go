@@ -1,0 +1,34 @@
+package workflow
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestARetryKeepsWhatCameBeforeItsStepAndBeforeACancel(t *testing.T) {
+	t.Parallel()
+	failed := &Message{Type: FailureType}
+	history := Journal{Steps: []Step{
+		{Name: "run a", Done: 1, Result: failed},
+		{Name: "send b", Turn: 1},
+		{Name: "run c", Turn: 1, Done: 2},
+		{Name: "run d", Turn: 1, Done: 3, Full: true},
+		{Name: "run e", Turn: 1, Left: true},
+		{Name: "call f", Turn: 1, Done: 5},
+		{Name: "sleep", Turn: 3},
+		{Name: "cancel", Turn: 3, Done: 4},
+		{Name: "run g", Turn: 4, Done: 6, Undo: true},
+	}}
+	for step, want := range map[string]string{
+		"":       "&{ [] [run a send b run c run d call f run g] [run g] 0}",
+		"send b": "&{send b [run a] [send b run c run d call f run g] [run g] 0}",
+		"run c":  "&{run c [run c run d] [run g] [run g] 2}",
+		"sleep":  "&{sleep [] [run g] [run g] 4}",
+		"run g":  "&{run g [] [run g] [run g] 4}",
+		"run x":  "<nil>",
+	} {
+		if got := fmt.Sprint(history.PlanRetry(step)); got != want {
+			t.Errorf("from %q the plan is %s, want %s", step, got, want)
+		}
+	}
+}
