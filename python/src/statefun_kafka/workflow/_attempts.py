@@ -29,6 +29,7 @@ class Attempts(NamedTuple):
     function: StepFunction[..., Any]
     arguments: bytes
     cancels: int  # how many had come when the step began
+    spared: bool  # it cleans up, or is shielded
 
 
 def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Step[Any]:
@@ -45,7 +46,7 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
             arguments = function.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
         except Exception as error:  # a later replay would not raise it, so the code must not catch it
             raise run.tasks.abort(error) from None
-        run.attempts[index] = Attempts(function, arguments, run.tasks.cancels)
+        run.attempts[index] = Attempts(function, arguments, run.tasks.cancels, run.tasks.spares())
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
@@ -55,7 +56,7 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
 
 def request(run: Run, index: int) -> None:
     """Makes the request of the present attempt."""
-    (function, arguments, _), entry = run.attempts[index], run.journal.steps[index]
+    (function, arguments, *_), entry = run.attempts[index], run.journal.steps[index]
     ctx = run.context(index)
     function.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index))
 
@@ -94,7 +95,7 @@ def end_pause(run: Run, index: int) -> Packed | None:
 
 
 def _is_cancelled(run: Run, index: int) -> bool:
-    return run.tasks.cancels > run.attempts[index].cancels and index not in run.spared
+    return run.tasks.cancels > run.attempts[index].cancels and not run.attempts[index].spared
 
 
 def _failure(run: Run, function: StepFunction[..., Any], entry: Entry, error: str) -> Packed:

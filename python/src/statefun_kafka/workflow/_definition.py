@@ -59,13 +59,8 @@ class Definition(Bound):
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call. The journal is replayed at most once, however many messages the call has."""
-        hooks = sys.get_asyncgen_hooks()
-        sys.set_asyncgen_hooks(None, None)  # or the server's loop would end the generators that the code leaves, after the call
-        try:
-            with self.watched():
-                return answer_call(Call(self, id, states), messages)
-        finally:
-            sys.set_asyncgen_hooks(*hooks)
+        with self.watched():
+            return answer_call(Call(self, id, states), messages)
 
     def watched(self) -> AbstractContextManager[None]:
         """Within it, code that would not replay is an error, if the application asks for that."""

@@ -130,7 +130,7 @@ def _failed_step(run: Run, error: BaseException | None) -> str:
     while error is not None and id(error) not in seen:
         if id(error) in failed:
             return failed[id(error)]
-        if isinstance(error, Expired):
+        if isinstance(error, Expired) and error.__cause__ is None:  # else a branch had failed before the time was over
             return entries[error.timer._index].name
         seen.add(id(error))
         error = error.__cause__ or error.__context__

@@ -194,7 +194,7 @@ class Run:
         if undoing:
             self.spared.add(index)
             if self.effects is not None or self.journal.format == 1:  # an older SDK has not noted it
-                self.journal.steps[index].undo = tasks.exception() is not None or tasks.current is not self.root
+                self.journal.steps[index].undo = tasks.undoes()
         step: Step[Any] = Step(tasks, index, kinds, to)
         self.steps[name] = step
         if kinds is not None:
@@ -413,7 +413,7 @@ class Run:
         waits = self.awaited()
         if len(waits) > _MOST_WAITS:
             waits[_MOST_WAITS:] = [f"and {len(waits) - _MOST_WAITS} more"]
-        since, reason = EPOCH + self.now * MILLISECOND, "it was cancelled, and has not ended yet" if self.tasks.cancelled else ""
+        since, reason = EPOCH + self.now * MILLISECOND, self.tasks.reason()
         return Status("running", waits, since, len(self.journal.steps), signals, self.shown_json() or None, self.version.name, reason)
 
     def shown_json(self) -> msgspec.Raw:
