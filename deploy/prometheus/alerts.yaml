@@ -90,6 +90,18 @@ groups:
           summary: '{{ $labels.job }}: {{ $value | humanize }} records were dead-lettered'
           description: '{{ $labels.job }} wrote {{ $value | humanize }} records to its dead-letter topic in the last 10 minutes. They are not processed unless you replay them.'
           runbook_url: docs/operate/troubleshooting.md#dead-letters
+      - alert: StatefunWorkflowRunsFail
+        # A series begins with the first run that ends, and increase() does not see its first value.
+        expr: >-
+          round(sum by (namespace, job, function) (
+          (statefun_workflow_runs_total{state="failed"} unless statefun_workflow_runs_total{state="failed"} offset 10m)
+          or increase(statefun_workflow_runs_total{state="failed"}[10m]))) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }}: {{ $value | humanize }} runs of {{ $labels.function }} have failed'
+          description: '{{ $value | humanize }} runs of the workflow {{ $labels.function }} of {{ $labels.job }} have failed in the last 10 minutes. They do not run again unless you retry them.'
+          runbook_url: docs/operate/runs.md#a-run-has-failed
       - alert: StatefunFunctionNotServed
         expr: sum by (namespace, job) (statefun_worker_unserved_addresses) > 0
         for: 5m

@@ -21,7 +21,7 @@ func newName(application string) string {
 }
 
 // named is the name of a benchmark's topic: that of another application can begin in the same way.
-var named = regexp.MustCompile(`^(.+` + between + `[0-9a-f]{6})-(input|output|mailbox|changelog|dead-letter|admin-audit)$`)
+var named = regexp.MustCompile(`^(.+` + between + `[0-9a-f]{6})-(input|output|mailbox|changelog|dead-letter|admin-audit|runs)$`)
 
 // idOf is the id of the benchmark that a topic belongs to; empty: of none.
 func idOf(topic string) string {

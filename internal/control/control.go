@@ -11,6 +11,7 @@
 //	letter.go    dead letters: what is shown of them, and what can be done with one
 //	request.go   HTTP requests that functions have sent, and what can be done with one
 //	call.go      recorded calls, and the state at an earlier time
+//	run.go       the runs of workflows
 //	backlog.go   what waits beside the inputs of functions; hindrance.go: problems that a worker finds by itself
 //	event.go     what happens, audit.go: what operators have changed
 //	module.go    which module runs, and how it is changed
@@ -23,13 +24,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// Worker answers for one process of an application. Any goroutine may use it. Except for Application, Workers, Owner, Audit and Calls,
+// Worker answers for one process of an application. Any goroutine may use it. Except for Application, Workers, Owner, Audit, EndedRuns and Calls,
 // all answers are about the partitions that this process owns.
 type Worker interface {
 	DeadLetters
 	Requests
 	Events
 	Audit
+	Runs
 	Past
 	Modules
 

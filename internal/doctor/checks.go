@@ -68,6 +68,7 @@ var checks = []check{
 	{id: "ingress.compaction", area: "ingress", promise: silent, can: noBroken, rule: ingressCompaction},
 	{id: "egress.topics", area: "egress", promise: silent, can: noBroken, rule: egressTopics},
 	{id: "recording.topic", area: "recording", promise: hostage, can: noBroken, rule: recordedTopic},
+	{id: "workflows.topic", area: "workflows", promise: hostage, can: noBroken, rule: runsTopic},
 
 	{id: "clusters.elsewhere", area: "clusters", promise: silent, can: noBroken, rule: otherClusters},
 

@@ -37,6 +37,8 @@ type Facts struct {
 	Audit *Topic
 	// Recorded is the topic of recorded calls, likewise; nil: the module records none.
 	Recorded *Topic
+	// Runs is the topic of the runs of workflows, likewise.
+	Runs *Topic
 
 	// Plan is nil when it could not be made; PlanError says why. Problems are what it refuses.
 	Plan      *topics.Plan

@@ -167,8 +167,8 @@ func (g *gathering) cluster(ctx context.Context) {
 	f := g.facts
 	g.discover(ctx)
 	g.plan(ctx) // before the rest, for it tells which generation of the topics counts
-	audit := topics.AuditName(f.Application)
-	names := slices.Concat([]string{f.Mailbox, f.Changelog, f.DeadLetter, audit, offsetsTopic, transactionsTopic}, f.Ingresses, f.Egresses)
+	audit, runs := topics.AuditName(f.Application), topics.RunsName(f.Application)
+	names := slices.Concat([]string{f.Mailbox, f.Changelog, f.DeadLetter, audit, runs, offsetsTopic, transactionsTopic}, f.Ingresses, f.Egresses)
 	if g.module.Application.Recording != nil {
 		f.Recorded = &Topic{Error: "the application's topics could not be read"}
 		if f.Plan != nil { // which knows its name
@@ -195,6 +195,10 @@ func (g *gathering) cluster(ctx context.Context) {
 		case t == nil:
 		case t.Name == audit:
 			f.Audit = t
+		case t.Name == runs && f.usesTopic(runs):
+			f.Runs, f.Topics[runs] = t, t
+		case t.Name == runs:
+			f.Runs = t
 		case f.Recorded != nil && t.Name == f.Recorded.Name:
 			f.Recorded = t
 		default:

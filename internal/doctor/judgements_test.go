@@ -262,6 +262,13 @@ var judgements = []judgement{
 	{"registry.subjects", "one of several egresses has none", subject(Subject{Use: MaybeWritten, Missing: true}), Warning, "register a schema"},
 	{"registry.subjects", "an egress has none", subject(Subject{Use: Written, Missing: true}), Broken, "not in registry main"},
 	{"registry.subjects", "an egress may not read it", subject(Subject{Use: Written, Error: "status 403"}), Broken, "status 403"},
+	{"workflows.topic", "all is well", runs(func(*Topic) {}), OK, "app-runs: has its replicas"},
+	{"workflows.topic", "it will be created", runs(func(t *Topic) { t.Exists = false }), OK, "when the first run"},
+	{"workflows.topic", "it may not be created", both(runs(func(t *Topic) { t.Exists = false }), ordinaryUser), Unknown, "--create --workflows"},
+	{"workflows.topic", "it may not be described", runs(func(t *Topic) { t.Error = "TOPIC_AUTHORIZATION_FAILED" }), Unknown, "leave no history"},
+	{"workflows.topic", "it may not be written", runs(func(t *Topic) { t.Operations = forget(kmsg.ACLOperationWrite) }), Warning, "lacks Write"},
+	{"workflows.topic", "it is the user's", runs(func(t *Topic) { t.Partitions = 4 }), Unknown, "another purpose"},
+	{"workflows.topic", "it has one replica", runs(func(t *Topic) { t.Replication = 1 }), Warning, "has 1 replica"},
 	{"recording.topic", "there is no module", func(f *Facts) { f.Bare = true }, Unknown, "not known"},
 	{"recording.topic", "all is well", recorded(func(*Topic) {}), OK, "app-recorded-calls: has its partitions"},
 	{"recording.topic", "it will be created", recorded(func(t *Topic) { t.Exists = false }), OK, "the first worker creates it"},
@@ -295,6 +302,15 @@ func recorded(change func(*Topic)) func(*Facts) {
 	return func(f *Facts) {
 		t := *f.Topics[f.Changelog]
 		t.Name, f.Recorded = "app-recorded-calls", &t
+		change(&t)
+	}
+}
+
+// runs gives the application a topic of runs as workers create it, but for a change.
+func runs(change func(*Topic)) func(*Facts) {
+	return func(f *Facts) {
+		t := *f.Topics[f.Changelog]
+		t.Name, t.Partitions, f.Runs = "app-runs", 1, &t
 		change(&t)
 	}
 }

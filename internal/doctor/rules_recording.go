@@ -30,7 +30,7 @@ func recordedTopic(f *Facts) []verdict {
 	case !t.Exists:
 		return []verdict{ok("does not exist yet: the first worker creates it").of(t.Name)}
 	}
-	list := append(recordedRights(f, t), recordedReplicas(f, t)...)
+	list := append(recordedRights(f, t), optionalReplicas(f, t, "recording pauses")...)
 	if n := int(f.Plan.Partitions); t.Partitions < n {
 		list = append(list, warning(fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --alter --topic %s --partitions %d", f.Addresses, t.Name, n),
 			"has %s, and the application %d: no calls are recorded", wording.Count(t.Partitions, "partition", "partitions"), n).of(t.Name))
@@ -56,10 +56,11 @@ func recordedRights(f *Facts, t *Topic) []verdict {
 	return []verdict{warning(f.allow("topic", t.Name, lacks...), "lacks %s: %s", strings.Join(lacks, ", "), effect).of(t.Name)}
 }
 
-func recordedReplicas(f *Facts, t *Topic) (list []verdict) {
+// optionalReplicas judges a topic that is in the workers' transactions, although they can go on without it.
+func optionalReplicas(f *Facts, t *Topic, effect string) (list []verdict) {
 	if t.Leaderless > 0 {
-		list = append(list, warning("start its brokers", "%s no leader: a transaction that has written there cannot end, and recording pauses",
-			wording.Count(t.Leaderless, "partition has", "partitions have")).of(t.Name))
+		list = append(list, warning("start its brokers", "%s no leader: a transaction that has written there cannot end, and %s",
+			wording.Count(t.Leaderless, "partition has", "partitions have"), effect).of(t.Name))
 	}
 	if c := f.Topics[f.Changelog]; c != nil && t.Replication < c.Replication {
 		list = append(list, warning(fmt.Sprintf("give it %d replicas with kafka-reassign-partitions.sh --bootstrap-server %s", c.Replication, f.Addresses),

@@ -93,7 +93,7 @@ func (w *runningWorker) newCalls() *calls.Calls {
 	return calls.New(calls.Config{
 		State: w.store.GetCached, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog,
 		Catalog: w.senders.Catalog, Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
-		Retries: w.retries.Note,
+		Retries: w.retries.Note, PrepareRuns: w.runs.Prepare,
 	}, w.background.done)
 }
 
@@ -270,6 +270,9 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 	}
 	for _, entry := range c.Outbox {
 		p.outbox.Put(w.now, c.Target.ID, entry.Target, entry.Payload)
+	}
+	if len(c.Ends) > 0 {
+		w.addEnds(c)
 	}
 	for _, m := range c.Mismatches {
 		w.failures.Mismatched(c, m, w.now)

@@ -29,6 +29,7 @@ func (w *runningWorker) transactionEnded(tx *cutTransaction, took time.Duration,
 // committed tells the waiters, tasks and outboxes that a transaction is committed and that its rows are in the store.
 func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	w.committing = nil
+	w.runs.Committed(&tx.ends)
 	close(tx.ended)
 	operate.EndAll(tx.requests, tx.ID, tx.CutAt, nil)
 	w.web.Committed(tx.web)
@@ -64,6 +65,7 @@ func (w *runningWorker) notCommitted(tx *cutTransaction, err error) {
 	w.stall.Failed(&tx.Transaction, err)
 	close(tx.ended)
 	operate.EndAll(tx.requests, tx.ID, tx.CutAt, errorForOperators(err))
+	w.runs.Aborted(&tx.ends, err, w.now)
 	if errors.Is(err, commit.ErrRecording) {
 		w.recorder.Refused(err, w.now)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/runs"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -45,6 +46,7 @@ type waiters struct {
 	web       []*task.WebRequest // web clients are answered only after a commit
 	latencies []latency          // one for each applied call; the commit's goroutine observes them
 	traced    traces.Calls       // the applied calls that are traced
+	ends      runs.Batch         // the ends of runs are logged and counted only after a commit
 }
 
 // dueShare lets a full transaction take a quarter more for due delayed messages and the answers to them. Otherwise due messages would wait behind all answers that

@@ -20,6 +20,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/runs"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -36,6 +37,7 @@ type runningWorker struct {
 	mail        mail
 	deadLetters deadLetters
 	held        *heldback.Set
+	runs        *runs.History
 	committer   *commit.Committer
 	calls       *calls.Calls
 	// readable maps the id of each partition whose store is up to date to its *partition. The loop writes it, and reads of web clients look at it.
@@ -122,6 +124,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 		Topic: w.topics.Mailbox, Partitions: w.plan.Partitions, Collect: w.mail.addRecord, HeldBack: w.mail.waits, Ends: w.group.Cluster.Ends,
 		Post: w.background.post, Spawn: w.background.run, Written: w.metrics.mailboxSent, Left: w.metrics.pathsLeft, Log: w.log, Retries: w.retries.Note,
 	})
+	w.runs = w.newRuns()
 	w.calls = w.newCalls()
 	w.canaryLines, w.progress = failures.Warnings{}, health.Progress{}
 	w.failures = failures.Handler{
@@ -202,7 +205,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 func (w *runningWorker) application() operate.Application {
 	a := operate.Application{
 		ID: w.config.ApplicationID, Partitions: w.plan.Partitions, Worker: w.self.Name, DeadLetter: w.topics.DeadLetter, Routes: w.config.Routes,
-		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded,
+		Mailbox: w.topics.Mailbox, RecordedCalls: w.topics.Recorded, Runs: w.runs, States: w.states.States,
 		Router: w.router, Registries: w.registries, Sizes: w.recordSize, Cluster: w.group.Cluster, Store: w.store,
 		Group: w.group, HTTPEgresses: w.httpEgresses.sorted(), Ended: w.background.done,
 	}

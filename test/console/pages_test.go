@@ -143,6 +143,7 @@ var pages = []struct {
 	{name: "service", path: "/service?name=shop%2Fbank"},
 	{name: "operation", path: "/dead-letters", click: "Replay…"},
 	{name: "workers", path: "/workers"},
+	{name: "workflows", path: "/workflows"},
 	{name: "changes", path: "/changes"},
 	{name: "login", path: "/login"},
 	{name: "missing", path: "/nothing"},

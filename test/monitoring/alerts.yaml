@@ -114,3 +114,16 @@ tests:
               summary: 'shop: egress shop/mails waits for its cluster'
               description: 'The cluster of the egress shop/mails does not answer shop. Records wait, and nothing is lost.'
               runbook_url: 'docs/operate/troubleshooting.md#no-output-appears'
+  - name: runs of workflows fail, also the first one that ends
+    interval: 1m
+    input_series:
+      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/first", state="failed"}', values: '_x55 1x5'}
+      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/again", state="failed"}', values: '1x55 2x5'}
+      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/mended", state="failed"}', values: '3x60'}
+      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/mended", state="done"}', values: '0+1x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname, function) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/first"}', value: 1}
+          - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/again"}', value: 1}

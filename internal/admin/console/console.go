@@ -19,6 +19,7 @@
 //	workflow.go   the steps of its run, if it is a workflow
 //	addresses.go  lists of addresses
 //	letters.go    dead letters
+//	runs.go       the list of the runs of workflows
 //	requests.go   HTTP requests of functions, and their services
 //	change.go     what people change
 //	operations.go what they change in bulk, and what was changed
@@ -81,6 +82,7 @@ func New(api http.Handler, logger *slog.Logger) (*Server, error) {
 		"GET /state":        editState,
 		"GET /message":      editMessage,
 		"GET /dead-letters": letters,
+		"GET /workflows":    runs,
 		"GET /requests":     requests,
 		"GET /service":      service,
 		"GET /workers":      workers,

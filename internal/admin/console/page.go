@@ -89,8 +89,8 @@ var sections = map[string]string{
 
 // nav is the way to the other pages.
 func nav(path string) (list []navLink) {
-	for _, l := range []link{{"/", "Overview"}, {"/addresses", "Addresses"}, {"/dead-letters", "Dead letters"}, {"/requests", "HTTP requests"},
-		{"/workers", "Workers"}, {"/changes", "Changes"}} {
+	for _, l := range []link{{"/", "Overview"}, {"/addresses", "Addresses"}, {"/workflows", "Workflows"}, {"/dead-letters", "Dead letters"},
+		{"/requests", "HTTP requests"}, {"/workers", "Workers"}, {"/changes", "Changes"}} {
 		list = append(list, navLink{l, l.Path == cmp.Or(sections[path], path)})
 	}
 	return list

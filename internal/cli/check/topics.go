@@ -20,6 +20,7 @@ type topicsFlags struct {
 	application       cli.ApplicationFlags
 	create            bool
 	createIngress     bool
+	workflows         bool
 	partitions        int32
 	ingressPartitions int32
 	replication       int16
@@ -51,6 +52,7 @@ application has run there. The last line says what was not checked.`,
 	flags.application.Add(cmd.Flags())
 	cmd.Flags().BoolVar(&flags.create, "create", false, "create missing topics")
 	cmd.Flags().BoolVar(&flags.createIngress, "create-ingress", false, "with --create, create missing ingress topics too")
+	cmd.Flags().BoolVar(&flags.workflows, "workflows", false, "the application has workflows: include the topic of their runs, even if it does not exist yet")
 	cmd.Flags().Int32Var(&flags.partitions, "partitions", 0, "partitions of the application; default: from the module, else as many as its largest ingress topic has")
 	cmd.Flags().Int32Var(&flags.ingressPartitions, "ingress-partitions", 0, "partitions of new ingress topics; default: as many as the application has, else 4")
 	cmd.Flags().Int16Var(&flags.replication, "replication", 0, "replication factor of new topics; default: set by the brokers")
@@ -120,7 +122,7 @@ func (f *topicsFlags) options() topics.Options {
 	opt := topics.Options{
 		Partitions: f.partitions, Replication: f.replication,
 		// Without --create too, the plan has a missing ingress topic only if --create would create it.
-		CreateIngress: f.createIngress, IngressPartitions: f.ingressPartitions, Optional: true,
+		CreateIngress: f.createIngress, IngressPartitions: f.ingressPartitions, Optional: true, Workflows: f.workflows,
 	}
 	for _, t := range f.egress.Topics {
 		opt.Egress = append(opt.Egress, topics.Topic{Name: t.Name, Partitions: t.Partitions})

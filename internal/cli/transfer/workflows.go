@@ -3,6 +3,7 @@ package transfer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -24,16 +27,20 @@ import (
 type workflowsReport struct {
 	Groups     []workflow.Group `json:"groups"`
 	OtherRuns  int              `json:"otherRuns"` // in groups that are not listed
-	States     int              `json:"states"`    // that were read, also of plain functions
+	States     int              `json:"states"`    // that were read, also of plain functions; with --admin, only those that tell of a run
 	Unreadable int              `json:"unreadable"`
+
+	Missing []adminapi.Missing `json:"missing,omitempty"` // with --admin: the parts of the application that did not answer
 }
 
 // workflowsCommand is the flags of the command workflows, and what it has counted.
 type workflowsCommand struct {
 	transferFlags
-	functions []string
-	prefix    string
-	limit     int
+	admin       cli.AdminFlags
+	asksWorkers bool // --admin is on the command line
+	functions   []string
+	prefix      string
+	limit       int
 
 	selection statefile.Selection
 	census    workflow.Census
@@ -45,24 +52,33 @@ func NewWorkflows(p *cli.Program, subcommands ...*cobra.Command) *cobra.Command 
 	var w workflowsCommand
 	cmd := &cobra.Command{
 		Use:   "workflows [FILE]",
-		Short: "Group the runs of workflows by what they wait for; show or cancel one",
+		Short: "Group the runs of workflows by what they wait for; list, show, retry or cancel them",
 		Long: `Count the runs of workflows by function, version of the code, and what they wait for. Runs that have ended are counted by how they ended,
 for as long as their result is kept. Ids whose signals wait for a start are counted as not-started. Each group names its oldest run, and
 since when that waits or when it ended.
 
 The ids of addresses, the paths of requests and the numbers of repeated steps are left out, so that they do not split a group.
 
-FILE is a file of state export, or - for standard input. Without FILE the states are read from the changelog topic, so the application may
-run, and is not slowed down. The command exits with 1 if a state of a workflow cannot be read.`,
+With --admin on the command line, the workers read only the selected runs from their disks. FILE is a file of state export, or - for standard
+input. Without either, the whole changelog topic is read, so the application may be stopped. The command exits with 1 if a state of a workflow
+cannot be read, and with 7 if a worker does not answer.`,
 		Example: `  statefun-kafka workflows --module module.yaml
   statefun-kafka workflows states.jsonl --function shop/order
+  statefun-kafka workflows --admin http://worker-0:9090 --function shop/order
+  statefun-kafka workflows list --state failed --from 12h
   statefun-kafka workflows show shop/order/17
+  statefun-kafka workflows retry shop/order/17
   statefun-kafka workflows cancel shop/order/17`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			// The environment is not read yet. STATEFUN_ADMIN must not keep the command from reading the changelog of a stopped application.
+			w.asksWorkers = cmd.Flags().Changed("admin")
+			hasApplication := slices.ContainsFunc([]string{"module", "application-id", "brokers"}, cmd.Flags().Changed)
 			switch {
 			case len(args) > 1:
-				return fmt.Errorf("unknown command %q: want workflows show, workflows cancel, or workflows with one FILE", args[0])
-			case len(args) == 1 && slices.ContainsFunc([]string{"module", "application-id", "brokers"}, cmd.Flags().Changed):
+				return fmt.Errorf("unknown command %q: want workflows show, workflows cancel, workflows list, workflows retry, or workflows with one FILE", args[0])
+			case w.asksWorkers && (hasApplication || len(args) == 1):
+				return errors.New("give --admin alone, without a file, a module or brokers")
+			case len(args) == 1 && hasApplication:
 				return fmt.Errorf("give the file %s or an application, not both", wording.ShellWord(args[0]))
 			case len(args) == 1 && (strings.HasSuffix(args[0], ".yaml") || strings.HasSuffix(args[0], ".yml")):
 				return fmt.Errorf("give the module with --module %s", wording.ShellWord(args[0]))
@@ -72,6 +88,8 @@ run, and is not slowed down. The command exits with 1 if a state of a workflow c
 		RunE: func(cmd *cobra.Command, args []string) error { return w.run(cmd.Context(), p, args) },
 	}
 	w.add(cmd)
+	w.admin.Add(cmd.Flags())
+	cmd.Flags().Lookup("admin").Usage = "admin address of any worker, like http://worker-0:9090: ask the workers, and not the brokers"
 	cmd.Flags().StringSliceVar(&w.functions, "function", nil, "only the runs of this function, like shop/order; can be repeated")
 	cmd.Flags().StringVar(&w.prefix, "prefix", "", "only the runs of ids that begin with this")
 	cmd.Flags().IntVar(&w.limit, "limit", 50, "most groups to show, the largest first; 0 for all")
@@ -85,9 +103,12 @@ func (w *workflowsCommand) run(ctx context.Context, p *cli.Program, args []strin
 	if w.selection, err = selectionOf(w.functions, w.prefix); err != nil {
 		return err
 	}
-	if len(args) == 1 {
+	switch {
+	case w.asksWorkers:
+		err = w.fromWorkers(ctx, p)
+	case len(args) == 1:
 		err = w.fromFile(ctx, p, args[0])
-	} else {
+	default:
 		_, err = runOnApplication(ctx, p, &w.transferFlags, false, func(app *cli.Application) (*workflowsReport, error) {
 			c := statefile.Config{Module: app.Module, Reading: app.Reading, Producing: app.Producing, WorkDir: w.workDir}
 			if cli.TerminalColumns(p.Err) > 0 {
@@ -120,6 +141,48 @@ func (w *workflowsCommand) fromFile(ctx context.Context, p *cli.Program, name st
 		return cli.PrintJSON(p.Out, w.report())
 	}
 	return printWorkflows(p.Out, w.report())
+}
+
+func (w *workflowsCommand) fromWorkers(ctx context.Context, p *cli.Program) error {
+	asJSON, err := w.application.Output.IsJSON()
+	if err != nil {
+		return err
+	}
+	api, err := w.admin.NewClient(p)
+	if err != nil {
+		return err
+	}
+	functions := slices.Compact(slices.Sorted(slices.Values(w.functions)))
+	if len(functions) == 0 {
+		functions = []string{""}
+	}
+	var missing []adminapi.Missing
+	for _, function := range functions {
+		more, err := api.VisitStoredRuns(ctx, client.RunFilter{Function: function, Prefix: w.prefix}, w.countRow)
+		if err != nil {
+			return err
+		}
+		missing = append(missing, more...)
+	}
+	report := w.report()
+	report.Missing = missing
+	if asJSON {
+		err = cli.PrintJSON(p.Out, report)
+	} else {
+		err = printWorkflows(p.Out, report)
+	}
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	return cli.StderrOnly(&cli.Failure{Title: "Not complete", Detail: "this is not the whole application: " + missing[0].String(), ExitCode: cli.ExitPartial})
+}
+
+func (w *workflowsCommand) countRow(r *workflow.Row) {
+	if r.Hidden {
+		r.Waits = []string{"(needs the role read-payloads)"}
+	}
+	w.states++
+	w.census.AddRow(r)
 }
 
 func (w *workflowsCommand) count(v *statefile.Value) {

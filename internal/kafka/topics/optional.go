@@ -15,9 +15,18 @@ import (
 var withoutTopic = map[string]string{
 	RoleAudit:         "until it exists, or the workers may create it, they refuse what operators change, as with retry, skip and pause",
 	RoleRecordedCalls: "until it exists, or the workers may create it, no calls are recorded",
+	RoleRuns:          "until it exists, or the workers may create it, the runs of workflows leave no history",
 }
 
 func (t Topic) optional() bool { return withoutTopic[t.Role] != "" }
+
+// CreatedBy returns the command that creates the topic.
+func (t Topic) CreatedBy() string {
+	if t.Role == RoleRuns {
+		return "statefun-kafka topics --create --workflows"
+	}
+	return "statefun-kafka topics --create"
+}
 
 // layOptional adds those topics to the plan, with whatever settings they have: no promise depends on them.
 func (p *Plan) layOptional(ctx context.Context, cl *kgo.Client) error {
@@ -46,6 +55,9 @@ func (p *Plan) layOptional(ctx context.Context, cl *kgo.Client) error {
 		add(p.RecordedCalls(r), true)
 	} else { // what an earlier module has recorded
 		add(Topic{Name: p.RecordedCallsName(), Role: RoleRecordedCalls}, false)
+	}
+	if !p.RunsNameTaken() {
+		add(p.Runs(), p.options.Workflows && len(p.Topics) > 0)
 	}
 	return nil
 }

@@ -18,6 +18,10 @@
 // What operators change is told in a topic that no promise depends on (audit.go):
 //
 //	<app>-admin-audit     1 partition, kept for a year
+//
+// Nor does one depend on the history of an application that has workflows (runs.go):
+//
+//	<app>-runs            1 partition, kept for two weeks
 package topics
 
 import (
@@ -48,6 +52,8 @@ const (
 	RoleAudit = "admin-audit"
 	// RoleRecordedCalls is the topic of an application that records its calls.
 	RoleRecordedCalls = "recorded-calls"
+	// RoleRuns is the topic of the runs of workflows that have ended.
+	RoleRuns = "runs"
 )
 
 const (
@@ -94,6 +100,8 @@ type Options struct {
 	ProbeTimeout time.Duration
 	// Optional plans the topics of operators' changes and of recorded calls too, which a worker creates when it needs them, if it may.
 	Optional bool
+	// Workflows adds the topic of runs to the optional topics, even if it does not exist. A module does not say which functions are workflows.
+	Workflows bool
 	// Completes is for whoever completes an interrupted rescale or restore: that there is one is no problem then.
 	Completes bool
 	// Generation is that of the mailbox and the changelog to plan as new topics; 0 is the one that counts, as it is.
@@ -105,7 +113,7 @@ type Plan struct {
 	ApplicationID string
 	// Partitions is N, the partition count of mailbox and changelog.
 	Partitions int32
-	// Topics are in the order mailbox, changelog, dead-letter, ingress, own ingress, egress, audit, recorded calls.
+	// Topics are in the order mailbox, changelog, dead-letter, ingress, own ingress, egress, audit, recorded calls, runs.
 	Topics []Topic
 	// TransactionVersion is the cluster's level of the transaction protocol: 2 and above from Kafka 4.0 on, 1 for every
 	// cluster that has no such level.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 )
@@ -32,7 +33,8 @@ type Result struct {
 	Ended   time.Time
 	Size    int // bytes of the answer's body, which its effects share, and those that schemas add
 
-	Mismatches []Mismatch // for the dead-letter topic, in the transaction
+	Mismatches []Mismatch     // for the dead-letter topic, in the transaction
+	Ends       []workflow.End // the runs of a workflow that the answer has ended
 
 	Bulky        bool // the function writes much while others write little, see Inbox
 	BeginsChains bool // it answers records with messages for other functions, see Inbox

@@ -12,6 +12,7 @@ import (
 type Topics struct {
 	Mailbox, Changelog, DeadLetter string
 	Recorded                       string // the topic of recorded calls, which need not exist
+	Runs                           string // the topic of the runs of workflows, which need not exist
 	IDs                            *cluster.TopicIDs
 
 	generationID [16]byte
@@ -22,7 +23,7 @@ func TopicsOf(plan *topics.Plan) *Topics {
 	deadLetter, _ := plan.Topic(topics.RoleDeadLetter)
 	return &Topics{
 		Mailbox: plan.MailboxName(), Changelog: plan.ChangelogName(), DeadLetter: deadLetter.Name, Recorded: plan.RecordedCallsName(),
-		IDs: cluster.NewTopicIDs(plan.IDs()), generationID: state.GenerationID(plan.Generation()),
+		Runs: topics.RunsName(plan.ApplicationID), IDs: cluster.NewTopicIDs(plan.IDs()), generationID: state.GenerationID(plan.Generation()),
 	}
 }
 

@@ -144,7 +144,7 @@ func PrepareTopic(ctx context.Context, admin *kgo.Client, asks *cluster.Client, 
 	partitions, err := c.check(ctx, wanted.Name, nil)
 	if isUnknownTopic(err) {
 		if err := topics.CreateOnDemand(ctx, admin, wanted); err != nil {
-			return 0, fmt.Errorf("topic %s cannot be created: create it with statefun-kafka topics --create, or allow this worker to: %w", wanted.Name, err)
+			return 0, fmt.Errorf("topic %s cannot be created: create it with %s, or allow this worker to: %w", wanted.Name, wanted.CreatedBy(), err)
 		}
 		for (isUnknownTopic(err) || kerr.IsRetriable(err)) && backoff.Sleep(ctx, newTopicRetry) {
 			c.catalog.Forget(wanted.Name)

@@ -20,6 +20,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/runs"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -119,6 +120,9 @@ type Application struct {
 	Cluster    *cluster.Client
 	Store      *state.Store
 	Group      *cluster.Group // the consumer group of the workers
+	Runs       *runs.History
+	// States returns the states that a function has declared. Only the loop may call it.
+	States func(protocol.TypeName) []protocol.StateSpec
 	// HTTPEgresses are those of the module, sorted by their ids.
 	HTTPEgresses []*httpout.Service
 	// Ended is closed when the loop has ended.

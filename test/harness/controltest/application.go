@@ -21,6 +21,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // Application is an application whose functions are never called. Any goroutine may use it.
@@ -32,6 +33,8 @@ type Application struct {
 	order      []protocol.Address // the keys of addresses; too short if some are new
 	letters    map[control.LetterPosition]control.DeadLetter
 	requests   []control.OpenRequest
+	runs       []workflow.Row
+	runGaps    map[*Worker][]control.RunGap
 	changes    []Made
 	recorded   *Recorded // nil: nothing was ever recorded
 }
@@ -55,7 +58,10 @@ type address struct {
 
 // New makes an application with as many partitions.
 func New(partitions int32) *Application {
-	return &Application{partitions: partitions, addresses: map[protocol.Address]*address{}, letters: map[control.LetterPosition]control.DeadLetter{}}
+	return &Application{
+		partitions: partitions, addresses: map[protocol.Address]*address{}, letters: map[control.LetterPosition]control.DeadLetter{},
+		runGaps: map[*Worker][]control.RunGap{},
+	}
 }
 
 // Worker is one worker of an application.

@@ -1,0 +1,63 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
+)
+
+// EndedRuns reads the topic of runs. It has one partition, which every worker can read.
+func (c *Control) EndedRuns(ctx context.Context, q control.RunQuery, after *int64) (page control.EndedRunPage, err error) {
+	if err := c.started(); err != nil {
+		return page, err
+	}
+	return c.app.Runs.Read(ctx, q, after), nil
+}
+
+// RunGaps lists the runs that this worker has left out of the topic.
+func (c *Control) RunGaps(context.Context) ([]control.RunGap, error) {
+	if err := c.started(); err != nil {
+		return nil, err
+	}
+	return c.app.Runs.Gaps(), nil
+}
+
+// StoredRuns searches the disk. It fails if partitions have come or gone meanwhile, because a replay writes old rows to the disk.
+func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *protocol.Address) (page control.StoredRunPage, err error) {
+	var before, since map[int32]any
+	var list view.Runs
+	if err := c.ask(ctx, func() { before, list.Plain = c.epochs(), c.plainFunctions() }); err != nil {
+		return page, err
+	}
+	list.Store, list.Partitions = c.app.Store, slices.Sorted(maps.Keys(before))
+	page, err = list.List(ctx, q, after)
+	if err = errors.Join(err, c.ask(ctx, func() { since = c.epochs() })); err == nil && !maps.Equal(before, since) {
+		err = control.ErrRestoring
+	}
+	return page, err
+}
+
+// epochs returns the epoch of each partition that the worker runs.
+func (c *Control) epochs() map[int32]any {
+	all := map[int32]any{}
+	for t := range c.running() {
+		_, all[t.Partition], _ = c.loop.Owned(t.Partition)
+	}
+	return all
+}
+
+// plainFunctions returns the functions that have declared states, and none of a workflow.
+func (c *Control) plainFunctions() map[protocol.TypeName]bool {
+	plain := map[protocol.TypeName]bool{}
+	for fn := range c.parts.Functions {
+		states := c.app.States(fn)
+		plain[fn] = len(states) > 0 && !slices.ContainsFunc(states, func(s protocol.StateSpec) bool { return workflow.IsState(s.Type) })
+	}
+	return plain
+}
