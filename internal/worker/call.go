@@ -235,6 +235,9 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 		w.failures.Failed(c, err, w.now)
 		return
 	}
+	if w.holdRun(c) {
+		return
+	}
 	if c.Bulky {
 		w.next.bulk.bytes += c.Size
 	}
