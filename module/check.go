@@ -31,6 +31,8 @@ func (r *reader) check() {
 	r.registries()
 	r.checkTopics()
 	r.checkLogins()
+	r.bindEgresses()
+	r.drainForEgresses()
 	if len(r.module.Endpoints) > 0 && !r.lostEndpoints { // else a target may be that of one that is wrong
 		r.checkTargets()
 	}

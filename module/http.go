@@ -9,6 +9,10 @@ type HTTPEgress struct {
 	// URL is what all requests lie below: http or https, without user, query and fragment. It is kept as it is written. It may have secrets in its
 	// path: people see Shown.
 	URL string
+	// Functions is the key endpoint, and Endpoint is the endpoint that serves these functions. Such an egress has no URL, certificates or log-in
+	// of its own, but those of the endpoint. Both are zero for an egress with a URL.
+	Functions Pattern
+	Endpoint  *Endpoint
 	// Headers are added to each request, sorted by their names. None is given twice.
 	Headers []HTTPHeader
 	// KeyHeader is the header with the id of a request, which is the same in each repeat. It is none of Headers.
@@ -20,6 +24,8 @@ type HTTPEgress struct {
 	PerAddress int
 	// Timeout is for an attempt.
 	Timeout time.Duration
+	// Drain is what the egress asks for as Application.Drain, if the module gives none there; 0: nothing.
+	Drain time.Duration
 	// MaxAttempts is 1 or more.
 	MaxAttempts int
 	// GiveUpAfter is how long after the function has sent it a request is still made.

@@ -15,9 +15,9 @@ import (
 
 // httpEgress reads statefun-kafka.v1/http-egress.
 func (r *reader) httpEgress(o *object) {
-	o.require("id", "url")
-	e := HTTPEgress{ID: o.typename("id"), URL: read(o, "url", "", parseServiceURL)}
-	e.inPath = r.fillings.outsidePath(o.where("url"), e.URL)
+	o.require("id")
+	e := HTTPEgress{ID: o.typename("id")}
+	r.egressTarget(o, &e)
 	e.KeyHeader = o.checked("keyHeader", "Idempotency-Key", CheckHeaderName)
 	e.Headers = o.headers("headers", e.KeyHeader)
 	e.Concurrent = int(o.number("concurrent", 32))
@@ -29,9 +29,7 @@ func (r *reader) httpEgress(o *object) {
 	e.MaxAnswerBytes = o.memory("maxAnswer", 256<<10)
 	e.MaxWaiting = int(o.number("maxWaiting", 100_000))
 	e.Paused = o.flag("paused", false)
-	var t Transport
-	t.certificates(o)
-	e.TrustCACerts, e.ClientCert, e.ClientKey, e.ClientKeyPassword = t.TrustCACerts, t.ClientCert, t.ClientKey, t.ClientKeyPassword
+	e.Drain = *read(o, "drain", new(time.Duration), parseDrain)
 	o.misplaced("address", "write url: https://…")
 	o.misplaced("perInstance", "write perAddress")
 	if e.ID == (protocol.TypeName{}) {
@@ -135,8 +133,13 @@ var httpAttempts = span{1, ranges["maxAttempts"].to}
 // CheckHeaderName says whether somebody may give a header of this name to HTTP requests that the worker makes.
 func CheckHeaderName(name string) error { return httprequest.CheckHeaderName(name) }
 
-// Shown is the URL for people and logs: with the placeholders of secrets that are in its path.
-func (e *HTTPEgress) Shown() string { return shownURL(e.URL, e.inPath) }
+// Shown is the URL for people and logs: with the placeholders of secrets that are in its path. For an egress without a URL, it names the endpoint.
+func (e *HTTPEgress) Shown() string {
+	if e.Endpoint != nil {
+		return "endpoint " + e.Functions.String()
+	}
+	return shownURL(e.URL, e.inPath)
+}
 
 // secretHeaders are words in the names of headers with a secret, besides those of Secret and secretWords.
 var secretHeaders = []string{"authorization", "authentication", "cookie", "session", "signature", "jwt"}

@@ -32,8 +32,15 @@ type Login struct {
 // EndpointLogin returns the log-in of an endpoint, which is also that of its canary, or nil.
 func (m *Module) EndpointLogin(functions Pattern) *Login { return m.loginFor(functions.String()) }
 
-// EgressLogin returns the log-in of an HTTP egress, or nil.
-func (m *Module) EgressLogin(id TypeName) *Login { return m.loginFor(id.String()) }
+// EgressLogin returns the log-in of an HTTP egress, which is that of its endpoint if it has one, or nil.
+func (m *Module) EgressLogin(id TypeName) *Login {
+	for i := range m.HTTPEgresses {
+		if e := &m.HTTPEgresses[i]; e.ID == id && e.Endpoint != nil {
+			return m.EndpointLogin(e.Endpoint.Functions)
+		}
+	}
+	return m.loginFor(id.String())
+}
 
 func (m *Module) loginFor(name string) *Login {
 	for i := range m.Logins {

@@ -2,13 +2,15 @@ package module
 
 type printedHTTPEgress struct {
 	ID                printed            `json:"id"`
-	URL               printed            `json:"url"`
+	URL               printed            `json:"url,omitempty"`
+	Endpoint          printed            `json:"endpoint,omitempty"`
 	Headers           map[string]printed `json:"headers,omitempty"`
 	KeyHeader         printed            `json:"keyHeader"`
 	Concurrent        int                `json:"concurrent"`
 	PerSecond         int                `json:"perSecond"`
 	PerAddress        int                `json:"perAddress"`
 	Timeout           printed            `json:"timeout"`
+	Drain             printed            `json:"drain,omitempty"`
 	MaxAttempts       int                `json:"maxAttempts"`
 	GiveUpAfter       printed            `json:"giveUpAfter"`
 	MaxAnswer         printed            `json:"maxAnswer"`
@@ -27,6 +29,12 @@ func (e *HTTPEgress) print() Document {
 		Timeout: printDuration(e.Timeout), MaxAttempts: e.MaxAttempts, GiveUpAfter: printDuration(e.GiveUpAfter),
 		MaxAnswer: printMemory(e.MaxAnswerBytes), MaxWaiting: e.MaxWaiting, Paused: e.Paused,
 		TrustCACerts: printed(e.TrustCACerts), ClientCert: printed(e.ClientCert), ClientKey: printed(e.ClientKey), ClientKeyPassword: printed(e.ClientKeyPassword),
+	}
+	if e.Endpoint != nil {
+		spec.URL, spec.Endpoint = "", printed(e.Functions.String())
+	}
+	if e.Drain > 0 {
+		spec.Drain = printDuration(e.Drain)
 	}
 	for _, h := range e.Headers {
 		if spec.Headers == nil {

@@ -14,6 +14,8 @@ import (
 type Service struct {
 	Egress, URL string
 	Paused      bool
+	// atEndpoint says that its requests go to an endpoint of functions, which has a check of its own.
+	atEndpoint bool
 	// Error is why it takes no connection, and Skipped why none was tried.
 	Error, Skipped string
 }
@@ -28,6 +30,8 @@ func probeServices(ctx context.Context, s Settings) []Service {
 		e, one := &s.Module.HTTPEgresses[i], &found[i]
 		*one = Service{Egress: e.ID.String(), URL: e.Shown(), Paused: e.Paused}
 		switch {
+		case e.Endpoint != nil:
+			one.atEndpoint = true
 		case !s.Endpoints:
 			one.Skipped = "--endpoints=false"
 		case cmp.Or(os.Getenv("HTTPS_PROXY"), os.Getenv("https_proxy"), os.Getenv("HTTP_PROXY"), os.Getenv("http_proxy")) != "":
@@ -66,6 +70,8 @@ func servicesReachable(f *Facts) []verdict {
 		switch {
 		case s.Paused:
 			list = append(list, warning("set paused: false in the module"+look, "is paused in the module, so its requests wait").of(s.Egress))
+		case s.atEndpoint:
+			list = append(list, ok("sends to the %s: see the check of that endpoint", s.URL).of(s.Egress))
 		case s.Error != "":
 			list = append(list, warning("start the service, or correct url; until then its requests wait"+look, "%s: %s", s.URL, s.Error).of(s.Egress))
 		case s.Skipped != "":

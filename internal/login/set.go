@@ -40,7 +40,12 @@ func placeOfEndpoint(e *module.Endpoint) place {
 	return p
 }
 
-func placeOfEgress(e *module.HTTPEgress) place { return place{name: e.ID.String(), url: e.URL} }
+func placeOfEgress(e *module.HTTPEgress) place {
+	if e.Endpoint != nil {
+		return placeOfEndpoint(e.Endpoint)
+	}
+	return place{name: e.ID.String(), url: e.URL}
+}
 
 // NewSet returns a set without log-ins, which Close ends.
 func NewSet(o Options) *Set {
@@ -71,7 +76,7 @@ func (s *Set) Apply(m *module.Module) {
 	defer s.mu.Unlock()
 	logins, slots := map[Config]*Login{}, map[place]*Slot{}
 	fill := func(p place, spec *module.Login) {
-		slots[p] = cmp.Or(s.slots[p], &Slot{})
+		slots[p] = cmp.Or(slots[p], s.slots[p], &Slot{})
 		if spec == nil {
 			slots[p].now.Store(nil)
 			return

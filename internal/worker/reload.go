@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -49,9 +50,10 @@ type moduleVersion struct {
 	before, after *module.Module
 	changes       []control.ModuleChange
 	endpoints     []dispatch.Declared
-	plan          *topics.Plan // has the new ingress topics; nil if the topics are the same
-	recordedBytes int          // the largest batch size of a new recording's topic
-	recordingErr  error        // why that topic cannot be used
+	routes        map[*httpout.Service]*httpout.Route // of the HTTP egresses that have an endpoint
+	plan          *topics.Plan                        // has the new ingress topics; nil if the topics are the same
+	recordedBytes int                                 // the largest batch size of a new recording's topic
+	recordingErr  error                               // why that topic cannot be used
 }
 
 // prepare does the slow part of a reload, outside the loop. It finds the errors that a comparison cannot, such as a bad certificate or a missing topic.
@@ -72,9 +74,29 @@ func (v *moduleVersion) prepare(ctx context.Context) error {
 		}
 		v.endpoints = append(v.endpoints, one)
 	}
+	if err := v.findRoutes(); err != nil {
+		v.Drop()
+		return err
+	}
 	if err := v.findTopics(ctx); err != nil {
 		v.Drop()
 		return err
+	}
+	return nil
+}
+
+// findRoutes lets HTTP egresses follow their endpoints, which may have moved.
+func (v *moduleVersion) findRoutes() (err error) {
+	v.routes = map[*httpout.Service]*httpout.Route{}
+	for i := range v.after.HTTPEgresses {
+		e := &v.after.HTTPEgresses[i]
+		service := v.w.httpEgresses.all[e.ID.String()]
+		if service == nil || e.Endpoint == nil {
+			continue
+		}
+		if v.routes[service], err = service.NewRoute(e, v.w.logins.OfEgress(e)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -165,6 +187,9 @@ func (v *moduleVersion) Apply() {
 		}
 	}
 	w.calls.SetModule(v.after)
+	for service, route := range v.routes {
+		service.Follow(route)
+	}
 	for i := range v.after.HTTPEgresses { // A reload cannot add or remove one, and changes only what Change takes over.
 		e := &v.after.HTTPEgresses[i]
 		w.httpEgresses.all[e.ID.String()].Change(e)

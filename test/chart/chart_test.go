@@ -316,6 +316,7 @@ func TestTheGracePeriodFollowsTheDrain(t *testing.T) {
 	for set, want := range map[string]int64{
 		"drain=0s": 15, "drain=90s": 97, "drain=2m": 127, "drain=2min,terminationGracePeriodSeconds=300": 300,
 		"module=spec:\n  drain: 1 min\n": 67, "module=spec:\n  # drain: 1min\n": 15, "drain=20s,module=spec:\n  drain: 1min\n": 27,
+		"module=spec:\n  drain: 20s\n---\nspec:\n  drain: 5min\n": 307,
 	} {
 		pod := workers(t, install(t, set)).Spec.Template.Spec
 		if got := *pod.TerminationGracePeriodSeconds; got != want {

@@ -107,18 +107,25 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* The drain of the values or of the module, in seconds; nothing if neither has one. */}}
+{{/* The drain of the values, or the longest one of the module, where HTTP egresses have one too, in seconds; nothing if neither has one. */}}
 {{- define "statefun-kafka.drainSeconds" -}}
-{{- $inModule := regexFind `(?m)^([^#\n]*[ {,"])?drain"?: *["']?[0-9]+ ?[a-z]+` (default "" .Values.module) }}
-{{- $drain := regexFind `[0-9]+ ?[a-z]+$` (default $inModule .Values.drain) }}
+{{- $drains := regexFindAll `(?m)^([^#\n]*[ {,"])?drain"?: *["']?[0-9]+ ?[a-z]+` (default "" .Values.module) -1 }}
+{{- with .Values.drain }}
+{{- $drains = list . }}
+{{- end }}
 {{- $units := dict "s" 1 "sec" 1 "secs" 1 "second" 1 "seconds" 1 "m" 60 "min" 60 "minute" 60 "minutes" 60 "h" 3600 "hour" 3600 "hours" 3600 }}
+{{- $longest := 0 }}
+{{- range $drains }}
+{{- $drain := regexFind `[0-9]+ ?[a-z]+$` . }}
 {{- $number := atoi (regexFind `[0-9]+` $drain) }}
 {{- $seconds := div $number 1000 }}
 {{- with get $units (regexFind `[a-z]+` $drain) }}
 {{- $seconds = mul $number . }}
 {{- end }}
-{{- if $drain }}
-{{- $seconds }}
+{{- $longest = max $longest $seconds }}
+{{- end }}
+{{- if $drains }}
+{{- $longest }}
 {{- end }}
 {{- end }}
 

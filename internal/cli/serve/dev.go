@@ -123,10 +123,11 @@ func runDev(ctx context.Context, p *cli.Program, flags devFlags) error {
 	removeNote := func() {}
 	defer func() { removeNote() }()
 	flags.worker.admin.onListen = func(console string) {
+		flags.worker.admin.addr = withPortOf(flags.worker.admin.addr, console) // A worker that replaces this one keeps a free port.
 		removeNote = cli.WriteDevNote(p, m.Application.ID, console)
 		fmt.Fprintf(p.Out, "See what happens in a browser: %s\n", console)
 	}
-	return flags.worker.run(ctx, p, &flags.module, worker.Config{
+	return flags.runWorkers(ctx, p, worker.Config{
 		Module: m, Brokers: m.Brokers, CreateTopics: true, WipeOtherCluster: true,
 		Reload: func() (*module.Module, error) {
 			m, err := flags.module.Read(p)

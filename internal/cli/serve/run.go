@@ -37,6 +37,7 @@ type workerFlags struct {
 	acceptOffsetReset bool
 	watch             bool
 	drain             *time.Duration // nil: as the module says
+	restartsFor       restarter
 }
 
 func (f *workerFlags) add(flags *pflag.FlagSet, stateDir, stateDirUsage string, watch bool) {
@@ -123,7 +124,7 @@ func (f *workerFlags) run(ctx context.Context, p *cli.Program, mod *cli.ModuleFl
 		served <- err
 	}()
 	go func() { worked <- w.Run(working) }()
-	watch.worker = w.Control()
+	watch.worker, watch.restartsFor = w.Control(), f.restartsFor
 	go watch.run(serving) // also during the drain, or SIGHUP would end the process
 	defer cli.OnSecondSignal(ctx, func() { hurry(serving, w) })()
 	err = awaitStop(working, worked, max(w.StopTimeout()+stopMargin, leastStopWait))

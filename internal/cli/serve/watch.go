@@ -39,9 +39,13 @@ type moduleWatcher struct {
 	log      *slog.Logger
 	loaded   [sha256.Size]byte // fingerprint of the module that the worker runs, or has refused
 
-	problem    string // why the worker has refused the module; empty if it has not
-	lastReload time.Time
+	problem     string // why the worker has refused the module; empty if it has not
+	lastReload  time.Time
+	restartsFor restarter // may be nil
 }
+
+// A restarter gets the changes of a reload, and reports whether it starts the worker again for those that are refused.
+type restarter func([]control.ModuleChange) bool
 
 // newModuleWatcher returns a watcher that takes the present content of the files as loaded.
 func newModuleWatcher(paths []string, poll bool, interval time.Duration, log *slog.Logger) *moduleWatcher {
@@ -109,6 +113,7 @@ func (w *moduleWatcher) reload(ctx context.Context) bool {
 			w.log.Warn("the module files could not be read again, trying again", "error", err)
 		}
 		return false
+	case w.restartsFor != nil && w.restartsFor(done.Changes):
 	case done.Problem != "" && done.Problem == before: // the problem is in the log already
 	case done.Problem != "":
 		w.log.Error("the module is not changed, the worker continues with the old one", "problem", done.Problem)

@@ -36,6 +36,7 @@ type client struct {
 	egress    *module.HTTPEgress
 	transport *http.Transport
 	route     string // what operators are told with each outcome about the way to the service
+	query     string // of the URL of an endpoint, which each request has before its own
 	own       atomic.Pointer[ownHeaders]
 }
 
@@ -95,10 +96,30 @@ func (o *outcome) summary() outcome {
 	return short
 }
 
-func newClient(e *module.HTTPEgress) (*client, error) {
-	trust, err := invoker.ClientTLS(&module.Endpoint{Position: e.Position, Transport: module.Transport{
+// A dialer makes connections; nil: the system does.
+type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// newTransport returns a transport with the certificates of e, and without a proxy.
+func newTransport(e *module.Endpoint, connections int, dial dialer) (*http.Transport, error) {
+	trust, err := invoker.ClientTLS(e)
+	if err != nil {
+		return nil, err
+	}
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: connectTime}).DialContext
+	}
+	protocols := &http.Protocols{}
+	protocols.SetHTTP1(true)
+	return &http.Transport{
+		DialContext: dial, TLSClientConfig: trust, TLSHandshakeTimeout: connectTime, Protocols: protocols,
+		MaxIdleConns: connections, MaxIdleConnsPerHost: connections, IdleConnTimeout: idleTime, MaxResponseHeaderBytes: headerBytes,
+	}, nil
+}
+
+func newClient(e *module.HTTPEgress, dial dialer) (*client, error) {
+	transport, err := newTransport(&module.Endpoint{Position: e.Position, Transport: module.Transport{
 		TrustCACerts: e.TrustCACerts, ClientCert: e.ClientCert, ClientKey: e.ClientKey, ClientKeyPassword: e.ClientKeyPassword,
-	}})
+	}}, e.Concurrent, dial)
 	if err != nil {
 		return nil, err
 	}
@@ -106,13 +127,8 @@ func newClient(e *module.HTTPEgress) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	dialer := &net.Dialer{Timeout: connectTime}
-	protocols := &http.Protocols{}
-	protocols.SetHTTP1(true)
-	c := &client{egress: e, transport: &http.Transport{
-		Proxy: http.ProxyURL(proxy), DialContext: dialer.DialContext, TLSClientConfig: trust, TLSHandshakeTimeout: connectTime, Protocols: protocols,
-		MaxIdleConns: e.Concurrent, MaxIdleConnsPerHost: e.Concurrent, IdleConnTimeout: idleTime, MaxResponseHeaderBytes: headerBytes,
-	}}
+	transport.Proxy = http.ProxyURL(proxy)
+	c := &client{egress: e, transport: transport}
 	if proxy != nil {
 		c.route = ", through the proxy " + proxy.Host
 	}
@@ -178,6 +194,9 @@ func (c *client) request(ctx context.Context, r *Request, own *ownHeaders, trace
 	request, err := http.NewRequestWithContext(ctx, r.Method, r.URL(c.egress.URL), body)
 	if err != nil {
 		return nil, errors.New("the URL of the egress with the path of the request is no URL")
+	}
+	if c.query != "" {
+		request.URL.RawQuery = strings.TrimSuffix(c.query+"&"+request.URL.RawQuery, "&")
 	}
 	if c.egress.MaxAttempts == 1 && r.Safe() {
 		// When an old connection ends without an answer, net/http repeats such a request by itself, unless it cannot read the body again.

@@ -16,12 +16,13 @@ import (
 // A failed log-in looks like a service that cannot be reached: nothing was carried out, so the attempt does not count, the function gets no
 // answer, and a few in a row open the circuit. A single one does not, because some services answer 401 for one path only.
 func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *protocol.Trace) (o outcome) {
-	l := s.Login.Login()
+	route := s.route.Load()
+	l := route.login.Login()
 	if l == nil {
-		return s.client.do(ctx, r, own, trace)
+		return route.do(ctx, r, own, trace)
 	}
 	err := l.Do(ctx, func(token *login.Token, _ time.Duration) (refused bool) {
-		o = s.client.do(ctx, r, own.with(token), trace)
+		o = route.do(ctx, r, own.with(token), trace)
 		o.why = token.Hide(o.why)
 		return o.status == http.StatusUnauthorized && !o.throttled
 	})

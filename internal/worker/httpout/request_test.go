@@ -41,7 +41,7 @@ func TestTheShareIsStoredOutsideTheJSON(t *testing.T) {
 
 func FuzzParseRequest(f *testing.F) {
 	f.Add([]byte(`{"path":"a/%2e%2e/b?c","headers":{"a":"b"},"json":[1],"tag":2,"key":"k"}`))
-	c, err := newClient(&module.HTTPEgress{URL: "https://bank.example.com/v1/", KeyHeader: "Idempotency-Key"})
+	c, err := newClient(&module.HTTPEgress{URL: "https://bank.example.com/v1/", KeyHeader: "Idempotency-Key"}, nil)
 	if err != nil {
 		f.Fatal(err)
 	}

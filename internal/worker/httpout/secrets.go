@@ -192,7 +192,7 @@ func (s *Service) readHeaders() {
 	s.renewal.said = ""
 	// The secrets for another URL must not go to this one.
 	at := slices.IndexFunc(m.HTTPEgresses, func(e module.HTTPEgress) bool { return e.ID == s.Egress.ID && e.URL == s.Egress.URL })
-	if at >= 0 && s.client.use(m.HTTPEgresses[at].Headers) {
+	if at >= 0 && s.route.Load().leadsTo(m.HTTPEgresses[at].Endpoint) && s.client.use(m.HTTPEgresses[at].Headers) {
 		s.Logger.Info("an HTTP egress denies requests: using the module's new headers from now on", "egress", s.Egress.ID.String())
 	}
 }

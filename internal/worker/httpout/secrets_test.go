@@ -213,7 +213,7 @@ func askThrough(t *testing.T, proxy string) {
 	}
 	for _, service := range []string{"http://bank.example.com/", "https://bank.example.com/", "https://near.example.com/"} {
 		e := egress(service)
-		c, err := newClient(&e)
+		c, err := newClient(&e, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
