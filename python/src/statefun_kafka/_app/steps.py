@@ -16,14 +16,14 @@ from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, TypeVar, overl
 
 import msgspec
 
-from .._codec.invalid import explain, short
+from .._codec.invalid import short
+from .._codec.kept import Keeper
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import field, function_head, value_head
 from .context import Context
 from .log import is_new_failure, log
 from .messages import Answer
 from .service import duration, whole
-from .step_values import ValueCodec
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -125,12 +125,12 @@ class Declaration:
         self.signature = inspect.signature(self.code)
 
     @cached_property
-    def codecs(self) -> dict[str, ValueCodec]:
+    def codecs(self) -> dict[str, Keeper]:
         """The codec of each parameter, and that of the result under the name return."""
         try:
             hints = self.hints()
-            found = {name: ValueCodec(_annotation(each, hints.get(name, Any))) for name, each in self.signature.parameters.items()}
-            return found | {"return": ValueCodec(hints.get("return", Any))}
+            found = {name: Keeper(_annotation(each, hints.get(name, Any))) for name, each in self.signature.parameters.items()}
+            return found | {"return": Keeper(hints.get("return", Any))}
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
 
@@ -141,9 +141,9 @@ class Declaration:
             if name not in self.signature.parameters:
                 raise Misdirected(f"the step {self.name} has no parameter {short(name)} here")
             try:
-                bound.arguments[name] = self.codecs[name].read(value)
-            except Exception as error:  # also of the program's validators
-                raise Misdirected(f"the step {self.name} cannot read its argument {name} here: {short(explain(error)[1])}") from None
+                bound.arguments[name] = self.codecs[name].read(bytes(value))
+            except Unfit as fault:
+                raise Misdirected(f"the step {self.name} cannot read its arguments here: {fault.within(name)}") from None
         bound.apply_defaults()
         if missing := self.signature.parameters.keys() - bound.arguments.keys():
             raise Misdirected(f"the step {self.name} needs the argument {min(missing)} here")
@@ -220,9 +220,14 @@ class StepFunction(Generic[P, T]):
             return Outcome(error="its outcome is unknown: the answer is none of a step, or its type is not application/octet-stream")
         return Outcome(bytes(report.value) or None, report.error, bytes(report.failure) or None, report.final, report.busy, report.took)
 
+    @property
+    def result(self) -> Keeper:
+        """What writes and reads the result."""
+        return self.declaration.codecs["return"]
+
     def read(self, json: bytes) -> T:
         """The result that a journal has."""
-        result: T = self.declaration.codecs["return"].read(json)
+        result: T = self.result.read(json)
         return result
 
 

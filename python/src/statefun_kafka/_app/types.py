@@ -15,6 +15,7 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 import msgspec
 
 from .._codec.classes import TYPENAME
+from .._codec.defaults import filling
 from .._codec.write import exact_json, to_json
 from .._wire.protobuf import field, fields, value_head
 
@@ -144,7 +145,7 @@ def json_type(name: str, annotation: Any) -> Type:
 
 def json_reader(annotation: Any) -> Callable[[bytes], Any]:
     """Reads JSON that this package has written."""
-    return msgspec.json.Decoder(annotation, dec_hook=_model_from_json).decode
+    return filling(annotation, msgspec.json.Decoder(annotation, dec_hook=_model_from_json).decode)
 
 
 def is_record(annotation: Any) -> bool:
