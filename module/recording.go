@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // Recording says which calls the workers write to the application's topic of recorded calls, and how much of them is kept.
@@ -148,7 +149,7 @@ func checkMask(pattern string) error {
 
 // Masks reports whether the values of a state, a message type or an egress with this name are kept out of the recording.
 func (r *Recording) Masks(name string) bool {
-	return protocol.MatchesAny(r.Mask, name)
+	return workflow.IsMasked(r.Mask, name)
 }
 
 type printedRecording struct {
