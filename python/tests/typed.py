@@ -142,3 +142,28 @@ def play() -> None:
     kit.send(cart, "c-7", Item("tea"))
     kit.send_all(cart, "c-7", Item("milk"), Reminder())
     kit.send(cart, "c-7", Place("tea"))  # type: ignore[arg-type]
+
+
+@app.step
+def look_up(name: str, *, limit: int = 1) -> Item:
+    return Item(name * limit)
+
+
+@app.step(attempts=5, timeout=timedelta(minutes=1))
+async def describe(name: str) -> Item:
+    return Item(name + sf.step_key())
+
+
+TOOLS: dict[str, sf.StepFunction[..., Item]] = {"look_up": look_up, "describe": describe}
+
+
+@app.workflow
+async def agent(wf: Workflow, name: str) -> None:
+    assert_type(await wf.run(look_up, name, limit=2), Item)
+    assert_type(await wf.run(describe.named("again"), name), Item)
+    assert_type(await wf.run(TOOLS[name], name), Item)
+    assert_type(look_up(name), Item)
+    assert_type(await describe(name), Item)
+    wf.run(describe, 5)  # type: ignore[arg-type]
+    wf.run(look_up)  # type: ignore[call-arg]
+    look_up(5)  # type: ignore[arg-type]
