@@ -56,11 +56,16 @@ func (r *reader) bindEgresses() {
 
 // drainForEgresses gives an application without a drain of its own the longest one that an HTTP egress asks for.
 func (r *reader) drainForEgresses() {
+	a := &r.module.Application
 	var longest time.Duration
 	for i := range r.module.HTTPEgresses {
-		longest = max(longest, r.module.HTTPEgresses[i].Drain)
+		e := &r.module.HTTPEgresses[i]
+		if a.Drain != nil { // A printed module leaves out an application's drain of 8 s, and must not get a longer one from the egress.
+			e.Drain = min(e.Drain, *a.Drain)
+		}
+		longest = max(longest, e.Drain)
 	}
-	if a := &r.module.Application; a.Drain == nil && longest > durations.DefaultDrain {
+	if a.Drain == nil && longest > durations.DefaultDrain {
 		a.Drain = &longest
 	}
 }

@@ -86,6 +86,9 @@ func meaning(m *Module) Module {
 	}
 	for _, e := range m.HTTPEgresses {
 		e.Position, e.URL, e.inPath = Position{}, e.Shown(), nil
+		if e.Endpoint != nil {
+			e.Endpoint = &Endpoint{Functions: e.Endpoint.Functions} // its other keys are compared above
+		}
 		headers := e.Headers
 		e.Headers = nil
 		for _, h := range headers {
