@@ -78,7 +78,7 @@ class Money:
 
 
 class Page(pydantic.BaseModel, Generic[T], extra="allow"):
-    items: list[T] = []
+    items: list[T] = pydantic.Field(default_factory=list)
     _cursor: int = 0
 
 

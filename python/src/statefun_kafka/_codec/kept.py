@@ -29,7 +29,7 @@ import msgspec
 from .classes import compares_all_fields, declared, fields_of, has_hooks
 from .defaults import fill, may_lack_defaults
 from .invalid import short
-from .leaves import MAPS, NATIVE, STANDARD, make_leaf, mismatch, read_leaf, write_leaf
+from .leaves import MAPS, STANDARD, make_leaf, mismatch, read_leaf, write_leaf
 from .objects import TYPE, folded
 from .round_trips import SCALARS, unbound
 from .sets import SortedFrozenSet, SortedSet, rank
@@ -67,10 +67,10 @@ class Keeper:
         except Exception:  # the walk says what is wrong
             return None
 
-    def write(self, value: Any) -> bytes:
+    def write(self, value: Any, came: bytes | None = None) -> bytes:
         """The kept form of a value."""
         try:
-            return self.usual(value) or to_json(_write(value, self._slot))
+            return (self._decode and self.usual(value, came)) or to_json(_write(value, self._slot))
         except Unfit:
             raise
         except WRITE_ERRORS as error:
@@ -113,10 +113,12 @@ def _is_simple(annotation: Any) -> bool:
 def _write(value: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
     """The kept form as lists and dicts. Step is the format in which a path names the place."""
     cls: Any = type(value)
-    if value is None or (cls in NATIVE and cls in slot.classes and (cls is not float or math.isfinite(value))):
+    if cls in slot.same or (cls is float and cls in slot.classes and math.isfinite(value)):
         return value
     try:
-        known = _known_class(cls, slot)
+        if (layout := slot.only) and layout.cls is cls:
+            return _write_record(value, layout, slot)
+        known = cls if cls in slot.classes else _known_class(cls, slot)
         if is_record(known):
             return _write_record(value, slot.layout(known), slot)
         if issubclass(known, SEQUENCES):
@@ -135,7 +137,7 @@ def _write(value: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
 
 def _known_class(cls: Any, slot: Slot) -> Any:
     """The class as which a value comes back: its own if the reader can find that, or else one whose objects are equal to it."""
-    if (slot.named(cls.__name__) or [STANDARD.get(cls.__name__)]) == [cls] or cls in slot.classes:
+    if (slot.named(cls.__name__) or [STANDARD.get(cls.__name__)]) == [cls]:
         return cls
     same = (each.cls for each in slot.records if unbound(each.cls) is unbound(cls))
     known = next(same, None) or next((each for each in (str, int, float, *SEQUENCES, *MAPS) if issubclass(cls, each)), None)
@@ -180,13 +182,14 @@ def _write_dict(value: Any, cls: Any, slot: Slot) -> Any:
 
 def _write_record(value: Any, layout: Layout, slot: Slot) -> dict[str, Any]:
     cls = layout.cls
-    written: dict[str, Any] = {} if slot.records == [layout] and dict not in slot.classes else {TYPE: cls.__name__}
+    written: dict[str, Any] = {} if slot.only is layout else {TYPE: cls.__name__}
     written |= layout.tag
     own = getattr(value, "__dict__", {})
-    for name, keys, inner, _ in layout.members:
-        if (each := own.get(name, _ABSENT) if layout.is_model else getattr(value, name, _ABSENT)) is not _ABSENT:
-            is_given = keys[0] not in _MARKS and (not layout.is_model or name in value.__pydantic_fields_set__)
-            (written if is_given else written.setdefault(_UNSET, {}))[keys[0]] = _write(each, inner, ".{}", name)
+    given = value.__pydantic_fields_set__ if layout.is_model else layout.names
+    for name, key, inner in layout.places:
+        if (each := own[name] if name in own else getattr(value, name, _ABSENT)) is not _ABSENT:
+            part = written if name in given and key not in _MARKS else written.setdefault(_UNSET, {})
+            part[key] = each if type(each) in inner.same else _write(each, inner, ".{}", name)
     if layout.is_model and value.__pydantic_extra__:
         written[_EXTRA] = _write_attributes(value.__pydantic_extra__, needed=True)
     if layout.is_model and value.__pydantic_private__:
@@ -223,7 +226,7 @@ class _Reading:
 
     def read(self, written: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
         kind = type(written)
-        if kind in NATIVE and kind in slot.classes:
+        if kind in slot.same:
             return written
         try:
             if kind is list:
@@ -234,7 +237,7 @@ class _Reading:
                 return self._named(written, slot)
             if dict in slot.classes:
                 return {_key(key, slot.key): self.read(each, slot.entry(key), "[{!r}]", key) for key, each in written.items()}
-            return self._record(written, _fitting(written, slot, slot.records))
+            return self._record(written, slot.only if slot.only and not slot.only.tag else _fitting(written, slot, slot.records))
         except Unfit as fault:
             raise Unfit(step.format(place) + fault.path, fault.cause) from None
 
@@ -280,18 +283,27 @@ class _Reading:
         return {name: self.read(each, ANYTHING, ".{}", name) for name, each in written[mark].items()} if mark in written else {}
 
     def _record(self, written: dict[str, Any], layout: Layout) -> Any:
+        unset = written.get(_UNSET)
+        stored = written | unset if unset else written
+        if layout.has_hook or len(stored) != len(layout.places) + bool(unset) or not stored.keys() >= layout.keys:
+            return self._unusual_record(written, layout)
+        values = {}
+        for name, key, slot in layout.places:
+            values[name] = each if type(each := stored[key]) in slot.same else self.read(each, slot, ".{}", name)
+        return layout.make_model(values, unset or ()) if layout.is_model else layout.make(values)
+
+    def _unusual_record(self, written: dict[str, Any], layout: Layout) -> Any:
+        """A record that has more than fields, or whose class has changed."""
         values, new = self._fields(written, layout)
         rehearsed = self._rehearse(written, layout) if layout.has_hook and self._runs_hooks and (new or not layout.is_struct) else None
         for name, keys, slot, _ in new if self._runs_hooks else ():
             if (value := getattr(rehearsed, name, values.get(name, _ABSENT))) is not _ABSENT:
                 written.setdefault(_UNSET, {})[keys[0]] = added = _write(value, slot, ".{}", name)
                 values[name], self.has_added = self.read(added, slot), True
-        made = layout.make(values)
+        made = self._model(values, written, layout, rehearsed) if layout.is_model else layout.make(values)
         if (rehearsed is not None or _MORE in written) and hasattr(made, "__dict__"):
             for name, value in (getattr(rehearsed, "__dict__", {}) | self._attributes(written, _MORE)).items():
                 vars(made).setdefault(name, value)
-        if layout.is_model:
-            self._finish_model(made, written, layout, rehearsed)
         return made
 
     def _fields(self, written: dict[str, Any], layout: Layout) -> tuple[dict[str, Any], list[Member]]:
@@ -324,15 +336,10 @@ class _Reading:
                 other.__post_init__()
         return other
 
-    def _finish_model(self, model: Any, written: dict[str, Any], layout: Layout, rehearsed: Any) -> None:
-        cls = layout.cls
+    def _model(self, values: dict[str, Any], written: dict[str, Any], layout: Layout, rehearsed: Any) -> Any:
         extra = {name: each for name, each in self._attributes(written, _EXTRA).items() if name not in layout.names}
         private = (getattr(rehearsed, "__pydantic_private__", None) or {}) | self._attributes(written, _PRIVATE)
-        object.__setattr__(model, "__pydantic_fields_set__", {*layout.names, *extra}.difference(written.get(_UNSET, ())))
-        if not cls.__pydantic_root_model__:
-            object.__setattr__(model, "__pydantic_extra__", extra if extra or cls.model_config.get("extra") == "allow" else None)
-        if cls.__private_attributes__ or not cls.__pydantic_root_model__:
-            object.__setattr__(model, "__pydantic_private__", private if cls.__private_attributes__ else None)
+        return layout.make_model(values, written.get(_UNSET, ()), extra, private)
 
 
 def _stored_fields(written: dict[str, Any]) -> dict[str, Any]:

@@ -36,6 +36,10 @@ class Slot:
         for each in annotations:
             self._add(each)
         self.records = [layout_of(found[0]) for cls, found in self.classes.items() if is_record(cls)]
+        self.only = self.records[0] if len(self.records) == 1 and dict not in self.classes else None
+        """The class of an object that names none."""
+        self.same = {NoneType} | ({str, int, bool} & self.classes.keys())
+        """The classes whose values are their own kept form."""
         self.sequence: Any = next((cls for cls in self.classes if cls in SEQUENCES), None)
         """The class of an array that names none."""
 
@@ -150,6 +154,9 @@ class Layout:
         self.tag: dict[str, Any] = {config.tag_field: config.tag} if config and config.tag_field else {}
         self.is_array = issubclass(cls, tuple) or bool(config and config.array_like)
         self.has_hook = bool(cls.__pydantic_post_init__ if self.is_model else hasattr(cls, "__post_init__"))
+        self._is_root = self.is_model and cls.__pydantic_root_model__
+        self._has_extra = self.is_model and cls.model_config.get("extra") == "allow"
+        self._has_private = self.is_model and bool(cls.__private_attributes__)
 
     @cached_property
     def members(self) -> list[Member]:
@@ -165,6 +172,16 @@ class Layout:
             return [Member(each.name, (each.name, each.key, *aliases.get(each.name, ())), slots[each.name], each) for each in fields]
         hints = _hints(self.annotation)
         return [Member(each.name, (each.key, each.name), Slot([hints.get(each.name, Any)]), each) for each in fields]
+
+    @cached_property
+    def places(self) -> list[tuple[str, str, Slot]]:
+        """The attribute, the key and the Slot of each field. Python unpacks a plain tuple faster than a Member."""
+        return [(each.name, each.keys[0], each.slot) for each in self.members]
+
+    @cached_property
+    def keys(self) -> frozenset[str]:
+        """The keys under which the fields are written."""
+        return frozenset(each.keys[0] for each in self.members)
 
     @cached_property
     def names(self) -> frozenset[str]:
@@ -193,13 +210,21 @@ class Layout:
             vars(object)["__class__"].__set__(made, cls)  # which a frozen struct cannot refuse
         elif self.is_array:
             made = tuple.__new__(cls, [values[each.name] for each in self.members])
-        elif self.is_model:
-            made = object.__new__(cls)
-            vars(made).update(values)
         else:
             made = object.__new__(cls)
             for name, value in values.items():
                 object.__setattr__(made, name, value)
+        return made
+
+    def make_model(self, values: dict[str, Any], unset: Iterable[str], extra: Any = None, private: Any = None) -> Any:
+        """The same for a pydantic model. Its own model_construct would run model_post_init."""
+        made, assign = object.__new__(self.cls), object.__setattr__
+        assign(made, "__dict__", values)
+        assign(made, "__pydantic_fields_set__", {*values, *(extra or ())}.difference(unset))
+        if not self._is_root:
+            assign(made, "__pydantic_extra__", extra or ({} if self._has_extra else None))
+        if self._has_private or not self._is_root:
+            assign(made, "__pydantic_private__", private if self._has_private else None)
         return made
 
     @cached_property

@@ -160,9 +160,17 @@ def _keys(value: Any) -> list[tuple[str, str]]:
     cls: Any = type(value)
     keys = [(each.name, each.key) for each in fields_of(cls) or ()]
     if is_model(cls):
-        keys += [(name, each.alias or name) for name, each in cls.model_computed_fields.items()]
+        keys += _computed(cls).items()
         keys += [(name, name) for name in value.model_extra or ()]
     return keys
+
+
+def _computed(model: Any) -> dict[str, str]:
+    """The keys of the computed fields. In early versions of pydantic 2, only an object has model_computed_fields."""
+    found = model.model_computed_fields
+    if isinstance(found, property):
+        found = {name: each.info for name, each in model.__pydantic_decorators__.computed_fields.items()}
+    return {name: each.alias or name for name, each in found.items()}
 
 
 def _model_to_builtins(value: Any) -> Any:
@@ -207,7 +215,7 @@ def with_keys_for_reading(value: Any, data: bytes) -> bytes:
         cls: Any = type(model)
         if not is_model(cls) or not isinstance(written, dict):
             return written
-        computed = {each.alias or name for name, each in cls.model_computed_fields.items()}
+        computed = _computed(cls).values()
         keys = {each.key: _key_for_reading(cls, each.name) for each in fields_of(cls) or ()}
         return {keys.get(key, key): each for key, each in written.items() if key not in computed}
 

@@ -18,7 +18,7 @@ from ._journal import FAILURE, JSON, Entry, Packed
 from ._messages import Failed
 from ._run import NOTHING, Run
 from ._tasks import Step
-from ._values import _json_or_bytes, kinds_of, pack
+from ._values import json_or_bytes, kinds_of, pack
 
 _LONGEST_ERROR = 300  # in the entry of a step that is tried again
 
@@ -40,7 +40,7 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     index = step._index
     if index < 0:
         return step
-    run.readers[index] = function.read
+    run.readers[index] = function.result
     if run.journal.steps[index].is_open():
         try:
             arguments = function.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
@@ -69,7 +69,7 @@ def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
     outcome = function.outcome(answer)
     entry.took = outcome.took
     if outcome.value is not None:
-        return _json_or_bytes(JSON, outcome.value)
+        return json_or_bytes(JSON, outcome.value)
     if outcome.busy is None:
         entry.failures += 1
     if outcome.failure is not None:

@@ -90,7 +90,9 @@ def catch_up(kept: Kept, head: Journal, pages: Sequence[bytes]) -> bool:
         start = entries.pop(_pages.START).result if _pages.START in entries else old.start if head.pages else head.start
         if start != old.start or not entries.keys() >= kept.changed:
             return False
-        return kept.run.catch_up(replace(head, start=start, steps=old.steps), entries)
+        results = [(each.result, each.result.added) for each in entries.values() if each.result]
+        fits = kept.run.catch_up(replace(head, start=start, steps=old.steps), entries)
+        return fits and all(each.added == added for each, added in results)  # only a replay stores what new fields have got
     except Exception:  # a replay from the start tries the other versions too, and names the cause
         return False
 

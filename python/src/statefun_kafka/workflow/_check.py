@@ -1,10 +1,12 @@
-"""Replays the journals of a state export against the code of an application, without any effect."""
+"""Checks the journals, waiting signals and queued starts of a state export against the code of an application, without any effect."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+import sys
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
 
 import msgspec
 
@@ -12,9 +14,16 @@ from .._app.app import App
 from .._app.log import log
 from .._codec.invalid import short
 from ._definition import Definition
+from ._inbox import going_round
+from ._journal import CANCEL, FORMAT, Inbox, Packed
 from ._messages import Misfit
+from ._pages import read_head
 from ._states import read_journal
-from ._versions import ADVICE, resume
+from ._values import Kinds, for_journal
+from ._versions import ADVICE, resume, version_for, without_advice
+
+_JOURNAL, _PAGE, _INBOX = (f"statefun.workflow/{each}" for each in ("Journal", "Page", "Inbox"))
+_NO_WORKFLOW = "the application has no such workflow"
 
 # Further groups of one workflow and version are counted together.
 _MOST_GROUPS = 1000
@@ -27,6 +36,7 @@ class _Line(msgspec.Struct):
     export: msgspec.Raw = msgspec.Raw()
     function: str = ""
     id: str = ""
+    state: str = ""
     type: str = ""
     data: bytes = msgspec.field(default=b"", name="bytes")
 
@@ -42,12 +52,90 @@ class Group:
     runs: int = 0
 
 
+class _Place(NamedTuple):
+    """Where a run stands, as in a Group, and how it would read the signals that it waits for."""
+
+    version: str | None
+    detail: str
+    receives: tuple[Kinds, ...] = ()
+    rules: int = FORMAT
+
+
+_Address = tuple[str, str]
+
+
+class _Survey:
+    """The states of workflows, which an export has in any order. A journal is replayed and dropped as soon as all of it is there."""
+
+    def __init__(self, app: App) -> None:
+        self._workflows = {each.name: each for each in app.functions() if isinstance(each, Definition)}
+        self._heads: dict[_Address, tuple[bytes, int]] = {}  # each with the number of its pages
+        self._pages: dict[_Address, dict[str, bytes]] = {}
+        self._inboxes: list[tuple[_Address, bytes]] = []
+        self._runs: list[tuple[_Address, _Place]] = []
+        self._places: dict[_Place, _Place] = {}  # so that runs share them
+
+    def add(self, line: _Line) -> None:
+        address = sys.intern(line.function), line.id
+        if line.type == _INBOX:
+            self._inboxes.append((address, line.data))
+        elif line.type == _PAGE:
+            self._pages.setdefault(address, {})[line.state] = line.data
+        else:
+            self._heads[address] = line.data, _count_pages(line.data)
+        if address in self._heads and all(self._pages_of(address)):
+            self._replay(address)
+
+    def _pages_of(self, address: _Address) -> list[bytes]:
+        return [self._pages.get(address, {}).get(f"journal_{number + 1}", b"") for number in range(self._heads[address][1])]
+
+    def _replay(self, address: _Address) -> None:
+        place = _place(self._workflows.get(address[0]), address[1], self._heads[address][0], self._pages_of(address))
+        self._runs.append((address, self._places.setdefault(place, place)))
+        del self._heads[address]
+        self._pages.pop(address, None)
+
+    def places(self) -> Iterator[tuple[_Address, _Place]]:
+        """Each run and each queued start. A signal that does not fit counts against its run, also if that has not begun."""
+        for address in list(self._heads):
+            self._replay(address)
+        runs = dict(self._runs)
+        misfits = {address: _Place(None, "the export has pages of a journal without its head") for address in self._pages.keys() - runs}
+        for address, data in self._inboxes:
+            run = runs.get(address, _Place("", ""))
+            starts, cause = _waiting(self._workflows.get(address[0]), address[1], data, run)
+            yield from ((address, each) for each in starts)
+            if cause and run.version is not None:
+                misfits[address] = _Place(None, cause)
+        yield from (each for each in self._runs if each[0] not in misfits)
+        yield from misfits.items()
+
+
 def check(app: App, lines: Iterable[bytes]) -> list[Group]:
     """The groups of the runs in an export. A ValueError says that the lines are no export: no runs would be taken for runs that fit."""
-    workflows = {each.name: each for each in app.functions() if isinstance(each, Definition)}
     namespaces = {app.namespace, *(name.rpartition("/")[0] for name in app.names())}
-    groups: dict[tuple[str, str | None, str], Group] = {}
+    survey = _Survey(app)
     foreign: set[str] = set()
+    for line in _states_of_runs(lines):
+        if line.function.rpartition("/")[0] in namespaces:
+            survey.add(line)
+        else:  # of another program, or of this one before it was renamed
+            foreign.add(line.function)
+    groups: dict[tuple[str, str | None, str], Group] = {}
+    for (function, id), place in survey.places():
+        key = function, place.version, place.detail
+        if key not in groups and len(groups) >= _MOST_GROUPS:
+            key = function, place.version, "(others)"
+        groups.setdefault(key, Group(*key, id)).runs += 1
+    if foreign:
+        unchecked = f"the runs of {short(', '.join(sorted(foreign)))} were not checked, because the application lacks their namespace"
+        if not groups:
+            raise ValueError(f"{unchecked}: check the file that has them, or leave them out with 'state export --function'")
+        log.warning("%s", unchecked)
+    return sorted(groups.values(), key=lambda each: (each.function, each.version or "", -each.runs))
+
+
+def _states_of_runs(lines: Iterable[bytes]) -> Iterator[_Line]:
     decode, begun = msgspec.json.Decoder(_Line).decode, False
     for number, text in enumerate(lines, 1):
         try:
@@ -57,37 +145,68 @@ def check(app: App, lines: Iterable[bytes]) -> list[Group]:
                 raise ValueError("the export is Parquet, and check reads JSON: export to a file that ends in .jsonl") from None
             raise ValueError(f"line {number} is no line of 'state export' in JSON: {error}") from None
         begun = begun or bool(line.export)
-        if line.type != "statefun.workflow/Journal":
-            continue
-        if line.function.rpartition("/")[0] not in namespaces:  # of another program, or of this one before it was renamed
-            foreign.add(line.function)
-            continue
-        version, detail = _place(workflows.get(line.function), line)
-        key = line.function, version, detail
-        if key not in groups and len(groups) >= _MOST_GROUPS:
-            key = line.function, version, "(others)"
-        groups.setdefault(key, Group(*key, line.id)).runs += 1
+        if line.type in (_JOURNAL, _INBOX) or (line.type == _PAGE and line.state.startswith("journal_")):
+            yield line
     if not begun:
         raise ValueError("the export lacks its first line, so it is empty or no export: make one with 'statefun-kafka state export'")
-    if foreign:
-        unchecked = f"the runs of {short(', '.join(sorted(foreign)))} were not checked, because the application lacks their namespace"
-        if not groups:
-            raise ValueError(f"{unchecked}: check the file that has them, or leave them out with 'state export --function'")
-        log.warning("%s", unchecked)
-    return sorted(groups.values(), key=lambda each: (each.function, each.version or "", -each.runs))
 
 
-def _place(workflow: Definition | None, line: _Line) -> tuple[str | None, str]:
+def _count_pages(head: bytes) -> int:
+    try:
+        return len(read_head(head).pages)
+    except (Misfit, msgspec.DecodeError):  # _place says so
+        return 0
+
+
+def _place(workflow: Definition | None, id: str, head: bytes, pages: list[bytes]) -> _Place:
     if workflow is None:
-        return None, "the application has no such workflow"
+        return _Place(None, _NO_WORKFLOW)
     try:
         with workflow.watched():
-            run = resume(workflow, line.id, read_journal(line.data))
+            run = resume(workflow, id, read_journal(head, pages))
     except (Misfit, msgspec.DecodeError) as error:
-        return None, _PARTICULAR.sub(r"\1", str(error).removesuffix(ADVICE).removeprefix("the run fits no version of the code: "))
+        return _Place(None, _PARTICULAR.sub(r"\1", without_advice(error)))
     waits = dict.fromkeys(_PARTICULAR.sub(r"\1", name) for name in run.awaited())
+    receives = tuple(step._kinds for step in run.receivers().values() if step._kinds)
     run.tasks.close()
-    return run.version.name, ", ".join(list(waits)[:3])
+    return _Place(run.version.name, ", ".join(list(waits)[:3]), receives, run.rules)
+
+
+def _waiting(workflow: Definition | None, id: str, data: bytes, run: _Place) -> tuple[list[_Place], str]:
+    """The places of the starts in an inbox, and why something else in it does not fit."""
+    if workflow is None:
+        return [], _NO_WORKFLOW
+    try:
+        inbox = msgspec.json.decode(data, type=Inbox)
+    except msgspec.DecodeError as error:
+        return [], f"the inbox cannot be read: {error}"
+    causes = [_unfit_signal(workflow, each, run) for each in inbox.signals if not each.run and each.type != CANCEL]
+    for typename in sorted(going_round(inbox) - {CANCEL}):
+        if typename in workflow.signals or (workflow.queue and typename in workflow.starts):
+            log.warning("%s/%r has more of %s as delayed messages: only their type was checked", workflow.name, id, typename)
+        else:
+            causes.append(f"a {typename} waits, and the workflow takes none as a signal or as a queued start")
+    return [_queued(workflow, each) for each in inbox.signals if each.run], next(filter(None, causes), "")
+
+
+def _queued(workflow: Definition, start: Packed) -> _Place:
+    if not workflow.queue:
+        return _Place(None, "a start waits for its turn: keep queue=True")
+    try:
+        return _Place(version_for(workflow, start).name, "its turn")
+    except Misfit as error:
+        return _Place(None, f"a start waits for its turn: {without_advice(error)}")
+
+
+def _unfit_signal(workflow: Definition, signal: Packed, run: _Place) -> str:
+    if signal.type not in workflow.signals:
+        return f"a signal {signal.type} waits: keep its class in signals=[…]"
+    kinds = next((each for each in run.receives if signal.type in each.names), workflow.signal_kinds[signal.type])
+    try:
+        kinds.unpack(for_journal(signal, kinds, run.rules))
+    except Exception as error:  # also of the program's validators
+        return f"a signal waits: {without_advice(error)}"
+    return ""
 
 
 def table(groups: list[Group]) -> str:
@@ -95,4 +214,5 @@ def table(groups: list[Group]) -> str:
     rows = [("FUNCTION", "VERSION", "RUNS", "EXAMPLE", "WAITS FOR, OR CAUSE")]
     rows += [(each.function, each.version or "NONE", str(each.runs), short(each.example, 40), short(each.detail, 1000)) for each in groups]
     widths = [max(len(row[column]) for row in rows) for column in range(4)]
-    return "".join("  ".join([*map(str.ljust, row, widths), row[4]]) + "\n" for row in rows)
+    advice = f"For a run that fits no version: {ADVICE}.\n" if any(each.version is None for each in groups) else ""
+    return "".join("  ".join([*map(str.ljust, row, widths), row[4]]) + "\n" for row in rows) + advice

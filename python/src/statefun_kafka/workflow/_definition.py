@@ -21,7 +21,7 @@ from ._messages import Cancel, Result, Status
 from ._mistakes import watch
 from ._routing import answer_call
 from ._values import kinds_of, name_of
-from ._versions import Code, Version, start_classes
+from ._versions import Code, start_classes, versions_of
 
 
 class Options(NamedTuple):
@@ -43,17 +43,19 @@ class Definition(Bound):
 
     def __init__(self, app: App, name: str, code: Code, inputs: Inputs, scope: Mapping[str, Any], options: Options) -> None:
         namespace = app.namespace
-        self.versions = [Version(each, namespace, scope) for each in (code, *options.earlier)]
+        self.versions = versions_of(code, options.earlier, namespace, scope)
         self.queue, self.keep_failed, self.keep_steps = options.queue, options.keep_failed, options.keep_steps
         signals = [each for each in dict.fromkeys([*options.signals, *options.signal_topics.values()]) if each is not Cancel]
-        self.starts = {name for each in start_classes(self.versions) for name in kinds_of(each, namespace).names}
-        self.signals = {name for each in signals for name in kinds_of(each, namespace).names}
+        self.start_classes = start_classes(self.versions, signals, namespace)
+        self.starts = {name for each in self.start_classes for name in kinds_of(each, namespace).names}
+        self.signal_kinds = {name: kinds_of(each, namespace) for each in signals for name in kinds_of(each, namespace).names}
+        self.signals = set(self.signal_kinds)
         if not self.starts:
             raise TypeError("a run starts with a dataclass, str, int, float or bool, and not with a Value")
         if both := self.starts & self.signals:
             raise TypeError(f"{min(both)} starts a run, so it cannot be a signal too: give the signal a class of its own")
         self.states = Layout(states_class(options.keep, options.keep_failed), namespace)
-        taken = [*start_classes(self.versions), *signals]
+        taken = [*self.start_classes, *signals]
         super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Retry, Status, Wake, Answer])
         self.topics |= {topic: kinds_of(each, namespace).names[0] for topic, each in options.signal_topics.items()}
 
@@ -76,7 +78,7 @@ class Definition(Bound):
         child = next((each for each in self.app.functions() if each.name == function), None)
         if not isinstance(child, Definition) or child.queue:
             return False
-        return re.sub(r" #\d+$", "", call).rpartition(" ")[2] in map(name_of, start_classes(child.versions))
+        return re.sub(r" #\d+$", "", call).rpartition(" ")[2] in map(name_of, child.start_classes)
 
     def context(self, id: str, effects: Effects, key: str, now: int) -> Context[Any]:
         """A context whose messages have ids that come of the key."""

@@ -8,7 +8,7 @@ import msgspec
 
 from .._codec.write import to_json
 from . import _journal
-from ._journal import Inbox, Packed, Wake, digest
+from ._journal import IN_VALUE, NO_JSON, Inbox, Packed, Wake, digest
 
 
 def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | None:
@@ -17,7 +17,7 @@ def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | N
     The number is that of a signal which comes back, and else 0. The first of each type has more room, and always if the run awaits it,
     or signals that nobody receives would keep out the one that the run waits for.
     """
-    left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), len(to_json(_bare(signal)))
+    left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), _size(signal)
     if 0 < number <= back:  # a dead letter of it was replayed
         return None
     is_next = number == back + 1 if number else left == back
@@ -44,7 +44,7 @@ def is_full(inbox: Inbox | None, type: str) -> bool:
 
 def fits(inbox: Inbox, signal: Packed) -> bool:
     """Whether the inbox has room for the signal, whatever its type is."""
-    return inbox.size + len(to_json(_bare(signal))) <= _journal.INBOX_BYTES
+    return inbox.size + _size(signal) <= _journal.INBOX_BYTES
 
 
 def oldest(inbox: Inbox, types: Container[str]) -> Packed | None:
@@ -52,12 +52,16 @@ def oldest(inbox: Inbox, types: Container[str]) -> Packed | None:
     return next((each for each in inbox.signals if each.type in types), None)
 
 
+def oldest_start(inbox: Inbox) -> Packed | None:
+    """The oldest start, also if the workflow no longer has its class."""
+    return next((each for each in inbox.signals if each.run), None)
+
+
 def remove(inbox: Inbox, signal: Packed) -> Packed:
     """Takes a signal out, and gives it as the journal stores it."""
     inbox.signals.remove(signal)
-    signal = _bare(signal)
-    inbox.size -= len(to_json(signal))
-    return signal
+    inbox.size -= _size(signal)
+    return msgspec.structs.replace(signal, at=0, source="")
 
 
 def take_all(inbox: Inbox | None) -> list[Packed]:
@@ -76,9 +80,9 @@ def forget_round(inbox: Inbox) -> int:
     return count
 
 
-def _bare(signal: Packed) -> Packed:
-    """The time and the source do not count towards the size of the inbox, because an older SDK drops them."""
-    return msgspec.structs.replace(signal, at=0, source="")
+def _size(signal: Packed) -> int:
+    """The small fields that an older SDK drops do not count. If it drops a kept form, the inbox seems fuller until it is empty."""
+    return len(to_json(msgspec.structs.replace(signal, at=0, source="", seen=NO_JSON if signal.seen == IN_VALUE else signal.seen)))
 
 
 def going_round(inbox: Inbox | None) -> set[str]:

@@ -45,6 +45,7 @@ INBOX_BYTES = 128 << 10  # further signals wait as delayed messages
 AWAY_BYTES = 16 << 20  # of those
 
 NO_JSON = msgspec.Raw()  # a field is left out only if it has this very object
+IN_VALUE = msgspec.Raw(b"true")  # see Packed.seen
 
 
 class Caller(msgspec.Struct, omit_defaults=True):
@@ -69,10 +70,11 @@ class Packed(msgspec.Struct, omit_defaults=True, gc=False):
     at: int = 0  # the time of a signal or a start, while it is in the inbox
     source: str = ""  # a digest of the sender or the partition of such a signal
     seen: msgspec.Raw = NO_JSON  # the value as the run sees it, or true if value has that form
+    added: int = 0  # the bytes of fields that its class has got since, which must not make a replay find the journal full
 
     def size(self) -> int:
         """About how many bytes it takes."""
-        return len(self.type) + len(self.value) + len(self.data) * 4 // 3
+        return len(self.type) + len(self.value) + len(self.data) * 4 // 3 - self.added
 
     def limited(self, what: str) -> Packed:
         """Itself, unless the code has made it too large."""

@@ -11,7 +11,7 @@ from . import _inbox, _replies
 from ._call import Call
 from ._failures import failure_of
 from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Journal, Packed, digest
-from ._messages import Cancelled, Failed
+from ._messages import Cancelled, Failed, Misfit
 from ._run import Run, key_of
 from ._tasks import Expired
 from ._values import pack
@@ -39,13 +39,18 @@ def begin(call: Call, journal: Journal) -> None:
         call.run = new_run(call.definition, call.id, journal, call.effects)
 
 
-def begin_or_fail(call: Call, journal: Journal) -> None:
-    """Begins a run whose start cannot become a dead letter. If the code calls the start invalid, the run fails, and has no effect."""
+def begin_or_fail(call: Call, journal: Journal, *, can_wait: bool = False) -> None:
+    """Begins a run whose start cannot become a dead letter. If the code calls the start invalid, the run fails, and has no effect.
+
+    If no version takes the start, the call fails until one does. Without can_wait the run fails, or force would be no way on.
+    """
     effects = call.effects.messages, call.effects.delayed, call.effects.outputs
     before = [len(each) for each in effects]
     try:
         begin(call, journal)
-    except InvalidMessage as error:
+    except (InvalidMessage, Misfit) as error:
+        if can_wait and isinstance(error, Misfit):
+            raise
         for each, length in zip(effects, before, strict=True):
             del each[length:]
         journal.steps.clear()
@@ -56,7 +61,7 @@ def begin_or_fail(call: Call, journal: Journal) -> None:
 def next_start(call: Call) -> Packed | None:
     """Takes the start out of the inbox whose turn has come."""
     inbox = call.states.inbox
-    if inbox and call.states.journal is None and call.definition.queue and (start := _inbox.oldest(inbox, call.definition.starts)):
+    if inbox and call.states.journal is None and call.definition.queue and (start := _inbox.oldest_start(inbox)):
         call.at = max(call.at, start.at)  # in a backlog, the run before may have ended before this start was written
         return _inbox.remove(inbox, start)
     return None

@@ -19,7 +19,7 @@ from ._messages import Failure, Misfit, Result
 from ._run import Effect, Run, key_of
 from ._tasks import Step
 from ._values import pack
-from ._versions import resume
+from ._versions import resume, version_for
 
 
 class _Refused(Exception):
@@ -74,6 +74,8 @@ def retry(call: Call, message: Retry, asker: Caller | None) -> None:
         history = _history(call, message)
         journal, results, signals = _cut(history, message)
         run = _rerun(call, journal) if journal.steps else None
+        if run is None:
+            version_for(call.definition, journal.start)
     except (_Refused, Misfit) as refusal:
         call.warn(f"a Retry: {refusal}")
         _replies.fail(call, asker, f"the run is not retried: {refusal}", 409)

@@ -15,13 +15,15 @@ import msgspec
 from .._app.context import Context, Effects
 from .._app.messages import EPOCH, LAST_DATE, MILLISECOND
 from .._codec.invalid import short
+from .._codec.kept import Keeper
 from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
 from ._failures import error_of
 from ._journal import JSON, NO_JSON, Entry, Journal, Packed, Wake, digest
 from ._messages import Done, Failed, Failure, Misfit, Status
+from ._sent import digest_of, has_only_grown
 from ._tasks import Step, Task, Tasks, running_place
-from ._values import Kinds, digest_of, wire
+from ._values import Kinds, for_journal, recall
 
 if TYPE_CHECKING:
     from ._attempts import Attempts
@@ -65,7 +67,7 @@ class Run:
         self.open: dict[int, Step[Any]] = {}
         self.timers: dict[int, None] = {}  # the open sleeps and time-outs
         self.attempts: dict[int, Attempts] = {}
-        self.readers: dict[int, Callable[[bytes], Any]] = {}  # of what step functions return
+        self.readers: dict[int, Keeper] = {}  # of what step functions return
         self.spared: set[int] = set()  # the steps that undo, or are shielded
         self.requests: list[tuple[int, int]] = []  # made in this call: the index of the output, and that of the step
         self.size = journal.start.size()
@@ -187,7 +189,7 @@ class Run:
         else:
             index = self._recorded.pop(name, -1)
             entry = self.journal.steps[index] if index >= 0 else None
-            if entry is None or entry.turn != self._turn or (entry.input != sent and self.version.compares_values):
+            if entry is None or entry.turn != self._turn or (entry.input != sent and not self._accepts(content, sent, entry)):
                 raise self._other_step(name, index)
             if effect is not None and not entry.done:
                 self.found_open(index, effect)
@@ -226,6 +228,10 @@ class Run:
             self.tasks.finish(step, -1)
         self._this_turn.clear()
         return error if self._refusals < _MOST_REFUSALS else self.tasks.abort(RuntimeError(f"the code goes on although {error}"))
+
+    def _accepts(self, content: Any, sent: str, entry: Entry) -> bool:
+        """Whether a step fits although its digest is not that of the journal."""
+        return not self.version.compares_values or (self.rules > 1 and has_only_grown(content, sent, entry.input))
 
     def _other_step(self, name: str, index: int) -> BaseException:
         entries = self.journal.steps
@@ -339,6 +345,7 @@ class Run:
     def finish(self, step: Step[Any], at: int, result: Packed | None = None) -> None:
         """Notes the result of a step, and lets the code go on."""
         entry = self.change(step._index)
+        result = result and for_journal(result, step._kinds, self.rules)
         room = self._room.undo if step._index in self.spared else self._room.results
         entry.full = result is not None and self.size + result.size() > room
         entry.done, entry.at, entry.result = self._turn + 1, at, None if entry.full else result
@@ -367,7 +374,7 @@ class Run:
         result = entry.result
         if step is not None and result is not None and step._kinds is not None:
             if result.type == JSON:
-                value = self._context.run(self.readers[step._index], wire(result))
+                value = self._context.run(recall, self.readers[step._index], result)
             else:
                 value = self._context.run(step._kinds.unpack, result)
             self.size += result.size()

@@ -25,6 +25,7 @@ def keep(call: Call, signal: Packed, number: int = 0) -> None:
 
 def go_on(call: Call) -> None:
     """Hands out signals, and ends and begins runs, until there is nothing to do."""
+    has_run = call.states.journal is not None  # which force can end
     for _ in range(_MOST_RUNS):
         run = call.run
         while run and not run.root.has_ended() and _receive(call, run):
@@ -32,7 +33,7 @@ def go_on(call: Call) -> None:
         if run and run.root.has_ended():
             _life_cycle.conclude(call, run)
         elif start := _life_cycle.next_start(call):
-            _life_cycle.begin_or_fail(call, _life_cycle.journal_of(call, start, ""))
+            _life_cycle.begin_or_fail(call, _life_cycle.journal_of(call, start, ""), can_wait=has_run)
         else:
             return
     raise RecursionError(f"{call.definition.name} restarts for ever, and never waits")

@@ -1,12 +1,14 @@
-"""Puts messages into a journal, takes them out again, and tells whether a step sends what it has sent before."""
+"""Puts messages into a journal, and takes them out again.
+
+A message is validated once, when it comes. A run of the rules 2 then gets it from its kept form, see _codec/kept.py. Until it is in the
+journal of such a run, it also has the JSON of a message, for runs of the rules 1 and for an older SDK, which validate it in each replay.
+"""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable
 from functools import lru_cache
-from operator import methodcaller
 from types import NoneType
 from typing import Any
 
@@ -14,13 +16,17 @@ import msgspec
 
 from .._app.app import decoders, read_message
 from .._app.encoding import readable_json
+from .._app.log import is_new_failure, log
 from .._app.messages import Answer
 from .._app.types import SIMPLE, Value, is_record, members, message_types
-from .._codec.classes import Field, fields_of, is_constant, is_model
+from .._codec.classes import is_model
+from .._codec.invalid import REFUSALS, InvalidMessage, short
+from .._codec.kept import Keeper
 from .._codec.read import Reader
 from .._codec.write import WRITE_ERRORS, Unfit, to_json
-from ._journal import Packed, digest
-from ._messages import Done, Failure
+from ._journal import IN_VALUE, MESSAGE_BYTES, NO_JSON, Packed, digest
+from ._messages import Done, Failure, Misfit
+from ._sent import digest_of as digest_of
 
 WIRE = {kind.name: kind for kinds in SIMPLE.values() for kind in kinds}
 """The types that are JSON in a journal, and something else in a message."""
@@ -29,6 +35,25 @@ _types_of = lru_cache(maxsize=4096)(message_types)
 
 # JSON that may be nested more deeply is stored as bytes, so that the journal around it can always be read.
 _DEEP = 200
+
+# Defaults can make a small message large.
+_KEPT_BYTES = 4 << 20
+_WAITING_BYTES = 2 * MESSAGE_BYTES  # the inbox is one state, so a larger form is made only when the run gets the message
+
+_NEVER_CHANGE = frozenset((*SIMPLE, Value, Answer, Done, Failure))
+
+FORCE = "end the run without undoing anything, with 'statefun-kafka workflows cancel --force'"
+"""The way on that each run has."""
+
+_keeper_of = lru_cache(maxsize=4096)(Keeper)
+
+
+class ValueMisfit(Misfit):
+    """The class of a stored message has changed so that it does not take the message."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__(f"{cause}. Change the class so that it takes what is stored, or {FORCE}")
+        self.cause = cause
 
 
 class Kinds:
@@ -42,6 +67,7 @@ class Kinds:
         classes = [each for each in dict.fromkeys([*classes, Failure]) if each is not Value]
         readers = {each: Reader(each) for each in classes if is_record(each) and each is not Answer}
         self.readers = {name.decode(): read for name, read in decoders(classes, readers, namespace).items()}
+        self.keepers = {_types_of(each, namespace)[0].name: _keeper_of(each) for each in classes if each not in _NEVER_CHANGE}
 
     def takes(self, typename: str) -> bool:
         """Whether a message of the type can be read."""
@@ -54,12 +80,57 @@ class Kinds:
 
     def unpack(self, packed: Packed) -> Any:
         """The value of a stored message."""
+        if packed.seen and (keeper := self.keepers.get(packed.type)):
+            return recall(keeper, packed)
         read = self.readers.get(packed.type)
         if read is None:
             if not self.takes_values:
-                raise TypeError(f"the run has got a {packed.type} where the code takes {self.label}")
+                raise ValueMisfit(f"the run has got a {packed.type} where the code takes {self.label}")
             return Value(packed.type, wire(packed))
-        return read(wire(packed))
+        try:
+            return read(wire(packed))
+        except InvalidMessage:  # with which the class of a start that has waited fails its run
+            raise
+        except REFUSALS as error:
+            raise ValueMisfit(f"a stored {packed.type} cannot be read: {short(' '.join(str(error).split()))}") from error
+
+
+def recall(keeper: Keeper, packed: Packed) -> Any:
+    """The value of a kept form. What a new field gets is added to the form, so that later replays get it too."""
+    is_waiting = packed.seen and packed.seen != IN_VALUE  # no run has got it yet
+    try:
+        value, more = keeper.recall(bytes(packed.seen if is_waiting else packed.value or packed.data))
+    except Unfit as fault:
+        raise ValueMisfit(fault.within(packed.type.rpartition("/")[2] if "/" in packed.type else "result")) from None
+    if more is not None and not is_waiting:
+        grown = _written(packed.type, more)
+        packed.value, packed.data, packed.added = grown.value, grown.data, grown.size() - packed.size()
+    return value
+
+
+def for_journal(packed: Packed, kinds: Kinds | None, rules: int) -> Packed:
+    """A start, a signal or a reply in the one form that a run of these rules reads."""
+    seen = packed.seen
+    if rules == 1:
+        return msgspec.structs.replace(packed, seen=NO_JSON) if seen else packed
+    if seen == IN_VALUE or kinds is None or packed.type not in kinds.keepers:
+        return packed
+    seen = seen or _kept(kinds.unpack(packed), packed.type)  # such as for wf.restart, or if an older SDK has stored it
+    return Packed(packed.type, seen, seen=IN_VALUE) if seen else packed
+
+
+def _kept(value: Any, typename: str, came: bytes | None = None) -> msgspec.Raw:
+    """The kept form of a message, if it has one. To refuse the others would stop programs that work as long as their classes stay."""
+    try:
+        data = _keeper_of(value.__class__).write(value, came)
+        if len(data) <= _KEPT_BYTES and (kept := _written(typename, data).value):
+            return kept
+        cause = f"it is nested too deeply, or has more than {_KEPT_BYTES} bytes with its defaults"
+    except Unfit as fault:
+        cause = fault.within(type(value).__name__)
+    if is_new_failure("kept values", typename):
+        log.warning("each replay validates a %s again, so keep its defaults and validators as they are: %s", typename, cause)
+    return NO_JSON
 
 
 kinds_of = lru_cache(maxsize=4096)(Kinds)
@@ -72,7 +143,31 @@ def name_of(cls: Any) -> str:
 
 
 def pack(value: Any, namespace: str, came: bytes | None = None) -> Packed:
-    """A value as a journal has it. It is written anew, so that a replay gets the same value also of a field with a default_factory.
+    """A value as it is stored. With the bytes of the message in which it came, it has its kept form too."""
+    cls: Any = type(value)
+    if came is None or cls in _NEVER_CHANGE:
+        return _as_message(value, namespace, came)
+    if (data := _keeper_of(cls).usual(value, came)) is not None:
+        packed = _written(_types_of(cls, namespace)[0].name, data)
+        packed.seen = IN_VALUE
+        return packed
+    packed = _as_message(value, namespace, came)
+    kept = _kept(value, packed.type)
+    if kept and len(kept) <= _WAITING_BYTES:
+        packed.seen = IN_VALUE if kept == packed.value else kept
+    return packed
+
+
+def pack_reply(value: Any, namespace: str, came: bytes, rules: int) -> Packed:
+    """The same for a message that goes straight into a journal, and so needs only one form."""
+    cls: Any = type(value)
+    if rules > 1 and cls not in _NEVER_CHANGE and (kept := _kept(value, name := _types_of(cls, namespace)[0].name, came)):
+        return Packed(name, kept, seen=IN_VALUE)
+    return _as_message(value, namespace, came)
+
+
+def _as_message(value: Any, namespace: str, came: bytes | None) -> Packed:
+    """A value as a message. It is written anew, so that a replay gets the same value also of a field with a default_factory.
 
     If that would change the value, the bytes that came are kept.
     """
@@ -84,7 +179,7 @@ def pack(value: Any, namespace: str, came: bytes | None = None) -> Packed:
         data = kind.encode(value)
         return Packed(kind.name, data=data) if cls is float and not math.isfinite(value) else Packed(kind.name, msgspec.Raw(to_json(value)))
     if came is not None and _is_model(cls) and _read_again(cls, namespace, came) == value:  # pydantic knows which fields were given
-        return _json_or_bytes(kind.name, came)
+        return json_or_bytes(kind.name, came)
     try:
         data = to_json(value)
     except WRITE_ERRORS:
@@ -96,7 +191,12 @@ def pack(value: Any, namespace: str, came: bytes | None = None) -> Packed:
         if came is None:
             raise ValueError(f"the value {cls.__name__} cannot be stored: {fault.within(cls.__name__)}") from None
         return Packed(kind.name, data=came)
-    return Packed(kind.name, msgspec.Raw(data)) if len(data) <= 2 * _DEEP else _json_or_bytes(kind.name, data)
+    return _written(kind.name, data)
+
+
+def _written(type: str, data: bytes) -> Packed:
+    """JSON that this package has written is sound, unless it is nested too deeply."""
+    return Packed(type, msgspec.Raw(data)) if len(data) <= 2 * _DEEP else json_or_bytes(type, data)
 
 
 _is_model = lru_cache(maxsize=4096)(is_model)
@@ -104,10 +204,13 @@ _is_model = lru_cache(maxsize=4096)(is_model)
 
 def _read_again(cls: Any, namespace: str, data: bytes) -> Any:
     kinds = kinds_of(cls, namespace)
-    return kinds.read(kinds.names[0], data)
+    try:
+        return kinds.read(kinds.names[0], data)
+    except InvalidMessage:  # a validator has changed its mind
+        return None
 
 
-def _json_or_bytes(type: str, data: bytes) -> Packed:
+def json_or_bytes(type: str, data: bytes) -> Packed:
     depth = _DEEP if data.count(b"[") + data.count(b"{") > _DEEP else 0
     try:
         msgspec.json.decode((b"[" * depth + data + b"]" * depth).decode(), type=msgspec.Raw)
@@ -122,58 +225,6 @@ def wire(packed: Packed) -> bytes:
         return packed.data
     kind = WIRE.get(packed.type)
     return bytes(packed.value) if kind is None else kind.encode(msgspec.json.decode(packed.value))
-
-
-_SCALARS = frozenset((str, int, float, bool, NoneType))
-_text_json = msgspec.json.Encoder(enc_hook=str).encode
-
-
-def _canonical(value: Any) -> Any:
-    """The value without what must not count: the order of sets and dicts, and fields that have their default.
-
-    The order of a set differs between processes. A field with a default can so be added to a class whose objects runs have sent.
-    """
-    cls: Any = type(value)
-    return value if cls in _SCALARS else _form_of(cls)(value)
-
-
-@lru_cache(maxsize=4096)
-def _form_of(cls: Any) -> Callable[[Any], Any]:
-    """What _canonical does with the objects of a class. It is chosen once, because each replay needs it for each step."""
-    if not issubclass(cls, tuple | dict) and (fields := fields_of(cls)) is not None:
-        own = _fields_form(sorted(fields, key=lambda each: each.key))
-        return (lambda model: own(model) | _canonical_extra(model)) if is_model(cls) else own
-    if issubclass(cls, list | tuple):
-        return lambda items: [_canonical(each) for each in items]
-    if issubclass(cls, set | frozenset):
-        return lambda items: sorted(map(_canonical, items), key=_text_json)
-    if issubclass(cls, dict):
-        return lambda items: sorted((list(map(_canonical, pair)) for pair in items.items()), key=lambda pair: _text_json(pair[0]))
-    if hasattr(cls, "get_secret_value"):  # the text of each secret of pydantic is the same
-        return methodcaller("get_secret_value")
-    return lambda value: value
-
-
-def _fields_form(fields: list[Field]) -> Callable[[Any], dict[str, Any]]:
-    defaults = [(each.key, each.name, each.factory() if each.factory and is_constant(each.factory) else each.default) for each in fields]
-
-    def form(value: Any) -> dict[str, Any]:
-        found = {}
-        for key, name, default in defaults:
-            if (each := getattr(value, name, None)) != default:
-                found[key] = each if type(each) in _SCALARS else _canonical(each)
-        return found
-
-    return form
-
-
-def _canonical_extra(model: Any) -> dict[str, Any]:
-    return {key: _canonical(each) for key, each in sorted((model.model_extra or {}).items())}
-
-
-def digest_of(value: Any, rules: int = 1) -> str:
-    """What a journal keeps of a value that a step sends."""
-    return digest(_text_json(_canonical(value)))
 
 
 _CLASS_NAME = re.compile(rb'"@type"\s*:\s*"([^"]*)"')  # which tells classes with the same fields apart
