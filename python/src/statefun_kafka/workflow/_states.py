@@ -88,7 +88,8 @@ class States:
         """Pages are declared before they are needed, because a call that asks for them at its end has run the code for nothing."""
         count = len(head.pages) + 1 + head_bytes // _pages.PAGE_BYTES
         cells = self._cells("journal", count)
-        if sum(head.pages) + head_bytes > _HISTORY_HEAD_BYTES // 2:
+        # Each call that asks loses the kept run, so those of the history are asked for when the journal gets a page.
+        if len(head.pages) > 1 or sum(head.pages) + head_bytes > _HISTORY_HEAD_BYTES // 2:
             self._cells("history", count)
         self._pages = [self._stored.get(cell.name, b"") for cell in cells[: len(head.pages)]]
 
