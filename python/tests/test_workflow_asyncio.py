@@ -23,7 +23,7 @@ def test_a_loop_that_catches_cancelled_makes_one_attempt_after_another(branch):
 
     kit = kit_of(code)
     kit.send_all("t/w", "x", Go(), Cancel(), Cancel())
-    assert len(kit.requests("bank")) == 3  # the first one, and one after each Cancel
+    assert len(kit.requests("bank")) == 2
 
 
 def test_a_time_out_is_raised_once():

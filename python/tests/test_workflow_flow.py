@@ -109,6 +109,27 @@ def test_a_clean_up_is_not_cut_short(clean_up, how):
     assert (out(kit), status(kit)[0]) == (["released"], how)
 
 
+def test_a_step_within_finally_gets_all_of_its_attempts():
+    async def code(wf: Workflow, go: Go) -> None:
+        try:
+            wf.publish("out", "locked")
+        finally:
+            wf.publish("out", await wf.run(unlock))
+
+    app, errors = build(code), [OSError("down")] * 2
+
+    @app.step(attempts=3)
+    async def unlock() -> str:
+        if errors:
+            raise errors.pop()
+        return "unlocked"
+
+    kit = TestKit(app)
+    kit.send_all("t/w", "x", Go(), Cancel())
+    kit.advance(60 * MINUTE)
+    assert out(kit) == ["locked", "unlocked"]
+
+
 async def undoes_as_in_asyncio(wf):
     try:
         await wf.receive(Note)
@@ -146,19 +167,53 @@ def test_the_status_tells_of_a_cancel_that_a_fallback_was_spared():
     assert "cancel" in status(kit)[1].lower()
 
 
-def test_a_second_cancel_ends_a_run_whose_clean_up_has_swallowed_the_first():
+@pytest.mark.parametrize("branch", [False, True])
+def test_a_second_cancel_ends_a_run_whose_clean_up_swallows_each_one(branch):
+    async def month(wf):
+        try:
+            await wf.sleep(MINUTE)
+        except Cancelled:
+            for _ in range(2):
+                wf.publish("out", "refund")
+            await decline(wf)
+
+    async def plan(wf):
+        try:
+            while True:
+                with suppress(Failed):
+                    await month(wf)
+        except Cancelled:
+            wf.publish("out", str(await wf.call("t/double", "d", 1, int)))
+            raise
+
+    cancel(kit := started(lambda wf: wf.gather(plan(wf)) if branch else plan(wf)))
+    assert (out(kit), status(kit)) == (["refund"] * 2, ("running", "it was cancelled, and has not ended yet"))
+    cancel(kit)
+    assert (out(kit), status(kit)[0]) == (["refund", "refund", "2"], "cancelled")
+
+
+@pytest.mark.parametrize("caught", [Cancelled, Failed])
+def test_cancels_end_a_loop_that_catches_what_its_branches_raise(caught):
+    async def month(wf):
+        try:
+            await wf.sleep(MINUTE)
+        except Cancelled:
+            wf.publish("out", "refund")
+            raise caught from None
+
     async def body(wf):
-        with suppress(Failed):
-            try:
-                await wf.sleep(MINUTE)
-            except Cancelled:
-                await decline(wf)
-        await wf.sleep(MINUTE)
+        try:
+            for _ in range(100):
+                with suppress(caught):
+                    await wf.gather(month(wf))
+        finally:
+            wf.publish("out", str(await wf.call("t/double", "d", 1, int)))
 
     cancel(kit := started(body))
-    assert status(kit) == ("running", "it was cancelled, and has not ended yet")
-    cancel(kit)
-    assert status(kit)[0] == "cancelled"
+    if caught is Cancelled:
+        assert out(kit) == ["refund"]
+        cancel(kit)
+    assert (out(kit), status(kit)[0]) == (["refund", "2"], "cancelled")
 
 
 async def shielded(wf):

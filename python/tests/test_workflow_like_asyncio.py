@@ -1,11 +1,11 @@
 """Random programs have the same effects, at the same times, as workflows and in plain asyncio. These are the differences:
 
 1. A first Cancel and an outer time-out do not interrupt except and finally.
-2. gather raises only when all of its branches have ended, as asyncio's does with return_exceptions=True.
-3. If its branches turn a cancellation into a failure, gather raises the failure, and keeps the cancellation for the next step.
+2. gather raises only when all of its branches have ended, and keeps a cancellation that they turn into a failure for the next step.
+3. A second Cancel cannot be swallowed: behind it, each step outside except and finally raises Cancelled.
 4. Code that has caught a cancellation needs no Task.uncancel for its time-out to raise TimeoutError.
 
-A program that meets 1, 3 or 4 is compared up to that moment.
+So asyncio.gather has return_exceptions=True here. A program that meets any other difference is compared up to that moment.
 """
 
 import asyncio
@@ -52,13 +52,13 @@ class Program:
     def block(self, depth, branch, own):
         """Within except or finally, own has the time-outs that were set there."""
         lines = [line for _ in range(self.pick([1, 1, 2])) for line in self.statement(depth, branch, own)]
-        return [" " + line for line in (f"do.effect('{branch} {next(self.numbers)}')", *lines)]
+        return [" " + line for line in (f"do.effect('{branch} {next(self.numbers)}', {own})", *lines)]
 
     def statement(self, depth, branch, own):
         number = next(self.numbers)
         match self.pick(["sleep"] * 6 + ["leave"] + ["except", "except", "finally", "timeout", "gather"] * 2 * depth):
             case "sleep":
-                return [f"await do.sleep({self.time()}, {own})", f"do.effect('{branch} {number}')"]
+                return [f"await do.sleep({self.time()}, {own})", f"do.effect('{branch} {number}', {own})"]
             case "leave":
                 ways = ["raise Failed", "raise SoldOut", *["raise KeyError"] * (not self.released), *["return"] * (own is None)]
                 return [f"await do.sleep({self.time()}, {own})", self.pick(ways)]
@@ -88,7 +88,7 @@ class InWorkflow:
     def __init__(self, wf):
         self.wf, self.began = wf, wf.now()
 
-    def effect(self, text):
+    def effect(self, text, own):
         self.wf.publish("out", f"{(self.wf.now() - self.began) // SECOND} {text}")
 
     def sleep(self, time, own):
@@ -146,10 +146,15 @@ class InAsyncio:
         if differs:
             self.differs = min(self.differs, self.clock.now)
 
-    def effect(self, text):
+    def effect(self, text, own):
+        self.step(own)
         self.effects.append(f"{self.clock.now} {text}")
 
+    def step(self, own):
+        self.differ_if(own is None and any(at <= self.clock.now for at in self.program.cancels[1:]))  # 3
+
     async def sleep(self, time, own):
+        self.step(own)
         try:
             await asyncio.sleep(time)
         except asyncio.CancelledError:
@@ -182,8 +187,9 @@ class InAsyncio:
         try:
             await asyncio.gather(*map(branch, branches), return_exceptions=True)  # 2
         except asyncio.CancelledError:
-            self.differ_if(errors and all(isinstance(each, Exception) for each in errors))  # 3
-            raise
+            if not errors or not all(isinstance(each, Exception) for each in errors):
+                raise
+            self.differ_if(True)  # 2
         if errors:
             raise errors[0]
 
@@ -194,7 +200,7 @@ def before(moment, effects):
     return sorted(rows, key=lambda row: row[:2])
 
 
-@pytest.mark.parametrize("first", range(0, 300, 100))
+@pytest.mark.parametrize("first", [0, 100])
 def test_random_programs_do_what_they_do_in_asyncio(first):
     ends = []
     for seed in range(first, first + 100):

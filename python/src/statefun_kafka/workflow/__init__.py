@@ -13,7 +13,8 @@ code waits. A process that does not have the run in memory first runs the code a
 """
 
 from ._api import Workflow
+from ._journal import Retry
 from ._messages import Cancel, Cancelled, Done, Failed, Failure, Misfit, Result, Status, Timeout
 from ._tasks import Step
 
-__all__ = ["Cancel", "Cancelled", "Done", "Failed", "Failure", "Misfit", "Result", "Status", "Step", "Timeout", "Workflow"]
+__all__ = ["Cancel", "Cancelled", "Done", "Failed", "Failure", "Misfit", "Result", "Retry", "Status", "Step", "Timeout", "Workflow"]

@@ -18,6 +18,9 @@ async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -
     tasks = run.tasks
     try:
         handling = tasks.handling()
+        if tasks.current in tasks.passed_over:  # or new branches would turn it into a failure again
+            tasks.interrupt(handling)
+        tasks.insist()
         _check(run, works, limit)
     except BaseException:
         for each in works:  # or Python would warn that they were never awaited
@@ -94,18 +97,19 @@ class _Group:
         return None
 
     def error(self) -> BaseException | None:
-        """What the gather raises. A cancellation that a failure takes the place of is raised at the parent's next step."""
+        """What the gather raises. A cancellation that the branches have turned into a failure is kept for the parent's next step."""
         tasks = self._tasks
         if tasks.rules == 1 and not self.queue:
             errors = [branch.error for branch in self.branches if branch.error is not None]
             return tasks.note(min(errors, key=lambda each: not isinstance(each, Cancelled))) if errors else None
         failure = tasks.failures.get(self)
         cancelled = next((each for each in self._errors if isinstance(each, Cancelled)), None)
-        if failure is not None and cancelled is None and not self.queue:
-            return failure
         error = self._interruption()
         if error is None:
-            return cancelled
+            return failure if cancelled is None else cancelled
+        if failure is not None and cancelled is None and not self.queue:
+            tasks.passed_over.add(self._parent)
+            return failure
         if failure is None:  # that of a gather within a branch
             failure = next((each.__cause__ for each in self._errors if each.__cause__ is not None), None)
         if failure is not None:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from .._codec.invalid import PACKAGE, package_of
 from ._blocks import clean_ups, closes_generator, is_expected
+from ._insist import Insisting, Overruled
 from ._logs import mute_while
 from ._messages import Cancelled, Failed
 
@@ -137,6 +138,8 @@ class Tasks:
         self.pauses: set[int] = set()  # the indexes of sleeps and receives
         self.cancellers: dict[Step[Any], Callable[[], None]] = {}  # for each call with cancel=True, what sends the Cancel
         self.failures: dict[object, BaseException] = {}  # for each gather that still waits, the first failure of a branch
+        self.insisting: dict[Task, Insisting] = {}  # the branches in which two Cancels were raised
+        self.passed_over: set[Task] = set()  # those in which a gather has raised a failure in place of a cancellation
         self._closed = False
         self._dropping = False  # Python ends a generator that the code has left open
         self._escapes = 0  # exceptions that were to make the code leave
@@ -175,7 +178,11 @@ class Tasks:
             self._escapes += 1
             raise Abort
         error = self.exception()
-        if error is None or isinstance(error, (Failed, Cancelled)):
+        if error is None:
+            return None
+        if isinstance(error, (Failed, Cancelled, Overruled)):
+            if (insisting := self.insisting.get(self.current)) and not isinstance(error, Failed) and insisting.repeats(branch_frames(2)):
+                raise error
             return error
         if isinstance(error, GeneratorExit):
             if closes_generator(error) and not self._dropping:
@@ -202,8 +209,10 @@ class Tasks:
         It gives the timers that can still interrupt the branch. The steps are those that the branch waits for.
         """
         task = self.current
-        if self.cancelled and handling is None and not task.spared and self.owes_cancel(task) and not self.clean_ups():
-            raise self.note(self.interruption(None), steps)
+        if self.cancelled and handling is None and not task.spared:
+            if self.owes_cancel(task) and not self.clean_ups():
+                raise self.note(self.interruption(None), steps)
+            self.insist()
         timers: tuple[Step[Any], ...] = ()
         for limit in task.limits:
             if limit.handling is handling and (timer := limit.timer) not in task.had:
@@ -213,6 +222,12 @@ class Tasks:
                     raise self.note(self.interruption(timer), steps)
         return timers
 
+    def insist(self) -> None:
+        """Keeps a branch that has had two Cancels from doing anything but clean up."""
+        if (insisting := self.insisting.get(self.current)) and not self.spares():
+            self._escapes += 1
+            raise self.abort(TypeError(_STUCK)) if self.is_stuck() else insisting.refuse(branch_frames(2), self.interruption(None))
+
     def interruption(self, timer: Step[None] | None) -> Cancelled:
         """The exception of a time-out, or else that of a Cancel."""
         cls, argument = (Cancelled, "it was cancelled") if timer is None else (Expired, timer)
@@ -220,13 +235,15 @@ class Tasks:
         return make(argument)
 
     def note(self, error: BaseException, steps: tuple[Step[Any], ...] = ()) -> BaseException:
-        """Notes an exception that is raised in the current branch. As in asyncio, each Cancel and each time-out comes once.
+        """Notes an exception that is raised in the current branch. As in asyncio, a first Cancel and a time-out come once.
 
         If each further wait raised them, a loop that catches them would begin all of its attempts at the same time.
         """
         task = self.current
         if isinstance(error, Cancelled):
             task.had |= {error.timer if isinstance(error, Expired) else max(self.cancels, 1)}
+            if self.cancels > 1 and sum(isinstance(each, int) for each in task.had) > 1:
+                self.insisting.setdefault(task, Insisting())
             since = error.timer._index if isinstance(error, Expired) else -1
             for step in *steps, *(each for each in task.children if each._index > since):
                 if (cancel := self.cancellers.pop(step, None)) and not step._done:
@@ -338,6 +355,8 @@ class Tasks:
                 task.end._value = end.value
             except (Failed, Cancelled) as error:
                 task.end._error = error
+            except Overruled as error:
+                task.end._error = Cancelled(str(error))
             except (SystemExit, CancelledError) as error:  # would end the server or its connection, again for each attempt
                 raise RuntimeError(f"the workflow raised {error!r}: raise Failed to end a run") from error
             except Abort:
@@ -373,7 +392,7 @@ class Tasks:
         """Ends the code that waits. Python runs its finally blocks, whose steps must not happen."""
         self.stop, self._closed = self.stop or Abort(), True
         for task in self._alive:
-            with suppress(Abort, Cancelled, CancelledError, SystemExit, Exception):
+            with suppress(Abort, Overruled, Cancelled, CancelledError, SystemExit, Exception):
                 task.context.run(task.code.close)
         self._alive.clear()
         if self.is_stuck():
