@@ -32,7 +32,7 @@ async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -
         for _ in works[:limit]:
             tasks.start(group.queue.popleft())
         for number, branch in enumerate(group.branches):
-            if number < len(works) - len(group.queue):  # else it never begins
+            if not branch.end._done and number < len(works) - len(group.queue):  # one that is still in the queue never begins
                 await tasks.wait((branch.end,), limited=False)  # time-outs and cancellations reach the branches themselves
         if (error := group.error()) is not None:
             raise error
@@ -43,7 +43,7 @@ async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -
 
 def _check(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> None:
     codes = [each for each in works if not isinstance(each, Step)]
-    if not all(isinstance(each, Awaitable) for each in codes) or len(set(map(id, codes))) < len(codes):
+    if codes and (not all(isinstance(each, Awaitable) for each in codes) or len(set(map(id, codes))) < len(codes)):
         raise TypeError("wf.gather takes steps and coroutines, each coroutine once: for a list, write wf.gather(*branches)")
     if limit is not None and (not isinstance(limit, int) or limit < 1):
         raise run.tasks.abort(ValueError(f"limit={limit!r} of wf.gather must be a whole number of at least 1, or None"))
@@ -65,7 +65,7 @@ class _Group:
         frames += parent.callers
         self._limits = [Limit(each.timer, None, 0) for each in parent.limits if each.handling is handling and each.clean_ups >= depth]
         self._spared = parent.spared or handling is not None or depth > 0
-        undoing = tasks.undoes()
+        undoing = parent.undoing if handling is None else tasks.undoes()
         self.branches = [Task(each, Step(tasks)) for each in works]
         for branch in self.branches:
             branch.limits, branch.had, branch.callers, branch.on_end = self._limits.copy(), parent.had, frames, self._ended
@@ -98,6 +98,8 @@ class _Group:
 
     def error(self) -> BaseException | None:
         """What the gather raises. A cancellation that the branches have turned into a failure is kept for the parent's next step."""
+        if not self._errors and not self._had and not self.queue:
+            return None
         tasks = self._tasks
         if tasks.rules == 1 and not self.queue:
             errors = [branch.error for branch in self.branches if branch.error is not None]
