@@ -16,5 +16,20 @@ from ._api import Workflow
 from ._journal import Retry
 from ._messages import Cancel, Cancelled, Done, Failed, Failure, Misfit, Result, Status, Timeout
 from ._tasks import Step
+from ._versions import same_steps
 
-__all__ = ["Cancel", "Cancelled", "Done", "Failed", "Failure", "Misfit", "Result", "Retry", "Status", "Step", "Timeout", "Workflow"]
+__all__ = [
+    "Cancel",
+    "Cancelled",
+    "Done",
+    "Failed",
+    "Failure",
+    "Misfit",
+    "Result",
+    "Retry",
+    "Status",
+    "Step",
+    "Timeout",
+    "Workflow",
+    "same_steps",
+]
