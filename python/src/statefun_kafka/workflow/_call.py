@@ -13,7 +13,7 @@ from .._app.log import is_new_failure, log
 from .._codec.invalid import InvalidMessage
 from .._codec.write import to_json
 from .._wire.protobuf import Stored, answer
-from . import _cache, _inbox, _late
+from . import _cache, _inbox, _late, _requests
 from ._journal import Caller, Journal
 from ._pages import Damaged
 from ._run import Run
@@ -68,6 +68,8 @@ class Call:
         """The answer of the call, after which the run waits in the cache."""
         states, run = self.states, self.run or self._kept
         self.note_status()
+        if run and run.requests:
+            _requests.overlap(run)
         if run:
             states.changed |= run.suspend()
         data = answer(states.changes(self.is_busy()), self.effects.messages, self.effects.delayed, self.effects.outputs)
