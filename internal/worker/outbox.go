@@ -215,7 +215,9 @@ func (w *runningWorker) holdSenders() {
 	holds := map[protocol.TypeName]bool{}
 	for name := range s.full {
 		for _, fn := range s.all[name].Senders() {
-			holds[fn] = true
+			if s.plain[fn] {
+				holds[fn] = true
+			}
 		}
 	}
 	if maps.Equal(holds, s.holds) {

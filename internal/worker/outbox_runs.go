@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
@@ -35,7 +36,7 @@ type runLine struct {
 // roomKeptFor is how long room is kept for a released run, whose call may fail or be paused.
 const roomKeptFor = time.Second
 
-var errNoRoomForRequest = errors.New("too many requests wait for an HTTP egress: the run is called again when there is room")
+var errNoRoomForRequest = errors.New("the answer has a request to an HTTP egress for which maxWaiting requests wait")
 
 func (h *heldRuns) add(egress string, q *task.Queue, now time.Time) {
 	if h.lines == nil {
@@ -90,13 +91,13 @@ func (w *runningWorker) holdRun(c *calls.Call) bool {
 		return false
 	}
 	egress := w.egressWithoutRoom(c, held.takeTurn(c.Queue))
-	if egress == "" || c.Task.ForcedCancel(c.Target) >= 0 && c.Task.HasRun(c.Target) {
+	if egress == "" || c.Messages() == 1 && notice.EndsByForce(c.Invocations()[0]) { // Such a request is that of the next run in a queue.
 		delete(held.waiting, c.Queue)
 		return false
 	}
 	failures.EndTrace(c, errNoRoomForRequest, w.now)
 	w.failingEnded(control.EventRecovered, w.book.Ended(c.Target))
-	if !c.Halve() { // The messages before the one that leads to the request need not wait.
+	if !w.failures.YieldToCancel(c, errNoRoomForRequest, w.now) && !c.Halve() { // The messages before the one that leads to the request need not wait.
 		c.SetAside()
 		held.add(egress, c.Queue, w.now)
 	}

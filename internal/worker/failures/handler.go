@@ -84,7 +84,7 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 		c.Return()
 		return
 	}
-	if h.yieldToCancel(c, err, now) {
+	if h.YieldToCancel(c, err, now) {
 		return
 	}
 	policy := Policy(c)
@@ -148,7 +148,7 @@ func (h *Handler) park(c *calls.Call, err error, now time.Time) {
 // ParkUnreported parks an address and enters the attempt in the book. The invoker reports neither invalid messages nor misfits beside a canary,
 // because most are settled at once, and their addresses never count as failing.
 func (h *Handler) ParkUnreported(c *calls.Call, err error, now time.Time) {
-	if h.yieldToCancel(c, err, now) {
+	if h.YieldToCancel(c, err, now) {
 		return
 	}
 	h.Book.Failed(c.Target, c.Task.Partition, AttemptOf(err, now, time.Time{}))

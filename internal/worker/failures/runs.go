@@ -22,9 +22,9 @@ func Policy(c *calls.Call) string {
 	return c.Spec.OnFailure
 }
 
-// yieldToCancel settles a failed call that stands in the way of a Cancel with force, and reports whether it has. Such a Cancel is the only way to end a
+// YieldToCancel settles a failed or held call that stands in the way of a Cancel with force, and reports whether it has. Such a Cancel is the only way to end a
 // run whose code fails, so each message that fails before it becomes a dead letter.
-func (h *Handler) yieldToCancel(c *calls.Call, err error, now time.Time) bool {
+func (h *Handler) YieldToCancel(c *calls.Call, err error, now time.Time) bool {
 	if !c.HasStateOf(workflow.JournalType) || reachOf(err) != invoker.ReachedAlways || errors.Is(err, invoker.ErrNoRoom) {
 		return false
 	}
