@@ -18,7 +18,7 @@ from ._journal import AGAIN, CANCEL, Caller, Inbox, Packed, Retry, Wake, digest
 from ._messages import Cancel, Cancelled, Result, Status
 from ._states import Undeclared
 from ._tasks import Step
-from ._values import pack, start_digests
+from ._values import pack, pack_reply, start_digests
 
 _WAKE = "statefun.workflow/Wake"
 
@@ -144,8 +144,8 @@ def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, d
     elif journal and call.has_open_call(sender.function):
         step = call.resumed(journal).open_call(sender, typename)
     kinds = call.run.reply_kinds(step) if call.run and step is not None else None
-    if step is not None and kinds and kinds.takes(typename):
-        _finish(call, step, pack(kinds.read(typename, data), call.namespace, data))
+    if call.run and step is not None and kinds and kinds.takes(typename):
+        _finish(call, step, pack_reply(kinds.read(typename, data), call.namespace, data, call.run.rules))
         return True
     if typename in call.definition.signals or (named is None and typename.encode() in call.definition.takes):
         return False
