@@ -69,7 +69,7 @@ func (t table) busy(scenario string) bool {
 
 // goals holds the worker's results against the project's goals; those whose scenario was not run are left out.
 func (t table) goals() []goal {
-	out := t.comparisons()
+	out := append(t.comparisons(), t.stepGoals()...)
 	add := func(scenario, name, unit string, want, got float64, atLeast bool) {
 		if got > 0 {
 			g := newGoal(name, unit, want, got, atLeast)

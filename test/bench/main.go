@@ -22,17 +22,17 @@ import (
 
 // options are the command's flags.
 type options struct {
-	Brokers, Kafka, Dir, Worker  string
-	Earlier, Merge               string
-	Embedded, Profile, SDK       string
-	Systems, Scenarios, Peers    string
-	Output, Plots                string
-	EarlierEmbedded, Once        string
-	Records, IDs, HopRecords     int
-	Delayed, Repeat, Orders      int
-	States, WarmUp, RecurringIDs int
-	LatencyFor                   time.Duration
-	Strict, Keep                 bool
+	Brokers, Kafka, Dir, Worker    string
+	Earlier, Merge                 string
+	Embedded, Profile, SDK         string
+	Systems, Scenarios, Peers      string
+	Output, Plots                  string
+	EarlierEmbedded, Once          string
+	Records, IDs, HopRecords       int
+	Delayed, Repeat, Orders, Steps int
+	States, WarmUp, RecurringIDs   int
+	LatencyFor                     time.Duration
+	Strict, Keep                   bool
 	ringOptions
 	fleetOptions
 	pressureOptions
@@ -74,7 +74,7 @@ func (o *fleetOptions) check() error {
 
 // usualScenarios are those of make bench.
 const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
-	"saga-all,promises-all," + distinctRestart
+	"saga-all,steps-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
@@ -85,6 +85,7 @@ var families = strings.NewReplacer(
 	"waiting-all", waitingNames(),
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
 	"saga-all", "saga-hand,saga-workflow,saga-replay",
+	"steps-all", "steps-3,steps-100,steps-1000",
 	"promises-all", "restart,timers,timers-aligned,timers-crossing,hang,states,stop,stop-stalled",
 	"ten-all", tenNames(),
 	"scaling-all", "scaling-1,scaling-2,scaling-4")
@@ -102,7 +103,7 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.SDK, "sdk", officialGo, "Go SDK of the functions: official, or own, which takes many calls in one request")
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
 	flag.StringVar(&o.Systems, "systems", "limit,floor,floor-10k,floor-100k,worker,embedded", "what to measure")
-	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate")
+	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate,dbos")
 	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask; NAME:SYSTEM+SYSTEM asks only some of the systems")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
@@ -112,6 +113,7 @@ func parseFlags() (options, error) {
 	flag.IntVar(&o.HopRecords, "hop-records", 800_000, "records of the drain through three hops")
 	flag.IntVar(&o.Delayed, "delayed", 50_000, "delayed messages whose lateness is measured")
 	flag.IntVar(&o.Orders, "orders", 20_000, "orders of a saga")
+	flag.IntVar(&o.Steps, "steps", 10_000, "steps of workflows for each length of a run; at least 20 runs are made")
 	flag.IntVar(&o.States, "states", 8_000_000, "states that a system has before "+distinctRestart+" measures it")
 	flag.IntVar(&o.WarmUp, "warm-up", 20_000, "transactions that warm the broker up; 0 for a broker that is warm")
 	flag.IntVar(&o.Repeat, "repeat", 1, "runs of each; the middle one counts")
@@ -137,8 +139,8 @@ func parseFlags() (options, error) {
 	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Delayed < 1 || o.Repeat < 1 {
 		return o, errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
 	}
-	if o.States < 1 || o.RecurringIDs < 1 || o.Orders < 1 || o.WarmUp < 0 {
-		return o, errors.New("--states, --recurring-ids and --orders must be at least 1, and --warm-up at least 0")
+	if o.States < 1 || o.RecurringIDs < 1 || o.Orders < 1 || o.Steps < 1 || o.WarmUp < 0 {
+		return o, errors.New("--states, --recurring-ids, --orders and --steps must be at least 1, and --warm-up at least 0")
 	}
 	if o.IDs > min(o.Records, o.HopRecords) {
 		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)

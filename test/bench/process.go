@@ -46,7 +46,7 @@ type usage struct {
 	PeakRSS int64 // bytes
 }
 
-// usage reads /proc for every member of the group.
+// usage reads /proc for every member of the group, and for their children: PostgreSQL gives each of its processes a group of its own.
 func (m *measured) usage() (usage, error) {
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {
@@ -62,7 +62,7 @@ func (m *measured) usage() (usage, error) {
 		if err != nil {
 			return usage{}, fmt.Errorf("read %s: %w", path, err)
 		}
-		if group != m.PID() {
+		if group != m.PID() && parentGroup(string(b)) != m.PID() {
 			continue
 		}
 		sum.CPU += cpu
@@ -71,6 +71,14 @@ func (m *measured) usage() (usage, error) {
 		}
 	}
 	return sum, nil
+}
+
+// parentGroup is the process group of the parent of a process, from a text that parseStat has accepted. It is 0 if there is no parent.
+func parentGroup(stat string) int {
+	parent := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])[1]
+	b, _ := os.ReadFile("/proc/" + parent + "/stat")
+	group, _, _ := parseStat(string(b))
+	return group
 }
 
 // compiling is the processor time that the compilers of a JVM have used so far. It is 0 for other programs.

@@ -49,6 +49,7 @@ type result struct {
 	Restart     *restartCosts `json:"restart,omitempty"`
 	Reads       *readCosts    `json:"reads,omitempty"`
 	Replay      *replayCosts  `json:"replayMicros,omitempty"`
+	Steps       *stepCosts    `json:"steps,omitempty"`
 	// Problems is what the checker found, or why there is no figure; empty when all is right.
 	Problems []string `json:"problems,omitempty"`
 	// Missing says why the system was not measured at all, for example a toolchain that is not here.
@@ -145,6 +146,8 @@ func (r *result) mainFigure() float64 {
 		return r.Restart.ratio()
 	case r.Reads != nil && r.Reads.Alone != nil:
 		return r.Reads.Beside.P50 / r.Reads.Alone.P50
+	case r.Steps != nil:
+		return r.Steps.StepMicros / 1000
 	case r.Replay != nil:
 		return r.Replay.Replay
 	case r.PerSecond > 0:

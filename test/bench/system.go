@@ -63,6 +63,9 @@ const (
 // streams is Kafka Streams, which the goals of throughput refer to.
 const streams = "streams"
 
+// dbos is DBOS on PostgreSQL, which the goals of steps refer to. It runs no other scenario.
+const dbos = "dbos"
+
 // limit is the loop that does no more than Kafka needs.
 const limit = "limit"
 
@@ -94,6 +97,7 @@ func systems() []system {
 			skip: []string{"hops"}, command: peerCommand},
 		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, warmFor: 5 * time.Second,
 			most: map[string]int{"drain": 20_000, sagaAsWorkflow: 5000}, skip: []string{"distinct", "recurring", "hops", "latency-2000"}, command: peerCommand},
+		{Name: dbos, Title: "DBOS 3.9 on PostgreSQL", Peer: dbos, patience: minutes, command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
 		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes,
 			most: batched, skip: slow, command: workerCommand},
@@ -112,6 +116,10 @@ func (r *run) binary() string {
 func (s system) runs(q scenario) bool {
 	embeds := s.Name == inProcess || s.Name == earlierInProcess
 	switch {
+	case strings.HasPrefix(q.Name, stepsPrefix):
+		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
+	case s.Name == dbos:
+		return false
 	case q.Name == insideName || q.Name == timersName:
 		return embeds
 	case q.Name == distinctRestart:
@@ -155,8 +163,13 @@ func (r *run) worker(properties, documents string) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	return exec.Command(r.binary(), "run", "--module", module, "--brokers", r.lab.brokers,
-		"--state-dir", filepath.Join(r.dir, "state"), "--admin-addr", "127.0.0.1:0", "--worker-id", "bench"), nil
+	return r.workerOf(module), nil
+}
+
+// workerOf is the command of a worker with the module in a file.
+func (r *run) workerOf(module string, flags ...string) *exec.Cmd {
+	return exec.Command(r.binary(), append([]string{"run", "--module", module, "--brokers", r.lab.brokers,
+		"--state-dir", filepath.Join(r.dir, "state"), "--admin-addr", "127.0.0.1:0", "--worker-id", "bench"}, flags...)...)
 }
 
 func embeddedCommand(r *run) (*exec.Cmd, error) {

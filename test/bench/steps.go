@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+)
+
+const (
+	stepsPrefix = "steps-"
+	chainScript = "test/bench/steps/chain.py"
+	// runsAtOnce is how many runs are under way: each result lets the next run begin.
+	runsAtOnce = 20
+	// longestWarmRun bounds the steps of a run of the warm-up, which would otherwise take as long as the measurement.
+	longestWarmRun = 100
+)
+
+// runLengths are the numbers of steps in a run.
+var runLengths = []int{3, 100, 1000}
+
+func stepsName(length int) string { return stepsPrefix + strconv.Itoa(length) }
+
+// stepScenarios ask what a step of a workflow costs, in short runs and in long ones.
+func stepScenarios(o options) (all []scenario) {
+	for _, length := range runLengths {
+		title := fmt.Sprintf("workflows of %d steps in a row, %d runs at a time; processor time per step", length, runsAtOnce)
+		all = append(all, scenario{stepsName(length), title, false, stepsView, func(ctx context.Context, l *lab, s system) (result, error) {
+			return l.steps(ctx, s, newChains(length, o.Steps))
+		}})
+	}
+	return all
+}
+
+// chains are the runs of one scenario: first those of the warm-up, and then those that count.
+type chains struct{ length, warm, counted int }
+
+// newChains divides about so many steps into runs. A run counts as ten steps at least, because its start and its end take time too.
+func newChains(length, steps int) chains {
+	counted := max(runsAtOnce, steps/max(length, 10))
+	return chains{length: length, warm: max(runsAtOnce, counted/4), counted: counted}
+}
+
+func (c chains) stepsOf(seq uint64) int {
+	if seq < uint64(c.warm) {
+		return min(c.length, longestWarmRun)
+	}
+	return c.length
+}
+
+// outcome is the result that a run must have. It changes if a step is left out, counts twice or gets the result of another step.
+func (c chains) outcome(seq uint64) string {
+	value := int(seq)
+	for index := range c.stepsOf(seq) {
+		value = (value*31 + index) % 1_000_003
+	}
+	return strconv.Itoa(value)
+}
+
+func (c chains) workload() *workload {
+	w := newWorkload(c.warm+c.counted, c.warm+c.counted)
+	w.value = func(seq uint64) ([]byte, error) {
+		return fmt.Appendf(nil, `{"value":%d,"steps":%d}`, seq, c.stepsOf(seq)), nil
+	}
+	w.parse = func(key, value []byte) (record.Parsed, error) {
+		seq, err := strconv.ParseUint(strings.TrimPrefix(string(key), "id-"), 10, 32)
+		if want := c.outcome(seq); err != nil || string(value) != want {
+			return record.Parsed{}, fmt.Errorf("run %q has the result %q, want %q", key, value, want)
+		}
+		return record.Parsed{Count: 1, Seq: seq}, nil
+	}
+	return w
+}
+
+// stepCosts is the processor time of everything that a system needs.
+type stepCosts struct {
+	Length     int     `json:"stepsInRun"`
+	StepMicros float64 `json:"cpuMicrosPerStep"`
+}
+
+func (l *lab) steps(ctx context.Context, s system, c chains) (res result, err error) {
+	name := stepsName(c.length)
+	j := job{scenario: name, in: fmt.Sprintf("bench-in-%s-%d", name, l.runs), target: "steps/chain", work: c.workload(), partitions: partitions}
+	if s.Peer == "" {
+		if l.broker == nil {
+			return result{Missing: "the broker's processor time counts, and is unknown with --brokers"}, nil
+		}
+		interpreter, err := sdks.PythonTools(ctx)
+		if err != nil {
+			return result{Missing: err.Error()}, ctx.Err()
+		}
+		python := []string{"PYTHONPATH=python/src", "BENCH_IN=" + j.in, interpreter}
+		j.program = slices.Concat([]string{"env"}, python, []string{chainScript})
+		s.command = func(r *run) (*exec.Cmd, error) { return r.chainWorker(ctx, python) }
+	}
+	if err := l.createTopic(ctx, j.in, partitions); err != nil {
+		return res, err
+	}
+	r, err := l.newRun(ctx, s, j)
+	if err != nil {
+		return res, err
+	}
+	defer func() { err = errors.Join(err, r.end()) }()
+	if err := r.start(); err != nil {
+		return res, err
+	}
+	return r.measureChains(ctx, c)
+}
+
+// chainWorker is a worker with the module that the SDK generates. python has the arguments of env for the SDK's interpreter.
+func (r *run) chainWorker(ctx context.Context, python []string) (*exec.Cmd, error) {
+	arguments := []string{"-m", "statefun_kafka", "module", chainScript, "--url", r.endpoint, "--brokers", r.lab.brokers}
+	generate := exec.CommandContext(ctx, "env", slices.Concat(python, arguments)...)
+	generate.Stderr = os.Stderr
+	text, err := generate.Output()
+	if err != nil {
+		return nil, fmt.Errorf("generate the module of %s: %w", chainScript, err)
+	}
+	module := filepath.Join(r.dir, "module.yaml")
+	if err := os.WriteFile(module, text, 0o644); err != nil {
+		return nil, fmt.Errorf("write the module: %w", err)
+	}
+	return r.workerOf(module, "--application-id", r.name), nil
+}
+
+func (r *run) measureChains(ctx context.Context, c chains) (res result, err error) {
+	if err := r.keepRunning(ctx, 0, c.warm); err != nil {
+		return res, err
+	}
+	before, err := r.ledger()
+	if err != nil {
+		return res, err
+	}
+	began := time.Now()
+	if err := r.keepRunning(ctx, c.warm, c.warm+c.counted); err != nil {
+		return res, err
+	}
+	took := time.Since(began).Seconds()
+	after, err := r.ledger()
+	if err != nil {
+		return res, err
+	}
+	r.reader.finish()
+	res = result{Inputs: c.counted, SDK: "Python", Seconds: took, Problems: r.reader.problems()}
+	after.enter(&res, before, c.counted*c.length, 0)
+	if r.system.Peer != "" { // A peer has a store of its own, and needs Kafka only because the benchmark sends its starts that way.
+		res.BrokerMicros = 0
+	}
+	res.Steps = &stepCosts{Length: c.length, StepMicros: res.CPUMicros + res.FunctionMicros + res.BrokerMicros}
+	return res, nil
+}
+
+// keepRunning starts the runs from..to, runsAtOnce at a time, and returns when all have their results.
+func (r *run) keepRunning(ctx context.Context, from, to int) error {
+	for ended, begun := from, from; ended < to; ended = r.reader.progress() {
+		next := min(to, ended+runsAtOnce)
+		if err := r.work.produce(ctx, r.lab.client, r.in, begun, next); err != nil {
+			return err
+		}
+		begun = next
+		if err := r.await(ctx, ended+1, r.system.patience); err != nil {
+			r.reader.stop() // A wrong result does not count as an output, so only the checker knows about it.
+			return fmt.Errorf("%s: %w", strings.Join(r.reader.problems(), "; "), err)
+		}
+	}
+	return nil
+}
+
+// stepGoals are unproven if the machine was busy for either result, because a dear rival or a dear short run would flatter the worker.
+func (t table) stepGoals() (goals []goal) {
+	compare := func(name, unit string, most float64, r, base *result) {
+		if r != nil && base != nil {
+			g := newGoal(name, unit, most, stepMicros(r)/stepMicros(base), false)
+			g.Busy = max(r.Others, base.Others) > noise
+			goals = append(goals, g)
+		}
+	}
+	for _, length := range runLengths {
+		compare(fmt.Sprintf("run of %d steps: CPU time", length), "× DBOS", 1, t.find(stepsName(length), "worker"), t.find(stepsName(length), dbos))
+	}
+	compare("step in a run of 1,000: CPU time", "× in one of 100", 1.5, t.find(stepsName(1000), "worker"), t.find(stepsName(100), "worker"))
+	return goals
+}
+
+func stepMicros(r *result) float64 { return r.Steps.StepMicros }
+
+var stepsView = view{"runs\tCPU ms/run\tall µs\tsystem µs\tfunction µs\tbroker µs\tsteps/s\tseconds\tothers %", func(_ table, r *result) string {
+	if r.Steps == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d\t%.1f\t%.0f\t%.0f\t%.0f\t%.0f\t%.0f\t%.1f\t%.0f", r.Inputs, stepMicros(r)*float64(r.Steps.Length)/1000, stepMicros(r), r.CPUMicros,
+		r.FunctionMicros, r.BrokerMicros, float64(r.Inputs*r.Steps.Length)/r.Seconds, r.Seconds, r.Others*100)
+}}
