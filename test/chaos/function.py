@@ -12,8 +12,10 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Annotated, Any
 
+import advice
 import statefun_kafka as sf
 import trips
+from statefun_kafka._app.steps import PREFIX
 from statefun_kafka._serve.server import Connection, Server, _Head
 from statefun_kafka._wire import protobuf
 from statefun_kafka.workflow import Misfit
@@ -118,7 +120,16 @@ async def invoke(ctx: sf.Context[Memory], message: Command | sf.Answer) -> None:
 for name in "abc":
     app.function(name)(invoke)
 if settings["tripVersion"]:
-    trips.add(app, settings["tripVersion"])
+    trips.add(app, settings["tripVersion"], folder / settings["attemptsFile"])
+
+
+async def attempt(body: bytes) -> bytes:
+    """Runs a step as one of many replicas would: a repeated request seldom joins its first attempt, and so gets another result."""
+    result = app.call(body.replace(b'"tag":"', b'"tag":"replica %d ' % random.randrange(4), 1))
+    report = result if isinstance(result, bytes) else await result
+    if random.randrange(advice.FAILS_ONE_IN) == 0:
+        raise RuntimeError("the step was carried out, and its result is lost")
+    return report
 
 
 class Moody:
@@ -128,6 +139,8 @@ class Moody:
         self.calls = 0
 
     async def call(self, body: bytes) -> bytes:
+        if body.startswith(PREFIX):
+            return await attempt(body)
         self.calls += 1
         try:
             return await self.answer(self.mood(), body)

@@ -61,6 +61,7 @@ answer. Where web clients ask functions, that each request had one effect and th
 that was sent again after a 503. Where the log of an ingress was cut off, every record that is left in it must be done once.
 Each run has deadlines and windows, whose timers must not overtake a record that Kafka had acknowledged more than 250 ms before they were due.
 With workflows, that each run of a saga ended with one result, that each ticket was charged once, and that no seat is held without one.
+Also that each step kept its key and acted only on committed results, and that the topic of runs has each run once.
 
   go run ./test/chaos                                        30 runs on all brokers
   go run ./test/chaos --all                                  all that make chaos runs

@@ -72,6 +72,11 @@ type figures struct {
 	Refunds    int `json:"refunds"`
 	BankAgain  int `json:"bankRequestsAgain"`
 	Misfits    int `json:"misfits"`
+	Steps      int `json:"steps"`
+	Replaced   int `json:"stepResultsReplaced"`
+	StepFails  int `json:"stepAttemptsFailed"`
+	Listed     int `json:"runsListed"`
+	Pages      int `json:"historyPages"`
 	InTime     int `json:"deadlinesInTime"`
 	TooLate    int `json:"deadlinesUndecided"`
 	Unpaid     int `json:"deadlinesUnpaid"`
@@ -94,7 +99,7 @@ func (f *figures) short() string {
 		text += fmt.Sprintf(", %d commit and %d abort markers left out", f.Commits, f.Aborts)
 	}
 	if f.Trips > 0 {
-		text += fmt.Sprintf(", %d runs of a workflow", f.Trips)
+		text += fmt.Sprintf(", %d runs of a workflow with %d steps", f.Trips, f.Steps)
 	}
 	return text
 }
@@ -143,6 +148,11 @@ func (f *figures) add(o figures) {
 	f.Refunds += o.Refunds
 	f.BankAgain += o.BankAgain
 	f.Misfits += o.Misfits
+	f.Steps += o.Steps
+	f.Replaced += o.Replaced
+	f.StepFails += o.StepFails
+	f.Listed += o.Listed
+	f.Pages += o.Pages
 	f.InTime += o.InTime
 	f.TooLate += o.TooLate
 	f.Unpaid += o.Unpaid

@@ -38,7 +38,7 @@ const (
 // tripKinds are those of the load; plain and punctual ones are twice as many.
 var tripKinds = []string{
 	audit.Plain, audit.Plain, audit.Full, audit.Declined, audit.Approved, audit.ApprovedEarly, audit.Hurried, audit.Forgotten, audit.Cancelled,
-	audit.Punctual, audit.Punctual,
+	audit.Punctual, audit.Punctual, audit.Unadvised,
 }
 
 // trips are the runs of the workflow in trips.py, with their customers and their bank.
@@ -109,7 +109,7 @@ func (t *trips) chargeSlowly(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// module has further topics of the load's ingress, and then the documents of the banks.
+// module has further topics of the load's ingress, and then the documents of the steps and of the banks.
 func (t *trips) module() (text string) {
 	if t == nil {
 		return ""
@@ -117,7 +117,8 @@ func (t *trips) module() (text string) {
 	for _, in := range [][2]string{{"trips", "e2e.load/Book"}, {"approvals", "e2e.load/Approve"}, {"cancels", "statefun.workflow/Cancel"}} {
 		text += fmt.Sprintf("    - {topic: %s, valueType: %s, valueFormat: json, forwardHeaders: true, targets: [e2e.load/trip]}\n", t.run.topic(in[0]), in[1])
 	}
-	return text + t.bank.egress() + fmt.Sprintf("---\nkind: statefun-kafka.v1/http-egress\nspec: {id: e2e.load/slow-bank, url: %q, timeout: 10m}\n", t.slowBank.URL)
+	return text + stepEgresses() + t.bank.egress() +
+		fmt.Sprintf("---\nkind: statefun-kafka.v1/http-egress\nspec: {id: e2e.load/slow-bank, url: %q, timeout: 10m}\n", t.slowBank.URL)
 }
 
 func (t *trips) send(ctx context.Context, topic string, parts int32, id string, value any) {
@@ -156,6 +157,7 @@ func (t *trips) approve(ctx context.Context, id string) {
 func (t *trips) book(ctx context.Context, kind string) {
 	chosen := t.random.Perm(flights)
 	trip := audit.Trip{Kind: kind, Flights: []string{fmt.Sprint("f", chosen[0]), fmt.Sprint("f", chosen[1])}, Ms: 1 + t.random.IntN(400), Topic: t.run.topic("events")}
+	trip.Steps = t.stepsOf(kind)
 	if kind == audit.Full {
 		trip.Flights[t.random.IntN(2)] = "full"
 	}
@@ -305,6 +307,13 @@ func (t *trips) check(ctx context.Context, a audit.Application, states map[strin
 	if err != nil {
 		return err
 	}
+	if e.Attempts, err = readAttempts(t.run.dir); err != nil {
+		return err
+	}
+	if e.Ends, err = a.Ends(ctx); err != nil {
+		return err
+	}
+	e.EndsLeftOut = t.run.fleet.countLines("runs of workflows are left out of their history") > 0
 	t.bank.mu.Lock()
 	defer t.bank.mu.Unlock()
 	e.Bank = t.bank.effects
@@ -316,6 +325,7 @@ func (t *trips) check(ctx context.Context, a audit.Application, states map[strin
 		t.run.violate(string(audit.RuleVersion), "the second version has refused %d calls, though it has the first one as earlier=", n)
 	}
 	f.Trips, f.Punctual, f.OldTickets, f.NewTickets = len(t.booked), len(e.InTime), report.Tickets[0], report.Tickets[1]
+	f.Steps, f.Replaced, f.StepFails, f.Listed, f.Pages = report.Steps, report.Replaced, report.FailedAttempts, report.Listed, report.Pages
 	f.Charges, f.Refunds, f.BankAgain, f.Misfits = report.Charges, report.Refunds, report.Again, t.run.functions.process.Count(misfit(1))
 	return nil
 }

@@ -2,8 +2,10 @@
 
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import statefun_kafka as sf
+from advice import Adviser
 from statefun_kafka.workflow import Cancelled, Failed, Failure, Timeout, Workflow
 
 LONG = timedelta(hours=1)  # longer than any run of the suite
@@ -16,6 +18,7 @@ class Book:
     ms: int  # how long a hurried trip waits for its approval, and a cancelled one before it pays
     topic: str  # of its events
     due: int  # the date of a punctual trip's time-out, in milliseconds since 1970
+    steps: int
 
 
 @dataclass
@@ -105,33 +108,41 @@ async def pay(wf: Workflow, book: Book) -> None:
         await wf.receive(Approve)
 
 
-async def travel(wf: Workflow, book: Book, *, screens: bool) -> None:
+async def travel(wf: Workflow, book: Book, adviser: Adviser, *, screens: bool) -> None:
     wf.publish(book.topic, "began")
     holds = {each: wf.call("e2e.load/flight", each, Hold(wf.id, book.kind == "waits-for-bank"), bool) for each in book.flights}
+    advice: list[str] = []
+
+    def end(result: str) -> None:
+        if advice:  # only now, so that the results of a waiting trip come from its pages, after all faults
+            wf.publish(book.topic, f"advice {' '.join(advice)}")
+        wf.publish(book.topic, f"result {result}")
+
     try:
         await wf.gather(*holds.values())
+        await adviser.consult(wf, book.steps, advice, in_vain=book.kind == "unadvised")
         if book.kind in ("approved", "approved-early", "hurried", "punctual", "forgotten", "waits-for-signal"):
             await approval(wf, book)
         if screens:
             wf.publish(book.topic, "screened")
         await pay(wf, book)
-        wf.publish(book.topic, f"result ticket of version {2 if screens else 1}")
+        end(f"ticket of version {2 if screens else 1}")
     except (Failed, Cancelled) as error:
         for each, holding in holds.items():
             if each != "full" and await holding:
                 await wf.call("e2e.load/flight", each, Free(wf.id), bool)
-        wf.publish(book.topic, f"result {error if type(error) is Failed else type(error).__name__}")
+        end(str(error) if type(error) is Failed else type(error).__name__)
         raise
 
 
-async def trip_1(wf: Workflow, book: Book) -> None:
-    await travel(wf, book, screens=False)
+def add(app: sf.App, version: int, attempts: Path) -> None:
+    adviser = Adviser(app, attempts)
 
+    async def trip_1(wf: Workflow, book: Book) -> None:
+        await travel(wf, book, adviser, screens=False)
 
-async def trip_2(wf: Workflow, book: Book) -> None:
-    await travel(wf, book, screens=True)
+    async def trip_2(wf: Workflow, book: Book) -> None:
+        await travel(wf, book, adviser, screens=True)
 
-
-def add(app: sf.App, version: int) -> None:
     app.function(flight)
     app.workflow("trip", signals=[Approve], earlier=[trip_1] if version == 2 else [])(trip_2 if version == 2 else trip_1)

@@ -244,13 +244,13 @@ func (r *Report) checkRows(e *Evidence, truth map[int32]rows) {
 	}
 }
 
-// isOfResult reports whether a row says until when the answer to a web client is kept, or the result of a trip.
+// isOfResult reports whether a row says until when the answer to a web client is kept, or the result or the history of a trip.
 func isOfResult(key string) bool {
 	if key[0] != state.KindExpiry {
 		return false
 	}
 	a, name, err := state.ParseExpiryKey([]byte(key))
-	return err == nil && (task.IsWebRequest(&a) || a.Type.Name == TripFunction && name == "ended")
+	return err == nil && (task.IsWebRequest(&a) || a.Type.Name == TripFunction && (name == "ended" || strings.HasPrefix(name, "history")))
 }
 
 func (r *Report) checkSource(s Source, partition rows) {

@@ -13,7 +13,7 @@ const (
 	RuleCharge  Rule = "charge"  // what the bank has done for a trip is not what its result says
 	RuleSeat    Rule = "seat"    // a seat is held without a ticket, or a ticket has not one seat on each of its flights
 	RuleVersion Rule = "version" // a trip has ended in one version of the code, and has the steps of the other
-	RuleJournal Rule = "journal" // a run that has ended has left more than its result
+	RuleJournal Rule = "journal" // a run that has ended has left other states than its result and, if it has no ticket, its history
 )
 
 // The functions of trips.
@@ -33,6 +33,7 @@ const (
 	Punctual      = "punctual"       // its signal is sent before the date of its time-out, whatever happens to the workers
 	Forgotten     = "forgotten"      // it gets no signal
 	Cancelled     = "cancelled"      // before, while or after it pays
+	Unadvised     = "unadvised"      // its last step fails in each attempt
 
 	// The last two kinds begin in the first version, and wait until all faults and the deployment are over.
 
@@ -54,7 +55,7 @@ const ticket1, ticket2 = "ticket of version 1", "ticket of version 2"
 var results = map[string][]string{
 	Plain: {ticket1, ticket2}, Approved: {ticket1, ticket2}, ApprovedEarly: {ticket1, ticket2}, Hurried: {ticket1, ticket2, "Timeout"},
 	Full: {"full"}, Declined: {"the bank says 402"}, Forgotten: {"Timeout"}, Cancelled: {"Cancelled"}, WaitsForSignal: {ticket2}, WaitsForBank: {ticket1},
-	Punctual: {ticket1, ticket2, "Timeout"},
+	Punctual: {ticket1, ticket2, "Timeout"}, Unadvised: {"no advice"},
 }
 
 // Trip is the start of a run.
@@ -64,6 +65,7 @@ type Trip struct {
 	Ms      int      `json:"ms"`
 	Topic   string   `json:"topic"`
 	Due     int64    `json:"due"`
+	Steps   int      `json:"steps"`
 }
 
 // TripEvidence is what trips have left behind.
@@ -75,6 +77,11 @@ type TripEvidence struct {
 	InTime map[string]bool
 	// Bank has each request that the bank has carried out. It acts once for each key, which is the ID.
 	Bank []Delivery
+	// Attempts has each execution of a step.
+	Attempts []Attempt
+	// Ends are those of Application.Ends. EndsLeftOut says that a worker has warned of runs that the topic lacks.
+	Ends        map[string][]string
+	EndsLeftOut bool
 	// States are those of Report.OfTrips.
 	States map[string]map[string][]byte
 }
@@ -85,6 +92,10 @@ type TripReport struct {
 	// Tickets counts those of each version. Again counts the requests that came again under their key.
 	Tickets                 [2]int
 	Charges, Refunds, Again int
+	// Steps counts committed results, and Replaced the other results that attempts of these steps had.
+	Steps, Replaced, FailedAttempts int
+	// Listed counts the records in the topic of runs, and Pages the pages of histories.
+	Listed, Pages int
 }
 
 // CheckTrips holds the results of trips against the bank, the seats and what the runs have stored.
@@ -102,6 +113,7 @@ func CheckTrips(e TripEvidence) TripReport {
 		}
 		done[d.Sender][d.Value.Input]++
 	}
+	attempts := r.checkKeys(e.Attempts)
 	seats := map[string]int{} // those that are held, less those of tickets
 	for _, id := range slices.Sorted(maps.Keys(e.Trips)) {
 		trip := e.Trips[id]
@@ -110,9 +122,8 @@ func CheckTrips(e TripEvidence) TripReport {
 			r.violate(RuleOvertaken, "%s trip %s was approved in time, and has the events %q", trip.Kind, id, e.Events[id])
 		}
 		r.checkCharges(id, trip.Kind, ticket, done[id]["charge"], done[id]["refund"])
-		if left := slices.Sorted(maps.Keys(e.States[TripFunction+"/"+id])); !slices.Equal(left, []string{"ended"}) {
-			r.violate(RuleJournal, "%s trip %s has the states %v, want only its result", trip.Kind, id, left)
-		}
+		r.checkSteps(id, trip, e.Events[id], attempts[id])
+		r.checkEnd(&e, id, ticket)
 		if ticket {
 			for _, flight := range trip.Flights {
 				seats[FlightFunction+"/"+flight+": "+id]--

@@ -1,0 +1,61 @@
+package audit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// RuleHistory is broken if the topic of runs has not one record of a trip, with the state that its result says.
+const RuleHistory Rule = "history"
+
+// Ends reads the states in which runs have ended from the topic of runs, by id.
+func (a Application) Ends(ctx context.Context) (map[string][]string, error) {
+	ends := map[string][]string{}
+	var unreadable error
+	err := a.Read(ctx, a.topic("runs"), func(r *kgo.Record) {
+		var entry struct{ Run *struct{ ID, State string } }
+		unreadable = errors.Join(unreadable, json.Unmarshal(r.Value, &entry))
+		if entry.Run != nil {
+			ends[entry.Run.ID] = append(ends[entry.Run.ID], entry.Run.State)
+		}
+	})
+	return ends, errors.Join(err, unreadable)
+}
+
+// checkEnd looks at what is kept of a trip: its record in the topic of runs, its result, and its steps unless it has a ticket.
+func (r *TripReport) checkEnd(e *TripEvidence, id string, ticket bool) {
+	kind, states := e.Trips[id].Kind, e.States[TripFunction+"/"+id]
+	end, kept := "failed", []string{"ended", "history"}
+	switch {
+	case ticket:
+		end, kept = "done", kept[:1]
+	case kind == Cancelled:
+		end = "cancelled"
+	}
+	r.Listed += len(e.Ends[id])
+	if excused := e.EndsLeftOut && len(e.Ends[id]) == 0; !excused && !slices.Equal(e.Ends[id], []string{end}) {
+		r.violate(RuleHistory, "the topic of runs has %s trip %s as %q, want once as %s", kind, id, e.Ends[id], end)
+	}
+	var head struct{ Pages []int }
+	if history := states["history"]; history != nil && json.Unmarshal(history, &head) != nil {
+		r.violate(RuleJournal, "the history of %s trip %s cannot be read: %.80q", kind, id, history)
+	}
+	for i, size := range head.Pages {
+		page := fmt.Sprint("history_", i+1)
+		kept = append(kept, page)
+		if len(states[page]) != size {
+			r.violate(RuleJournal, "%s of %s trip %s has %d bytes, and its head says %d", page, kind, id, len(states[page]), size)
+		}
+	}
+	r.Pages += len(head.Pages)
+	slices.Sort(kept)
+	if left := slices.Sorted(maps.Keys(states)); !slices.Equal(left, kept) {
+		r.violate(RuleJournal, "%s trip %s has the states %v, want %v", kind, id, left, kept)
+	}
+}
