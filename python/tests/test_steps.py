@@ -10,7 +10,6 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Any, Literal, Required, TypedDict
 
-import pydantic
 import pytest
 
 import statefun_kafka as sf
@@ -114,11 +113,6 @@ class Dog:
     name: str
 
 
-class Said(pydantic.BaseModel, extra="allow"):
-    text: str | None = None
-    pets: list[Cat | Dog] = []
-
-
 class User(TypedDict, total=False):
     role: Required[Literal["user"]]
     content: str | Iterable[dict[str, object]]
@@ -135,7 +129,6 @@ VALUES = [
     (list[User | Tool], [{"role": "user", "content": [{"a": 1}]}, {"role": "tool"}]),
     (dict[int, tuple[Decimal, datetime]], {1: (Decimal("1.10"), datetime(2030, 1, 1, tzinfo=UTC))}),
     (list[Cat | Dog], [Dog("a"), Cat("a")]),
-    (list[dict | Said], [{"text": "a"}, Said(pets=[Dog("a")], reasoning="b")]),
     (Any, [("a row", 1)]),
 ]
 
@@ -148,6 +141,21 @@ def test_arguments_and_results_come_back_equal(annotation, value):
     assert out(play(program(echo, value)[0], repeat=True)) == [repr(value)]
 
 
+def test_a_model_comes_back_with_its_extra_and_its_unset_fields():
+    pydantic = pytest.importorskip("pydantic")
+
+    class Said(pydantic.BaseModel, extra="allow"):
+        text: str | None = None
+        pet: Cat | Dog
+
+    def echo(messages: list[dict | Said]) -> list[dict | Said]:
+        assert "text" not in messages[1].model_fields_set
+        return messages
+
+    value = [{"text": "a"}, Said(pet=Dog("a"), reasoning="b")]
+    assert out(play(program(echo, value)[0])) == [repr(value)]
+
+
 def test_all_kinds_of_parameters():
     def ask(a: Cat, /, b: int = 2, *more: Dog, c: int = 3, **named: Cat) -> str:
         return f"{a.name} {b} {more[0].name} {c} {named['d'].name}"
@@ -156,6 +164,8 @@ def test_all_kinds_of_parameters():
 
 
 def test_a_changed_default_changes_no_replay():
+    pydantic = pytest.importorskip("pydantic")
+
     def version(default):
         class Reply(pydantic.BaseModel):
             tone: str = default
@@ -181,8 +191,8 @@ def test_a_changed_default_changes_no_replay():
 def test_unfit_arguments_are_refused_by_name():
     def ask(messages: list[dict]) -> None: ...
 
-    with pytest.raises(ValueError, match=r"the step ask cannot be run: messages\[1\] is a Said"):
-        play(program(ask, [{}, Said()])[0])
+    with pytest.raises(ValueError, match=r"the step ask cannot be run: messages\[1\] is a Cat"):
+        play(program(ask, [{}, Cat("a")])[0])
     with pytest.raises(TypeError, match=r"the step ask cannot be run: missing .* 'messages'"):
         play(program(ask)[0])
 
@@ -281,17 +291,25 @@ def test_the_work_of_the_kit_grows_with_the_open_calls_and_no_faster(seed):
         if n == 0:
             ctx.reply(-1)
 
-    def python_calls(n):
+    def lines(n):
         count, kit = itertools.count(), TestKit(app, seed=seed)
-        sys.setprofile(lambda *_: next(count))
+
+        def trace(frame, *_):
+            if frame.f_code.co_filename.endswith(("_kit.py", "_queues.py")):
+                next(count)
+                return trace
+            return None
+
+        before = sys.gettrace()
+        sys.settrace(trace)
         try:
             kit.send(fan, "k", n)
             kit.advance(HOUR)
         finally:
-            sys.setprofile(None)
+            sys.settrace(before)
         return next(count)
 
-    assert python_calls(400) < 5 * python_calls(100)
+    assert lines(400) < 5 * lines(100)
 
 
 def test_the_module_has_an_egress_for_each_step():

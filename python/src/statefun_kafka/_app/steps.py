@@ -225,11 +225,6 @@ class StepFunction(Generic[P, T]):
         """What writes and reads the result."""
         return self.declaration.codecs["return"]
 
-    def read(self, json: bytes) -> T:
-        """The result that a journal has."""
-        result: T = self.result.read(json)
-        return result
-
 
 def _unreported(answer: Answer) -> Outcome:
     """The outcome of a request for which the server has sent no report."""
