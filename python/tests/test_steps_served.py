@@ -196,5 +196,5 @@ async def test_a_stop_waits_for_a_step_whose_worker_has_gone():
     ],
 )
 def test_only_a_request_that_may_have_run_counts_as_an_attempt(answer, waits, final):
-    outcome = sf.App("t").step("ask")(lambda: None).outcome(answer)
+    outcome = sf.App("t").step("ask")(lambda: None).declaration.outcome(answer)
     assert (outcome.value, outcome.busy is not None, outcome.final) == (None, waits, final)

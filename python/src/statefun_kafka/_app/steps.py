@@ -134,6 +134,49 @@ class Declaration:
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
 
+    def pause(self, failures: int) -> timedelta:
+        """The time before the next attempt, which doubles from a second."""
+        return timedelta(seconds=min(1 << max(failures - 1, 0), _LONGEST_PAUSE))
+
+    def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
+        """The JSON of the arguments, by the names of their parameters."""
+        written = {}
+        try:
+            given = self.signature.bind(*args, **kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"the step {self.name} cannot be run: {error}") from None
+        for name, value in given.items():
+            try:
+                written[name] = msgspec.Raw(self.codecs[name].write(value))
+            except Unfit as fault:
+                raise ValueError(f"the step {self.name} cannot be run: {fault.within(name)}") from None
+        return to_json(written)
+
+    def request(self, ctx: Context[Any], arguments: bytes, key: str, attempt: int, tag: str) -> None:
+        """Has the worker ask for an attempt, after the commit."""
+        if ctx._bound.app.steps.get(self.name) is not self:
+            raise TypeError(f"the step {self.name} is of another App than {ctx.function}: declare both with the same one")
+        request = to_json({"json": Attempt(self.name, key, attempt, tag, msgspec.Raw(arguments)), "key": key, "tag": tag})
+        ctx._open().outputs.append(field(b"\x22", self.head + field(b"\x1a", _REQUEST + field(b"\x1a", request))))
+
+    def outcome(self, answer: Answer) -> Outcome:
+        """What the answer to a request says."""
+        if answer.status != 200 or answer.error:
+            outcome = _unreported(answer)
+            if is_new_failure(self.egress, outcome.error):
+                log.warning("the step %s has no result (repeats are hidden for up to a minute): %s", self.name, outcome.error)
+            return outcome
+        try:
+            report = _read_report(answer.base64 or b"")
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            return Outcome(error="its outcome is unknown: the answer is none of a step, or its type is not application/octet-stream")
+        return Outcome(bytes(report.value) or None, report.error, bytes(report.failure) or None, report.final, report.busy, report.took)
+
+    @property
+    def result(self) -> Keeper:
+        """What writes and reads the result."""
+        return self.codecs["return"]
+
     def read_arguments(self, data: msgspec.Raw) -> inspect.BoundArguments:
         """The arguments of a request. Misdirected says that they are for another version of the step."""
         given, bound = _read_members(data), self.signature.bind_partial()
@@ -180,50 +223,6 @@ class StepFunction(Generic[P, T]):
         if not isinstance(label, str) or not 0 < len(label) <= 200 or not label.isprintable() or "#" in label:
             raise ValueError(f"{label!r:.300} is no name for a step: give a text of 1 to 200 printable characters, without #")
         return StepFunction(self.declaration, label)
-
-    def pause(self, failures: int) -> timedelta:
-        """The time before the next attempt, which doubles from a second."""
-        return timedelta(seconds=min(1 << max(failures - 1, 0), _LONGEST_PAUSE))
-
-    def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
-        """The JSON of the arguments, by the names of their parameters."""
-        step, written = self.declaration, {}
-        try:
-            given = step.signature.bind(*args, **kwargs).arguments
-        except TypeError as error:
-            raise TypeError(f"the step {step.name} cannot be run: {error}") from None
-        for name, value in given.items():
-            try:
-                written[name] = msgspec.Raw(step.codecs[name].write(value))
-            except Unfit as fault:
-                raise ValueError(f"the step {step.name} cannot be run: {fault.within(name)}") from None
-        return to_json(written)
-
-    def request(self, ctx: Context[Any], arguments: bytes, key: str, attempt: int, tag: str) -> None:
-        """Has the worker ask for an attempt, after the commit."""
-        step = self.declaration
-        if ctx._bound.app.steps.get(step.name) is not step:
-            raise TypeError(f"the step {step.name} is of another App than {ctx.function}: declare both with the same one")
-        request = to_json({"json": Attempt(step.name, key, attempt, tag, msgspec.Raw(arguments)), "key": key, "tag": tag})
-        ctx._open().outputs.append(field(b"\x22", step.head + field(b"\x1a", _REQUEST + field(b"\x1a", request))))
-
-    def outcome(self, answer: Answer) -> Outcome:
-        """What the answer to a request says."""
-        if answer.status != 200 or answer.error:
-            outcome = _unreported(answer)
-            if is_new_failure(self.declaration.egress, outcome.error):
-                log.warning("the step %s has no result (repeats are hidden for up to a minute): %s", self.declaration.name, outcome.error)
-            return outcome
-        try:
-            report = _read_report(answer.base64 or b"")
-        except (msgspec.DecodeError, UnicodeDecodeError):
-            return Outcome(error="its outcome is unknown: the answer is none of a step, or its type is not application/octet-stream")
-        return Outcome(bytes(report.value) or None, report.error, bytes(report.failure) or None, report.final, report.busy, report.took)
-
-    @property
-    def result(self) -> Keeper:
-        """What writes and reads the result."""
-        return self.declaration.codecs["return"]
 
 
 def _unreported(answer: Answer) -> Outcome:

@@ -40,17 +40,17 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     index = step._index
     if index < 0:
         return step
-    run.readers[index] = function.result
+    run.readers[index] = function.declaration.result
     if run.journal.steps[index].is_open():
         try:
-            arguments = function.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
+            arguments = function.declaration.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
         except Exception as error:  # a later replay would not raise it, so the code must not catch it
             raise run.tasks.abort(error) from None
         run.attempts[index] = Attempts(function, arguments, run.tasks.cancels, run.tasks.spares())
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
-            run.perform(index, lambda ctx, tag: function.request(ctx, arguments, ctx.message.id, 1, tag))
+            run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag))
     return step
 
 
@@ -58,7 +58,7 @@ def request(run: Run, index: int) -> None:
     """Makes the request of the present attempt."""
     (function, arguments, *_), entry = run.attempts[index], run.journal.steps[index]
     ctx = run.context(index)
-    function.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index))
+    function.declaration.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index))
 
 
 def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
@@ -66,7 +66,7 @@ def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
     function, entry = run.attempts[index].function, run.change(index)
     if entry.due:
         return None
-    outcome = function.outcome(answer)
+    outcome = function.declaration.outcome(answer)
     entry.took = outcome.took
     if outcome.value is not None:
         return json_or_bytes(JSON, outcome.value)
@@ -76,7 +76,7 @@ def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
         return Packed(FAILURE, msgspec.Raw(outcome.failure))
     if outcome.final or (outcome.busy is None and entry.failures >= function.attempts) or _is_cancelled(run, index):
         return _failure(run, function, entry, outcome.error)
-    pause = function.pause(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
+    pause = function.declaration.pause(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
     entry.error, entry.round, entry.due = outcome.error[:_LONGEST_ERROR], entry.round + 1, at + pause // MILLISECOND
     run.set_timer(index, pause, at)
     return None
