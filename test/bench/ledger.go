@@ -14,6 +14,7 @@ type ledger struct {
 	process, function, broker, self time.Duration
 	busy, all                       time.Duration // of the machine
 	compiler                        time.Duration // the part of process that a JVM has compiled in
+	brokerCompiler                  time.Duration // the same part of broker
 	peakRSS                         int64         // of the process
 }
 
@@ -25,7 +26,7 @@ func (r *run) ledger() (ledger, error) {
 		if err != nil {
 			return l, err
 		}
-		l.process, l.peakRSS, l.compiler = u.CPU, u.PeakRSS, r.process.compiling()
+		l.process, l.peakRSS, l.compiler = u.CPU, u.PeakRSS, compiling(r.process.PID())
 	}
 	if r.function != nil {
 		u, err := r.function.usage()
@@ -40,6 +41,9 @@ func (r *run) ledger() (ledger, error) {
 	}
 	l.self = time.Duration(self.Utime.Nano() + self.Stime.Nano())
 	l.broker = r.lab.brokerCPU()
+	if r.lab.broker != nil {
+		l.brokerCompiler = compiling(r.lab.broker.PID())
+	}
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return l, err

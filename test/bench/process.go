@@ -82,8 +82,8 @@ func parentGroup(stat string) int {
 }
 
 // compiling is the processor time that the compilers of a JVM have used so far. It is 0 for other programs.
-func (m *measured) compiling() (sum time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", m.PID()))
+func compiling(pid int) (sum time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, path := range threads {
 		// A thread may have ended in between. Linux cuts the names, such as "C2 CompilerThread0", after 15 bytes.
 		b, _ := os.ReadFile(path)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +24,8 @@ const (
 	runsAtOnce = 20
 	// longestWarmRun bounds the steps of a run of the warm-up, which would otherwise take as long as the measurement.
 	longestWarmRun = 100
+	// rehearsedLength is that of the runs that warm the broker up.
+	rehearsedLength = 10
 )
 
 // runLengths are the numbers of steps in a run.
@@ -32,13 +35,36 @@ func stepsName(length int) string { return stepsPrefix + strconv.Itoa(length) }
 
 // stepScenarios ask what a step of a workflow costs, in short runs and in long ones.
 func stepScenarios(o options) (all []scenario) {
+	warm := o.WarmUp == 0
 	for _, length := range runLengths {
 		title := fmt.Sprintf("workflows of %d steps in a row, %d runs at a time; processor time per step", length, runsAtOnce)
 		all = append(all, scenario{stepsName(length), title, false, stepsView, func(ctx context.Context, l *lab, s system) (result, error) {
+			if s.Peer == "" && !warm {
+				warm = true
+				if err := l.warmForSteps(ctx, s, o.Steps); err != nil {
+					return result{}, err
+				}
+			}
 			return l.steps(ctx, s, newChains(length, o.Steps))
 		}})
 	}
 	return all
+}
+
+// warmForSteps lets the worker take steps until the broker's compilers are at rest. The general warm-up has other requests, so the JVM compiles
+// its paths again, and the time for that would count as the cost of steps.
+func (l *lab) warmForSteps(ctx context.Context, s system, steps int) error {
+	for range mostRehearsals {
+		res, err := l.steps(ctx, s, newChains(rehearsedLength, steps))
+		if err != nil || res.Steps == nil {
+			return err
+		}
+		slog.Info("warmed the broker up with steps", "figure", res.figure(), "compiling", times(res.Steps.Compiling))
+		if res.Steps.Compiling <= mostCompiling {
+			break
+		}
+	}
+	return nil
 }
 
 // chains are the runs of one scenario: first those of the warm-up, and then those that count.
@@ -85,6 +111,8 @@ func (c chains) workload() *workload {
 type stepCosts struct {
 	Length     int     `json:"stepsInRun"`
 	StepMicros float64 `json:"cpuMicrosPerStep"`
+	// Compiling is the share of the processors that the broker's compilers have used. Their time is part of StepMicros.
+	Compiling float64 `json:"brokerCompilingShare"`
 }
 
 func (l *lab) steps(ctx context.Context, s system, c chains) (res result, err error) {
@@ -152,10 +180,11 @@ func (r *run) measureChains(ctx context.Context, c chains) (res result, err erro
 	r.reader.finish()
 	res = result{Inputs: c.counted, SDK: "Python", Seconds: took, Problems: r.reader.problems()}
 	after.enter(&res, before, c.counted*c.length, 0)
+	res.Steps = &stepCosts{Length: c.length, Compiling: float64(after.brokerCompiler-before.brokerCompiler) / float64(max(tick, after.all-before.all))}
 	if r.system.Peer != "" { // A peer has a store of its own, and needs Kafka only because the benchmark sends its starts that way.
-		res.BrokerMicros = 0
+		res.BrokerMicros, res.Steps.Compiling = 0, 0
 	}
-	res.Steps = &stepCosts{Length: c.length, StepMicros: res.CPUMicros + res.FunctionMicros + res.BrokerMicros}
+	res.Steps.StepMicros = res.CPUMicros + res.FunctionMicros + res.BrokerMicros
 	return res, nil
 }
 
@@ -181,6 +210,7 @@ func (t table) stepGoals() (goals []goal) {
 		if r != nil && base != nil {
 			g := newGoal(name, unit, most, stepMicros(r)/stepMicros(base), false)
 			g.Busy = max(r.Others, base.Others) > noise
+			g.Unsteady = base.Steps.Compiling > mostCompiling
 			goals = append(goals, g)
 		}
 	}
@@ -193,10 +223,10 @@ func (t table) stepGoals() (goals []goal) {
 
 func stepMicros(r *result) float64 { return r.Steps.StepMicros }
 
-var stepsView = view{"runs\tCPU ms/run\tall µs\tsystem µs\tfunction µs\tbroker µs\tsteps/s\tseconds\tothers %", func(_ table, r *result) string {
+var stepsView = view{"runs\tCPU ms/run\tall µs\tsystem µs\tfunction µs\tbroker µs\tsteps/s\tseconds\tcompiling %\tothers %", func(_ table, r *result) string {
 	if r.Steps == nil {
 		return ""
 	}
-	return fmt.Sprintf("%d\t%.1f\t%.0f\t%.0f\t%.0f\t%.0f\t%.0f\t%.1f\t%.0f", r.Inputs, stepMicros(r)*float64(r.Steps.Length)/1000, stepMicros(r), r.CPUMicros,
-		r.FunctionMicros, r.BrokerMicros, float64(r.Inputs*r.Steps.Length)/r.Seconds, r.Seconds, r.Others*100)
+	return fmt.Sprintf("%d\t%.1f\t%.0f\t%.0f\t%.0f\t%.0f\t%.0f\t%.1f\t%.0f\t%.0f", r.Inputs, stepMicros(r)*float64(r.Steps.Length)/1000, stepMicros(r), r.CPUMicros,
+		r.FunctionMicros, r.BrokerMicros, float64(r.Inputs*r.Steps.Length)/r.Seconds, r.Seconds, r.Steps.Compiling*100, r.Others*100)
 }}

@@ -18,6 +18,7 @@ from statefun_kafka._wire.protobuf import read_call
 from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
 from statefun_kafka.workflow._states import read_journal
+from statefun_kafka.workflow._versions import resume
 
 STEPS = 100
 ROUNDS = int(sys.argv[1]) if len(sys.argv) > 1 else 1000
@@ -60,14 +61,14 @@ def micros(work: Callable[[], object]) -> float:
 
 hand, workflow = calls_of(by_hand, "shop/order"), calls_of(as_workflow, "shop/order")
 
-# This call brings the reply of step 101, and begins step 102.
-late = [each for each in calls_of(as_workflow, "shop/chain") if read_call(each)[0] == chain.head][STEPS + 1]
-_, journal = read_call(late)[2][b"journal"]
-assert sum(1 for step in read_journal(journal).steps if step.done) == STEPS
+# This call brings the reply of step 101, and begins step 102. Each repetition of it misses the cache, which has the run at step 102.
+late = [each for each in calls_of(as_workflow, "shop/chain") if read_call(each)[0] == chain.head][-2]
+head, *pages = (state[1] for name, state in sorted(read_call(late)[2].items()) if state and name.startswith(b"journal"))
+assert sum(1 for step in read_journal(head, pages).steps if step.done) == STEPS
 (definition,) = (each for each in as_workflow.functions() if each.name == chain.name)
 
 costs = {
-    "replay": micros(lambda: definition.resume("o-1", read_journal(journal)).tasks.close()),
+    "replay": micros(lambda: resume(definition, "o-1", read_journal(head, pages)).tasks.close()),
     "call": micros(lambda: answer(as_workflow, [late])),
     "orderByHand": micros(lambda: answer(by_hand, hand)),
     "orderAsWorkflow": micros(lambda: answer(as_workflow, workflow)),
