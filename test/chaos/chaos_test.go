@@ -94,8 +94,9 @@ func TestWorkflowsOutliveADeploymentAndARestore(t *testing.T) {
 	if f := r.Totals; f.OldTickets < waitingTrips || f.NewTickets < waitingTrips || f.Misfits == 0 {
 		t.Errorf("the versions have %d and %d tickets, and the first one has refused %d calls; want some of each", f.OldTickets, f.NewTickets, f.Misfits)
 	}
-	if f := r.Totals; f.Steps < 2*waitingTrips*mostSteps || f.StepFails == 0 || f.Replaced == 0 || f.Listed == 0 {
-		t.Errorf("%d steps had %d failed attempts and %d other results, and %d runs are listed; want some of each", f.Steps, f.StepFails, f.Replaced, f.Listed)
+	if f := r.Totals; f.Steps < 2*waitingTrips*mostSteps || f.StepFails == 0 || f.Replaced == 0 || f.Pages == 0 || f.Listed == 0 {
+		t.Errorf("%d steps had %d failed attempts, %d other results and %d pages, and %d runs are listed; want some of each",
+			f.Steps, f.StepFails, f.Replaced, f.Pages, f.Listed)
 	}
 }
 

@@ -150,7 +150,7 @@ func (r report) writeChecked(t io.Writer) {
 		{"runs of a workflow, each with one result", f.Trips},
 		{"of these, approved before the date of their time-out, and not timed out", f.Punctual},
 		{"runs that the topic of runs has once, with their state", f.Listed},
-		{"pages in the histories of failed and cancelled runs", f.Pages},
+		{"changelog records with a page of a journal", f.Pages},
 		{"steps, each under one key and on the committed result of the step before", f.Steps},
 		{"other results of these steps, on which nothing has acted", f.Replaced},
 		{"attempts of steps that failed", f.StepFails},

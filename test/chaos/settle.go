@@ -76,7 +76,7 @@ type figures struct {
 	Replaced   int `json:"stepResultsReplaced"`
 	StepFails  int `json:"stepAttemptsFailed"`
 	Listed     int `json:"runsListed"`
-	Pages      int `json:"historyPages"`
+	Pages      int `json:"journalPages"`
 	InTime     int `json:"deadlinesInTime"`
 	TooLate    int `json:"deadlinesUndecided"`
 	Unpaid     int `json:"deadlinesUnpaid"`
@@ -325,7 +325,7 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	for _, v := range report.Violations {
 		r.violate(string(v.Rule), "%s", v.Text)
 	}
-	f.Rows, f.States, f.Stores, f.Stored, f.Level = report.Rows, report.States, report.Stores, report.StoredRows, report.Level
+	f.Rows, f.States, f.Stores, f.Stored, f.Level, f.Pages = report.Rows, report.States, report.Stores, report.StoredRows, report.Level, report.Pages
 	if err := r.trips.check(ctx, a, report.OfTrips, f); err != nil {
 		return err
 	}

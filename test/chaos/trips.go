@@ -325,7 +325,7 @@ func (t *trips) check(ctx context.Context, a audit.Application, states map[strin
 		t.run.violate(string(audit.RuleVersion), "the second version has refused %d calls, though it has the first one as earlier=", n)
 	}
 	f.Trips, f.Punctual, f.OldTickets, f.NewTickets = len(t.booked), len(e.InTime), report.Tickets[0], report.Tickets[1]
-	f.Steps, f.Replaced, f.StepFails, f.Listed, f.Pages = report.Steps, report.Replaced, report.FailedAttempts, report.Listed, report.Pages
+	f.Steps, f.Replaced, f.StepFails, f.Listed = report.Steps, report.Replaced, report.FailedAttempts, report.Listed
 	f.Charges, f.Refunds, f.BankAgain, f.Misfits = report.Charges, report.Refunds, report.Again, t.run.functions.process.Count(misfit(1))
 	return nil
 }

@@ -102,6 +102,8 @@ type Report struct {
 	// Rows, States, Stores and StoredRows count what was compared: changelog records, addresses, partitions on a disk,
 	// rows on disks. Level counts the partitions of which some disk is level with the changelog's end.
 	Rows, States, Stores, StoredRows, Level int
+	// Pages counts the changelog records that write a page of a journal.
+	Pages int
 	// OfTrips are the states of trips and flights by address and name, which CheckTrips judges.
 	OfTrips map[string]map[string][]byte
 }
@@ -127,6 +129,9 @@ func Check(e Evidence) Report {
 	logs := map[int32][]Row{}
 	for _, row := range e.Changelog {
 		logs[row.Partition] = append(logs[row.Partition], row)
+		if row.isPage() {
+			r.Pages++
+		}
 	}
 	truth := map[int32]rows{}
 	for p, log := range logs {
@@ -250,7 +255,7 @@ func isOfResult(key string) bool {
 		return false
 	}
 	a, name, err := state.ParseExpiryKey([]byte(key))
-	return err == nil && (task.IsWebRequest(&a) || a.Type.Name == TripFunction && (name == "ended" || strings.HasPrefix(name, "history")))
+	return err == nil && (task.IsWebRequest(&a) || a.Type.Name == TripFunction && (name == "ended" || name == "history"))
 }
 
 func (r *Report) checkSource(s Source, partition rows) {

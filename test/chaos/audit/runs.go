@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -42,19 +41,6 @@ func (r *TripReport) checkEnd(e *TripEvidence, id string, ticket bool) {
 	if excused := e.EndsLeftOut && len(e.Ends[id]) == 0; !excused && !slices.Equal(e.Ends[id], []string{end}) {
 		r.violate(RuleHistory, "the topic of runs has %s trip %s as %q, want once as %s", kind, id, e.Ends[id], end)
 	}
-	var head struct{ Pages []int }
-	if history := states["history"]; history != nil && json.Unmarshal(history, &head) != nil {
-		r.violate(RuleJournal, "the history of %s trip %s cannot be read: %.80q", kind, id, history)
-	}
-	for i, size := range head.Pages {
-		page := fmt.Sprint("history_", i+1)
-		kept = append(kept, page)
-		if len(states[page]) != size {
-			r.violate(RuleJournal, "%s of %s trip %s has %d bytes, and its head says %d", page, kind, id, len(states[page]), size)
-		}
-	}
-	r.Pages += len(head.Pages)
-	slices.Sort(kept)
 	if left := slices.Sorted(maps.Keys(states)); !slices.Equal(left, kept) {
 		r.violate(RuleJournal, "%s trip %s has the states %v, want %v", kind, id, left, kept)
 	}

@@ -3,6 +3,8 @@ package audit
 import (
 	"slices"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // The rules of the steps that trips take.
@@ -24,6 +26,11 @@ type Attempt struct {
 	// Given is the result of the step before. Result differs in each attempt, and is empty if the attempt has failed.
 	Given  string `json:"given"`
 	Result string `json:"result"`
+}
+
+func (row Row) isPage() bool {
+	_, name, err := state.ParseValueKey(row.Key)
+	return err == nil && row.Value != nil && strings.HasPrefix(name, "journal_")
 }
 
 // checkKeys returns the attempts by their trips.

@@ -94,8 +94,8 @@ type TripReport struct {
 	Charges, Refunds, Again int
 	// Steps counts committed results, and Replaced the other results that attempts of these steps had.
 	Steps, Replaced, FailedAttempts int
-	// Listed counts the records in the topic of runs, and Pages the pages of histories.
-	Listed, Pages int
+	// Listed counts the records in the topic of runs.
+	Listed int
 }
 
 // CheckTrips holds the results of trips against the bank, the seats and what the runs have stored.

@@ -22,8 +22,8 @@ func soundTrips() TripEvidence {
 		},
 		Bank: []Delivery{request("1", "p", "charge"), request("1", "p", "charge"), request("2", "c", "charge"), request("3", "c", "refund")},
 		States: map[string]map[string][]byte{
-			"trip/p": {"ended": nil}, "trip/c": {"ended": nil, "history": []byte(`{}`)}, "flight/f": {"held": []byte(`["p"]`)},
-			"trip/d": {"ended": nil, "history": []byte(`{"pages":[3]}`), "history_1": []byte("{}\n")},
+			"trip/p": {"ended": nil}, "trip/c": {"ended": nil, "history": nil}, "flight/f": {"held": []byte(`["p"]`)},
+			"trip/d": {"ended": nil, "history": nil},
 		},
 		Attempts: []Attempt{{"p", 0, "k0", "", ""}, {"p", 0, "k0", "", "a"}, {"p", 0, "k0", "", "b"}, {"p", 1, "k1", "b", "c"}},
 		Ends:     map[string][]string{"p": {"done"}, "c": {"cancelled"}, "d": {"failed"}},
@@ -33,7 +33,7 @@ func soundTrips() TripEvidence {
 func TestSoundTripsAreCounted(t *testing.T) {
 	r := CheckTrips(soundTrips())
 	if len(r.Violations) > 0 || r.Tickets != [2]int{0, 1} || r.Charges != 2 || r.Refunds != 1 || r.Again != 1 ||
-		r.Steps != 2 || r.Replaced != 1 || r.FailedAttempts != 1 || r.Listed != 3 || r.Pages != 1 {
+		r.Steps != 2 || r.Replaced != 1 || r.FailedAttempts != 1 || r.Listed != 3 {
 		t.Errorf("the report is %+v", r)
 	}
 }
@@ -56,8 +56,7 @@ func TestEachFaultOfATripIsFound(t *testing.T) {
 		"two seats for a ticket":       {RuleSeat, func(e *TripEvidence) { e.States["flight/f"]["held"] = []byte(`["p","p"]`) }},
 		"a ticket without a seat":      {RuleSeat, func(e *TripEvidence) { delete(e.States, "flight/f") }},
 		"a journal that is left":       {RuleJournal, func(e *TripEvidence) { e.States["trip/p"]["journal"] = nil }},
-		"a page that is left":          {RuleJournal, func(e *TripEvidence) { e.States["trip/d"]["history_2"] = nil }},
-		"a page of another time":       {RuleJournal, func(e *TripEvidence) { e.States["trip/d"]["history_1"] = nil }},
+		"a page that is left":          {RuleJournal, func(e *TripEvidence) { e.States["trip/d"]["journal_2"] = nil }},
 		"no history":                   {RuleJournal, func(e *TripEvidence) { delete(e.States["trip/c"], "history") }},
 		"a step on a replaced result":  {RuleUncommitted, func(e *TripEvidence) { e.Attempts = append(e.Attempts, Attempt{"p", 1, "k1", "a", "d"}) }},
 		"a step on a lost result":      {RuleUncommitted, func(e *TripEvidence) { e.Attempts = append(e.Attempts, Attempt{"c", 1, "k2", "x", "y"}) }},
