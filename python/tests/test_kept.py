@@ -104,6 +104,7 @@ VALUES = [
     (Any, [Counter("aab"), OrderedDict(b=1), defaultdict(list, a=[1]), deque([1], 3)]),
     (Any, datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))),
     (tuple[Path, IPv4Address, Rights, Planet], (Path("/a"), IPv4Address("192.0.2.1"), Rights.READ | Rights.WRITE, Planet.EARTH)),
+    (pydantic.IPvAnyAddress, IPv4Address("192.0.2.1")),
     (Literal["a", Color.RED], Color.RED),
     (pydantic.HttpUrl, pydantic.TypeAdapter(pydantic.HttpUrl).validate_python("https://example.com")),
     (tuple[pydantic.SecretStr, pydantic.SecretBytes], (pydantic.SecretStr("s"), pydantic.SecretBytes(b"s"))),
@@ -230,3 +231,21 @@ def test_a_plain_function_writes_equal_objects_as_equal_json(key):
     kit.post(function, "x", {key: {"a": [{}]}, "sizes": [8, 0]})
     lines = {"a": [{"count": 1}]}
     assert [json.loads(each.value) for each in kit.published("out")] == [lines] + [{"lines": lines, "sizes": [0, 8], "currency": "EUR"}] * 3
+
+
+def test_a_dataclass_of_an_older_state_is_published_with_its_new_field():
+    def version(line):
+        app, state = sf.App("t"), make_dataclass("State", [("lines", list[line], field(default_factory=list))])
+
+        @app.function
+        async def function(ctx: sf.Context[state], _: int) -> None:
+            ctx.state.lines.append(line())
+            ctx.publish("out", ctx.state.lines)
+
+        return app
+
+    kit = TestKit(version(make_dataclass("Line", [])))
+    kit.send("t/function", "x", 1)
+    kit.deploy(version(Line))
+    kit.send("t/function", "x", 1)
+    assert kit.published("out")[1].json() == [{"count": 1}] * 2

@@ -23,20 +23,39 @@ def _defaults(cls: Any) -> dict[str, Any]:
     return {each.name: each.default for each in fields if each.init and inspect.getattr_static(cls, each.name, each) is each.default}
 
 
-def may_lack_defaults(annotation: Any) -> bool:
-    """Whether fill can have anything to do for a value of the annotation."""
+def _may_lack(annotation: Any) -> bool:
     return any(each is Unresolved or _defaults(each) for each in declared(annotation))
+
+
+def filler(annotation: Any) -> Callable[[Any], Any] | None:
+    """What gives each dataclass in a value all its fields, and returns the value. It is None if no value of the annotation needs that."""
+    if not _may_lack(annotation):
+        return None
+    defaults = tuple(_defaults(annotation).items())
+    if not defaults or _plan(annotation)[1]:
+        return _fill
+
+    def fill_flat(value: Any) -> Any:  # the usual case, in as few steps as it can have
+        if type(value) is not annotation:
+            return _fill(value)
+        own = value.__dict__
+        for name, default in defaults:
+            if name not in own:
+                own[name] = default
+        return value
+
+    return fill_flat
 
 
 def filling(annotation: Any, read: Callable[[bytes], Any]) -> Callable[[bytes], Any]:
     """A reader that fills what read gives, if values of the annotation need that."""
-    return (lambda data: fill(read(data))) if may_lack_defaults(annotation) else read
+    fill = filler(annotation)
+    return read if fill is None else lambda data: fill(read(data))
 
 
-def fill(value: Any) -> Any:
-    """The value itself, after each dataclass in it has got all its fields."""
+def _fill(value: Any) -> Any:
     try:
-        _filler(value.__class__)(value)
+        _fill_each((value,))
     except RecursionError:  # it contains itself, so it cannot be written anyway
         return value
     return value
@@ -44,31 +63,22 @@ def fill(value: Any) -> Any:
 
 def _fill_each(values: Iterable[Any]) -> None:
     cls: Any = None
-    for each in values:
-        if type(each) is not cls:
-            cls = type(each)
-            fill_one = _filler(cls)
-        fill_one(each)
+    for value in values:
+        if type(value) is not cls:
+            cls = type(value)
+            defaults, parts = _plan(cls)
+        for name, default in defaults:
+            if name not in value.__dict__:
+                value.__dict__[name] = default
+        if parts:
+            _fill_each(parts(value))
 
 
 @lru_cache(maxsize=4096)
-def _filler(cls: Any) -> Callable[[Any], None]:
-    if issubclass(cls, list | tuple | set | frozenset):
-        return _fill_each
-    if issubclass(cls, dict):
-        return lambda entries: _fill_each(entries.values())
-    defaults, hints = _defaults(cls), hints_of(cls)
-    names = tuple(defaults)
-    holders = [each.name for each in fields_of(cls) or () if may_lack_defaults(hints.get(each.name, Unresolved))]
-
-    def fill_one(value: Any) -> None:
-        if names:
-            own = value.__dict__
-            for name in names:
-                if name not in own:
-                    own[name] = defaults[name]
-        for name in holders:
-            part: Any = getattr(value, name, None)
-            _filler(part.__class__)(part)
-
-    return fill_one
+def _plan(cls: Any) -> tuple[tuple[tuple[str, Any], ...], Callable[[Any], Iterable[Any]] | None]:
+    """The defaults of a class, and what gives the parts of its objects that may lack some."""
+    if issubclass(cls, list | tuple | set | frozenset | dict):
+        return (), dict.values if issubclass(cls, dict) else iter
+    hints = hints_of(cls)
+    holders = [each.name for each in fields_of(cls) or () if _may_lack(hints.get(each.name, Unresolved))]
+    return tuple(_defaults(cls).items()), (lambda value: [getattr(value, name, None) for name in holders]) if holders else None

@@ -27,7 +27,7 @@ from zoneinfo import ZoneInfo
 import msgspec
 
 from .classes import compares_all_fields, declared, fields_of, has_hooks
-from .defaults import fill, may_lack_defaults
+from .defaults import filler
 from .invalid import short
 from .leaves import MAPS, STANDARD, make_leaf, mismatch, read_leaf, write_leaf
 from .objects import TYPE, folded
@@ -47,7 +47,7 @@ class Keeper:
 
     def __init__(self, annotation: Any) -> None:
         self._annotation = annotation
-        self._fills = may_lack_defaults(annotation)
+        self._fill = filler(annotation)
         self._decode: Any = None  # for the annotations with which msgspec does the same as the walk, many times as fast
         if all(map(_is_simple, declared(annotation))):
             with contextlib.suppress(TypeError, NameError):
@@ -62,7 +62,7 @@ class Keeper:
         if self._decode is None:
             return None
         try:
-            data = to_json(fill(value) if self._fills else value)
+            data = to_json(self._fill(value) if self._fill else value)
             return data if data.find(b'"@') < 0 and (data == came or self._decode(data) == value) else None
         except Exception:  # the walk says what is wrong
             return None
@@ -85,7 +85,7 @@ class Keeper:
         if self._decode is not None and data.find(b'"@') < 0:
             try:
                 value = self._decode(data)
-                if to_json(fill(value) if self._fills else value) == data:
+                if to_json(self._fill(value) if self._fill else value) == data:
                     return value, None
             except Exception:  # the class has changed
                 pass

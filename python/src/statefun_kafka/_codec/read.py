@@ -17,7 +17,7 @@ import msgspec
 
 from .annotations import Shapes
 from .classes import is_model
-from .defaults import fill, may_lack_defaults
+from .defaults import filler
 from .invalid import REFUSALS
 from .json_fields import settings
 from .objects import TYPE, Record, named
@@ -38,7 +38,7 @@ class Reader:
         shapes.check()
         self._shortcuts: list[Read] | None = None  # the last that has worked is the first
         self._misses = 0
-        self._fills = may_lack_defaults(cls)
+        self._fill = filler(cls)
 
     def _forget_shortcuts(self) -> None:
         """Has the shortcuts made again, so that they let a key pass that no field asks for."""
@@ -58,7 +58,7 @@ class Reader:
                 if shortcut is not known[0]:
                     self._shortcuts = [shortcut, *(each for each in known if each is not shortcut)]
                 self._misses = 0
-                return fill(message) if self._fills else message
+                return self._fill(message) if self._fill else message
         self._misses += 1
         return self.rewritten(data)
 
@@ -75,7 +75,7 @@ class Reader:
     def rewritten(self, data: bytes) -> Any:
         """The same message without a shortcut."""
         message = self.shape.make(self.shape.fix(_parse(data), {}))
-        return fill(message) if self._fills else message
+        return self._fill(message) if self._fill else message
 
 
 def _holds_bytes(shape: Shape) -> bool:

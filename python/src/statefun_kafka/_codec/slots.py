@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections.abc as abc
 import copy
 import dataclasses
+import ipaddress
 from collections import deque
 from collections.abc import Iterable, Iterator
 from functools import cached_property, lru_cache
@@ -56,6 +57,9 @@ class Slot:
         elif cls in (Any, object) or not isinstance(cls, type):
             for each in _ANY:
                 self._add(each)
+        elif cls.__module__ == "pydantic.networks" and cls.__name__.startswith("IPvAny"):
+            for version in "46":
+                self._add(getattr(ipaddress, cls.__name__.replace("Any", version)))
         else:
             if cls.__module__.startswith("pydantic."):
                 cls = _OF_PYDANTIC.get(cls.__name__, cls)

@@ -15,7 +15,7 @@ from typing import Any, Union, get_args, get_origin
 import msgspec
 
 from .classes import declared, fields_of, hints_of, is_model
-from .defaults import fill, may_lack_defaults
+from .defaults import filler
 from .invalid import short
 from .sets import rank
 
@@ -60,9 +60,9 @@ def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True
 
     JSON that is still to be amended must have the members of a set in the set's own order, so it needs sorts=False.
     """
-    fills, has_sets = _needs(value.__class__)
+    fill, has_sets = _needs(value.__class__)
     try:
-        data = to_json(fill(value) if fills else value)
+        data = to_json(fill(value) if fill else value)
     except WRITE_ERRORS as error:
         raise unwritable(value, error) from error
     if data.find(b"null") >= 0 and _may_have_lost_numbers(value, data):
@@ -72,10 +72,10 @@ def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True
 
 
 @lru_cache(maxsize=4096)
-def _needs(cls: Any) -> tuple[bool, bool]:
-    """Whether objects of a class may lack defaults, and whether the class declares sets. Other classes pay for neither."""
+def _needs(cls: Any) -> tuple[Callable[[Any], Any] | None, bool]:
+    """What fills in the defaults of a class, and whether the class declares sets. Other classes pay for neither."""
     within = (get_origin(each) or each for each in declared(cls))
-    return may_lack_defaults(cls), any(isinstance(each, type) and issubclass(each, Set) for each in within)
+    return filler(cls), any(isinstance(each, type) and issubclass(each, Set) for each in within)
 
 
 def with_sorted_sets(value: Any, data: bytes) -> bytes:
