@@ -1,14 +1,22 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +31,9 @@ import (
 )
 
 // TestUpgradeWithWorkflowsSchedulesAndDates changes the version while runs of workflows wait, schedules tick and timers for a date are set:
-// on one state folder, in a mixed group, back to the release, and with nothing but the changelog. Each worker calls the Python package of its version.
+// on one state folder, in a mixed group, back to the release, and with nothing but the changelog.
+// The Python package changes too. The runs that the released package has begun end on the current one. While both serve side by side, the
+// released package refuses the journals of a newer format, and their messages wait.
 func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, embedded)
@@ -37,14 +47,19 @@ func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 			o.across(func() {
 				old.Kill()
 				missTick()
+				o.functions.use(o.current.url)
 				upgraded = o.start(o.current, "first", "first")
 			})
 			o.across(func() {
+				o.functions.use(o.released.url, o.current.url)
 				old = o.start(o.released, "second", "second")
 				wait.Until(t, "each version to run a partition and its schedule", func() bool {
 					return upgraded.running() == 1 && old.running() == 1 && old.metric("statefun_schedule_ticks_total") > 0
 				})
 			})
+			if commit == process.FourthRelease && o.functions.refusals.Load() == 0 {
+				t.Error("the released package has refused no journal, although it reads only the first format")
+			}
 			o.across(func() {
 				upgraded.Kill()
 				wait.Until(t, "the release to run all partitions", func() bool { return old.running() == officePartitions })
@@ -52,6 +67,7 @@ func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 			o.across(func() {
 				old.stop()
 				missTick()
+				o.functions.use(o.current.url)
 				upgraded = o.start(o.current, "second", "empty")
 			})
 			o.checkTicksAndAlarms()
@@ -71,6 +87,7 @@ type office struct {
 	t                 *testing.T
 	app               *app
 	released, current officeVersion
+	functions         *functionServers
 	folders, zones    string
 	schedules         []string
 	seen              *reader.Reader
@@ -78,7 +95,52 @@ type office struct {
 }
 
 // officeVersion is a worker's program, and the URL of the functions on the Python package of the same commit.
-type officeVersion struct{ program, url string }
+type officeVersion struct {
+	program string
+	url     *url.URL
+}
+
+// functionServers is a load balancer. Its servers take turns, but a call that was refused goes to the last one, so that no chance delays the test.
+type functionServers struct {
+	url             string
+	servers         atomic.Pointer[[]*url.URL]
+	calls, refusals atomic.Int64
+	refused         sync.Map // of the bodies of calls
+}
+
+func newFunctionServers(t *testing.T, first *url.URL) *functionServers {
+	f := &functionServers{}
+	f.use(first)
+	server := httptest.NewServer(f)
+	t.Cleanup(server.Close)
+	f.url = server.URL + "/"
+	return f
+}
+
+func (f *functionServers) use(servers ...*url.URL) { f.servers.Store(&servers) }
+
+func (f *functionServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	servers := *f.servers.Load()
+	turn := len(servers) - 1
+	if _, refused := f.refused.Load(string(body)); !refused {
+		turn = int(f.calls.Add(1)) % len(servers)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(servers[turn])
+	proxy.ModifyResponse = func(answer *http.Response) error {
+		if answer.StatusCode == http.StatusConflict {
+			f.refused.Store(string(body), true)
+			f.refusals.Add(1)
+		}
+		return nil
+	}
+	proxy.ServeHTTP(w, r)
+}
 
 func newOffice(t *testing.T, c *cluster, commit string) *office {
 	a := newApp(t, c)
@@ -93,6 +155,7 @@ func newOffice(t *testing.T, c *cluster, commit string) *office {
 	o.output(exec.Command("git", "-C", "../..", "archive", "--output", packed, commit+":python/src"))
 	o.output(exec.Command("tar", "-xf", packed, "-C", sources))
 	o.released, o.current = officeVersion{needRelease(t, commit), o.serve(sources)}, officeVersion{a.program, o.serve("../../python/src")}
+	o.functions = newFunctionServers(t, o.released.url)
 
 	documents := []string{
 		o.output(o.python(sources, "module", "--brokers", c.addr(), "--url", "${FUNCTIONS_URL}")),
@@ -129,16 +192,16 @@ func (o *office) output(cmd *exec.Cmd) string {
 	return string(out)
 }
 
-func (o *office) serve(sources string) (url string) {
+func (o *office) serve(sources string) *url.URL {
 	address := realkafka.FreeAddress(o.t)
 	_, port, _ := net.SplitHostPort(address)
 	startCommand(o.t, "functions", o.python(sources, "serve", "--port", port)).awaitLine(o.t, "served at")
-	return "http://" + address + "/"
+	return &url.URL{Scheme: "http", Host: address}
 }
 
 func (o *office) start(v officeVersion, name, folder string) *worker {
 	o.app.program, o.app.worker, o.app.folder = v.program, name, filepath.Join(o.folders, folder)
-	o.app.env = []string{"FUNCTIONS_URL=" + v.url, "ZONEINFO=" + o.zones}
+	o.app.env = []string{"FUNCTIONS_URL=" + o.functions.url, "ZONEINFO=" + o.zones}
 	return o.app.startReady()
 }
 
