@@ -14,7 +14,7 @@ from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
 from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
 from statefun_kafka.testing._answer import read_answer, read_value, write_call
 from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow, _cache, _pages
-from statefun_kafka.workflow._journal import Retry
+from statefun_kafka.workflow._journal import Retry, Wake
 from statefun_kafka.workflow._states import read_journal
 
 TARGET = address(function_head("t/w"), "x")
@@ -30,7 +30,7 @@ class Note:
 def program(chance, depth):
     if depth == 0:
         return (chance.choices(["call", "sleep", "receive", "first", "fail", "run"], [6, 3, 3, 3, 1, 6])[0], chance.randrange(3))
-    kind = chance.choice(["both", "both", "gather", "timeout", "except", "finally", "shield", "ignore", "later", "shared"])
+    kind = chance.choice(["both", "both", "gather", "timeout", "except", "finally", "shield", "ignore", "later", "shared", "limit"])
     return (kind, program(chance, chance.randrange(depth)), program(chance, depth - 1))
 
 
@@ -52,6 +52,8 @@ async def play(wf, node):
             value = [await play(wf, one), await play(wf, other)]
         case "gather", one, other:
             value = await wf.gather(play(wf, one), play(wf, other))
+        case "limit", one, other:
+            value = await wf.gather(play(wf, one), play(wf, other), play(wf, ("run", 0)), limit=2)
         case "later", _, one:
             step = wf.call("other/f", "later", 0, int)
             value = [await play(wf, one), await step]
@@ -163,7 +165,7 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         if ended:
             message, retries = (b"", app._encode(Retry(force=True))), retries - 1
         elif messages and (not possible or chance.random() < 0.15):
-            message = b"", app._encode(Cancel() if chance.random() < 0.1 else Note(str(len(messages))))
+            message = b"", app._encode(chance.choices([Cancel(), Wake(lost="*"), Note(str(len(messages)))], [1, 1, 8])[0])
         else:
             message = possible.pop(chance.randrange(len(possible)))()
         messages.append(stamped(*message))

@@ -6,7 +6,7 @@ from test_workflow import Go
 import statefun_kafka as sf
 from statefun_kafka._wire.protobuf import read_headers
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Workflow
+from statefun_kafka.workflow import Cancel, Workflow
 
 
 async def quotes(wf: Workflow, go: Go) -> None:
@@ -27,7 +27,8 @@ async def quotes(wf: Workflow, go: Go) -> None:
 
 
 @pytest.mark.parametrize(("per_address", "want"), [(None, ["direct", "passed", "first", "second"]), (1, [])])
-def test_only_gathered_requests_overlap(monkeypatch, per_address, want):
+@pytest.mark.parametrize("retried", [False, True])
+def test_only_gathered_requests_overlap(monkeypatch, per_address, want, retried):
     marks, paths, write = [], [], TestKit._write
 
     def note(kit, sender, egress, output):
@@ -40,6 +41,12 @@ def test_only_gathered_requests_overlap(monkeypatch, per_address, want):
     app.workflow(quotes)
     kit = TestKit(app)
     kit.send("t/quotes", "x", Go())
+    if retried:
+        kit.answer(*kit.requests("bank"), sf.Answer(status=200))
+        kit.send("t/quotes", "x", Cancel())
+        kit.requests("bank")
+        marks.clear()
+        kit.retry("t/quotes", "x")
     while requests := kit.requests("bank"):
         for each in requests:
             paths.append(each.request.path)

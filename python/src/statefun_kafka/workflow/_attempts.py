@@ -94,6 +94,14 @@ def end_pause(run: Run, index: int) -> Packed | None:
     return None
 
 
+def end_cancelled_pauses(run: Run, at: int) -> None:
+    """Fails the steps that pause before an attempt which a Cancel has ruled out. After Busy, their clean-up could wait for a day."""
+    for index in [each for each in run.attempts if run.journal.steps[each].due and _is_cancelled(run, each)]:
+        if not run.root.has_ended():
+            run.cancel_timer(index)
+            run.finish(run.open[index], at, end_pause(run, index))
+
+
 def _is_cancelled(run: Run, index: int) -> bool:
     return run.tasks.cancels > run.attempts[index].cancels and not run.attempts[index].spared
 

@@ -6,7 +6,7 @@ Five modules work on a Call, each using only those after it: _routing, _retry, _
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._app.context import Context, Effects
 from .._app.log import is_new_failure, log
@@ -23,6 +23,8 @@ from ._versions import resume
 
 if TYPE_CHECKING:
     from ._definition import Definition
+
+T = TypeVar("T")
 
 WEB = "statefun.http/"
 
@@ -128,9 +130,9 @@ class Call:
             log.warning("%s/%r ignores %s (repeats are hidden for up to a minute)", self.definition.name, self.id, what)
 
 
-def past_start(work: Callable[[], None]) -> None:
+def past_start(work: Callable[[], T]) -> T:
     """Only the start can be invalid. Later, InvalidMessage would make a dead letter of whatever message has woken the run."""
     try:
-        work()
+        return work()
     except InvalidMessage as error:
         raise RuntimeError(f"a workflow raises InvalidMessage only before its first await: raise Failed ({error})") from error

@@ -67,7 +67,10 @@ class _Group:
         self._spared = parent.spared or handling is not None or depth > 0
         undoing = parent.undoing if handling is None else tasks.undoes()
         self.branches = [Task(each, Step(tasks)) for each in works]
-        for branch in self.branches:
+        scope = tasks.scope(depth)
+        count = tasks.gathers[scope] = tasks.gathers.get(scope, 0) + 1
+        for number, branch in enumerate(self.branches, 1):
+            branch.path = f"{scope}{count}.{number} "
             branch.limits, branch.had, branch.callers, branch.on_end = self._limits.copy(), parent.had, frames, self._ended
             branch.spared, branch.shielded, branch.undoing = self._spared, parent.shielded, undoing
         self.queue = deque(self.branches)  # those that have not begun

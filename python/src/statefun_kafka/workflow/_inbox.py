@@ -57,6 +57,16 @@ def oldest_start(inbox: Inbox) -> Packed | None:
     return next((each for each in inbox.signals if each.run), None)
 
 
+def redirect(inbox: Inbox | None, start: Packed) -> bool:
+    """Whether the start of the same run waits already. If so, the result goes to the new caller."""
+    if inbox is None or (old := next((each for each in inbox.signals if each.run == start.run), None)) is None:
+        return False
+    inbox.size -= _size(old)
+    old.caller = start.caller
+    inbox.size += _size(old)
+    return True
+
+
 def remove(inbox: Inbox, signal: Packed) -> Packed:
     """Takes a signal out, and gives it as the journal stores it."""
     inbox.signals.remove(signal)

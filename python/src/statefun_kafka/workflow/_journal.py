@@ -57,6 +57,10 @@ class Caller(msgspec.Struct, omit_defaults=True):
     call: str = ""  # the step of a workflow that the reply has to name
     waiting: str = ""  # the addresses that wait for this caller, and the caller
 
+    def was_retried(self) -> bool:
+        """Whether it is a run that has had a Retry: see Journal.tag."""
+        return self.call.split(".")[2:3] not in ([], ["0"])
+
 
 # Packed and Entry are never in a cycle, so the garbage collector need not visit the many that each replay makes.
 class Packed(msgspec.Struct, omit_defaults=True, gc=False):
@@ -101,6 +105,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     round: int = 0  # how many requests it has made before the present one
     error: str = ""  # of the last attempt that was repeated
     took: int = 0  # the milliseconds of the last attempt
+    key: str = ""  # the name of which its key comes, if that is another one: see _keys
 
     def kind(self) -> str:
         """The first word of its name."""
@@ -116,7 +121,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
 
     def reopened(self) -> Entry:
         """The entry as it was when the step began."""
-        return Entry(self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo)
+        return Entry(self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo, key=self.key)
 
 
 class End(msgspec.Struct, omit_defaults=True):
@@ -154,6 +159,8 @@ class Journal(msgspec.Struct, omit_defaults=True):
     rules: int = 0  # the format in which the run began, if that is an older one
     epoch: int = 0  # how often the run was retried
     renewed: dict[str, int] = {}  # the steps that have got a new key, and in which epoch
+    first: str = ""  # after wf.restart, the run that the start has begun
+    cancelled: bool = False  # the code has gone on after a Cancel, and has then restarted
     reverted: bool = False  # so timers of later steps may exist already
     pages: list[int] = []  # their sizes
     sum: int = 0  # their CRC-32
@@ -209,6 +216,7 @@ class Ended(msgspec.Struct, omit_defaults=True):
     unread: int = 0
     shown: msgspec.Raw = NO_JSON
     run: str = ""
+    first: str = ""  # as in Journal
     cancel: bool = False  # a Cancel has come, and has not been the cause of the end
     ends: list[End] = []  # of all runs that have ended in the call that wrote it
 

@@ -11,8 +11,9 @@ from . import _inbox, _replies
 from ._call import Call
 from ._failures import failure_of
 from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Journal, Packed, digest
+from ._keys import key_of
 from ._messages import Cancelled, Failed, Misfit
-from ._run import Run, key_of
+from ._run import Run
 from ._tasks import Expired
 from ._values import pack
 from ._versions import new_run
@@ -80,15 +81,16 @@ def conclude(call: Call, run: Run) -> None:
         end(call, journal, "cancelled", Cancelled("it was cancelled"))
     else:
         _stop(call, journal)
-        name = digest(journal.run.encode(), 12)
-        begin(call, Journal(FORMAT, name, call.at, journal.asked, run.restart, journal.waiting, journal.callers, epoch=journal.epoch))
+        new = Journal(FORMAT, digest(journal.run.encode(), 12), call.at, journal.asked, run.restart, journal.waiting, journal.callers)
+        new.epoch, new.first, new.cancelled = journal.epoch, journal.first or journal.run, journal.cancelled or run.tasks.cancelled
+        begin(call, new)
 
 
 def _stop(call: Call, journal: Journal) -> None:
     call.close()
     for entry in journal.steps:
         if entry.due and entry.is_open():
-            call.context("").cancel(key_of(journal, entry.name))
+            call.context("").cancel(key_of(journal, entry))
 
 
 def end(call: Call, journal: Journal, how: str, value: Any) -> None:
@@ -101,8 +103,10 @@ def end(call: Call, journal: Journal, how: str, value: Any) -> None:
         reason = value.reason
     result = None if value is None else pack(value, call.namespace).limited(f"the result of {definition.name}")
     at = max(call.at, run.now) if run else call.at  # a reply has the time of its cause, which can lie before a later signal
-    ended = Ended(how, at, journal.asked, result, shown=call.run.shown_json() if call.run else NO_JSON, run=journal.run)
-    ended.cancel = how != "cancelled" and run is not None and run.tasks.cancels > 0
+    ended = Ended(
+        how, at, journal.asked, result, shown=call.run.shown_json() if call.run else NO_JSON, run=journal.run, first=journal.first
+    )
+    ended.cancel = how != "cancelled" and (journal.cancelled or (run is not None and run.tasks.cancelled))
     summary = End(journal.run, how, at, journal.began, journal.epoch, ended.explained(reason), run.version.name if run else "", step)
     summary.steps, summary.cancel = len(journal.steps), ended.cancel
     _stop(call, journal)

@@ -14,9 +14,9 @@ from .._app.context import Effects
 from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer
 from . import _attempts, _inbox, _life_cycle, _replies, _signals
 from ._call import WEB, Call
-from ._journal import CANCEL, FAILURE, Caller, Entry, Journal, Packed, Retry, Wake
+from ._journal import CANCEL, FAILURE, Caller, Ended, Entry, Journal, Packed, Retry, Wake
 from ._messages import Failure, Misfit, Result
-from ._run import Effect, Run, key_of
+from ._run import Effect, Run
 from ._tasks import Step
 from ._values import pack
 from ._versions import resume, version_for
@@ -34,14 +34,20 @@ class _Rerun(Run):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self.sent: dict[int, Effects] = {}
+        self.overlapping: set[int] = set()  # the requests that may
         self.times: dict[int, timedelta | datetime] = {}
 
     def found_open(self, index: int, effect: Effect) -> None:
         """The effect is made now, because the code may change the message later."""
         entry = self.journal.steps[index]
         if entry.asks():
-            self.sent[index] = effects = Effects(self.definition, {})
-            effect(self.definition.context(self.id, effects, key_of(self.journal, entry.name), self.now), self.journal.tag(index))
+            self.sent[index] = self.effects = Effects(self.definition, {})
+            try:
+                effect(self.context(index), self.journal.tag(index))
+            finally:
+                self.effects = None
+            if self.requests:
+                self.overlapping.add(self.requests.pop()[1])
 
     def timer(self, name: str, time: timedelta | datetime) -> Step[None]:
         """Notes the time, which the journal has only as a date."""
@@ -56,6 +62,8 @@ class _Rerun(Run):
         elif sent := self.sent.pop(index, None):
             effects.messages += sent.messages
             effects.outputs += sent.outputs
+            if index in self.overlapping:
+                self.requests.append((len(effects.outputs) - 1, index))
 
 
 def _rerun(call: Call, journal: Journal) -> _Rerun:
@@ -68,29 +76,62 @@ def _rerun(call: Call, journal: Journal) -> _Rerun:
 
 def retry(call: Call, message: Retry, asker: Caller | None) -> None:
     """Lets the run of the history go on from a step. A refusal must not fail the call, behind which all other messages would wait."""
+    by_web = message.force and asker and asker.function.startswith(WEB)
+    if refusal := "a web client cannot force it" if by_web else _retry(call, message):
+        call.warn(f"a Retry: {refusal}")
+        _replies.fail(call, asker, f"the run is not retried: {refusal}", 409)
+    else:
+        _replies.tell(call, asker, None)
+
+
+def rejoin(call: Call, start: Packed) -> bool:
+    """Whether a retried caller repeats the start of a run that is known here. If so, it gets that run, which goes on if it has failed.
+
+    A new run would take all steps again under their old keys, also those that were undone.
+    """
+    states = call.states
+    is_latest = _began_with(states.journal or states.ended, start)
+    head = states.head_of_history()
+    end = head.end if head and _began_with(head, start) else None
+    if end and end.state != "done":
+        refusal = _retry(call, Retry()) if end.state == "failed" else "it was cancelled"
+        if refusal:
+            call.warn(f"the Retry of its caller: {refusal}")
+        if refusal and not is_latest:
+            reason = f"{end.reason} ({call.definition.name}/{call.id} is not retried with its caller: {refusal})"
+            _replies.fail(call, start.caller, reason, 409)
+            return True
+    elif not is_latest:
+        return _inbox.redirect(states.inbox, start)
+    _replies.join(call, start.caller)
+    return True
+
+
+def _began_with(run: Journal | Ended | None, start: Packed) -> bool:
+    return run is not None and (run.first or run.run) == start.run
+
+
+def _retry(call: Call, message: Retry) -> str:
+    """Retries the run, or says why not."""
     try:
-        if message.force and asker and asker.function.startswith(WEB):
-            raise _Refused("a web client cannot force it")
         history = _history(call, message)
         journal, results, signals = _cut(history, message)
         run = _rerun(call, journal) if journal.steps else None
         if run is None:
             version_for(call.definition, journal.start)
     except (_Refused, Misfit) as refusal:
-        call.warn(f"a Retry: {refusal}")
-        _replies.fail(call, asker, f"the run is not retried: {refusal}", 409)
-        return
+        return str(refusal)
     call.states.set_history(None)
     if run is None:
         _life_cycle.begin_or_fail(call, journal)
     else:
         call.states.begin(journal)
         _begin_again(call, run, results)
-    later = _inbox.take_all(call.states.inbox)
+    later = [each for each in _inbox.take_all(call.states.inbox) if each not in history.unread]  # one may wait for a new start too
     for signal in (*signals, *history.unread, *later):
         if signal.type != CANCEL:
             _signals.keep(call, signal)
-    _replies.tell(call, asker, None)
+    return ""
 
 
 def _history(call: Call, message: Retry) -> Journal:
@@ -128,8 +169,9 @@ def _cut(history: Journal, message: Retry) -> tuple[Journal, list[Entry], list[P
     ]
     signals = [each.result for each in later if each.kind() == "receive" and each.result]
     steps = [each if 0 < each.done < cut else each.reopened() for each in kept]
-    renewed = history.renewed | ({name: history.epoch + 1} if message.new_key else {})
-    return replace(history.without_pages(), steps=steps, epoch=history.epoch + 1, renewed=renewed, end=None, unread=[]), results, signals
+    renewed = history.renewed | ({step.key or name: history.epoch + 1} if step and message.new_key else {})
+    journal = replace(history.without_pages(), steps=steps, epoch=history.epoch + 1, renewed=renewed, end=None, unread=[], cancelled=False)
+    return journal, results, signals
 
 
 def _begin_again(call: Call, run: _Rerun, results: list[Entry]) -> None:

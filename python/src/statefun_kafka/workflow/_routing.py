@@ -83,7 +83,7 @@ def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None
             _cancel(call, value, asker)
     elif isinstance(value, Retry):
         past_start(lambda: _retry.retry(call, value, asker))
-    elif isinstance(value, Tick) and call.definition.inputs.cron and not call.definition.queue and call.id != (id := _id_of(value)):
+    elif isinstance(value, Tick) and call.id != (id := _id_of(call, value)):
         call.context(call.key).send(call.definition.name, id, value)
     elif (packed := pack(value, call.namespace, data)).size() > _journal.MESSAGE_BYTES:
         _replies.refuse(call, f"a start or a signal may have {_journal.MESSAGE_BYTES} bytes: send where its data can be found", 413)
@@ -92,8 +92,10 @@ def _handle(call: Call, value: Any, message: Message, info: MessageInfo) -> None
         _start_or_signal(call, value, packed, origin, data, info)
 
 
-def _id_of(tick: Tick) -> str:
+def _id_of(call: Call, tick: Tick) -> str:
     """Each tick has an address of its own, so that a slow run holds up no other, and each failed one can be retried."""
+    if not call.definition.inputs.cron or call.definition.queue or call.asker():  # who would get no reply from another address
+        return call.id
     return f"{tick.time.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
@@ -103,18 +105,27 @@ def _start_or_signal(call: Call, value: Any, packed: Packed, origin: bytes, data
         _replies.refuse(call, "too many signals and starts wait for this run: send it again later", 429)
     elif packed.type in call.definition.starts:
         _start(call, packed, start_digests(value, packed, data), asker, info)
-    elif states.ended and not call.definition.queue:
+    else:
+        _signal(call, msgspec.structs.replace(packed, at=call.at, source=digest(origin or f"{info.topic}/{info.partition}".encode())))
+
+
+def _signal(call: Call, signal: Packed) -> None:
+    states, asker = call.states, call.asker()
+    if states.journal is None and not call.definition.queue and not (asker and states.ended):
+        _signals.keep_for_retry(call, signal)
+    if states.ended and not call.definition.queue:
         states.ended = msgspec.structs.replace(states.ended, unread=states.ended.unread + 1)
         _replies.fail(call, asker, "the run has ended", 409)
     else:
-        source = digest(origin or f"{info.topic}/{info.partition}".encode())
-        _signals.keep(call, msgspec.structs.replace(packed, at=call.at, source=source))
+        _signals.keep(call, signal)
         _replies.tell(call, asker, None)
 
 
 def _start(call: Call, start: Packed, asked: str, asker: Caller | None, info: MessageInfo) -> None:
     states = call.states
     start.run, start.caller = digest(f"{call.definition.name}/{call.id} {call.key}".encode(), 12), asker
+    if asker and asker.was_retried() and past_start(lambda: _retry.rejoin(call, start)):
+        return
     before = states.journal or states.ended
     if call.definition.queue and call.is_busy():
         if not _replies.is_deadlock(call, asker):
@@ -203,15 +214,15 @@ def _cancel(call: Call, cancel: Cancel, asker: Caller | None) -> None:
             _life_cycle.end(call, journal, "cancelled", Cancelled("it was ended by force"))
         else:
             past_start(lambda: call.resumed(journal).cancel(call.at))
+            past_start(lambda: _attempts.end_cancelled_pauses(call.resumed(journal), call.at))
         _replies.tell(call, asker, None)
 
 
 def _cancel_without_run(call: Call, asker: Caller | None) -> None:
     """Whoever waits for a reply is told that there is no run. Any other Cancel may have overtaken its start, and waits for it."""
     states = call.states
-    if (end := states.end_of_history()) and end.state == "failed" and not end.cancel and (history := states.history()):
-        history.end = msgspec.structs.replace(end, cancel=True)  # so that a Retry does not pass it by
-        states.set_history(history.without_pages())
+    if (end := states.end_of_history()) and end.state == "failed" and not end.cancel:
+        states.amend_history(end=msgspec.structs.replace(end, cancel=True))  # so that a Retry does not pass it by
     if states.ended:
         if _has_failed(call):
             states.ended = msgspec.structs.replace(states.ended, cancel=True)

@@ -19,7 +19,8 @@ from .._codec.kept import Keeper
 from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
 from ._failures import error_of
-from ._journal import JSON, NO_JSON, Entry, Journal, Packed, Wake, digest
+from ._journal import JSON, NO_JSON, Entry, Journal, Packed, Wake
+from ._keys import COUNTED, Names, key_of
 from ._messages import Done, Failed, Failure, Misfit, Status
 from ._sent import digest_of, has_only_grown
 from ._tasks import Step, Task, Tasks, running_place
@@ -43,12 +44,6 @@ _MOST_CANCELS = 1000  # code that has ignored so many ignores the next one too, 
 _MOST_WAITS = 5  # in a status
 
 _NAME, _DONE = attrgetter("name"), attrgetter("done")
-
-
-def key_of(journal: Journal, name: str) -> str:
-    """The id of a step's message, the token of its timer and the key of its request. It is the same after a restore from a backup."""
-    run = f"{journal.run}.{journal.renewed[name]}" if name in journal.renewed else journal.run
-    return "wf-" + digest(f"{run} {name}".encode(), 16)
 
 
 class Run:
@@ -83,6 +78,7 @@ class Run:
         self._results = sorted(filter(_DONE, journal.steps), key=_DONE, reverse=True)  # those that it has not got yet, the next one last
         self._context = copy_context()  # in which results are read, whatever a branch has set
         self._counts: dict[str, int] = {}
+        self._keys = Names()
         self._room = _journal.ROOM[self.rules]
         self._changed: set[int] = set()  # in this call
         self._sent: dict[int, tuple[int, int]] = {}  # where the message or the request of a step is among the effects of this call
@@ -183,7 +179,7 @@ class Run:
             name = f"{first} #{number}"
         self.size += len(to_json(name)) + _journal.STEP_BYTES
         if self.effects is not None:
-            index = self._add(Entry(name, self._turn, sent))
+            index = self._add(Entry(name, self._turn, sent, key=self._key(first, name)))
             if effect is not None:
                 self.perform(index, effect)
         else:
@@ -193,6 +189,9 @@ class Run:
                 raise self._other_step(name, index)
             if effect is not None and not entry.done:
                 self.found_open(index, effect)
+        if key := self.journal.steps[index].key:
+            self.size += len(to_json(key))
+        self._keys.taken.add(key or name)
         if undoing:
             self.spared.add(index)
             if self.effects is not None or self.journal.format == 1:  # an older SDK has not noted it
@@ -203,6 +202,13 @@ class Run:
             self.open[index] = step
             self._this_turn.append(step)
         return step
+
+    def _key(self, first: str, name: str) -> str:
+        """Entry.key for a new step. A run that began in format 1 keeps the keys that an older SDK would give."""
+        if not first.startswith(COUNTED if self.rules > 1 else "run "):
+            return ""
+        key = self._keys.free(self.tasks.scope(self.tasks.clean_ups()) + first)
+        return "" if key == name else key
 
     def found_open(self, index: int, effect: Effect) -> None:
         """A replay has come to a step without a result. Its effect has happened."""
@@ -258,7 +264,7 @@ class Run:
     def context(self, index: int, at: int | None = None) -> Context[Any]:
         """The context for the effects of a step, whose key is the id of its message."""
         assert self.effects is not None
-        return self.definition.context(self.id, self.effects, key_of(self.journal, self.journal.steps[index].name), at or self.now)
+        return self.definition.context(self.id, self.effects, key_of(self.journal, self.journal.steps[index]), at or self.now)
 
     def perform(self, index: int, effect: Effect) -> None:
         """Lets a step that the code begins have its effect."""
@@ -282,7 +288,7 @@ class Run:
     def cancel_timer(self, index: int) -> None:
         """Cancels that message."""
         assert self.effects is not None
-        self.definition.context(self.id, self.effects, "", 0).cancel(key_of(self.journal, self.journal.steps[index].name))
+        self.definition.context(self.id, self.effects, "", 0).cancel(key_of(self.journal, self.journal.steps[index]))
 
     def timer(self, name: str, time: timedelta | datetime) -> Step[None]:
         """Begins a sleep or a time-out."""
@@ -420,7 +426,7 @@ class Run:
         waits = self.awaited()
         if len(waits) > _MOST_WAITS:
             waits[_MOST_WAITS:] = [f"and {len(waits) - _MOST_WAITS} more"]
-        since, reason = EPOCH + self.now * MILLISECOND, self.tasks.reason()
+        since, reason = EPOCH + self.now * MILLISECOND, self.tasks.reason(self.journal.cancelled)
         return Status("running", waits, since, len(self.journal.steps), signals, self.shown_json() or None, self.version.name, reason)
 
     def shown_json(self) -> msgspec.Raw:

@@ -5,12 +5,15 @@ from __future__ import annotations
 from datetime import timedelta
 
 from .._app.messages import REPLY_TO
+from .._codec.write import to_json
 from . import _inbox, _journal, _late, _life_cycle
 from ._call import Call, past_start
 from ._journal import Inbox, Packed, Wake, digest
-from ._run import Run, key_of
+from ._keys import key_of
+from ._run import Run
 
 _ROUND = timedelta(seconds=5)
+_MOST_FOR_RETRY = 100  # signals, each of which writes the history anew
 _MOST_RUNS = 10_000  # that begin for one message
 
 
@@ -21,6 +24,18 @@ def keep(call: Call, signal: Packed, number: int = 0) -> None:
     awaited = call.resumed(states.journal).receivers() if states.journal else call.definition.starts
     if wake := _inbox.put(inbox, signal, number, signal.type in awaited):
         call.context(call.key).send(call.definition.name, call.id, wake, after=_ROUND)
+
+
+def keep_for_retry(call: Call, signal: Packed) -> None:
+    """Adds a signal to the history of a failed run. Its sender knows of no failure, and a retried run would wait for it for ever."""
+    head = call.states.head_of_history()
+    if head is None or head.end is None or head.end.state != "failed":
+        return
+    unread = [*head.unread, signal]
+    if len(unread) > _MOST_FOR_RETRY or len(to_json(unread)) > _journal.INBOX_BYTES:
+        call.warn("a signal for which its failed run has no room: send it again after 'workflows retry'")
+    else:
+        call.states.amend_history(unread=unread)
 
 
 def go_on(call: Call) -> None:
@@ -72,7 +87,7 @@ def end_timer(call: Call, name: str, overdue: range) -> None:
             _hand_out(call, run, inbox, signal)
         elif earlier:
             call.at = earlier.due
-            call.context("").cancel(key_of(run.journal, earlier.name))
+            call.context("").cancel(key_of(run.journal, earlier))
             run.finish(run.steps[earlier.name], call.at)
         else:
             call.at = at

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import timedelta
 from functools import cache
 from typing import TYPE_CHECKING, Annotated
@@ -121,11 +122,21 @@ class States:
         head = _pages.read_head(data)
         return _pages.whole(head, [self._stored.get(cell.name, b"") for cell in self._cells("history", len(head.pages))])
 
+    def head_of_history(self) -> Journal | None:
+        """The history, whose start and steps may be missing."""
+        if self._history_changed:
+            return self._history
+        return _pages.read_head(data) if (data := self._stored.get(b"history")) else None
+
     def end_of_history(self) -> End | None:
         """How the run of the history has ended."""
-        if self._history_changed:
-            return self._history.end if self._history else None
-        return _pages.read_head(data).end if (data := self._stored.get(b"history")) else None
+        return head.end if (head := self.head_of_history()) else None
+
+    def amend_history(self, **fields: object) -> None:
+        """Changes fields of the history. A damaged one cannot be retried, so it needs no change, and must not fail the call."""
+        with suppress(_pages.Damaged):
+            if history := self._history if self._history_changed else self.history():
+                self.set_history(replace(history.without_pages(), **fields))
 
     def set_history(self, history: Journal | None) -> None:
         """Keeps a journal without pages, or drops the one that was kept."""

@@ -92,12 +92,27 @@ class Limit(NamedTuple):
 class Task:
     """A branch."""
 
-    __slots__ = ("callers", "children", "code", "context", "end", "had", "limits", "on_end", "shielded", "spared", "undoing", "waits")
+    __slots__ = (
+        "callers",
+        "children",
+        "code",
+        "context",
+        "end",
+        "had",
+        "limits",
+        "on_end",
+        "path",
+        "shielded",
+        "spared",
+        "undoing",
+        "waits",
+    )
 
     def __init__(self, work: Awaitable[Any], end: Step[Any]) -> None:
         self.code: Coroutine[Any, Any, Any] = work if isinstance(work, CoroutineType) else _awaited(work)
         self.context = copy_context()  # as in asyncio, a branch has its own context variables, such as the precision of decimal
         self.end = end
+        self.path = ""  # the gathers and their branches that lead to it
         self.on_end: Callable[[Task], None] | None = None
         self.callers: Sequence[FrameType] = ()  # the frames that wait for it in wf.gather
         self.limits: list[Limit] = []
@@ -140,6 +155,7 @@ class Tasks:
         self.failures: dict[object, BaseException] = {}  # for each gather that still waits, the first failure of a branch
         self.insisting: dict[Task, Insisting] = {}  # the branches in which two Cancels were raised
         self.passed_over: set[Task] = set()  # those in which a gather has raised a failure in place of a cancellation
+        self.gathers: dict[str, int] = {}  # how many have begun in each scope
         self._closed = False
         self._dropping = False  # Python ends a generator that the code has left open
         self._escapes = 0  # exceptions that were to make the code leave
@@ -160,9 +176,9 @@ class Tasks:
         """Whether the code does what it has done before, or runs only because it is closed."""
         return self.replaying or self._closed
 
-    def reason(self) -> str:
+    def reason(self, was_cancelled: bool) -> str:
         """What the status of a run says of a cancellation or a failure that has not ended the run."""
-        reasons = ["it was cancelled, and has not ended yet"] if self.cancelled else []
+        reasons = ["it was cancelled, and has not ended yet"] if self.cancelled or was_cancelled else []
         if self.failures:
             reasons.append(failed_branch(next(iter(self.failures.values()))))
         return "; ".join(reasons)
@@ -202,6 +218,10 @@ class Tasks:
     def clean_ups(self) -> int:
         """Within how many finally blocks the code stands that calls the SDK. For a run that began in format 1, they do not count."""
         return clean_ups(branch_frames(3)) if self.rules > 1 else 0
+
+    def scope(self, clean_ups: int) -> str:
+        """Where the code stands, in words that do not depend on the order of results: see _keys."""
+        return self.current.path + ("finally " if clean_ups else "" if self.exception() is None else "except ")
 
     def interrupt(self, handling: BaseException | None, steps: tuple[Step[Any], ...] = ()) -> tuple[Step[Any], ...]:
         """Raises a cancellation or a time-out that has come, unless the current branch is spared it or has had it.
