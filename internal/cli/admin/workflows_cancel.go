@@ -63,8 +63,8 @@ func NewWorkflowsCancel(p *cli.Program) *cobra.Command {
 		Use:   "cancel NAMESPACE/NAME/ID",
 		Short: "Cancel one run",
 		Long: `Cancel one run of a workflow in a running application. The command sends Cancel to the address, behind the messages that wait there, and
-watches the run. The workflow's code gets Cancelled, and may undo its steps. With --force none of its code runs, so nothing is undone. The
-function and the id may also be two arguments.
+watches the run. The workflow's code gets Cancelled, and may undo its steps. With --force none of its code runs, so nothing is undone, and
+the messages that fail before the Cancel become dead letters. The function and the id may also be two arguments.
 
 A second Cancel raises Cancelled again, and so interrupts the undoing. So without --force the command only watches if a Cancel waits
 for the run, or if the run has got one and you do not give --again. It sends none to a run that has not begun.
@@ -136,7 +136,7 @@ func (c *cancellation) send(ctx context.Context, before *workflow.Run, result *c
 	}
 	what := "cancel the run of " + c.word() + "; its code may undo its steps"
 	if c.force {
-		what = "end the run of " + c.word() + " by force; none of its steps is undone"
+		what = "end the run of " + c.word() + " by force; none of its steps is undone, and messages that fail before the Cancel become dead letters"
 	} else if before.Undoing() {
 		what = "cancel the run of " + c.word() + " again; this interrupts the undoing of its steps"
 	}
@@ -283,7 +283,7 @@ func (c *cancellation) advise(r *cancelResult) (text string) {
 	case isMisfit(r.Failure) && !c.force:
 		return text + "\nDeploy the code that began this run. To end the run without undoing it: " + c.nextCommand("workflows", "cancel", address, "--force")
 	case isMisfit(r.Failure) && r.Ahead > 0:
-		return text + "\nA forced Cancel ends a run that fits no code only when it is the first message. Deploy the code that began this run, or " +
+		return text + "\nThe worker has not cleared the way for the forced Cancel yet, and an older one never does. Deploy the code that began this run, or " +
 			"skip each\nmessage before the Cancel, which makes it a dead letter: " + c.nextCommand("skip", address)
 	case r.Failure != nil && r.Ahead > 0:
 		return text + "\nDeploy a fix, or skip each message before the Cancel that fails, which makes it a dead letter: " + c.nextCommand("skip", address)

@@ -34,8 +34,8 @@ const bareType = "json"
 const earlyState = "early"
 
 // RevertWarning is what an operator has to know who reverts a journal.
-const RevertWarning = "this changes the journal of a workflow: timers, replies and requests do not come back, so the run may wait for ever; " +
-	"its later steps are not undone, and may be taken again"
+const RevertWarning = "this changes the journal of a workflow: the run sets its timers and makes its open requests again, and its open calls of plain " +
+	"functions fail; its later steps are not undone, and may be taken again"
 
 // A call of a workflow has CallHeader. A reply that has its value as ReplyHeader is matched to exactly that call.
 const (

@@ -1,0 +1,245 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+// What is known of the retry of a run, besides running and the states of a run that has ended again.
+const (
+	retryRefused = "refused" // no Retry was sent
+	retryPlanned = "planned" // in a dry run
+	retrySent    = "sent"    // the Retry is committed, and the run has not been seen to begin again
+	retryUnknown = "unknown"
+)
+
+// retryReport is the JSON document of the command workflows retry.
+type retryReport struct {
+	DryRun bool          `json:"dryRun"`
+	Runs   []*retriedRun `json:"runs"`
+}
+
+// retriedRun is what the command plans for one address, and what it has seen of that.
+type retriedRun struct {
+	Function    string         `json:"function"`
+	ID          string         `json:"id"`
+	State       string         `json:"state"`
+	Detail      string         `json:"detail"`
+	Plan        *workflow.Plan `json:"plan,omitempty"`
+	Overtaken   bool           `json:"overtaken,omitempty"` // a later run of the queue has ended since
+	Transaction string         `json:"transaction,omitempty"`
+
+	at      protocol.Address
+	message workflow.Retry
+	send    client.Change
+	code    int // the exit code, if this is the only run
+}
+
+// retrying is one run of the command workflows retry.
+type retrying struct {
+	*session
+	change        changeFlags
+	selected      runFilterFlags
+	step          string
+	newKey, force bool
+	timeout       time.Duration
+	runs          []*retriedRun
+}
+
+// NewWorkflowsRetry returns the command workflows retry.
+func NewWorkflowsRetry(p *cli.Program) *cobra.Command {
+	var admin sessionFlags
+	var r retrying
+	cmd := &cobra.Command{
+		Use:   "retry [NAMESPACE/NAME/ID…]",
+		Short: "Run failed or cancelled runs again",
+		Long: `Run a failed or cancelled run again, from the step that failed, or else from its last step. The results of earlier steps stay, and later
+steps are forgotten. The command first says which steps will repeat. They keep their idempotency keys, so a service that has done the work
+need not do it twice. Records that are published again are new records.
+
+A run that has taken steps while it handled an exception may have undone work whose results stay. It is retried only with --force, and so
+is a failed run that has also got a Cancel.
+
+Name addresses, or select failed runs as with workflows list; the flags for the times are --since and --until here.
+
+The command succeeds when it has seen each run begin again. It does not wait for their ends, and a run may fail again. It exits with 7 if a
+run was not seen to begin within --timeout, or if some of several runs are refused.`,
+		Example: `  statefun-kafka workflows retry shop/order/17
+  statefun-kafka workflows retry shop/order/17 --from 'run charge' --new-key
+  statefun-kafka workflows retry --function shop/order --since 12h --dry-run`,
+		ValidArgsFunction: admin.completeAddress(p),
+	}
+	flags := cmd.Flags()
+	r.addFilters(cmd, p, &admin)
+	r.change.addWithoutAbandon(flags)
+	flags.StringVar(&r.step, "from", "", "the step to begin at, by its name in workflows show")
+	flags.BoolVar(&r.newKey, "new-key", false, "give that step a new idempotency key, for a service that remembers its refusal")
+	flags.BoolVar(&r.force, "force", false, "retry a run although it may have undone steps, or has failed and got a Cancel")
+	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin again")
+	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
+		r.session = s
+		return r.run(ctx, args, slices.ContainsFunc(retryFilters, flags.Changed))
+	})
+}
+
+func newRetriedRun(at protocol.Address) *retriedRun {
+	return &retriedRun{Function: at.Type.String(), ID: at.ID, State: retryPlanned, Detail: "nothing was changed", at: at}
+}
+
+func notRetried(code int, format string, args ...any) error {
+	return &cli.Failure{Title: "Not retried", Detail: fmt.Sprintf(format, args...), ExitCode: code}
+}
+
+// checkHistory refuses an address that is busy, or has no history of a failed or cancelled run.
+func (r *retrying) checkHistory(address string, heads *workflow.Run) error {
+	history := heads.History
+	if heads.Ended != nil && heads.Ended.Run == "" { // An SDK that knows no history leaves that of an earlier run.
+		history = nil
+	}
+	switch ended := heads.Outcome(); {
+	case heads.Journal != nil:
+		return notRetried(cli.ExitConflict, "a run of %s is under way", address)
+	case ended == nil:
+		return notRetried(cli.ExitNotFound, "%s has no run that has ended, or its steps are no longer kept", address)
+	case history == nil && ended.State != workflow.Done:
+		return notRetried(cli.ExitNotFound, "the steps of %s are not kept: keep_failed is over, or the run has ended on an SDK that keeps none", address)
+	case history == nil || history.End.State == workflow.Done:
+		return notRetried(cli.ExitConflict, "the last run of %s is done", address)
+	case history.End.Cancel && !r.force:
+		return notRetried(cli.ExitConflict, "a Cancel has come for the run of %s: to run it again all the same, give --force", address)
+	}
+	return nil
+}
+
+// plan makes the checks of the SDK, whose refusal would only be in the function's log.
+func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Run) error {
+	address := run.word()
+	if err := r.checkHistory(address, heads); err != nil {
+		return err
+	}
+	past, err := r.readRun(ctx, run.at, runOfHistory)
+	if err != nil {
+		return err
+	}
+	history := past.History
+	if history == nil || history.End != heads.History.End {
+		return notRetried(cli.ExitConflict, "the run of %s has just changed: see %s", address, r.showCommand(run))
+	}
+	run.Overtaken = heads.Earlier() != nil
+	run.Plan = history.PlanRetry(r.step)
+	switch {
+	case run.Plan == nil:
+		return notRetried(cli.ExitNotFound, "the run of %s has no step %q: take the name from %s", address, r.step, r.showCommand(run))
+	case len(run.Plan.Undone) > 0 && !r.force:
+		return notRetried(cli.ExitConflict, "the run of %s may have undone steps, by %s, and would go on as if it had not: "+
+			"name the first undone step with --from, and give --force", address, stepNames(run.Plan.Undone))
+	}
+	switch waits, err := r.isWaiting(ctx, run.at, workflow.RetryType); {
+	case err != nil:
+		return err
+	case waits: // It may name another step, and would win.
+		return notRetried(cli.ExitConflict, "a Retry waits for %s already: see %s", address, r.nextCommand("address", wording.Address(run.at.String())))
+	}
+	run.message = workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: r.step, NewKey: r.newKey, Force: r.force}
+	message, err := json.Marshal(run.message)
+	run.send = client.Send(run.at, adminapi.Message{Type: workflow.RetryType, Bytes: message})
+	return err
+}
+
+// inState returns the runs that are in a state.
+func (r *retrying) inState(state string) []*retriedRun {
+	return slices.DeleteFunc(slices.Clone(r.runs), func(run *retriedRun) bool { return run.State != state })
+}
+
+// carryOut announces the plans, asks the user, sends the messages, and watches the runs.
+func (r *retrying) carryOut(ctx context.Context) error {
+	planned := r.inState(retryPlanned)
+	if len(planned) == 0 {
+		return r.report()
+	}
+	what := r.announcement(planned)
+	if err := r.confirm(ctx, &r.change, what, r.dryRunOf(ctx, planned[0].send)); err != nil {
+		return err
+	}
+	if !r.asJSON && (r.change.yes || r.change.dryRun) { // Otherwise the question has shown it.
+		fmt.Fprintln(r.Out, what)
+	}
+	for _, run := range planned {
+		r.sendTo(ctx, run)
+	}
+	lookUntil(ctx, r.timeout, func() bool {
+		for _, run := range r.inState(retrySent) {
+			r.lookAt(ctx, run)
+		}
+		return len(r.inState(retrySent)) == 0
+	})
+	for _, run := range r.inState(retrySent) {
+		run.Detail += r.adviseOn(ctx, run)
+	}
+	return r.report()
+}
+
+func (r *retrying) sendTo(ctx context.Context, run *retriedRun) {
+	if ctx.Err() != nil {
+		run.fail(context.Cause(ctx))
+		return
+	}
+	if done, err := r.api.Change(ctx, run.send, client.How{DryRun: r.change.dryRun}); err != nil {
+		run.fail(err)
+	} else if !r.change.dryRun {
+		run.State, run.Transaction = retrySent, done.Transaction
+	}
+}
+
+// lookAt notes what the states of the address prove. Only a later epoch shows that the run has begun again. A restart keeps the epoch under
+// another id, and a new run begins with epoch 0.
+func (r *retrying) lookAt(ctx context.Context, run *retriedRun) {
+	const unseen = "the Retry is committed, but the run has not been seen to begin again"
+	now, err := r.readRun(ctx, run.at, withoutSteps)
+	if err != nil {
+		run.note(retrySent, cli.ExitPartial, unseen+"; the last look at it has failed: "+cli.ExplainAPIError(err))
+		return
+	}
+	id, epoch := run.message.Run, run.message.Epoch
+	switch end := now.EndAfter(epoch); {
+	case now.History != nil && now.History.Run == id && now.History.Epoch == epoch:
+		run.note(retrySent, cli.ExitPartial, unseen)
+	case now.Journal != nil && now.Journal.Epoch > epoch:
+		run.note(workflow.Running, cli.ExitOK, "the run has begun again; to follow it: "+r.showCommand(run))
+	case end != nil && end.State != workflow.Done:
+		run.note(end.State, cli.ExitOK, "the run has begun again, and has ended as "+end.State+": "+end.Reason)
+	case end != nil, now.Ended != nil && now.Ended.Run == id && now.Ended.State == workflow.Done: // A later message may have removed its End.
+		run.note(workflow.Done, cli.ExitOK, "the run has begun again, and is done")
+	default:
+		run.note(retryUnknown, cli.ExitUnknown,
+			"the Retry is committed, but the address has gone on to another run or to none, so it is unknown whether this one began again: see "+r.showCommand(run))
+	}
+}
+
+func (run *retriedRun) note(state string, code int, detail string) {
+	run.State, run.code, run.Detail = state, code, detail
+}
+
+// fail notes an error from before the Retry was known to be committed, if there is one.
+func (run *retriedRun) fail(err error) {
+	if err == nil {
+		return
+	}
+	if code := cli.ExitCodeOf(err); code == cli.ExitUnknown {
+		run.note(retryUnknown, code, cli.ExplainAPIError(err))
+	} else {
+		run.note(retryRefused, code, "not retried: "+cli.ExplainAPIError(err))
+	}
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+// mostStepNames is how many steps a list for people names. The JSON document has all.
+const mostStepNames = 20
+
+func (run *retriedRun) word() string { return wording.AddressWord(run.at.String()) }
+
+func (r *retrying) showCommand(run *retriedRun) string {
+	return r.nextCommand("workflows", "show", wording.Address(run.at.String()))
+}
+
+func stepNames(names []string) string {
+	text := cli.QuoteUnprintable(strings.Join(names[:min(len(names), mostStepNames)], ", "))
+	if len(names) > mostStepNames {
+		text += fmt.Sprintf(", and %d more, which --dry-run --output json lists", len(names)-mostStepNames)
+	}
+	return text
+}
+
+// announcement says what will repeat. Runs with the same plan share their lines.
+func (r *retrying) announcement(planned []*retriedRun) string {
+	var plans, lines []string
+	runsWith := map[string][]*retriedRun{}
+	for _, run := range planned {
+		plan := r.describePlan(run.Plan)
+		if run.Overtaken {
+			plan += "\n  a later run of the same id has ended since, so this one comes out of its order"
+		}
+		if runsWith[plan] == nil {
+			plans = append(plans, plan)
+		}
+		runsWith[plan] = append(runsWith[plan], run)
+	}
+	for _, plan := range plans {
+		who := runsWith[plan][0].word()
+		if others := len(runsWith[plan]) - 1; others > 0 {
+			who += " and " + cli.Count(others, "other run")
+		}
+		lines = append(lines, "retry "+who+" "+plan)
+	}
+	if refused := len(r.runs) - len(planned); refused > 0 {
+		lines = append(lines, "leave out "+cli.Count(refused, "run")+" that cannot be retried")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (r *retrying) describePlan(plan *workflow.Plan) string {
+	text := "from the start"
+	if plan.From != "" {
+		text = fmt.Sprintf("from the step %q", plan.From)
+	}
+	text += ", keeping " + cli.Count(plan.Kept, "result")
+	list := func(label string, names []string) {
+		if len(names) > 0 {
+			text += "\n  " + label + ": " + stepNames(names)
+		}
+	}
+	list("repeats at once", plan.Again)
+	list("repeats if the code gets there again", plan.Later)
+	list("may have undone steps, which is not taken back", plan.Undone)
+	switch {
+	case len(plan.Again)+len(plan.Later) == 0:
+		return text + "\n  no step with an effect repeats"
+	case r.newKey:
+		return text + fmt.Sprintf("\n  %q gets a new idempotency key, so its work may be done twice; the other keys stay", plan.From)
+	}
+	return text + "\n  the idempotency keys stay"
+}
+
+// adviseOn says where to look for a run that was not seen to begin again.
+func (r *retrying) adviseOn(ctx context.Context, run *retriedRun) string {
+	if address, err := r.api.Address(ctx, run.at); err == nil && address.WaitingInputs == 0 {
+		return "; no message waits, so the function may have refused it, as when no version of the code fits the steps: see the function's log"
+	}
+	return "; to see whether it waits, and why: " + r.nextCommand("address", wording.Address(run.at.String()))
+}
+
+// report prints what is known of each run, and chooses the exit code.
+func (r *retrying) report() error {
+	err := r.print(retryReport{r.change.dryRun, append([]*retriedRun{}, r.runs...)}, func() error {
+		for _, run := range r.runs {
+			fmt.Fprintf(r.Out, "%s: %s\n", run.word(), cli.Flatten(run.Detail))
+		}
+		if len(r.runs) == 0 {
+			fmt.Fprintln(r.Out, "no run was found that matches and still needs a retry")
+		}
+		return nil
+	})
+	left, code := 0, cli.ExitPartial
+	for _, run := range r.runs {
+		if run.code != cli.ExitOK {
+			left++
+		}
+	}
+	if err != nil || left == 0 {
+		return err
+	}
+	if len(r.runs) == 1 {
+		code = r.runs[0].code
+	}
+	return cli.StderrOnly(notRetried(code, "refused, or not seen to begin again: %d of %s", left, cli.Count(len(r.runs), "run")))
+}
