@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -60,8 +61,9 @@ func newEndpoint(url string, o *Options) (*endpoint, error) {
 // call makes a call as a worker would that has just started: the first request has no states, so the SDK says what it declares before it
 // runs the function. A failure of the function is a result. An error ends the rehearsal.
 func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error) {
+	var asked []protocol.StateSpec
 	for range mostRounds {
-		states, retyped := e.states(c)
+		states, retyped := e.states(c, asked)
 		if retyped != nil {
 			return &result{failures: retyped}, nil
 		}
@@ -74,12 +76,13 @@ func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error)
 			return r, err
 		}
 		e.declare(c.Target.Type, r.answer.Missing)
+		asked = append(asked, r.answer.Missing...)
 	}
 	return failure(refused, "the function asks for states again and again"), nil
 }
 
 // states are those that the function declares, with their recorded values. A value of another type is not sent, as by a worker.
-func (e *endpoint) states(c *recording.Call) (states []protocol.StateValue, retyped []finding) {
+func (e *endpoint) states(c *recording.Call, asked []protocol.StateSpec) (states []protocol.StateValue, retyped []finding) {
 	if c.Generation == protocol.Generation2 { // its module declares them
 		return c.States, nil
 	}
@@ -95,14 +98,33 @@ func (e *endpoint) states(c *recording.Call) (states []protocol.StateValue, rety
 		}
 		states = append(states, s)
 	}
+	if slices.ContainsFunc(e.declared[c.Target.Type], func(s protocol.StateSpec) bool { return s.Type == workflow.JournalType }) {
+		states = withPages(states, c, asked)
+	}
 	return states, retyped
 }
 
+// withPages adds the pages of a workflow: those of the recorded call, and those that this call has asked for. A workflow declares pages on demand,
+// and where it stores an entry depends on which pages it is sent. So the pages that other calls have asked for would make equal code differ.
+func withPages(states []protocol.StateValue, c *recording.Call, asked []protocol.StateSpec) []protocol.StateValue {
+	further := slices.Clone(c.States)
+	for _, spec := range asked {
+		further = append(further, protocol.StateValue{Name: spec.Name})
+	}
+	for _, page := range further {
+		if !slices.ContainsFunc(states, func(s protocol.StateValue) bool { return s.Name == page.Name }) {
+			states = append(states, page)
+		}
+	}
+	return states
+}
+
+// declare notes the states that all further calls of a function get.
 func (e *endpoint) declare(fn protocol.TypeName, missing []protocol.StateSpec) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, spec := range missing {
-		if !slices.ContainsFunc(e.declared[fn], func(s protocol.StateSpec) bool { return s.Name == spec.Name }) {
+		if spec.Type != workflow.PageType && !slices.ContainsFunc(e.declared[fn], func(s protocol.StateSpec) bool { return s.Name == spec.Name }) {
 			e.declared[fn] = append(e.declared[fn], spec)
 		}
 	}
