@@ -142,6 +142,8 @@ func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Ru
 	switch {
 	case run.Plan == nil:
 		return notRetried(cli.ExitNotFound, "the run of %s has no step %q: take the name from %s", address, r.step, r.showCommand(run))
+	case r.newKey && !slices.Contains(slices.Concat(run.Plan.Again, run.Plan.Later), run.Plan.From):
+		return notRetried(cli.ExitUsage, "--new-key: the retry of %s begins at no step that has an idempotency key: name one with --from", address)
 	case len(run.Plan.Undone) > 0 && !r.force:
 		return notRetried(cli.ExitConflict, "the run of %s may have undone steps, by %s, and would go on as if it had not: "+
 			"name the first undone step with --from, and give --force", address, stepNames(run.Plan.Undone))

@@ -56,7 +56,9 @@ func (r *retrying) announcement(planned []*retriedRun) string {
 
 func (r *retrying) describePlan(plan *workflow.Plan) string {
 	text := "from the start"
-	if plan.From != "" {
+	if plan.BeforeCancel {
+		text = "from where the Cancel reached it"
+	} else if plan.From != "" {
 		text = fmt.Sprintf("from the step %q", plan.From)
 	}
 	text += ", keeping " + cli.Count(plan.Kept, "result")

@@ -35,6 +35,7 @@ func TestRetryRefusesWhatTheRunWouldRefuse(t *testing.T) {
 		for _, wrong := range []string{"", "--state done", "--function shop/cart --from 12h", "--since 1h --until 2h", "shop/cart/good --prefix g"} {
 			app.Run(clitest.ExitUsage, strings.Fields("workflows retry --yes "+wrong)...)
 		}
+		app.Run(clitest.ExitUsage, "workflows", "retry", "shop/cart/unwanted", "--force", "--new-key", "--yes") // It has no step.
 		app.Run(clitest.ExitOK, "workflows", "retry", "shop/cart/undone", "--force", "--dry-run")
 		out, _ := app.Run(clitest.ExitPartial, "workflows", "retry", "shop/cart/good", "shop/cart/undone", "shop/cart/good-too", "--dry-run")
 		clitest.HasInOrder(t, out, "shop/cart/good and 1 other run", "leave out 1 run", "shop/cart/undone: not retried")

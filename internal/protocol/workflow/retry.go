@@ -23,6 +23,8 @@ type Plan struct {
 	// Undone are those of Later that may have undone steps whose results stay. A Retry needs Force then.
 	Undone []string `json:"undoing,omitempty"`
 	Kept   int      `json:"keptResults"`
+	// BeforeCancel says that the run goes on from where its first Cancel reached it, because the step is not before that.
+	BeforeCancel bool `json:"beforeCancel,omitempty"`
 }
 
 // PlanRetry returns what a Retry from a step does to a history. An empty name stands for the step of its end. It returns nil if there is no such step.
@@ -35,6 +37,8 @@ func (j *Journal) PlanRetry(step string) *Plan {
 	cut := j.cutAt(from)
 	for i := range j.Steps {
 		switch s := &j.Steps[i]; {
+		case s.is(cancelStep) && s.Done == cut:
+			plan.BeforeCancel = true
 		case !s.is(runStep, callStep, requestStep, sendStep, publishStep):
 		case s.Left && !s.Undo: // It was taken back before it had an effect.
 		case s.Turn >= cut:

@@ -20,11 +20,11 @@ func TestARetryKeepsWhatCameBeforeItsStepAndBeforeACancel(t *testing.T) {
 		{Name: "run g", Turn: 4, Done: 6, Undo: true},
 	}}
 	for step, want := range map[string]string{
-		"":       "&{ [] [run a send b run c run d call f run g] [run g] 0}",
-		"send b": "&{send b [run a] [send b run c run d call f run g] [run g] 0}",
-		"run c":  "&{run c [run c run d] [run g] [run g] 2}",
-		"sleep":  "&{sleep [] [run g] [run g] 4}",
-		"run g":  "&{run g [] [run g] [run g] 4}",
+		"":       "&{ [] [run a send b run c run d call f run g] [run g] 0 false}",
+		"send b": "&{send b [run a] [send b run c run d call f run g] [run g] 0 false}",
+		"run c":  "&{run c [run c run d] [run g] [run g] 2 false}",
+		"sleep":  "&{sleep [] [run g] [run g] 4 true}",
+		"run g":  "&{run g [] [run g] [run g] 4 true}",
 		"run x":  "<nil>",
 	} {
 		if got := fmt.Sprint(history.PlanRetry(step)); got != want {
