@@ -3,9 +3,11 @@ package task
 import (
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -91,11 +93,24 @@ func (p *pass) nextIsDue(now time.Time, states *Registry) bool {
 		return false
 	}
 	for s := range p.unknown {
-		if states.find(s.function, s.name) != nil {
+		if states.expiresAs(s.function, s.name) != nil {
 			return true
 		}
 	}
 	return now.UnixMilli() >= p.earliest
+}
+
+// expiresAs returns the declaration that says whether a state expires, or nil. A workflow declares the pages of its history only when it needs
+// them, which after a restart may be never. They expire as the history does.
+func (r *Registry) expiresAs(fn protocol.TypeName, name string) *protocol.StateSpec {
+	if spec := r.find(fn, name); spec != nil {
+		return spec
+	}
+	head, _, _ := strings.Cut(name, "_")
+	if spec := r.find(fn, head); spec != nil && spec.Type == workflow.HistoryType {
+		return spec
+	}
+	return nil
 }
 
 // beginPass begins with the rows that are not committed yet, which may reach the store behind the pass.
@@ -187,7 +202,7 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 		t.sweepWeb(address, key)
 		return nil
 	}
-	spec := t.Registry.find(address.Type, name)
+	spec := t.Registry.expiresAs(address.Type, name)
 	if spec == nil {
 		t.expiry.kept++
 		t.expiry.unknown[stateName{address.Type, name}] = true

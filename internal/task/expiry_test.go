@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -74,6 +75,19 @@ func TestASweepReadsNothingWhileItCanDeleteNothing(t *testing.T) {
 	d.declare()
 	if _, left := d.sweepEachSecond(1000, 1001); left != 0 {
 		t.Errorf("%d expired states are left", left)
+	}
+}
+
+func TestThePagesOfAHistoryExpireAlthoughTheyAreNotDeclared(t *testing.T) {
+	for typename, want := range map[string]int{workflow.HistoryType: 0, "shop/History": 1} {
+		d, a := newCountingDisk(), address("f/0")
+		d.task.ImportValue(a, "history_1", state.Value{Type: workflow.PageType, Bytes: []byte("{}")}, time.Unix(5, 0))
+		d.sweepEachSecond(0, 10)
+		d.task.Registry.Declare(a.Type, []protocol.StateSpec{{Name: "history", Type: typename, Mode: protocol.ExpireAfterWrite}})
+		d.sweepEachSecond(10, 11)
+		if left := len(d.kind(state.KindValue)); left != want {
+			t.Errorf("beside a history of type %s, %d states are left, want %d", typename, left, want)
+		}
 	}
 }
 
