@@ -25,6 +25,7 @@ const (
 	RowOutbox           RowKind = "outbox"
 	RowBarrier          RowKind = "barrier"
 	RowHTTPRequest      RowKind = "http-request"
+	RowHTTPPart         RowKind = "http-request-part"
 	RowWebEnded         RowKind = "web-ended"
 	RowWebOpen          RowKind = "web-open"
 	RowWebAnswer        RowKind = "web-answer"
@@ -60,6 +61,7 @@ var RowKinds = []RowDescription{
 	{Kind: RowBarrier, prefix: []byte{state.KindBarrier}},
 	{Kind: RowHTTPRequest, prefix: []byte{state.KindOutbox}, has: isHTTPRequest,
 		What: "open HTTP requests to services", Loss: "their functions get no answers"},
+	{Kind: RowHTTPPart, prefix: []byte{state.KindOutbox}, has: isHTTPPart},
 	{Kind: RowWebEnded, prefix: state.NamespacePrefix(state.KindValue, protocol.HTTPNamespace),
 		What: "kept answers and Idempotency-Keys of web clients", Loss: "a request that is repeated takes effect again"},
 	{Kind: RowWebOpen, prefix: state.NamespacePrefix(state.KindValue, protocol.HTTPNamespace), has: isWebOpen,
@@ -97,6 +99,12 @@ var httpRequestStart = append([]byte{1, 0, 1, byte(len(httprequest.Type))}, http
 func isHTTPRequest(value []byte) bool {
 	o, err := state.ParseOutbox(value)
 	return err == nil && bytes.HasPrefix(o.Payload, httpRequestStart)
+}
+
+// isHTTPPart recognizes a further row of a large request, which is a record for the topic +.
+func isHTTPPart(value []byte) bool {
+	o, err := state.ParseOutbox(value)
+	return err == nil && bytes.HasPrefix(o.Payload, []byte{1, 1, '+'})
 }
 
 func isWebOpen(value []byte) bool {

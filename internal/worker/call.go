@@ -273,9 +273,12 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 	}
 	for _, entry := range c.Outbox {
 		p.outbox.Put(w.now, c.Target.ID, entry.Target, entry.Payload)
+		for _, part := range entry.Parts {
+			p.outbox.Put(w.now, c.Target.ID, entry.Target, part)
+		}
 	}
 	if len(c.Ends) > 0 {
-		w.addEnds(c)
+		w.addEnds(p, c)
 	}
 	for _, m := range c.Mismatches {
 		w.failures.Mismatched(c, m, w.now)

@@ -7,8 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/runs"
 )
 
@@ -38,9 +40,12 @@ func newRunMetrics(f factory) runs.Metrics {
 	}
 }
 
-// addEnds adds the runs that an answer has ended to the next transaction.
-func (w *runningWorker) addEnds(c *calls.Call) {
+// addEnds adds the runs that an answer has ended to the next transaction, and withdraws the steps of those that are not done.
+func (w *runningWorker) addEnds(p *partition, c *calls.Call) {
 	for i := range c.Ends {
+		if end := &c.Ends[i]; end.State != workflow.Done {
+			p.outbox.Withdraw(httpout.MarkOf(c.Target, end.Run, end.Epoch))
+		}
 		for _, r := range w.runs.Add(&w.next.ends, c.Target, &c.Ends[i], w.now) {
 			w.next.addRecord(r)
 		}

@@ -57,6 +57,16 @@ def upper(text: str) -> str:
     return text.upper()
 
 
+@pytest.mark.parametrize(("mib", "said"), [(3, "3145728"), (16, "its arguments have 16777227 bytes, and 16777216 are allowed")])
+def test_arguments_need_not_fit_a_record_and_fail_the_step_beyond_their_limit(mib, said):
+    def length(text: str) -> int:
+        return len(text)
+
+    kit = play(program(length, random.Random(1).randbytes(mib << 19).hex())[0])
+    kit.send("t/w", "k", 1)
+    assert [said in each for each in out(kit)] == [True, True]
+
+
 def test_an_edited_prompt_strands_no_run():
     kit = play(program(upper, "be kind")[0])
     kit.deploy(program(upper, "be brief")[0])
@@ -202,15 +212,6 @@ def test_a_result_that_cannot_be_stored_is_paid_for_once(result, why):
     (said,) = out(play(program(lambda: result)[0]))
     assert "in attempt 1" in said
     assert why in said
-
-
-def test_long_arguments_work_or_are_refused_by_name():
-    def count(text: str) -> int:
-        return len(text)
-
-    assert out(play(program(count, "four" * 1_000_000)[0])) == ["4000000"]
-    with pytest.raises(AssertionError, match=r"egress t/step\.ask: it has \d+ bytes"):
-        play(program(count, random.Random(1).randbytes(1_200_000).hex())[0])
 
 
 def test_a_mock_takes_the_place_of_a_step_which_can_be_held_and_repeated():

@@ -59,8 +59,11 @@ spec:
 kind: io.statefun.kafka.v1/egress
 spec: {id: t/far, address: %q}
 ---
+kind: io.statefun.endpoints.v2/http
+spec: {functions: bank/*, urlPathTemplate: %q}
+---
 kind: statefun-kafka.v1/http-egress
-spec: {id: t/bank, url: %q, paused: %v}
+spec: {id: t/bank, endpoint: bank/*, paused: %v}
 ---
 kind: statefun-kafka.v1/http-ingress
 spec:
@@ -102,7 +105,8 @@ func (s *stocked) function(ctx statefun.Context, m statefun.Message) error {
 	case "remind":
 		ctx.SendAfterWithCancellationToken(stockedDelay, token, to(ctx.Self(), "reminded"))
 	case "ask":
-		ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("t/bank"), Topic: "http", Value: []byte(`{"path": "charges"}`)})
+		request := `{"path": "charges"` + strings.Repeat(" ", 600<<10) + "}" // with two parts
+		ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("t/bank"), Topic: "http", Value: []byte(request)})
 	case "tell":
 		ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("t/far"), Topic: "out", Value: []byte("told")})
 	case "fail":
@@ -306,6 +310,7 @@ var handlings = map[task.RowKind]handling{
 			"backlog --output json": `"openRequests": 1`, "status": "t/bank", "requests": "t/f/bank", "/": "/service?name=t%2Fbank", "/service?name=t/bank": "t/f/bank",
 		},
 		goesOn: func(s *stocked) { s.hears.Await(s.t, "bank answered 2") }},
+	task.RowHTTPPart: {rows: 2, exempt: "it is shown and goes on with its request"},
 	task.RowWebEnded: {rows: 1, exported: "kept answers and Idempotency-Keys of web clients (1)", exempt: "nothing waits, and only its client may see an answer",
 		goesOn: func(s *stocked) { s.gets("t/f/kept", "count", "200 1") }},
 	task.RowWebOpen: {rows: 3, exported: "open requests of web clients (3)",

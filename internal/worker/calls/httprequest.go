@@ -3,7 +3,6 @@ package calls
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,19 +29,28 @@ func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) erro
 	if request.Share != "" {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: httpout.HeaderShare, Value: []byte(request.Share)})
 	}
-	if overlaps(argument) {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: httpout.HeaderOverlap, Value: []byte("1")})
-	}
+	r.Headers = appendKeptHeaders(r.Headers, argument)
 	if a.Trace != nil {
 		a.traceRecord(r)
 	}
-	return c.addToOutbox(a, OutboxEntry{to.name, outbox.AppendRecord(nil, r)}, "egress "+to.name+": a request")
+	entry := OutboxEntry{Target: to.name}
+	// A worker that knows no parts refuses an egress with an endpoint. A request without an answer has to fit into a dead letter.
+	if size := c.Sizes.RecordBytes()/2 - len(a.Target.ID) - outboxOverhead; to.http.Endpoint != nil && request.Answer && size > outboxOverhead && len(r.Value) > size {
+		entry.Parts = httpout.Split(r, &request, size)
+	}
+	entry.Payload = outbox.AppendRecord(nil, r)
+	return c.addToOutbox(a, entry, "egress "+to.name+": a request")
 }
 
-// overlaps reports whether the value of a request has httpout.HeaderOverlap.
-func overlaps(argument []byte) bool {
-	headers, err := protocol.Metadata(argument)
-	return err == nil && slices.ContainsFunc(headers, func(h protocol.KafkaHeader) bool { return h.Key == httpout.HeaderOverlap })
+// appendKeptHeaders appends those headers of a request's value that its row keeps.
+func appendKeptHeaders(to []kgo.RecordHeader, argument []byte) []kgo.RecordHeader {
+	headers, _ := protocol.Metadata(argument) // A request needs no headers.
+	for _, h := range headers {
+		if h.Key == httpout.HeaderOverlap || h.Key == httpout.HeaderRun {
+			to = append(to, kgo.RecordHeader(h))
+		}
+	}
+	return to
 }
 
 // requestIn finds the JSON of a request. The official Go SDK can only send Kafka records, whose value it is then; their topic means nothing.

@@ -14,7 +14,7 @@ func (s *Service) attach(feed *partitionFeed) {
 	if before := s.feeds[feed.Partition]; before != nil {
 		s.detach(before)
 	}
-	s.feeds[feed.Partition], feed.shares = feed, map[*request]share{}
+	s.feeds[feed.Partition], feed.shares, feed.marks = feed, map[*request]share{}, map[*request]id{}
 	for _, d := range s.drains {
 		d.take(feed)
 	}
@@ -37,7 +37,7 @@ func (s *Service) detach(feed *partitionFeed) {
 		s.count(q.address.function, -1)
 	}
 	s.addresses -= len(feed.addresses)
-	feed.first, feed.last, feed.addresses, feed.shares = nil, nil, nil, nil
+	feed.first, feed.last, feed.addresses, feed.shares, feed.marks = nil, nil, nil, nil, nil
 	s.fresh.keep(func(a *address) bool { return a.feed != feed })
 	s.again.keep(func(r *run) bool { return r.request != nil })
 	s.failed.keep(func(r *run) bool { return r.request != nil })
@@ -53,6 +53,9 @@ func (s *Service) add(feed *partitionFeed, all []facts) {
 	}
 	for i := range all {
 		f := &all[i]
+		if f.isPart {
+			continue
+		}
 		fn := s.functions[f.function]
 		if fn == nil {
 			fn = &function{name: f.function}
@@ -67,10 +70,10 @@ func (s *Service) add(feed *partitionFeed, all []facts) {
 			feed.addresses[of] = a
 			s.addresses++
 		}
-		q := &request{address: a, seq: f.seq, since: f.since, id: f.id, key: f.key, bytes: f.bytes, inherited: f.seq < feed.Inherited}
+		q := &request{address: a, seq: f.seq, since: f.since, id: f.id, key: f.key, bytes: f.bytes, hasParts: f.hasParts, inherited: f.seq < feed.Inherited}
 		q.overlaps = f.overlaps && s.Egress.PerAddress == 1 // The default is there for the order. Any other number is a limit.
 		q.doubtful = q.inherited && a.mayHaveBegun(q, s.Egress.PerAddress)
-		feed.link(q, f.share)
+		feed.link(q, f)
 		a.requests++
 		if r := s.kept[q.id]; r != nil {
 			delete(s.kept, q.id)
@@ -105,9 +108,12 @@ func (s *Service) forgetOthers(feed *partitionFeed) {
 	}
 }
 
-func (f *partitionFeed) link(q *request, of share) {
-	if of != noShare {
-		f.shares[q] = of
+func (f *partitionFeed) link(q *request, row *facts) {
+	if row.share != noShare {
+		f.shares[q] = row.share
+	}
+	if row.mark != (id{}) {
+		f.marks[q] = row.mark
 	}
 	q.older = f.last
 	if f.last == nil {
@@ -121,6 +127,7 @@ func (f *partitionFeed) link(q *request, of share) {
 
 func (f *partitionFeed) unlink(q *request) {
 	delete(f.shares, q)
+	delete(f.marks, q)
 	if q.older != nil {
 		q.older.newer = q.newer
 	} else {

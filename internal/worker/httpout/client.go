@@ -77,7 +77,7 @@ const (
 	faultTimeout    = "timeout"    // no answer in time
 	faultConnection = "connection" // no connection, or it ended before there was an answer
 	faultTooLarge   = "too-large"  // the answer is larger than the egress allows
-	faultEnded      = "ended"      // by an operator
+	faultEnded      = "ended"      // by an operator, or because its run has ended
 
 	// No answer has these: a row that is no request becomes a dead letter, and one that cannot be read ends the worker.
 	faultInvalid = "invalid"

@@ -30,12 +30,14 @@ type partitionFeed struct {
 	ended   chan struct{} // there is something in done
 	oldest  atomic.Int64  // when the first row was put that waits, in milliseconds; 0: none waits
 
-	mu   sync.Mutex
-	done []*run
+	mu        sync.Mutex
+	done      []*run
+	withdrawn []string // see Withdraw
 
 	// Only the service's decide touches these.
 	addresses   map[sender]*address
 	shares      map[*request]share // of the requests that have one; a field would make all requests larger
+	marks       map[*request]id    // the same for the digests of marks, see MarkOf
 	first, last *request           // in the order of their rows
 	leaving     bool               // no more attempts begin, see Drain
 }
@@ -80,6 +82,7 @@ func (f *partitionFeed) Run(ctx context.Context) {
 
 // read gives the service the facts of all rows from a sequence number on, and returns the number that follows the last row.
 func (f *partitionFeed) read(from uint64) (next uint64, err error) {
+	withdrawn := f.takeWithdrawn() // BEFORE the rows are read, so that all requests with these marks are found
 	_, to := state.PrefixRange(state.OutboxPrefix(f.Target))
 	for {
 		var all []facts
@@ -93,7 +96,9 @@ func (f *partitionFeed) read(from uint64) (next uint64, err error) {
 		}
 		if len(all) > 0 {
 			from = all[len(all)-1].seq + 1
-			f.service.post(func() { f.service.add(f, all) })
+			f.service.post(func() { f.service.add(f, all); f.service.withdraw(f, withdrawn) })
+		} else if len(withdrawn) > 0 {
+			f.service.post(func() { f.service.withdraw(f, withdrawn) })
 		}
 		if len(all) < readRows {
 			return from, nil
@@ -176,6 +181,12 @@ func (f *partitionFeed) result(r *run) (result outbox.Result, there bool, err er
 		return result, false, errors.New(r.outcome.why)
 	}
 	if result, err = resultOf(item, r.outcome, func(e *protocol.Envelope) bool { return s.Fits(s.ctx, e) == nil }); err != nil {
+		return result, false, err
+	}
+	err = f.parts(&item, func(row outbox.Item, _ []byte) {
+		result.Parts = append(result.Parts, outbox.Item{Seq: row.Seq, Bytes: row.Bytes})
+	})
+	if err != nil {
 		return result, false, err
 	}
 	result.Removing = r.removing

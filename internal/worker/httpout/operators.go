@@ -143,7 +143,7 @@ func (s *Service) Body(ctx context.Context, id string) (body []byte, err error) 
 	if err != nil {
 		return nil, err
 	}
-	item, there, err := feed.item(seq)
+	item, there, err := feed.whole(seq)
 	if err != nil {
 		return nil, err
 	} else if !there {

@@ -23,6 +23,7 @@ type request struct {
 	inherited    bool // its row was there when the worker took the partition over
 	doubtful     bool // and no earlier request of its address kept the last owner from making it
 	overlaps     bool // see HeaderOverlap
+	hasParts     bool // see Split
 }
 
 func (r *request) idempotencyKey() string {

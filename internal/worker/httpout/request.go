@@ -21,6 +21,8 @@ const (
 	// HeaderOverlap marks a request that need not wait for other marked requests of its address. A function sets it on the request's value, and the
 	// row keeps it. An older worker ignores both, and makes the requests one by one.
 	HeaderOverlap = "statefun.http/overlap"
+	// HeaderRun is set and kept in the same way. It has RUN.EPOCH of a workflow's run that does not want the request once it has ended as failed or cancelled.
+	HeaderRun = "statefun.http/run"
 )
 
 // A Request is what a function asks a service.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -17,15 +18,17 @@ import (
 
 // facts are what is kept in memory of a row that waits.
 type facts struct {
-	seq      uint64
-	since    int64 // in milliseconds
-	bytes    int32
-	id       id
-	key      string // of the request itself; empty: it is the id
-	function protocol.TypeName
-	sender   string
-	share    share
-	overlaps bool
+	seq              uint64
+	since            int64 // in milliseconds
+	bytes            int32
+	id               id
+	key              string // of the request itself; empty: it is the id
+	function         protocol.TypeName
+	sender           string
+	share            share
+	mark             id // the digest of its mark; zero: it has none
+	overlaps         bool
+	isPart, hasParts bool
 }
 
 // An id is that of a row as a UUID. It is the same in each repeat of a request, by whatever worker, and after a restore.
@@ -57,6 +60,9 @@ func factsOf(key, value []byte) (f facts, err error) {
 	if err != nil {
 		return f, err
 	}
+	if _, isPart := outbox.ParsePart(item.Payload); isPart {
+		return facts{seq: item.Seq, isPart: true}, nil
+	}
 	f = facts{seq: item.Seq, since: item.Since.UnixMilli(), bytes: int32(item.Bytes), id: idOf(item.ID), sender: item.Sender}
 	s, err := storedOf(item.Payload)
 	if errors.Is(err, protocol.ErrNewer) {
@@ -65,6 +71,10 @@ func factsOf(key, value []byte) (f facts, err error) {
 		return f, nil //nolint:nilerr // it is refused when its turn comes
 	}
 	f.function, f.share, f.overlaps = s.function, shareNamed(s.share), s.overlaps
+	f.hasParts, f.bytes = s.size > 0, f.bytes+int32(s.size)
+	if s.run != "" {
+		f.mark = idOf(markOf(s.address(item.Sender), s.run))
+	}
 	if bytes.Contains(s.value, []byte(`"key"`)) {
 		var own struct{ Key string }
 		if json.Unmarshal(s.value, &own) == nil {
@@ -85,9 +95,11 @@ func itemOf(key, value []byte) (outbox.Item, error) {
 
 // stored is the payload of a row.
 type stored struct {
+	size     int // of its parts; 0: it has none
 	function protocol.TypeName
 	value    []byte // the JSON of the request, without its share
 	share    string
+	run      string // see HeaderRun
 	overlaps bool
 	trace    *protocol.Trace // that goes on in the service, and with the answer; nil: none
 }
@@ -114,7 +126,11 @@ func storedOf(payload []byte) (s stored, err error) {
 	if s.function.Name == "" {
 		return s, errNoRequest
 	}
-	s.value, s.share, s.overlaps = record.Value, headers[HeaderShare], headers[HeaderOverlap] != ""
+	s.value, s.share, s.run, s.overlaps = record.Value, headers[HeaderShare], headers[HeaderRun], headers[HeaderOverlap] != ""
+	if text := headers[headerSize]; text != "" {
+		size, _ := strconv.ParseUint(text, 10, 31) // Split has written it
+		s.size = int(size)
+	}
 	return s, nil
 }
 

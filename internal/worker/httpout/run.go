@@ -31,6 +31,8 @@ type run struct {
 	retrying bool
 	end      func() // ends the attempt under way
 
+	withdrawn bool // no further attempt follows
+
 	outcome   *outcome      // it has ended like this
 	ended     time.Time     // when it did
 	committed bool          // its row is removed
@@ -98,7 +100,7 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 	if at := s.circuit.next(); at.After(next) {
 		next = at
 	}
-	if lasting || !o.repeats(r.doubt) || r.counted >= s.Egress.MaxAttempts || s.expired(r.since, next) {
+	if lasting || r.withdrawn || !o.repeats(r.doubt) || r.counted >= s.Egress.MaxAttempts || s.expired(r.since, next) {
 		s.finish(r, o)
 		return
 	}

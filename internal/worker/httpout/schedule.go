@@ -38,6 +38,7 @@ type queues struct {
 	calling, retrying int // attempts under way, and those from the line failed
 	answers           int
 	answerBytes       int
+	callingBytes      int // see mostCallingBytes
 	failures          failures
 	drains            []*drain
 
@@ -125,7 +126,7 @@ func (s *Service) begin(now time.Time) (next time.Time) {
 	if wasOpen && !s.circuit.open {
 		s.Logger.Info("an attempt of an HTTP egress is neither refused nor answered yet, so more requests begin", "egress", s.Egress.ID.String())
 	}
-	for s.calling < atOnce && s.hasRoom() {
+	for s.calling < atOnce && s.callingBytes < mostCallingBytes && s.hasRoom() {
 		if at := s.circuit.next(); at.After(now) {
 			if s.fresh.empty() && s.again.empty() && s.failed.empty() {
 				return next
@@ -254,17 +255,21 @@ func (s *Service) attempt(r *run, now time.Time, perSecond float64) {
 	r.calling, r.began, r.end = true, now, end
 	s.calling++
 	t := s.circuit.begun(now, perSecond)
-	feed := r.request.address.feed
+	feed, bytes := r.request.address.feed, 0
+	if r.request.hasParts {
+		bytes = int(r.request.bytes)
+	}
+	s.callingBytes += bytes
 	s.tasks.Go(func() {
 		defer end()
 		o := s.make(ctx, feed, r)
-		s.post(func() { s.attempted(r, o, t) })
+		s.post(func() { s.callingBytes -= bytes; s.attempted(r, o, t) })
 	})
 }
 
 // make reads a request and makes one attempt.
 func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run) outcome {
-	item, there, err := feed.item(of.seq)
+	item, there, err := feed.whole(of.seq)
 	if err != nil {
 		return outcome{fault: faultUnread, why: err.Error()}
 	} else if !there {

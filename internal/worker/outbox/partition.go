@@ -78,6 +78,8 @@ type Partition struct {
 
 	removed  []func() // to be told when the next transaction is committed
 	removing []func() // and the one that runs
+
+	withdrawn, withdrawing []string // marks, of the same two transactions
 }
 
 // Source is the partition whose rows an outbox has.
@@ -135,13 +137,13 @@ func (o *Partitions) Open(ctx context.Context, id int32, s Source) (*Partition, 
 		if err != nil {
 			return err
 		}
-		p.count(target, 1, int64(len(key)+len(value)))
+		row, _ := state.ParseOutbox(value) // a row that cannot be read is kept all the same, without an age
+		p.count(target, rowsOf(row.Payload), int64(len(key)+len(value)))
 		if before == nil || before.boxes[target] != nil && seq < before.boxes[target].inherited {
 			p.boxes[target].inherited = seq + 1
 		}
 		if _, known := o.Destinations[target]; !known && p.boxes[target].rows == 1 {
-			first, _ := state.ParseOutbox(value) // a row that cannot be read is kept all the same, without an age
-			p.boxes[target].stranded = first.Since
+			p.boxes[target].stranded = row.Since
 		}
 		return nil
 	})
@@ -181,10 +183,13 @@ func (p *Partition) Put(now time.Time, sender, target string, payload []byte) {
 	row := state.Row{Key: state.OutboxKey(target, seq), Value: state.AppendOutbox(nil, item.Outbox)}
 	item.Bytes = len(row.Key) + len(row.Value)
 	p.source.Rows.Put(row)
-	p.count(target, 1, int64(item.Bytes))
+	p.count(target, rowsOf(payload), int64(item.Bytes))
 	p.boxes[target].keep(item)
 	p.put = true
 }
+
+// Withdraw takes the rows with a mark back when the next transaction is committed.
+func (p *Partition) Withdraw(mark string) { p.withdrawn = append(p.withdrawn, mark) }
 
 // count notes rows that were added, or removed when negative.
 func (p *Partition) count(target string, rows int, bytes int64) {
@@ -229,6 +234,7 @@ func (b *box) oldest() (time.Time, bool) {
 func (p *Partition) Cut() {
 	p.committing, p.put = p.put, false
 	p.removing, p.removed = p.removed, nil
+	p.withdrawing, p.withdrawn = p.withdrawn, nil
 }
 
 // Committed delivers the rows that the transaction of the last cut has brought, and tells of those that it has removed.
@@ -237,7 +243,7 @@ func (p *Partition) Committed() {
 		tell()
 	}
 	p.removing = nil
-	if !p.committing {
+	if !p.committing && len(p.withdrawing) == 0 {
 		return
 	}
 	p.committing = false
@@ -246,7 +252,7 @@ func (p *Partition) Committed() {
 	}
 }
 
-// deliver wakes a lane for each target for which rows are committed.
+// deliver wakes a lane for each target for which rows are committed, and tells the lanes what is withdrawn.
 func (p *Partition) deliver() error {
 	for name, b := range p.boxes {
 		if b.lane == nil && b.rows > 0 && !p.all.stopping {
@@ -254,10 +260,13 @@ func (p *Partition) deliver() error {
 				return err
 			}
 		}
-		if b.lane != nil {
+		if lane, can := b.lane.(Withdrawer); can && len(p.withdrawing) > 0 {
+			lane.Withdraw(p.withdrawing)
+		} else if b.lane != nil {
 			b.lane.Wake()
 		}
 	}
+	p.withdrawing = nil
 	return nil
 }
 
@@ -311,6 +320,10 @@ func (p *Partition) settle(s *settled) {
 	for _, r := range s.results {
 		p.source.Rows.Put(state.Row{Key: state.OutboxKey(s.target, r.Seq)})
 		p.count(s.target, -1, -int64(r.Bytes))
+		for _, part := range r.Parts {
+			p.source.Rows.Put(state.Row{Key: state.OutboxKey(s.target, part.Seq)})
+			p.count(s.target, 0, -int64(part.Bytes))
+		}
 		if r.Reply != nil {
 			p.all.Reply(p.id, *r.Reply)
 		}

@@ -22,7 +22,7 @@ from .._wire.protobuf import RequestError
 from .log import is_new_failure, log, shortened
 from .messages import Busy
 from .service import duration
-from .steps import LARGEST_RESULT, MARGIN, Attempt, Declaration, Misdirected, Report, read_attempt
+from .steps import LARGEST_ARGUMENTS, LARGEST_RESULT, MARGIN, Attempt, Declaration, Misdirected, Report, read_attempt
 from .threads import Threads
 
 _KEPT_SECONDS = 60.0  # for which a repeated request gets the report of an attempt that has ended
@@ -86,6 +86,9 @@ class Attempts:
         """Makes the attempt of a request, and needs a task of its own. The fakes of a test take the places of steps."""
         try:
             attempt = read_attempt(body)
+            if size := attempt.left_out:
+                remedy = "store them elsewhere, and say where they are"
+                return Report(0, error=f"its arguments have {size} bytes, and {LARGEST_ARGUMENTS} are allowed: {remedy}", final=True)
             step = self._steps.get(attempt.step)
             if step is None:
                 raise Misdirected(f"there is no step {short(attempt.step)} here")

@@ -19,7 +19,7 @@ import msgspec
 from .._codec.invalid import short
 from .._codec.kept import Keeper
 from .._codec.write import Unfit, to_json
-from .._wire.protobuf import field, function_head, value_head
+from .._wire.protobuf import field, function_head, header, value_head
 from .context import Context
 from .log import is_new_failure, log
 from .messages import Answer
@@ -32,6 +32,10 @@ PREFIX = b'{"step":'
 """Begins the body of the request for an attempt. No call of a function begins so."""
 
 LARGEST_RESULT = 512 << 10
+LARGEST_ARGUMENTS = 16 << 20  # half of an answer, and more than a journal has
+
+RUN = "statefun.http/run"
+"""The header of a request that the worker withdraws if its run fails or is cancelled before the attempt begins."""
 
 MARGIN = timedelta(seconds=10)
 """How much longer than the time-out of a step the worker waits for its outcome."""
@@ -54,7 +58,7 @@ class Misdirected(Exception):
     """This version of the program cannot run the step. Another replica, or the canary, may have the version that has asked for it."""
 
 
-class Attempt(msgspec.Struct):
+class Attempt(msgspec.Struct, omit_defaults=True):
     """The body of a request."""
 
     step: str  # stands first: see PREFIX
@@ -62,6 +66,7 @@ class Attempt(msgspec.Struct):
     attempt: int
     tag: str
     arguments: msgspec.Raw
+    left_out: int = 0  # the bytes of arguments that are too large. The step then fails by an answer, which each replay finds
 
 
 class Report(msgspec.Struct, omit_defaults=True):
@@ -152,12 +157,15 @@ class Declaration:
                 raise ValueError(f"the step {self.name} cannot be run: {fault.within(name)}") from None
         return to_json(written)
 
-    def request(self, ctx: Context[Any], arguments: bytes, key: str, attempt: int, tag: str) -> None:
-        """Has the worker ask for an attempt, after the commit."""
+    def request(self, ctx: Context[Any], arguments: bytes, key: str, attempt: int, tag: str, run: str = "") -> None:
+        """Has the worker ask for an attempt, after the commit. Run is the value of the header RUN, if the request is to have it."""
         if ctx._bound.app.steps.get(self.name) is not self:
             raise TypeError(f"the step {self.name} is of another App than {ctx.function}: declare both with the same one")
-        request = to_json({"json": Attempt(self.name, key, attempt, tag, msgspec.Raw(arguments)), "key": key, "tag": tag})
-        ctx._open().outputs.append(field(b"\x22", self.head + field(b"\x1a", _REQUEST + field(b"\x1a", request))))
+        body = Attempt(self.name, key, attempt, tag, msgspec.Raw(arguments))
+        if len(arguments) > LARGEST_ARGUMENTS:
+            body.arguments, body.left_out = msgspec.Raw(b"{}"), len(arguments)
+        value = _REQUEST + field(b"\x1a", to_json({"json": body, "key": key, "tag": tag})) + (header(RUN, run.encode()) if run else b"")
+        ctx._open().outputs.append(field(b"\x22", self.head + field(b"\x1a", value)))
 
     def outcome(self, answer: Answer) -> Outcome:
         """What the answer to a request says."""

@@ -43,7 +43,7 @@ from .._app.messages import (
     milliseconds,
 )
 from .._app.service import Service
-from .._app.steps import PREFIX, StepFunction
+from .._app.steps import StepFunction
 from .._app.types import Type, Value
 from .._codec.invalid import complaint
 from .._codec.write import exact_json
@@ -64,7 +64,7 @@ from ._refusals import (
     request_in,
     within,
 )
-from ._steps import run_step
+from ._steps import run_of, run_step, withdrawn_runs
 from ._web import Response
 
 M = TypeVar("M")
@@ -75,8 +75,8 @@ _MOST_CALLS = 100_000
 # The type of the timers of workflows.
 _WAKE = b"statefun.workflow/Wake"
 
-# Begins the request for a step, which waits among the messages. No message begins so.
-_STEP = b'{"json":' + PREFIX
+# Stands before the request for a step, which waits among the messages. No message begins so.
+_STEP = b"step"
 
 # The topic of a record for which the test names none.
 _TOPIC = "test"
@@ -173,6 +173,7 @@ class TestKit:
         self._dead_letters: list[DeadLetter] = []
         self._held: set[bytes] = set()
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
+        self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
         self._queues = Queues(seed)
         self._waiting: list[_Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
@@ -189,7 +190,7 @@ class TestKit:
         self._app.names_mistakes = True
         self._names = frozenset(app.names())
         self._own = {function_head(name) for name in self._names}
-        self._steps = {each.egress: Service(each.egress, {}, each.place) for each in self._app.steps.values()}
+        self._steps = {each.egress for each in self._app.steps.values()}
 
     def deploy(self, app: App) -> None:
         """Puts another version of the application in the place of this one. States, messages and timers stay."""
@@ -454,9 +455,12 @@ class TestKit:
         raise RecursionError(f"after {_MOST_CALLS} calls there are still messages: functions send to each other for ever")
 
     def _run_step(self, request: Queued) -> None:
+        output = request.value.removeprefix(_STEP)
+        if request.order <= self._withdrawn.get((request.sender, run_of(output)), -1):
+            return
         if self._repeat:
-            run_step(self._app, request.value, self._fakes)
-        answer, id = run_step(self._app, request.value, self._fakes), f"test/{self._count + 1}"
+            run_step(self._app, output, self._fakes)
+        answer, id = run_step(self._app, output, self._fakes), f"test/{self._count + 1}"
         self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
 
     def _delivered(self, message: Queued) -> bytes:
@@ -505,7 +509,8 @@ class TestKit:
             specs.update(answer.missing)
         with within(refusal):
             check_answer_size(self._deployment, data, len(batch))
-            check_answer(self._deployment, self._names, self._app.services | self._steps, target, answer)
+            outputs = [each for each in answer.outputs if each[0] not in self._steps]  # The request for a step need not fit a record.
+            check_answer(self._deployment, self._names, self._app.services, target, answer._replace(outputs=outputs))
         if not isinstance(self._handler, App):
             answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
         self._apply(target, specs, answer)
@@ -551,6 +556,7 @@ class TestKit:
             self._release(past)
         for egress, output in answer.outputs:
             self._write(target, egress, output)
+        self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
 
     def _timers(self, target: bytes, answer: CallAnswer) -> list[_Waiting]:
         """The delayed messages after an answer."""
@@ -577,7 +583,7 @@ class TestKit:
     def _write(self, sender: bytes, egress: str, output: bytes) -> None:
         typename, value = read_value(output)
         if egress in self._steps:  # Each request has an address of its own, because steps run side by side.
-            self._queue(Way(address(function_head(egress), str(self._count)), sender), value)
+            self._queue(Way(address(function_head(egress), str(self._count)), sender), _STEP + output)
             return
         if (content := request_in(self._deployment, egress, output)) is not None:
             members = msgspec.json.decode(content, type=dict[str, msgspec.Raw])

@@ -12,8 +12,10 @@ import msgspec
 
 from .._app.app import App
 from .._app.messages import Answer
-from .._app.steps import Misdirected
+from .._app.steps import RUN, Misdirected
 from .._codec.write import to_json
+from .._wire.protobuf import Stored, read_headers
+from ._answer import read_value
 
 
 class _Request(msgspec.Struct):
@@ -29,9 +31,20 @@ def _loop() -> asyncio.AbstractEventLoop:
     return loop
 
 
+def run_of(request: bytes) -> bytes:
+    """The run with which a request is withdrawn, if there is one."""
+    return dict(read_headers(request)).get(RUN) or b""
+
+
+def withdrawn_runs(written: Stored | None) -> list[bytes]:
+    """The runs whose requests a worker withdraws when a call writes this state."""
+    ends = msgspec.json.decode(written[1]).get("ends", ()) if written and written[0] == b"statefun.workflow/Ended" else ()
+    return [f"{each['run']}.{each.get('epoch', 0)}".encode() for each in ends if each["state"] != "done"]
+
+
 def run_step(app: App, request: bytes, fakes: Mapping[str, Callable[..., Any]]) -> Answer:
     """Makes the attempt of a request, and returns the answer that a worker would give to the workflow."""
-    asked = msgspec.json.decode(request, type=_Request)
+    asked = msgspec.json.decode(read_value(request)[1], type=_Request)
 
     async def run() -> Answer:
         try:
