@@ -50,7 +50,8 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
-            run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag))
+            mark = _withdrawn_with(run, index)
+            run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag, mark))
     return step
 
 
@@ -58,7 +59,12 @@ def request(run: Run, index: int) -> None:
     """Makes the request of the present attempt."""
     (function, arguments, *_), entry = run.attempts[index], run.journal.steps[index]
     ctx = run.context(index)
-    function.declaration.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index))
+    function.declaration.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index), _withdrawn_with(run, index))
+
+
+def _withdrawn_with(run: Run, index: int) -> str:
+    """The run whose failure or cancellation takes the request back, unless its attempt has begun."""
+    return "" if run.attempts[index].spared else f"{run.journal.run}.{run.journal.epoch}"
 
 
 def take_answer(run: Run, index: int, answer: Answer, at: int) -> Packed | None:
