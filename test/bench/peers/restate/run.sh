@@ -13,6 +13,8 @@ if [ "$BENCH_TARGET" = shop/order ]; then
   : "${CONCURRENCY:=24000}"
   sink=order/place program=("$cache/python/bin/python" "$(dirname "$0")/saga.py" "$service")
 elif [ "$BENCH_TARGET" = steps/chain ]; then
+  # Twenty runs in one partition share their writes, which makes a step much cheaper than with the default.
+  : "${PARTITIONS:=1}"
   sink=chain/start program=("$cache/python/bin/python" "$(dirname "$0")/chain.py" "$service")
 else
   sink=counter/record program=("$cache/service" "127.0.0.1:$service")
