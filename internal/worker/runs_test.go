@@ -162,12 +162,13 @@ func TestRunsEndWithoutTheirTopic(t *testing.T) {
 
 func TestAHistoryOfRunsThatIsYoungerThanItsApplicationHasAGap(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := newLab(t, setting{}, echo)
+		l := newLab(t, setting{}, writesEnded)
+		fault := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: runsTopic, Err: kerr.TopicAuthorizationFailed, Count: -1})
 		l.up()
-		l.endRun("plain", "hello")
+		l.endRun("unrecorded", failedInFormat1)
 		l.kill()
 		time.Sleep(time.Second)
-		l.become(writesEnded)
+		fault.Remove()
 		l.up()
 		l.expectRuns("", "app-runs does not exist")
 		upgraded := time.Now()
@@ -175,6 +176,24 @@ func TestAHistoryOfRunsThatIsYoungerThanItsApplicationHasAGap(t *testing.T) {
 		l.expectRuns("a failed the bank said no;", "reaches back no further")
 		if _, gaps := l.endedRuns(control.RunQuery{From: upgraded}); gaps != "" {
 			t.Errorf("the time since the start has the gaps %q", gaps)
+		}
+	})
+}
+
+func TestARestartBeforeTheFirstEndOfARunIsNoGap(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{}, echo)
+		l.up()
+		l.endRun("plain", "hello")
+		l.kill()
+		time.Sleep(time.Second)
+		l.become(writesEnded)
+		l.up()
+		l.expectRuns("", "")
+		l.endRun("a", failedInFormat1)
+		l.expectRuns("a failed the bank said no;", "")
+		if _, gaps := l.endedRuns(control.RunQuery{From: time.Now().Add(-100 * time.Hour)}); gaps != "" {
+			t.Errorf("the time before the application has the gaps %q", gaps)
 		}
 	})
 }

@@ -46,6 +46,7 @@ type History struct {
 	mu      sync.Mutex
 	topic   topicState
 	since   time.Time // see entry.Since
+	quiet   bool      // see entry.Quiet
 	written bool      // records were committed since then
 	gap     gap       // the committed ends that the topic does not tell of
 }
@@ -84,7 +85,7 @@ func (h *History) Add(b *Batch, at protocol.Address, e *workflow.End, now time.T
 	one := end{e.Row(at), h.topic.why}
 	one.Time = now.UTC().Truncate(time.Millisecond) // the run's own time can be that of a producer, days ago
 	if one.leftOut == nil {
-		r := entry{Run: &one.Row, Since: h.since}.record(h.Topic, at.String(), one.Time)
+		r := entry{Run: &one.Row, Since: h.since, Quiet: h.quiet}.record(h.Topic, at.String(), one.Time)
 		if size := len(r.Key) + len(r.Value) + batchHead; size > h.topic.batchBytes {
 			one.leftOut = fmt.Errorf("a record has %d bytes: raise max.message.bytes of topic %s", size, h.Topic)
 		} else {

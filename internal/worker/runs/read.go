@@ -40,8 +40,12 @@ func (h *History) read(ctx context.Context, q *control.RunQuery, after *int64) (
 		}
 	}
 	page.Begins = h.begins(ctx, first, start)
-	// A query without From asks for what is kept, so what retention has deleted is no gap.
-	if q.From.Before(page.Begins) && (start == 0 || !q.From.IsZero() || !q.Overlaps(page.Begins, page.Begins)) {
+	quietAt := h.quietAt(ctx, first, start, page.Begins)
+	if !quietAt.IsZero() && quietAt.Add(-quietTime).Before(page.Begins) {
+		page.Begins = h.unlessYounger(ctx, quietAt.Add(-quietTime))
+	}
+	// A query without From asks for what is kept, so what retention has deleted, or what has left no trace, is no gap.
+	if q.From.Before(page.Begins) && (start == 0 && quietAt.IsZero() || !q.From.IsZero() || !q.Overlaps(page.Begins, page.Begins)) {
 		page.Gaps = append(page.Gaps, control.RunGap{To: page.Begins, Why: why})
 	}
 	return page, nil
@@ -106,10 +110,27 @@ func (h *History) begins(ctx context.Context, first *kgo.Record, start int64) ti
 	} else if written { // the topic was deleted
 		return time.Now()
 	}
+	return h.unlessYounger(ctx, since)
+}
+
+// unlessYounger returns since, or zero if the application is no older than that.
+func (h *History) unlessYounger(ctx context.Context, since time.Time) time.Time {
 	if offset, err := h.Cluster.Since(ctx, h.Changelog, 0, since); err == nil && offset == 0 && h.FirstGeneration {
 		return time.Time{}
 	}
 	return since
+}
+
+// quietAt returns a time at which the application had no trace of an end, or zero. It looks only where that could move the beginning of the history.
+func (h *History) quietAt(ctx context.Context, first *kgo.Record, start int64, begins time.Time) (at time.Time) {
+	switch {
+	case start > 0, begins.IsZero():
+	case first != nil && parse(first).Quiet:
+		at = first.Timestamp
+	case first == nil && h.isQuiet(ctx):
+		at = time.Now()
+	}
+	return at
 }
 
 // retention returns for how long the topic is sure to keep a record, or 0 if that is not known.

@@ -29,6 +29,8 @@ type entry struct {
 	Gap *control.RunGap `json:"gap,omitempty"`
 	// Since is from when on the topic has all ends and gaps of the worker that wrote the record.
 	Since time.Time `json:"since"`
+	// Quiet says that the application had no trace of an earlier end when the topic was empty. Only that of the first record counts.
+	Quiet bool `json:"quiet,omitempty"`
 }
 
 func (e entry) record(topic, key string, now time.Time) *kgo.Record {

@@ -78,9 +78,12 @@ func (h *History) look(ctx context.Context) (batchBytes int32, err error) {
 	for kerr.IsRetriable(err) && backoff.Sleep(ctx, lookTimeout/100) { // brokers learn of a new topic one by one
 		first, start, err = h.oldest(ctx)
 	}
+	isEmpty := err == nil && first == nil && start == 0
+	quiet := isEmpty && h.isQuiet(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err == nil && first == nil && start == 0 && h.written { // the topic was deleted
+	h.quiet = quiet && !h.written
+	if isEmpty && h.written { // the topic was deleted
 		h.since, h.written = time.Now().UTC(), false
 	}
 	return batchBytes, err
