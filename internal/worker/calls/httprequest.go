@@ -3,6 +3,7 @@ package calls
 import (
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -36,7 +37,8 @@ func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) erro
 	entry := OutboxEntry{Target: to.name}
 	// A worker that knows no parts refuses an egress with an endpoint. A request without an answer has to fit into a dead letter.
 	if size := c.Sizes.RecordBytes()/2 - len(a.Target.ID) - outboxOverhead; to.http.Endpoint != nil && request.Answer && size > outboxOverhead && len(r.Value) > size {
-		entry.Parts = httpout.Split(r, &request, size)
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: httpout.HeaderSize, Value: []byte(strconv.Itoa(len(r.Value)))})
+		r.Value, entry.Parts = httpout.Split(&request, size)
 	}
 	entry.Payload = outbox.AppendRecord(nil, r)
 	return c.addToOutbox(a, entry, "egress "+to.name+": a request")

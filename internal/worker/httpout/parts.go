@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
@@ -17,23 +14,22 @@ import (
 // parts, which are the next rows of the same sender: a rescale keeps that order, but not the numbers. All rows come and go in one transaction.
 
 const (
-	// headerSize is the header of a request's row with the bytes of its parts.
-	headerSize = "statefun.http/size"
+	// HeaderSize is the header of a request's row with the bytes of its parts.
+	HeaderSize = "statefun.http/size"
 	// mostCallingBytes bounds the parts of the requests whose attempts are under way.
 	mostCallingBytes = 256 << 20
 )
 
-// Split moves the JSON of a request from its record to parts of at most size bytes, and returns their payloads.
-func Split(record *kgo.Record, r *Request, size int) (parts [][]byte) {
-	for part := range slices.Chunk(record.Value, size) {
+// Split returns the value of a large request's own row, and the payloads of parts with at most size bytes.
+func Split(r *Request, size int) (value []byte, parts [][]byte) {
+	for part := range slices.Chunk(r.WithoutShare, size) {
 		parts = append(parts, outbox.NewPart(part))
 	}
-	record.Headers = append(record.Headers, kgo.RecordHeader{Key: headerSize, Value: []byte(strconv.Itoa(len(record.Value)))})
-	record.Value, _ = json.Marshal(struct { // The tag has been read as JSON.
+	value, _ = json.Marshal(struct { // The tag has been read as JSON.
 		Key string          `json:"key,omitempty"`
 		Tag json.RawMessage `json:"tag,omitempty"`
 	}{r.Key, r.Tag})
-	return parts
+	return value, parts
 }
 
 var errEndOfParts = errors.New("no further part")

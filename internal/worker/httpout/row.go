@@ -127,8 +127,8 @@ func storedOf(payload []byte) (s stored, err error) {
 		return s, errNoRequest
 	}
 	s.value, s.share, s.run, s.overlaps = record.Value, headers[HeaderShare], headers[HeaderRun], headers[HeaderOverlap] != ""
-	if text := headers[headerSize]; text != "" {
-		size, _ := strconv.ParseUint(text, 10, 31) // Split has written it
+	if text := headers[HeaderSize]; text != "" {
+		size, _ := strconv.ParseUint(text, 10, 31) // a worker has written it
 		s.size = int(size)
 	}
 	return s, nil
