@@ -5,6 +5,7 @@ import "testing"
 // TestGuidesRunAsWritten follows the guides whose examples need nothing but the Python package.
 func TestGuidesRunAsWritten(t *testing.T) {
 	for name, titles := range map[string][]string{
+		"functions":      {"## An example"},
 		"json":           {"## An example"},
 		"record-formats": {"## In Python"},
 		"several-files":  {"## Run it", "## Test its web clients"},
