@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 import statefun_kafka as sf
-from statefun_kafka.workflow import Cancel, Failed, Failure, Result, Status, Workflow
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Result, Status, Workflow
 
 app = sf.App("travel")
 bank = app.service("bank", url="${BANK_URL:-http://127.0.0.1:8001/}")
@@ -62,7 +62,7 @@ async def charge(wf: Workflow, cents: int) -> str:
     charging = wf.request(bank, sf.Request(path="charges", json={"trip": wf.id, "cents": cents}))
     try:
         answer = await charging
-    except BaseException:  # cancelled while the bank is being asked: see what it says, and undo that
+    except Cancelled:  # while the bank is being asked: see what it says, and undo that
         if (await charging).status == 201:
             await wf.request(bank, sf.Request(path="refunds", json={"trip": wf.id}))
         raise

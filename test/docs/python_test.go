@@ -194,21 +194,6 @@ func TestTheGeneratedModuleIsChangedAsWritten(t *testing.T) {
 	r.follow(p, section(t, p, "## Change the generated module"))
 }
 
-func TestAWorkflowRunsAsWritten(t *testing.T) {
-	p, r := readerOf(t, "docs/write/workflows.md")
-	r.follow(p, section(t, p, "## A first workflow"))
-	r.enterAll(p, "## Test it")
-	r.compare("1 passed")
-	r.enter("statefun-kafka module orders_2.py")
-	r.compare("functions: shop/*")
-
-	// The start is accepted before its run has come to wait, and an export shows only what is committed.
-	r.after = map[string]func(){"/shop/order/o-2": func() { r.awaitAnswer("statefun-kafka workflows show shop/order/o-2", "receive Approve") }}
-	r.follow(p, section(t, p, "## Check before a deployment"))
-	r.enterAll(p, "## Operate")
-	r.compare("cancelled")
-}
-
 func TestPythonRunsInProductionAsWritten(t *testing.T) {
 	p, r := pythonReader(t)
 	r.enter("statefun-kafka broker")

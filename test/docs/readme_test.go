@@ -13,8 +13,6 @@ kit.advance(timedelta(days=1))
 kit.send(refund, "approved", Approval("ada"))
 kit.advance(timedelta(days=1))
 kit.send(refund, "late", Approval("ada"))
-for request in kit.requests(bank):
-    kit.answer(request, sf.Answer(status=201))
 print([(record.key, record.value) for record in kit.published("results")])'`)
 	r.compare("[('small', 'refunded'), ('approved', 'refunded')]")
 }

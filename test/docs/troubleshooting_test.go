@@ -6,10 +6,9 @@ import "testing"
 func TestRunsThatDoNotGoOnAreFoundAsWritten(t *testing.T) {
 	const runs = "statefun-kafka workflows --module module.yaml"
 	_, r := readerOf(t, "docs/write/workflows.md")
-	r.change("orders.py", "left: int = 5", "left: int = 0")
+	r.change("orders.py", `return f"paid {cents}"`, `raise sf.workflow.Failed("it is sold out")`)
 	r.enter("statefun-kafka dev orders.py")
 	r.enter("statefun-kafka module orders.py --brokers 127.0.0.1:9092 > module.yaml")
-	r.environment = append(r.environment, "STATEFUN_APPLICATION_ID=shop") // the application has no topic to be named after
 
 	r.enter(`curl --json '{"article": "tea", "cents": 1}' http://127.0.0.1:8080/shop/order/o-2`)
 	r.enter(`curl -H 'Content-Type: application/vnd.shop/Approve' -d '{"by": "ada"}' http://127.0.0.1:8080/shop/order/o-3`)

@@ -12,12 +12,22 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // write puts a file into the reader's folder.
 func (r *reader) write(name, text string) {
 	r.t.Helper()
 	r.must(os.WriteFile(filepath.Join(r.folder, name), []byte(text), 0o644))
+}
+
+// reload changes a file of the functions, and waits until dev uses it.
+func (r *reader) reload(dev *process.Process, file, from, to string) {
+	r.t.Helper()
+	const loaded = "the new functions are in use"
+	before := dev.Count(loaded)
+	r.change(file, from, to)
+	r.await(dev, &command{words: []string{"dev, which should load", file}}, func() bool { return dev.Count(loaded) > before })
 }
 
 // expect types a command, which has to end with an exit code and to print what matches a pattern.
@@ -73,7 +83,7 @@ func TestTheCommandsReadWhatWorkflowsHaveStored(t *testing.T) {
 	r.activate()
 	r.write("orders.py", runsInPython)
 	r.enter("statefun-kafka dev orders.py")
-	r.enter(`bin/statefun-kafka send --topic orders 'large={"letters":500000}' 'two={"letters":2}' 'two={"letters":3}'`)
+	r.enter(`bin/statefun-kafka send --topic orders 'large={"letters":10000000}' 'two={"letters":2}' 'two={"letters":3}'`)
 	r.enter(`bin/statefun-kafka send --topic approvals 'early={"by":"ada"}'`)
 	r.awaitAnswer(command+"show shop/order/early", `(?s): not-started\n.*unread signals: 1\n`)
 	r.awaitAnswer(command+"show shop/order/large", `(?s)dropped .* no room for the result\n.*timeout +left .*timeout #2 +waiting .* due in .*receive Approve +waiting`)
@@ -81,14 +91,20 @@ func TestTheCommandsReadWhatWorkflowsHaveStored(t *testing.T) {
 
 	r.expect(command+"cancel shop/order/early --yes", 5, "has not begun")
 	r.expect(command+"cancel shop/order/large --yes", 0, "is cancelled")
-	r.expect(command+"show shop/order/large", 0, `(?s): cancelled\n.*shows: +{"letters":500000}`)
-	r.expect(command+"cancel shop/order/two --yes", 8, "another run of the id has begun")
+	r.expect(command+"show shop/order/large", 0, `(?s): cancelled\n.*shows: +{"letters":10000000}`)
+	r.expect(command+"cancel shop/order/two --yes", 0, "is cancelled")
 	r.awaitAnswer(command+"--application-id shop --brokers 127.0.0.1:9092",
 		`running +order +1 .* shop/order/two +receive Approve, timeout\n.* not-started +1 +shop/order/early\n.* cancelled +1 .* shop/order/large\n`)
 
 	r.enter("bin/statefun-kafka timers shop/order/two")
-	r.enter("bin/statefun-kafka timers shop/order/two --cancel " + regexp.MustCompile(`wf-\w+`).FindString(r.printed) + " --yes")
-	r.expect(command+"show shop/order/two", 0, `timeout #2 +waiting .* no timer found\n`)
+	deleteTimer := "bin/statefun-kafka timers shop/order/two --cancel " + regexp.MustCompile(`wf-\w+`).FindString(r.printed) + " --yes"
+	r.enter(deleteTimer)
+	r.awaitAnswer("bin/statefun-kafka timers shop/order/two", `wf-\w+`) // the run sets it again
+
+	// Released SDKs ignore the notice of a lost timer.
+	r.reload(r.background[0], "orders.py", "app = ", "import statefun_kafka.workflow._retry as retry\nretry.recover = lambda *_: None\napp = ")
+	r.enter(deleteTimer)
+	r.awaitAnswer(command+"show shop/order/two", `timeout #2 +waiting .* no timer found\n`)
 }
 
 const callsOtherSDKs = `
