@@ -46,6 +46,8 @@ func TestAtMaxWaitingOnlyTheRunsWaitThatSendARequest(t *testing.T) {
 		for i := range askers {
 			l.expect(fmt.Sprint("K", i), fmt.Sprint("ask ", i))
 		}
-		l.until("nothing waits", func() bool { return l.waiting() == 0 && !l.isHindered(control.HindranceLimit, "runs of workflows wait") })
+		l.until("nothing waits", func() bool {
+			return l.waiting() == 0 && !l.isHindered(control.HindranceLimit, "runs of workflows wait")
+		})
 	})
 }
