@@ -55,6 +55,8 @@ type HTTPIngress struct {
 	TLSCert, TLSKey string
 	// Tokens is the file with those that clients may show; empty: only this machine may ask, except for anonymous functions.
 	Tokens string
+	// Origins are those whose web pages may ask, each as a browser sends it, such as https://shop.example.com.
+	Origins []string
 	// Functions are those that may be asked, each once.
 	Functions []HTTPFunction
 	// Wait is how long a client waits for an answer at most before it is told where to fetch it. 0: it is told at once.

@@ -18,7 +18,7 @@ func (r *reader) httpIngress(o *object) {
 	o.require("listen", "functions")
 	in := HTTPIngress{Listen: o.checked("listen", "", CheckListen), Position: o.where("listen")}
 	in.TLSCert, in.TLSKey, in.Tokens = o.file("tls_cert"), o.file("tls_key"), o.file("tokens")
-	in.Functions = r.httpFunctions(o)
+	in.Origins, in.Functions = webOrigins(o), r.httpFunctions(o)
 	in.Wait = o.duration("wait", 30*time.Second)
 	in.KeepAnswers = o.timeout("keepAnswers", 24*time.Hour)
 	in.MaxBodyBytes = o.memory("maxBody", 1<<20)

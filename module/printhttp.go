@@ -50,6 +50,7 @@ type printedHTTPIngress struct {
 	TLSCert     printed               `json:"tls_cert,omitempty"`
 	TLSKey      printed               `json:"tls_key,omitempty"`
 	Tokens      printed               `json:"tokens,omitempty"`
+	Origins     []printed             `json:"origins,omitempty"`
 	Functions   []printedHTTPFunction `json:"functions"`
 	Wait        printed               `json:"wait"`
 	KeepAnswers printed               `json:"keepAnswers"`
@@ -72,7 +73,7 @@ type printedHTTPFunction struct {
 
 func (in *HTTPIngress) print() Document {
 	spec := printedHTTPIngress{
-		Listen: printed(in.Listen), TLSCert: printed(in.TLSCert), TLSKey: printed(in.TLSKey), Tokens: printed(in.Tokens),
+		Listen: printed(in.Listen), TLSCert: printed(in.TLSCert), TLSKey: printed(in.TLSKey), Tokens: printed(in.Tokens), Origins: printEach(in.Origins),
 		Wait: printDuration(in.Wait), KeepAnswers: printDuration(in.KeepAnswers), MaxBody: printMemory(in.MaxBodyBytes), MaxOpen: in.MaxOpen,
 	}
 	for _, f := range in.Functions {
