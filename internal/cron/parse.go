@@ -54,7 +54,7 @@ func parseExpression(expression string) (*Times, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Times{eitherDay: texts[2] != "*" && texts[4] != "*"}
+	t := &Times{expression: expression}
 	for i, into := range []*set{&t.minutes, &t.hours, &t.days, &t.months, &t.weekdays} {
 		*into, err = fields[i].parse(texts[i])
 		if err != nil {
@@ -62,10 +62,28 @@ func parseExpression(expression string) (*Times, error) {
 		}
 	}
 	t.weekdays |= t.weekdays >> sunday
+	if texts[2] != "*" && texts[4] != "*" {
+		t.combineDays(texts)
+	}
 	if !t.hasSomeDate() {
 		return nil, fmt.Errorf(`%q never fires, because none of its months has such a day: write a date that exists, as "0 3 28 feb *"`, expression)
 	}
 	return t, nil
+}
+
+// combineDays decides what an expression means that has both kinds of days. A field that begins with * and leaves out no day, such as */1, is
+// the same as *: the cron of Linux and that of Kubernetes agree on that. Both take 1-31 for a restriction.
+func (t *Times) combineDays(texts []string) {
+	switch {
+	case texts[2][0] == '*' && t.days == everyDay:
+		texts[2] = "*"
+	case texts[4][0] == '*' && t.weekdays == everyWeekday:
+		texts[4] = "*"
+	default:
+		t.eitherDay = true
+		return
+	}
+	t.expression = strings.Join(texts, " ")
 }
 
 // split returns the five fields in lower case, and explains the forms of other programs.

@@ -90,3 +90,26 @@ func TestARandomExpressionFiresOrIsRefusedWithAnExample(t *testing.T) {
 		t.Errorf("only %d expressions were valid", accepted)
 	}
 }
+
+func TestAStarThatLeavesOutNoDayIsAStar(t *testing.T) {
+	from := time.Date(2025, 6, 3, 12, 0, 0, 0, time.UTC) // a Tuesday
+	for _, c := range []struct {
+		expression, rule string
+		next             int
+		either           bool
+	}{
+		{"0 3 */1 * mon", "0 3 * * mon", 9, false},
+		{"0 3 *,5 * mon", "0 3 * * mon", 9, false},
+		{"0 3 15 * */1", "0 3 15 * *", 15, false},
+		{"0 3 */2 * */01", "0 3 */2 * *", 5, false},
+		{"0 3 */2 * MON", "0 3 */2 * MON", 5, true},
+		{"0 3 1-31 * mon", "0 3 1-31 * mon", 4, true},
+		{"0 3 */1 * *", "0 3 */1 * *", 4, false},
+		{"@daily", "@daily", 4, false},
+	} {
+		times := mustParse(t, c.expression, "")
+		if next := times.Next(from); next.Day() != c.next || times.EitherDay() != c.either || times.Rule() != c.rule+" UTC" {
+			t.Errorf("%+v: got %v, %v, %q", c, next, times.EitherDay(), times.Rule())
+		}
+	}
+}

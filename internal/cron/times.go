@@ -15,8 +15,9 @@ import (
 type Times struct {
 	minutes, hours, days, months, weekdays set
 	// eitherDay says that a date needs only one of days and weekdays.
-	eitherDay bool
-	zone      *time.Location
+	eitherDay  bool
+	zone       *time.Location
+	expression string
 }
 
 // A set has a bit for each value of a field.
@@ -31,7 +32,9 @@ func (s set) first(from int) (value int, ok bool) {
 }
 
 const (
-	everyHour set = 1<<24 - 1
+	everyHour    set = 1<<24 - 1
+	everyDay     set = 1<<32 - 2
+	everyWeekday set = 1<<(sunday+1) - 1
 
 	minute = 60
 	hour   = 60 * minute
@@ -41,6 +44,10 @@ const (
 // EitherDay reports whether the expression restricts both the day of the month and the day of the week. As in cron, it fires on a date that
 // has one of the two.
 func (t *Times) EitherDay() bool { return t.eitherDay }
+
+// Rule names the times for a stored position: all versions compute the same times for the same rule. The rule is the expression and the zone,
+// except that "0 3 */1 * mon" becomes "0 3 * * mon", because older versions have planned a time on every day under the first name.
+func (t *Times) Rule() string { return t.expression + " " + t.zone.String() }
 
 // Next returns the first time that is strictly after the given one, in the zone. There always is one, because Parse refuses an expression that
 // never fires. Next allocates nothing, so a caller may count millions of times with it.

@@ -151,7 +151,7 @@ func (c *Scheduler) follow(m *module.Module) error {
 			return fmt.Errorf("schedule %s: %w", id, err)
 		}
 		zone := times.Next(time.Now()).Location()
-		byID[id] = &schedule{Schedule: spec, id: id, rule: spec.Cron + " " + zone.String(), times: times, zone: zone, partition: router.Partition(id, c.Partitions)}
+		byID[id] = &schedule{Schedule: spec, id: id, rule: times.Rule(), times: times, zone: zone, partition: router.Partition(id, c.Partitions)}
 	}
 	for id := range c.byID {
 		if byID[id] == nil {
