@@ -14,7 +14,7 @@ import (
 )
 
 // A Login says where the worker gets the token that it sends to some endpoints and HTTP egresses. It has either TokenFile, or TokenURL and
-// ClientID with one of ClientSecret and AssertionFile. However it is printed or encoded, its secret is left out.
+// ClientID with ClientSecret, AssertionFile or only ClientCert. However it is printed or encoded, its secrets are left out.
 type Login struct {
 	// For has the functions of endpoints, such as shop/*, and the ids of HTTP egresses. Each names exactly one of them: it is no pattern.
 	For []string
@@ -24,6 +24,14 @@ type Login struct {
 	Header string
 	// TokenFile has a token that is fixed, or that another program keeps fresh. AssertionFile has a JWT that replaces ClientSecret.
 	TokenFile, AssertionFile string
+	// Resource has the resource indicators of RFC 8707, with spaces between them.
+	Resource string
+	// Parameters are further fields of the request for a token. They may hold secrets.
+	Parameters map[string]string
+	// TrustCACerts, ClientCert, ClientKey and ClientKeyPassword are files as in a Transport, for the token server.
+	TrustCACerts, ClientCert, ClientKey, ClientKeyPassword string
+	// shownParameters are the Parameters of a file without their secrets.
+	shownParameters map[string]string
 	// secretFrom is the placeholder that gave all of ClientSecret, which is shown in its place; it may be empty.
 	secretFrom string
 	Position
@@ -52,7 +60,10 @@ func (m *Module) loginFor(name string) *Login {
 }
 
 // clientKeys are the keys of a log-in with OAuth client credentials.
-var clientKeys = []string{"tokenUrl", "clientId", "clientSecret", "assertionFile", "scope", "audience"}
+var clientKeys = []string{
+	"tokenUrl", "clientId", "clientSecret", "assertionFile", "scope", "audience", "resource", "parameters",
+	"trust_cacerts", "client_cert", "client_key", "client_key_password",
+}
 
 const secretExample = "clientSecret: ${directory:/run/secrets:client}"
 
@@ -62,7 +73,11 @@ func (r *reader) login(o *object) {
 	l := Login{Position: o.where("for"), TokenFile: o.tokenFile("tokenFile"), AssertionFile: o.tokenFile("assertionFile")}
 	l.TokenURL, l.ClientID = o.checked("tokenUrl", "", checkTokenURL), o.exactText("clientId")
 	l.ClientSecret, l.secretFrom = o.clientSecret("clientSecret")
-	l.Scope, l.Audience, l.Header = o.scope("scope"), o.exactText("audience"), o.checked("header", "Authorization", checkTokenHeader)
+	l.Scope, l.Audience, l.Header = o.spaced("scope"), o.exactText("audience"), o.checked("header", "Authorization", checkTokenHeader)
+	l.Resource = o.spaced("resource")
+	l.readParameters(o.child("parameters"))
+	l.readCertificates(o)
+	o.misplaced("grantType", "write parameters: {grant_type: account_credentials}")
 	o.misplaced("id", "a log-in has no id: write for: [shop/*]")
 	o.misplaced("token", "write the token into a file, and give tokenFile: /run/secrets/token")
 	o.checkTokenSource()
@@ -82,6 +97,46 @@ func (r *reader) login(o *object) {
 		l.For = append(l.For, name)
 	}
 	r.module.Logins = append(r.module.Logins, l)
+}
+
+// keyOfParameter has the fields of a request for a token that a key of the log-in sets.
+var keyOfParameter = map[string]string{
+	"client_secret": "clientSecret", "client_assertion": "assertionFile", "scope": "scope", "audience": "audience", "resource": "resource",
+}
+
+// readParameters reads further fields of the request for a token. The rules for headers decide which of them are secrets.
+func (l *Login) readParameters(given *object) {
+	if given == nil {
+		return
+	}
+	l.Parameters, l.shownParameters = map[string]string{}, map[string]string{}
+	for _, name := range given.order {
+		f := given.fields[name]
+		if key := keyOfParameter[name]; key != "" {
+			f.report("the log-in has a key of its own for this parameter", "write "+key+" beside tokenUrl")
+			continue
+		}
+		if f.removes || !f.needText() {
+			continue
+		}
+		value, _ := f.text() // its problem is noted
+		l.Parameters[name], l.shownParameters[name] = value, HTTPHeader{Name: name, Value: value}.show(f.r.unfilled, f.r.filled)
+		if value == redacted {
+			f.r.unknown(f.at, f.named(redacted+" is not the secret itself: validate --print does not show secrets"), "write ${directory:PATH:FILE}")
+		}
+	}
+}
+
+// readCertificates reads the files for TLS with the token server.
+func (l *Login) readCertificates(o *object) {
+	var t Transport
+	t.certificates(o)
+	l.TrustCACerts, l.ClientCert, l.ClientKey, l.ClientKeyPassword = t.TrustCACerts, t.ClientCert, t.ClientKey, t.ClientKeyPassword
+	for _, key := range []string{"trust_cacerts", "client_cert"} {
+		if o.has(key) && strings.HasPrefix(strings.ToLower(l.TokenURL), "http:") {
+			o.blame(key, "needs TLS, and tokenUrl has none", "begin tokenUrl with https://")
+		}
+	}
 }
 
 // tokenFile reads the path of a file with a token. It refuses the token itself, because paths are printed and logged.
@@ -127,9 +182,9 @@ func (o *object) checkTokenSource() {
 	case !slices.ContainsFunc(clientKeys, o.has):
 		o.report("the log-in does not say where its token comes from", "give tokenUrl, clientId and clientSecret, or tokenFile: /run/secrets/token")
 		return
-	case !o.has("assertionFile"):
+	case !o.has("assertionFile") && !o.has("client_cert"):
 		o.need("clientSecret", secretExample+", or assertionFile: /run/secrets/assertion")
-	case o.has("clientSecret"):
+	case o.has("assertionFile") && o.has("clientSecret"):
 		o.blame("assertionFile", "cannot be given with clientSecret, which it replaces", "keep one of them")
 	}
 	o.need("tokenUrl", "tokenUrl: https://login.example.com/token")
@@ -178,20 +233,20 @@ func (o *object) clientSecret(key string) (secret, placeholder string) {
 	return secret, placeholder
 }
 
-// scope reads scopes with spaces between them, as OAuth has them, or a list.
-func (o *object) scope(key string) string {
+// spaced reads names with spaces between them, as OAuth has its scopes, or a list.
+func (o *object) spaced(key string) string {
 	n, ok := o.lookup(key)
 	if !ok || n.kind() != "a list" {
 		return o.exactText(key)
 	}
-	var scopes []string
+	var names []string
 	for _, one := range n.list() {
 		if one.needText() {
 			text, _ := one.text() // its problem is noted
-			scopes = append(scopes, text)
+			names = append(names, text)
 		}
 	}
-	return strings.Join(scopes, " ")
+	return strings.Join(names, " ")
 }
 
 // checkTokenURL never quotes the URL, which may have a secret.
@@ -287,12 +342,24 @@ type printedLogin struct {
 	Audience      printed   `json:"audience,omitempty"`
 	TokenFile     printed   `json:"tokenFile,omitempty"`
 	Header        printed   `json:"header"`
+
+	Resource          printed            `json:"resource,omitempty"`
+	Parameters        map[string]printed `json:"parameters,omitempty"`
+	TrustCACerts      printed            `json:"trust_cacerts,omitempty"`
+	ClientCert        printed            `json:"client_cert,omitempty"`
+	ClientKey         printed            `json:"client_key,omitempty"`
+	ClientKeyPassword printed            `json:"client_key_password,omitempty"`
 }
 
 func (l Login) print() Document {
 	spec := printedLogin{
 		For: printEach(l.For), TokenURL: printed(l.ShownURL()), ClientID: printed(l.ClientID), AssertionFile: printed(l.AssertionFile),
 		Scope: printed(l.Scope), Audience: printed(l.Audience), TokenFile: printed(l.TokenFile), Header: printed(l.Header),
+		Resource: printed(l.Resource), Parameters: map[string]printed{},
+		TrustCACerts: printed(l.TrustCACerts), ClientCert: printed(l.ClientCert), ClientKey: printed(l.ClientKey), ClientKeyPassword: printed(l.ClientKeyPassword),
+	}
+	for name, value := range l.Parameters {
+		spec.Parameters[name] = printed(HTTPHeader{Name: name, Value: value, shown: l.shownParameters[name]}.Shown())
 	}
 	if l.ClientSecret != "" {
 		spec.ClientSecret = printed(cmp.Or(l.secretFrom, redacted))

@@ -80,3 +80,37 @@ func TestATokenInThePlaceOfItsFileIsRefusedAndNotShown(t *testing.T) {
 		}
 	}
 }
+
+func TestALoginHasResourcesParametersAndACertificateInPlaceOfASecret(t *testing.T) {
+	m, err := besideGenerated(t, loginOf(`for: [shop/pay], tokenUrl: "https://l/t", clientId: shop, client_cert: /c, client_key: /k, trust_cacerts: /ca, `+
+		`resource: ["urn:a", "urn:b"], parameters: {account_id: "007", password: "${CLIENT}"}`))
+	if err != nil || len(m.Warnings) > 0 {
+		t.Fatal(m, err)
+	}
+	l := m.Logins[0]
+	const want = "urn:a urn:b map[account_id:007 password:s3same] /c /k /ca\n"
+	if got := fmt.Sprintln(l.Resource, l.Parameters, l.ClientCert, l.ClientKey, l.TrustCACerts); got != want {
+		t.Errorf("got %s", got)
+	}
+	l.Parameters["api_key"] = "s3same" // as if the file had the secret itself
+	shown, err := m.YAML()
+	if all := fmt.Sprintf("%s %v", shown, m.Settings()); err != nil || strings.Contains(all, "s3same") || !strings.Contains(all, "007") {
+		t.Errorf("got %s, %v", all, err)
+	}
+}
+
+func TestProblemsOfTheRequestForAToken(t *testing.T) {
+	const client, plain = oauthClient + ", ", `tokenUrl: "http://localhost", clientId: a, `
+	for keys, want := range map[string]string{
+		client + "parameters: {scope: a}":         "parameters.scope: the log-in has a key of its own",
+		client + "parameters: {account: 007}":     "parameters.account: must be text",
+		client + "parameters: {account: }":        "parameters.account: must be text",
+		client + "parameters: a=b":                "parameters: must be a map",
+		client + "client_cert: /c":                "client_cert: is given without client_key",
+		client + "client_key_password: /p":        "client_key_password: is given without client_key",
+		plain + "client_cert: /c, client_key: /k": "client_cert: needs TLS",
+		"tokenFile: /t, resource: a":              "resource: cannot be given with tokenFile",
+	} {
+		checkOwnProblems(t, map[string]string{loginOf("for: [shop/pay], " + keys): "own.yaml:3: spec." + want})
+	}
+}
