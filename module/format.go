@@ -27,6 +27,7 @@ const (
 	KeyInt    KeyFormat = "int"    // 4 bytes, as IntegerSerializer writes
 	KeyHex    KeyFormat = "hex"    // any bytes; the id has two lower-case digits a byte
 	KeyBase64 KeyFormat = "base64" // any bytes; the id is standard base64 with padding
+	KeyUUID   KeyFormat = "uuid"   // 16 bytes, big endian; the id is the UUID in lower case, with its dashes
 	// KeyLossyText is UTF-8 with replacement characters where it is not, which is what StateFun does. Keys may share an id.
 	KeyLossyText KeyFormat = "lossy-text"
 	// KeyConnectJSON is JSON as Kafka Connect writes it, with or without its schema. Both 7 and {"id": 7} give the id 7.
@@ -54,7 +55,7 @@ const (
 )
 
 var (
-	egressKeyFormats  = []string{string(KeyText), string(KeyLong), string(KeyInt), string(KeyHex), string(KeyBase64), string(KeyRegistry)}
+	egressKeyFormats  = []string{string(KeyText), string(KeyLong), string(KeyInt), string(KeyHex), string(KeyBase64), string(KeyUUID), string(KeyRegistry)}
 	ingressKeyFormats = append(slices.Clone(egressKeyFormats), string(KeyConnectJSON), string(KeyConnectDecimals), string(KeyLossyText)) // cannot be written back
 	valueFormats      = []string{
 		string(ValueText), string(ValueJSON), string(ValueProtobuf), string(ValueBytes), string(ValueRegistry), string(ValueConnectJSON),
@@ -89,6 +90,9 @@ func formatWord(s string, words []string) (string, error) {
 		word = string(ValueRegistry)
 	}
 	word = word[strings.LastIndexByte(word, '.')+1:]
+	if word == "uuidserializer" || word == "uuiddeserializer" { // Kafka's classes write a UUID as text
+		word = string(KeyText)
+	}
 	for _, class := range []string{"deserializer", "serializer", "converter"} {
 		word = strings.TrimSuffix(word, class)
 	}

@@ -112,7 +112,7 @@ func TestFormatsThatAreNoneAreRefusedWithTheList(t *testing.T) {
 		"a key":              {formatted("a/b", "  keyFormat: avro\n", ""), `"avro" is unknown: use registry`},
 		"a value":            {formatted("a/b", "", "      valueFormat: avro\n"), `"avro" is unknown: use registry`},
 		"Java's setting":     {formatted("a/b", "  key.deserializer: LongDeserializer\n", ""), "write keyFormat"},
-		"an egress":          {egressText("  keyFormat: lossy-text\n") + tail, "use text, long, int, hex, base64 or registry"},
+		"an egress":          {egressText("  keyFormat: lossy-text\n") + tail, "use text, long, int, hex, base64, uuid or registry"},
 		"values of egresses": {egressText("  valueFormat: json\n") + tail, "bytes that the function gives"},
 	} {
 		if _, err := loadText(t, test.text, Options{Strict: true}); err == nil || !strings.Contains(err.Error(), test.want) {

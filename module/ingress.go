@@ -179,6 +179,16 @@ func (r *reader) ingressTopics(o *object, common IngressTopic) []IngressTopic {
 	return lastOf(topics, func(t IngressTopic) string { return t.Topic })
 }
 
+// listTopics is the advice for people who look for a subscription by pattern.
+const listTopics = "an ingress cannot subscribe to a pattern: list each topic, and add later ones with statefun-kafka reload"
+
+func checkIngressTopic(name string) error {
+	if strings.ContainsAny(name, `*?+^|[(\`) {
+		return fmt.Errorf("%q is not a topic name, and %s", name, listTopics)
+	}
+	return CheckTopic(name)
+}
+
 func (r *reader) ingressTopic(o *object, common IngressTopic) IngressTopic {
 	if !isMap(o.yaml) {
 		return IngressTopic{} // its problem is noted
@@ -187,9 +197,15 @@ func (r *reader) ingressTopic(o *object, common IngressTopic) IngressTopic {
 	if r.version == version1 || r.version == version2 {
 		valueType = "typeUrl"
 	}
-	o.require("topic", valueType, "targets")
+	o.require("topic")
+	if !o.has("typeFrom") && !o.has("types") {
+		o.require(valueType)
+	}
+	o.require("targets")
 	t := o.recordHandling(common)
-	t.Topic, t.ValueType, t.Position = o.checked("topic", "", CheckTopic), o.text(valueType, ""), o.where("topic")
+	o.recordParts(&t)
+	t.First = o.flag("first", false)
+	t.Topic, t.ValueType, t.Position = o.checked("topic", "", checkIngressTopic), o.text(valueType, ""), o.where("topic")
 	if n, ok := o.lookup(valueType); ok && (n.kind() == "a number" || n.kind() == "true or false") {
 		n.report("must be text, found "+n.kind(), "put it in quotes")
 	}

@@ -235,6 +235,16 @@ type IngressTopic struct {
 	Registry string
 	// Tombstones is TombstonesInvalid, TombstonesSkip or TombstonesNull. Empty means TombstonesInvalid.
 	Tombstones string
+	// ID is the part of a record that has the id of its targets. The zero value means the key.
+	ID RecordPart
+	// TypeFrom is the part of a record that says its type. Types maps what that part says to the type of the message.
+	// ValueType is then the type of records that lack the part. If it is empty, such records are invalid.
+	TypeFrom RecordPart
+	Types    map[string]string
+	// OtherTypes is OtherTypesSkip or OtherTypesInvalid. It is empty without TypeFrom.
+	OtherTypes string
+	// First makes the other topics wait at the start, until this topic is read to its end.
+	First bool
 	Position
 }
 

@@ -15,6 +15,8 @@ var children = map[string][]string{
 	"startupPosition":  {"type", "offsets", "date"},
 	"transport":        {"type", "call", "connect", "timeouts", "pool_ttl", "pool_size", "payload_max_bytes"},
 	"timeouts":         {"call", "connect", "read", "write"},
+	"id":               {"field", "keyField", "header"},
+	"typeFrom":         {"field", "header"},
 	"canary":           {"share", "call"},
 	"recording":        {"functions", "calls", "share", "keep", "size", "rate", "mask"},
 	"meta":             {"type", "kind", "id"},
@@ -51,6 +53,10 @@ func (o *object) rightPlace(key string) string {
 		return "write it below deliverySemantic"
 	case is("consumerGroupId") && key == "deliverySemantic":
 		return "it belongs to an egress"
+	case is("consumerGroupId") && slices.Contains([]string{"typeFrom", "types", "otherTypes", "first"}, key):
+		return "it belongs to one of the topics"
+	case is("tombstones") && (strings.Contains(strings.ToLower(key), "pattern") || strings.Contains(strings.ToLower(key), "regex")):
+		return listTopics
 	}
 	return ""
 }

@@ -288,14 +288,19 @@ type printedStartup struct {
 }
 
 type printedTopic struct {
-	Topic                 printed   `json:"topic"`
-	ValueType             printed   `json:"valueType"`
-	Targets               []printed `json:"targets"`
-	KeyFormat             printed   `json:"keyFormat"`
-	ValueFormat           printed   `json:"valueFormat,omitempty"`
-	Registry              printed   `json:"registry,omitempty"`
-	Tombstones            printed   `json:"tombstones"`
-	ForwardHeaders        bool      `json:"forwardHeaders"`
+	Topic                 printed            `json:"topic"`
+	ID                    *printedPart       `json:"id,omitempty"`
+	ValueType             printed            `json:"valueType,omitempty"`
+	TypeFrom              *printedPart       `json:"typeFrom,omitempty"`
+	Types                 map[string]printed `json:"types,omitempty"`
+	OtherTypes            printed            `json:"otherTypes,omitempty"`
+	First                 bool               `json:"first,omitempty"`
+	Targets               []printed          `json:"targets"`
+	KeyFormat             printed            `json:"keyFormat"`
+	ValueFormat           printed            `json:"valueFormat,omitempty"`
+	Registry              printed            `json:"registry,omitempty"`
+	Tombstones            printed            `json:"tombstones"`
+	ForwardHeaders        bool               `json:"forwardHeaders"`
 	InvalidRecordHandling struct {
 		Type       printed `json:"type"`
 		LogLevel   printed `json:"logLevel"`
@@ -359,9 +364,10 @@ func (t *IngressTopic) print() printedTopic {
 		Topic: printed(t.Topic), ValueType: printed(t.ValueType), Targets: printList(t.Targets),
 		KeyFormat: t.Format.Key.print(), ValueFormat: printed(t.Format.Value), Registry: printed(t.Registry),
 		Tombstones: printed(cmp.Or(t.Tombstones, TombstonesInvalid)), ForwardHeaders: t.ForwardHeaders,
+		ID: t.ID.print(), TypeFrom: t.TypeFrom.print(), Types: printTypes(t.Types), OtherTypes: printed(t.OtherTypes), First: t.First,
 	}
 	// Of a simple type "bytes" would be more than the default: it says that the producers' values are right as they are.
-	if t.Format.Value == "" && !protocol.IsSimpleType(t.ValueType) {
+	if t.Format.Value == "" && !slices.ContainsFunc(t.ValueTypes(), protocol.IsSimpleType) {
 		p.ValueFormat = printed(ValueBytes)
 	}
 	p.InvalidRecordHandling.Type, p.InvalidRecordHandling.EvenIfMost = printed(t.Invalid.Type), t.InvalidEvenIfMost

@@ -55,7 +55,7 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	part := "ingress " + in.ID.String()
 	blame := func(err error) { r.blame(t.Position, part, err) }
 	if t.Topic != "" || !t.Own { // the application's id names an own topic later
-		blame(CheckTopic(t.Topic))
+		blame(checkIngressTopic(t.Topic))
 	}
 	if t.Own { // what was appended before the first start counts
 		in.Startup, in.AutoOffsetReset = Startup{Kind: StartEarliest}, "earliest"
@@ -81,7 +81,7 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	case in.Routed || len(t.Routes) > 0:
 	case len(t.Targets) == 0:
 		r.warn(t.Position, fmt.Sprintf("topic %s has no targets: its records are read and dropped", t.Topic), "")
-	case t.ValueType == "":
+	case slices.Contains(t.ValueTypes(), ""):
 		blame(fmt.Errorf("topic %s has targets and no type of its values", t.Topic))
 	}
 }

@@ -31,6 +31,12 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 		return hex.EncodeToString(key), nil
 	case KeyBase64:
 		return base64.StdEncoding.EncodeToString(key), nil
+	case KeyUUID:
+		if len(key) != uuidBytes {
+			return "", fmt.Errorf("its key has %s, and keyFormat: uuid takes 16: for a UUID that is written as text, use keyFormat: text",
+				wording.Count(len(key), "byte", "bytes"))
+		}
+		return uuidText(key), nil
 	case KeyConnectJSON:
 		return connectjson.ID(connectjson.Payload(key))
 	case KeyConnectDecimals:
@@ -42,6 +48,14 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 		return "", notText(key)
 	}
 	return string(key), nil
+}
+
+const uuidBytes = 16
+
+func uuidText(key []byte) string {
+	var digits [2 * uuidBytes]byte
+	hex.Encode(digits[:], key)
+	return string(digits[:8]) + "-" + string(digits[8:12]) + "-" + string(digits[12:16]) + "-" + string(digits[16:20]) + "-" + string(digits[20:])
 }
 
 // maxConnectKey bounds a key with the digits of its decimals.
@@ -62,6 +76,8 @@ func notText(key []byte) error {
 	switch len(key) {
 	case 8:
 		format = "long if they come from Java's LongSerializer, else hex"
+	case uuidBytes:
+		format = "uuid if they are UUIDs, else hex"
 	case 4:
 		format = "int if they come from Java's IntegerSerializer, else hex"
 	}
@@ -103,6 +119,12 @@ func (f KeyFormat) Key(id string) ([]byte, error) {
 		key, err := base64.StdEncoding.Strict().DecodeString(id)
 		if err != nil || strings.ContainsAny(id, "\r\n") { // which the decoder passes over
 			return nil, noKey(id, "standard base64 with padding", f)
+		}
+		return key, nil
+	case KeyUUID:
+		key, err := hex.DecodeString(strings.ReplaceAll(id, "-", ""))
+		if err != nil || len(key) != uuidBytes || !strings.EqualFold(uuidText(key), id) {
+			return nil, noKey(id, "a UUID such as 123e4567-e89b-12d3-a456-426614174000", f)
 		}
 		return key, nil
 	case KeyRegistry:

@@ -146,6 +146,7 @@ func (r *reader) registries() {
 			t := &in.Topics[j]
 			r.useRegistry(&t.Registry, t.Format, t.Position, "topic "+t.Topic)
 			r.checkTombstones(t)
+			r.checkRecordParts(in, t)
 		}
 	}
 	for i := range r.module.Egresses {
@@ -185,12 +186,14 @@ func (r *reader) checkTombstones(t *IngressTopic) {
 		return
 	}
 	const write = "write tombstones: skip"
+	types := t.ValueTypes()
+	notNullable := slices.IndexFunc(types, func(name string) bool { return protocol.IsSimpleType(name) || strings.HasPrefix(name, ProtobufTypes) })
 	switch {
 	case t.Format.Value != ValueJSON && t.Format.Value != ValueConnectJSON && t.Format.Value != ValueRegistry:
 		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null gives the function JSON, and its values are not read as JSON", t.Topic),
 			write+", or give valueFormat json, connect-json or registry")
-	case protocol.IsSimpleType(t.ValueType), strings.HasPrefix(t.ValueType, ProtobufTypes):
-		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null gives the function JSON, and %s has no null", t.Topic, t.ValueType), write)
+	case notNullable >= 0:
+		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null gives the function JSON, and %s has no null", t.Topic, types[notNullable]), write)
 	case t.ManyTypes():
 		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null does not go with valueType %s, because a tombstone does not say what it is of",
 			t.Topic, t.ValueType), write)
