@@ -171,6 +171,14 @@ func (s *httpEgresses) sorted() (list []*httpout.Service) {
 	return list
 }
 
+// waiting counts the requests whose answers are not committed.
+func (s *httpEgresses) waiting() (n int) {
+	for _, one := range s.all {
+		n += one.Waiting()
+	}
+	return n
+}
+
 // setShare sets the worker's share of each egress's limits to its fraction of the application's partitions.
 func (s *httpEgresses) setShare(partitions int, all int32) {
 	share := math.Float64bits(float64(partitions) / float64(all))
@@ -192,6 +200,7 @@ func (s *httpEgresses) close() {
 // reply delivers a service's answer to the address that sent the request. The request's row is in that address's partition.
 func (w *runningWorker) reply(partition int32, e protocol.Envelope) {
 	w.partitions[partition].task.Deliver(e, w.now.UnixMilli())
+	w.next.replies, w.next.repliedAt = w.next.replies+1, w.now
 }
 
 // holdSenders stops the calls of plain functions that send to an HTTP egress with maxWaiting requests, until a quarter of the requests are answered.

@@ -20,6 +20,9 @@ const (
 
 	// shortestWait is the lower bound of the time that a cut allows for young calls. A shorter time only makes transactions smaller.
 	shortestWait = 4 * time.Millisecond
+
+	// replyGap is for how long after the answer of a service the next one is expected. Requests that one commit has released tend to end together.
+	replyGap = 2 * time.Millisecond
 )
 
 // cutTransaction is a transaction from its cut to its end. The committer gets only the commit.Transaction; the rest is what the loop needs
@@ -74,6 +77,8 @@ func (w *runningWorker) cutTime() time.Time {
 		return chains
 	case next.fullOfChains(): // the chains are stalled, and only a cut lets new ones begin
 		return next.since.Add(chainStall)
+	case next.replies > 0:
+		return later(interval, w.repliesDone())
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
 		return interval
 	case next.chains().waiting == 0 && !w.dispatcher.Backlog(): // a wait would spare no row, and no backlog needs large transactions
@@ -81,10 +86,24 @@ func (w *runningWorker) cutTime() time.Time {
 	}
 	at := next.since.Add(max(shortestWait, 2*next.lastCommit))
 	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // after this time no call in flight is young
-	if interval.After(at) {
-		return interval
+	return later(interval, at)
+}
+
+// repliesDone is until when a cut waits for the functions to take the answers of services, and for further answers. A function's next request begins only
+// after a commit, so without the wait each step of a workflow would take two commits.
+func (w *runningWorker) repliesDone() time.Time {
+	at := w.dispatcher.Latest().Add(youngCall)
+	if w.httpEgresses.waiting() > w.next.replies {
+		at = later(at, w.next.repliedAt.Add(replyGap))
 	}
-	return at
+	return earlier(at, w.next.since.Add(max(2*youngCall, 2*w.next.lastCommit)))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // cut closes the next transaction and begins to commit it. A cut lies between two steps of the loop, so all effects of an answer are in the same

@@ -33,6 +33,9 @@ type nextTransaction struct {
 	waiters
 	since time.Time // when the first effect came; zero: there is none
 
+	replies   int       // the answers of services among the effects
+	repliedAt time.Time // when the last one came
+
 	cuts       uint64 // transactions so far
 	lastCut    time.Time
 	lastCommit time.Duration // how long the last transaction took
@@ -126,7 +129,7 @@ func (n *nextTransaction) drop() {
 // clear resets the collected records, barriers and waiters without answering anybody. After a cut they belong to the cutTransaction.
 func (n *nextTransaction) clear() {
 	n.letters, n.bytes, n.barriers = nil, 0, nil
-	n.bulk.bytes, n.begun, n.done = 0, 0, 0
+	n.bulk.bytes, n.begun, n.done, n.replies = 0, 0, 0, 0
 	n.records = make([]*kgo.Record, 0, len(n.records)) // the next transaction has about as many
 	n.waiters = waiters{latencies: make([]latency, 0, len(n.latencies))}
 }
