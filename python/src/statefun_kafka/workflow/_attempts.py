@@ -5,6 +5,7 @@ All attempts share one entry of the journal, and the code of the workflow sees o
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any, NamedTuple
@@ -15,9 +16,10 @@ from .._app.messages import MILLISECOND, Answer
 from .._app.steps import StepFunction
 from ._failures import failure_of
 from ._journal import FAILURE, JSON, Entry, Packed
-from ._messages import Failed
+from ._messages import Failed, Misfit
+from ._order import is_reordered, mark_of
 from ._run import NOTHING, Run
-from ._tasks import Step
+from ._tasks import Step, running_place
 from ._values import json_or_bytes, kinds_of, pack
 
 _LONGEST_ERROR = 300  # in the entry of a step that is tried again
@@ -41,7 +43,15 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     if index < 0:
         return step
     run.readers[index] = function.declaration.result
-    if run.journal.steps[index].is_open():
+    entry, given = run.journal.steps[index], mark_of((*args, *kwargs.values()))
+    if not run.replaying:
+        entry.given = given
+    elif (
+        entry.given != given and run.version.compares_values and is_reordered(run.marks.setdefault(function.label, {}), entry.given, given)
+    ):
+        cause = f'up to "{entry.name}", the code runs {function.label} with the arguments of the run in another order'
+        raise run.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
+    if entry.is_open():
         try:
             arguments = function.declaration.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
         except Exception as error:  # a later replay would not raise it, so the code must not catch it

@@ -101,6 +101,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     full: bool = False  # the journal had no room for the result
     n: int = 0  # its index, from format 2 on
     undo: bool = False  # it began while an exception was handled
+    given: int = 0  # the mark of the arguments of a step function: see _order
     failures: int = 0  # of the attempts of a step function
     round: int = 0  # how many requests it has made before the present one
     error: str = ""  # of the last attempt that was repeated
@@ -121,7 +122,9 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
 
     def reopened(self) -> Entry:
         """The entry as it was when the step began."""
-        return Entry(self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo, key=self.key)
+        return Entry(
+            self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo, key=self.key, given=self.given
+        )
 
 
 class End(msgspec.Struct, omit_defaults=True):

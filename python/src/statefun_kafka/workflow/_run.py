@@ -66,6 +66,7 @@ class Run:
         self.spared: set[int] = set()  # the steps that undo, or are shielded
         self.requests: list[tuple[int, int]] = []  # made in this call: the index of the output, and that of the step
         self.size = journal.start.size()
+        self.marks: dict[str, dict[int, int]] = {}  # by step function, for _order
         self.argument_bytes = 0  # in attempts
         self.calls = 0  # since its replay
         self.receives: list[Step[Any]] = []
