@@ -78,7 +78,7 @@ func (w *runningWorker) cutTime() time.Time {
 	case next.fullOfChains(): // the chains are stalled, and only a cut lets new ones begin
 		return next.since.Add(chainStall)
 	case next.replies > 0:
-		return later(interval, w.repliesDone())
+		return laterOf(interval, w.repliesDone())
 	case !w.dispatcher.Latest().After(w.now.Add(-youngCall)):
 		return interval
 	case next.chains().waiting == 0 && !w.dispatcher.Backlog(): // a wait would spare no row, and no backlog needs large transactions
@@ -86,7 +86,7 @@ func (w *runningWorker) cutTime() time.Time {
 	}
 	at := next.since.Add(max(shortestWait, 2*next.lastCommit))
 	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // after this time no call in flight is young
-	return later(interval, at)
+	return laterOf(interval, at)
 }
 
 // repliesDone is until when a cut waits for the functions to take the answers of services, and for further answers. A function's next request begins only
@@ -94,12 +94,12 @@ func (w *runningWorker) cutTime() time.Time {
 func (w *runningWorker) repliesDone() time.Time {
 	at := w.dispatcher.Latest().Add(youngCall)
 	if w.httpEgresses.waiting() > w.next.replies {
-		at = later(at, w.next.repliedAt.Add(replyGap))
+		at = laterOf(at, w.next.repliedAt.Add(replyGap))
 	}
 	return earlier(at, w.next.since.Add(max(2*youngCall, 2*w.next.lastCommit)))
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}

@@ -202,7 +202,7 @@ func (s *session) printSteps(d *runDetails) error {
 	if err := t.Print(s.Out); err != nil || d.NoTimer == nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "\nA step without a timer never ends. An import or a revert brings no timers, and a timer can become a dead letter: %s\n",
+	fmt.Fprintf(s.Out, "\nA step without a timer never ends. Older workers and SDKs do not replace a timer that an import, a revert or a dead letter has taken: %s\n",
 		s.nextCommand("dead-letters", "--function", d.Function))
 	return nil
 }
