@@ -1,7 +1,10 @@
 package ingress
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,23 +19,32 @@ type advice struct {
 	give       func(about, advice string)
 	key, value atomic.Bool // whether there may still be something to say
 	fields     atomic.Bool // the same about fields that a schema does not have
-	simple     bool        // the values have one of the SDKs' types
+	ids, types atomic.Bool // the same about ids from a field, and about types that are skipped
+	simple     bool        // some values have one of the SDKs' types
+	taken      [][]byte    // the types that are not skipped, as records name them
 }
 
 // The subjects of advice.
 const (
 	AboutKeys   = "keys"
 	AboutValues = "values"
+	aboutIDs    = "ids"
+	aboutTypes  = "types"
 )
 
-// Advise lets give hear, before the first record is decoded, what is odd about the records: at most once for the keys and once
-// for the values. It may be called from several goroutines.
+// Advise lets give hear, before the first record is decoded, what is odd about the records: at most once for each subject.
+// It may be called from several goroutines.
 func (d *Decoder) Advise(give func(about, advice string)) {
 	d.advice.give = give
-	d.advice.key.Store(d.topic.Format.Key == "" && d.topic.Routes == nil)
+	d.advice.key.Store(d.topic.Format.Key == "" && d.topic.Routes == nil && d.topic.ID.IsZero())
 	d.advice.value.Store(d.topic.Format.Value == "")
 	d.advice.fields.Store(d.topic.Format.Value == module.ValueRegistry)
-	d.advice.simple = protocol.IsSimpleType(d.topic.ValueType)
+	d.advice.simple = slices.ContainsFunc(d.topic.ValueTypes(), protocol.IsSimpleType)
+	d.advice.ids.Store(true)
+	d.advice.types.Store(true)
+	for _, word := range slices.Sorted(maps.Keys(d.topic.Types)) {
+		d.advice.taken = append(d.advice.taken, []byte(word))
+	}
 }
 
 // look looks at a record that has become a message.
@@ -56,7 +68,7 @@ func (a *advice) look(r *kgo.Record, valueType string) {
 		if known := registryValue(r.Value); known != "" && a.value.Swap(false) {
 			a.give(AboutValues, fmt.Sprintf("the value of partition %d offset %d is passed on unchanged, and %s", r.Partition, r.Offset, known))
 		}
-	} else if !protocol.IsSimpleValue(valueType, r.Value) && a.value.Swap(false) {
+	} else if !protocol.IsSimpleValue(valueType, r.Value) && protocol.IsSimpleType(valueType) && a.value.Swap(false) {
 		a.give(AboutValues, fmt.Sprintf("the value of partition %d offset %d is no protobuf message of type %s, so the function reads nothing or something wrong: %s",
 			r.Partition, r.Offset, valueType, looksLike(r.Value)))
 	}
@@ -67,6 +79,25 @@ func (a *advice) lookAtSchema(s *knownSchema) {
 	if field := s.UnknownField(); field != "" && a.fields.Swap(false) {
 		a.give(AboutValues, fmt.Sprintf("a value has %s, which its schema %s does not have. Functions do not get such fields, and cannot pass them on: "+
 			"let the producer register the schema that it writes with, or set valueType to %s* to get the whole message", field, s.id, module.ProtobufTypes))
+	}
+}
+
+// lookAtSkipped looks at the type of a record that is skipped, which may be another spelling of a type that is wanted.
+func (a *advice) lookAtSkipped(r *kgo.Record, word []byte) {
+	bare := bytes.TrimFunc(word, func(c rune) bool { return c == ' ' || c == '"' })
+	for _, taken := range a.taken {
+		if len(bare) == len(taken) && bytes.EqualFold(bare, taken) && a.types.Swap(false) {
+			a.give(aboutTypes, fmt.Sprintf("the record of partition %d offset %d is skipped, because its type is %.100q and types of the topic has only %q: "+
+				"add that spelling if it means the same", r.Partition, r.Offset, word, taken))
+		}
+	}
+}
+
+// lookAtZeroID looks at a record whose id is the 0 of a Protobuf field.
+func (a *advice) lookAtZeroID(r *kgo.Record, from module.RecordPart) {
+	if a.ids.Swap(false) {
+		a.give(aboutIDs, fmt.Sprintf("the record of partition %d offset %d has the id 0 from %s. Protobuf also gives 0 for a number that the producer has not set, "+
+			"unless the field is optional: check that 0 is a real id", r.Partition, r.Offset, from))
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 // Why a record cannot become a message. The set is fixed, so that it can label metrics.
 const (
 	NoKey         = "no-key"
+	NoID          = "no-id"
+	NoType        = "no-type"
+	OtherType     = "other-type"
 	Tombstone     = "tombstone"
 	TooLarge      = "too-large"
 	UnknownTarget = "unknown-target"
@@ -40,27 +43,36 @@ func (i *Invalid) Unwrap() error { return i.Detail }
 
 // A Decoder makes messages of the records of one topic. It is safe for concurrent use if known is.
 type Decoder struct {
-	ingress  protocol.TypeName
-	topic    *module.IngressTopic
-	known    func(protocol.TypeName) bool
-	maxBytes int
-	value    func([]byte) ([]byte, error) // makes the bytes of the value's type; nil: they are the record's
-	route    Route                        // nil: the module says where records go
-	traced   int                          // see TraceUpTo
-	advice   advice
+	ingress   protocol.TypeName
+	topic     *module.IngressTopic
+	known     func(protocol.TypeName) bool
+	maxBytes  int
+	valueType valueType
+	chooser   *chooser // nil, unless the topic has id or typeFrom
+	route     Route    // nil: the module says where records go
+	traced    int      // see TraceUpTo
+	advice    advice
 
 	schemas      schemas.Source // nil: no format of the topic is registry
 	keys, values schemaSide
 }
 
+// A valueType is a type that the messages of a topic can have.
+type valueType struct {
+	name    string
+	convert func([]byte) ([]byte, error) // makes the bytes of the type; nil: they are the record's
+}
+
 // NewDecoder returns the decoder for a topic of an ingress. known reports whether an endpoint serves a function
 // type. An envelope of more than maxBytes would fit no row of the changelog and is refused; 0 means no bound.
 func NewDecoder(in *module.Ingress, topic *module.IngressTopic, known func(protocol.TypeName) bool, maxBytes int) *Decoder {
-	return &Decoder{
-		ingress: in.ID, topic: topic, known: known, maxBytes: maxBytes, value: valueFormat(topic.ValueType, topic.Format.Value),
+	d := &Decoder{
+		ingress: in.ID, topic: topic, known: known, maxBytes: maxBytes, valueType: valueType{topic.ValueType, valueFormat(topic.ValueType, topic.Format.Value)},
 		keys:   schemaSide{header: schemas.KeyHeader, subject: schemas.KeySubject(topic.Topic)},
 		values: schemaSide{header: schemas.ValueHeader, subject: schemas.ValueSubject(topic.Topic)},
 	}
+	d.chooser = newChooser(d)
+	return d
 }
 
 // Decode returns one envelope a target, in list order. The error is an *Invalid, and then there are none: a
@@ -72,11 +84,10 @@ func (d *Decoder) Decode(r *kgo.Record) ([]protocol.Envelope, error) {
 // DecodeTo is Decode appending to dst, which is returned as it was when there is an error. Nothing of r is kept
 // (it would pin the fetch it came in): key and value are copied, one allocation each, shared by all targets.
 func (d *Decoder) DecodeTo(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
-	value := r.Value
-	var unreadable error
-	if d.topic.Format.Value == module.ValueConnectJSON {
-		value, unreadable = connectValue(value, d.textLimit())
+	if d.chooser != nil {
+		return d.chooser.decode(dst, r)
 	}
+	value, unreadable := d.valueOf(r)
 	if value == nil && d.topic.Tombstones == module.TombstonesSkip {
 		return dst, nil
 	}
@@ -84,44 +95,58 @@ func (d *Decoder) DecodeTo(dst []protocol.Envelope, r *kgo.Record) ([]protocol.E
 		return d.called(dst, r)
 	}
 	if r.Key == nil && d.topic.Routes == nil {
-		return dst, d.invalid(NoKey, r, "it has no key, and the key is the id of the target: produce it with one")
+		return dst, d.noKey(r)
 	}
 	if value == nil && d.topic.Tombstones != module.TombstonesNull {
-		return dst, d.invalid(Tombstone, r, "it has no value (a tombstone, which says that its key is deleted), and a function needs one: "+
-			"set tombstones of the topic to skip, or to null if its values are JSON and the function shall get a null")
+		return dst, d.tombstone(r)
 	}
 	before := len(dst)
 	dst, err := d.targets(dst, r)
 	if err != nil || len(dst) == before {
 		return dst[:before], err
 	}
-	switch {
-	case unreadable != nil:
-		err = d.undecodable(r, "its value cannot become a "+d.topic.ValueType, unreadable)
-	case value == nil:
-		err = d.complete(dst[before:], r, d.topic.ValueType, jsonNull)
-	case d.topic.Format.Value == module.ValueRegistry:
-		err = d.withSchema(dst[before:], r)
-	default:
-		err = d.withValue(dst[before:], r, value)
+	if unreadable != nil {
+		return dst[:before], d.undecodable(r, "its value cannot become a "+d.topic.ValueType, unreadable)
 	}
-	if err != nil {
+	if err := d.withMessage(dst[before:], r, &d.valueType, value, nil); err != nil {
 		return dst[:before], err
 	}
 	return dst, nil
 }
 
-// withValue completes the envelopes of a record whose value needs no schema.
-func (d *Decoder) withValue(envelopes []protocol.Envelope, r *kgo.Record, value []byte) (err error) {
-	if d.value != nil {
-		if value, err = d.value(value); err != nil {
+// valueOf returns the value of a record without what Kafka Connect writes around it. It is nil for a tombstone.
+func (d *Decoder) valueOf(r *kgo.Record) ([]byte, error) {
+	if d.topic.Format.Value == module.ValueConnectJSON {
+		return connectValue(r.Value, d.textLimit())
+	}
+	return r.Value, nil
+}
+
+func (d *Decoder) noKey(r *kgo.Record) error {
+	return d.invalid(NoKey, r, "it has no key, and the key is the id of the target: produce it with one, or set id of the topic to a field or a header")
+}
+
+func (d *Decoder) tombstone(r *kgo.Record) error {
+	return d.invalid(Tombstone, r, "it has no value (a tombstone, which says that its key is deleted), and a function needs one: "+
+		"set tombstones of the topic to skip, or to null if its values are JSON and the function shall get a null")
+}
+
+// withMessage completes the envelopes of a record with its value as a type. If doc has a schema, the value is not decoded again; doc may be nil.
+func (d *Decoder) withMessage(envelopes []protocol.Envelope, r *kgo.Record, typ *valueType, value []byte, doc *document) (err error) {
+	switch {
+	case value == nil:
+		value = jsonNull
+	case d.topic.Format.Value == module.ValueRegistry:
+		return d.withSchema(envelopes, r, typ.name, doc)
+	case typ.convert != nil:
+		if value, err = typ.convert(value); err != nil {
 			if known := registryValue(r.Value); known != "" {
 				err = errors.New(known)
 			}
-			return d.invalid(Undecodable, r, "its value cannot become a %s: %w", d.topic.ValueType, err)
+			return d.invalid(Undecodable, r, "its value cannot become a %s: %w", typ.name, err)
 		}
 	}
-	return d.complete(envelopes, r, d.topic.ValueType, value)
+	return d.complete(envelopes, r, typ.name, value)
 }
 
 // complete gives the envelopes of a record their message. The value is copied.
@@ -155,10 +180,14 @@ func (d *Decoder) targets(dst []protocol.Envelope, r *kgo.Record) ([]protocol.En
 	if err != nil {
 		return dst, err
 	}
+	return d.appendTargets(dst, id), nil
+}
+
+func (d *Decoder) appendTargets(dst []protocol.Envelope, id string) []protocol.Envelope {
 	for _, target := range d.topic.Targets {
 		dst = append(dst, protocol.Envelope{Target: protocol.Address{Type: target, ID: id}})
 	}
-	return dst, nil
+	return dst
 }
 
 // id is the id of the target for the key of a record.

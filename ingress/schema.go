@@ -103,47 +103,69 @@ func (d *Decoder) textLimit() int {
 	return largestText
 }
 
-// withSchema completes the envelopes of a record whose value has a schema.
-func (d *Decoder) withSchema(envelopes []protocol.Envelope, r *kgo.Record) error {
-	buffer := texts.Get().(*[]byte)
-	typename, value, err := d.schemaValue(r, buffer)
-	if err != nil {
-		err = d.undecodable(r, "its value cannot become a "+d.topic.ValueType, err)
-	} else {
-		err = d.complete(envelopes, r, typename, value)
-	}
+func keepText(buffer *[]byte) {
 	if cap(*buffer) <= textKept {
 		texts.Put(buffer)
 	}
-	return err
 }
 
-// schemaValue gives the type and the bytes of a record's message. They may be a view of the buffer or of the record.
-func (d *Decoder) schemaValue(r *kgo.Record, buffer *[]byte) (typename string, value []byte, err error) {
+// withSchema is withMessage for a value that has a schema.
+func (d *Decoder) withSchema(envelopes []protocol.Envelope, r *kgo.Record, wanted string, doc *document) error {
+	buffer := texts.Get().(*[]byte)
+	defer keepText(buffer)
+	typename, value, err := d.schemaValue(r, wanted, doc, buffer)
+	if err != nil {
+		return d.undecodable(r, "its value cannot become a "+wanted, err)
+	}
+	return d.complete(envelopes, r, typename, value)
+}
+
+// schemaDocument decodes the key or the value of a record into the buffer.
+func (d *Decoder) schemaDocument(side *schemaSide, r *kgo.Record, encoded []byte, buffer *[]byte) (doc document, err error) {
+	if doc.schema, doc.data, err = d.schemaOf(side, r, encoded); err != nil {
+		return doc, err
+	}
+	limit := d.textLimit()
+	doc.json, doc.name, err = doc.schema.Decode((*buffer)[:0], doc.data, limit)
+	if errors.Is(err, schemas.ErrTooLarge) {
+		err = fmt.Errorf("%w: its %d bytes become more than the limit of %d: raise max.message.bytes of the internal topics or produce less", err, len(encoded), limit)
+	}
+	if err != nil {
+		return doc, d.within(doc.schema, err)
+	}
+	*buffer = doc.json
+	return doc, nil
+}
+
+// protobufValue is schemaValue for a function that gets the Protobuf message itself.
+func (d *Decoder) protobufValue(r *kgo.Record, wanted string) (typename string, value []byte, err error) {
 	s, data, err := d.schemaOf(&d.values, r, r.Value)
 	if err != nil {
 		return "", nil, err
 	}
-	typename = d.topic.ValueType
-	if wanted, is := strings.CutPrefix(typename, module.ProtobufTypes); is {
-		name, message, err := s.Message(data)
-		if err == nil && name != wanted && wanted != "*" {
-			err = fmt.Errorf("it is a %s: correct valueType, or write %s* for all types", name, module.ProtobufTypes)
-		}
-		if err != nil {
-			return "", nil, d.within(s, err)
-		}
-		return module.ProtobufTypes + name, message, nil
-	}
-	limit := d.textLimit()
-	value, name, err := s.Decode((*buffer)[:0], data, limit)
-	if errors.Is(err, schemas.ErrTooLarge) {
-		err = fmt.Errorf("%w: its %d bytes become more than the limit of %d: raise max.message.bytes of the internal topics or produce less", err, len(r.Value), limit)
+	name, message, err := s.Message(data)
+	if err == nil && name != wanted && wanted != "*" {
+		err = fmt.Errorf("it is a %s: correct valueType, or write %s* for all types", name, module.ProtobufTypes)
 	}
 	if err != nil {
 		return "", nil, d.within(s, err)
 	}
-	*buffer = value
+	return module.ProtobufTypes + name, message, nil
+}
+
+// schemaValue gives the type and the bytes of a record's message. They may be a view of the buffer, of the document or of the record.
+func (d *Decoder) schemaValue(r *kgo.Record, typename string, doc *document, buffer *[]byte) (_ string, value []byte, err error) {
+	if wanted, is := strings.CutPrefix(typename, module.ProtobufTypes); is {
+		return d.protobufValue(r, wanted)
+	}
+	if doc == nil || doc.schema == nil {
+		decoded, err := d.schemaDocument(&d.values, r, r.Value, buffer)
+		if err != nil {
+			return "", nil, err
+		}
+		doc = &decoded
+	}
+	s, name, value := doc.schema, doc.name, doc.json
 	d.advice.lookAtSchema(s)
 	switch {
 	case d.topic.ManyTypes() && name == "":
