@@ -53,6 +53,24 @@ def test_the_cache_stays_within_its_limit_and_a_dropped_run_goes_on(monkeypatch)
     assert out(kit) == list("abcdefgh")
 
 
+@pytest.mark.parametrize(("idle", "replayed"), [(3600, "fgh"), (-1, "abc")])
+def test_in_a_burst_a_short_run_pushes_out_only_idle_ones(monkeypatch, idle, replayed):
+    monkeypatch.setattr(_cache, "runs", _cache.Cache(100 << 10))
+    monkeypatch.setattr(_cache, "_IDLE_SECONDS", idle)
+    begun = []
+
+    async def code(wf: Workflow, go: Go) -> None:
+        begun.append(wf.id)
+        await wf.sleep(MINUTE)
+
+    app = build(code)
+    kit, app.names_mistakes = TestKit(app), False
+    for id in "abcdefgh":
+        kit.send("t/w", id, Go())
+    kit.advance(MINUTE)
+    assert "".join(begun) == "abcdefgh" + replayed
+
+
 def test_the_kit_replays_a_wide_gather_a_fixed_number_of_times():
     def replays(width):
         begun = []

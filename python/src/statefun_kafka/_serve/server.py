@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import re
 import socket
 from datetime import timedelta
@@ -394,12 +395,19 @@ def default_drain(handler: Handler) -> float:
 async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, tokens: Tokens | None, drain: float = DRAIN) -> None:
     """Serves functions until the event, and ends when the last call has."""
     server = Server(handler, tokens=tokens)
+    _collect_seldom(handler)
     listening = await server.loop.create_server(server.connection, sock=listener)
     host, port = listener.getsockname()[:2]
     log.info("%s: served at http://%s:%d", ", ".join(server.names), f"[{host}]" if ":" in host else host, port)
     await stop.wait()
     listening.close()
     await server.close(drain)
+
+
+def _collect_seldom(handler: Handler) -> None:
+    """Suspended runs are many objects that live long. With Python's own setting, looking at them takes a fifth of a workflow's time."""
+    if isinstance(handler, App) and any(each.takes_batches for each in handler.functions()) and gc.get_threshold()[0] in (700, 2000):
+        gc.set_threshold(20_000)
 
 
 def serve(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import atexit
 import os
+import time
 from collections import OrderedDict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -23,7 +24,10 @@ from ._run import Run
 _SETTING = "STATEFUN_WORKFLOW_CACHE_MIB"
 
 # Python cannot say what a coroutine holds. These are estimates for a run, for a step, and for the objects made of a byte of JSON.
-_RUN_BYTES, _STEP_BYTES, _GROWTH = 32 << 10, 512, 4
+_RUN_BYTES, _STEP_BYTES, _GROWTH = 16 << 10, 512, 4
+
+# In a burst, each run would push out the one that is called next. So a run that is cheap to replay pushes out only idle ones.
+_CHEAP_BYTES, _IDLE_SECONDS = 32 << 10, 30
 
 
 class Kept(NamedTuple):
@@ -33,6 +37,7 @@ class Kept(NamedTuple):
     head: bytes
     changed: set[int]  # the entries in that head
     size: int
+    since: float
 
 
 class Cache:
@@ -53,9 +58,9 @@ class Cache:
     def put(self, run: Run, head: bytes, changed: set[int]) -> None:
         """Keeps a run, and drops those that have waited longest."""
         size = _RUN_BYTES + _STEP_BYTES * len(run.steps) + _GROWTH * run.size + run.argument_bytes
-        kept, dropped = Kept(run, head, changed, size), []
+        kept, dropped = Kept(run, head, changed, size, time.monotonic()), []
         with self._lock:
-            if size > self.limit or self._runs.setdefault((run.definition, run.id), kept) is not kept:
+            if not self._admits(kept) or self._runs.setdefault((run.definition, run.id), kept) is not kept:
                 dropped.append(run)
             else:
                 self.size += size
@@ -65,6 +70,11 @@ class Cache:
                 dropped.append(oldest.run)
         for each in dropped:
             drop(each)
+
+    def _admits(self, kept: Kept) -> bool:
+        if self.size + kept.size <= self.limit or kept.size > self.limit:
+            return kept.size <= self.limit
+        return kept.size > _CHEAP_BYTES or kept.since - next(iter(self._runs.values())).since > _IDLE_SECONDS
 
     def clear(self) -> None:
         """Drops all runs."""

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from .._app.app import App, Bound
 from .._app.context import Context, Effects
 from .._app.inputs import Inputs
-from .._app.messages import ID, SENT, Answer, MessageInfo
+from .._app.messages import Answer, MessageInfo
 from .._app.state import Layout
 from .._wire.protobuf import Message, Stored
 from ._call import Call
@@ -34,6 +34,18 @@ class Options(NamedTuple):
     keep: timedelta
     keep_failed: timedelta
     keep_steps: bool
+
+
+class _StepInfo(MessageInfo):
+    """Stands for the message of which the effects of a step come. It has only an id and a time, so it needs no headers."""
+
+    __slots__ = ("_now",)
+
+    def __init__(self, function: str, key: str, now: int) -> None:
+        self._function, self._headers, self._id, self._sent, self._now = function, [], key, 0, now
+
+    def _microseconds(self) -> int:
+        return self._now * 1000
 
 
 class Definition(Bound):
@@ -61,6 +73,8 @@ class Definition(Bound):
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call. The journal is replayed at most once, however many messages the call has."""
+        if not self.app.names_mistakes:
+            return answer_call(Call(self, id, states), messages)
         with self.watched():
             return answer_call(Call(self, id, states), messages)
 
@@ -83,5 +97,5 @@ class Definition(Bound):
     def context(self, id: str, effects: Effects, key: str, now: int) -> Context[Any]:
         """A context whose messages have ids that come of the key."""
         context: Context[Any] = Context(self, id, effects, (b"", b"", b"", b"", False))
-        context._info = MessageInfo(self.name, b"", [(ID, key.encode()), (SENT, b"%d" % now)])
+        context._info = _StepInfo(self.name, key, now)
         return context

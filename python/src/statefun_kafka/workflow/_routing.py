@@ -46,7 +46,7 @@ def _take(call: Call, message: Message) -> None:
         raise InvalidMessage(f"the timestamp {call.at} is after the year 9999: a record's timestamp is in milliseconds")
     call.key = id or f"{call.definition.address(call.id)}/{time.time_ns()}"
     sender = Address(*read_address(origin)) if origin else None
-    waiting = info._reserved(WAITING) or ""
+    waiting = (sender and info._reserved(WAITING)) or ""
     if waiting and not (sender and waiting.endswith(digest("/".join(sender).encode()))):  # a function has forwarded the header
         waiting = ""
     call.caller = sender and Caller(*sender, call.key, info._reserved(CALL) or "", waiting)

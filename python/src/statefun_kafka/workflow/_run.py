@@ -49,6 +49,14 @@ _NAME, _DONE = attrgetter("name"), attrgetter("done")
 class Run:
     """The steps of a run."""
 
+    # With so many attributes and no slots, Python would give each run a large dict.
+    __slots__ = (
+        "_changed", "_context", "_counts", "_keys", "_moved", "_recorded", "_refusals", "_results", "_room", "_sent", "_this_turn",
+        "_timeouts", "_turn", "argument_bytes", "attempts", "calls", "dates", "definition", "effects", "failed_calls", "id", "journal",
+        "marks", "now", "open", "readers", "receives", "requests", "restart", "root", "rules", "shown", "size", "spared", "steps",
+        "tasks", "timers", "version",
+    )  # fmt: skip
+
     root: Task
     """The branch in which the code begins."""
 
