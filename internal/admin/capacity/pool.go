@@ -27,10 +27,11 @@ type Pool struct {
 	limits  Limits
 	metrics poolMetrics
 
-	mu       sync.Mutex
-	used     Limits
-	admitted [Known + 1]Limits // memory of the requests of each sender, and connections with a request that the worker works on
-	queued   int               // connections that are accepted, and wait for room
+	mu        sync.Mutex
+	used      Limits
+	admitted  [Known + 1]Limits // memory of the requests of each sender, and connections with a request that the worker works on
+	lingering Limits            // see Request.Linger
+	queued    int               // connections that are accepted, and wait for room
 
 	// The holds that wait for their clients, the oldest first. Closing an idle one frees no memory.
 	idle, loaded queues

@@ -18,8 +18,9 @@ const (
 // is not bound to a pool.
 type Request struct {
 	hold
-	head  int64 // the memory of its headers and path
-	works bool
+	head    int64 // the memory of its headers and path
+	works   bool
+	lingers int64 // the memory with which it counts among the lingering requests; 0: it is none of them
 }
 
 type requestKey struct{}
@@ -162,6 +163,25 @@ func (r *Request) Work() bool {
 	})
 }
 
+// Linger says that a request waits for something that may never happen. It comes after Work, and reports false if such requests have a quarter of
+// the pool. Each counts as a connection, also a stream of HTTP/2, because it may need one to another worker. So half of those stay free.
+func (r *Request) Linger() bool {
+	return r.change(func(p *Pool) bool {
+		switch {
+		case p.lingering.Connections >= p.limits.Connections/4:
+			p.metrics.noConnection.Inc()
+			return false
+		case p.lingering.Bytes+r.bytes > p.limits.Bytes/4:
+			p.metrics.noMemory.Inc()
+			return false
+		}
+		r.lingers = r.bytes
+		p.lingering.Connections++
+		p.lingering.Bytes += r.lingers
+		return true
+	})
+}
+
 // Keep is for a request that has a limit of its own, as those of operators have. It is never refused, and does not give way.
 func (r *Request) Keep() {
 	r.change(func(*Pool) bool {
@@ -185,13 +205,18 @@ func (r *Request) Await(bytes int64) {
 	})
 }
 
-// rest undoes Work.
+// rest undoes Work and Linger.
 func (r *Request) rest() {
 	if !r.works {
 		return
 	}
 	r.works = false
 	c := r.conn
+	if r.lingers > 0 {
+		c.pool.lingering.Connections--
+		c.pool.lingering.Bytes -= r.lingers
+		r.lingers = 0
+	}
 	c.working[r.sender]--
 	if c.working[r.sender] == 0 {
 		c.pool.admitted[r.sender].Connections--

@@ -15,6 +15,8 @@
 //	webrequest.go the headers and the query that a function gets, and a whole request as its message
 //	exchange.go   one request from its message to its answer, here or at another worker
 //	read.go       a GET of states, which needs no message and no loop
+//	watch.go      a read that waits for a change; watchers.go: how commits wake such reads
+//	origins.go    what web pages of other origins may do (CORS)
 //	knowledge.go  what all attempts have shown, and which statuses may be told then
 //	owners.go     who owns a partition
 //	forward.go    the way to another worker; outgoing.go: what that worker gets

@@ -42,6 +42,7 @@ type exchange struct {
 	body    []byte
 	message *protocol.Envelope // nil: only an answer is fetched, or states are read
 	states  []string           // the names of the states that a read asks for
+	watches bool               // the read waits for a change
 	status  task.WebStatus     // of the request once its message is committed
 	keep    time.Duration
 	sender  [sha256.Size]byte
@@ -62,7 +63,11 @@ func (e *exchange) address() protocol.Address {
 
 // run brings the request to the owner of the address, and waits for the answer. It returns nil when the client has gone.
 func (e *exchange) run(ctx context.Context) *reply {
-	patience, cancel := context.WithDeadline(ctx, e.began.Add(max(e.wait, commitTime)))
+	most := max(e.wait, commitTime)
+	if e.watches { // the last read begins when the wait is over
+		most = e.wait + commitTime
+	}
+	patience, cancel := context.WithDeadline(ctx, e.began.Add(most))
 	defer cancel()
 	e.known.fetch, e.known.keyed = e.message == nil, e.repeated && !e.forwarded.is()
 	for {
@@ -134,6 +139,9 @@ func (e *exchange) try(ctx context.Context) (*reply, error) {
 
 // here lets this worker's loop take the request, unless it is a read.
 func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
+	if e.watches {
+		return e.watchHere(ctx, partition)
+	}
 	if len(e.states) > 0 {
 		return e.readHere(ctx, partition)
 	}

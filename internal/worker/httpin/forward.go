@@ -44,6 +44,7 @@ type forwarded struct {
 	wait     time.Duration
 	path     string   // that the client has asked for, as it was written
 	states   []string // that a read asks for
+	watch    bool     // the read waits for a change
 
 	// These tell the ingress that the client has asked; see Service.ingressOf. Older workers send and read only listen.
 	listen    string
@@ -72,10 +73,14 @@ func (f *forwarded) typeOf(contentType string, function *module.HTTPFunction) (t
 }
 
 func (f *forwarded) header() string {
-	return url.Values{
+	said := url.Values{
 		"to": {f.to}, "request": {f.number}, "wait": {f.wait.String()}, "path": {f.path}, "listen": {f.listen}, "ingress": {f.ingress}, "type": {f.valueType},
 		"state": f.states,
-	}.Encode()
+	}
+	if f.watch {
+		said.Set("watch", "true")
+	}
+	return said.Encode()
 }
 
 // forwardedFrom reads what another worker says of a request.
@@ -88,7 +93,7 @@ func forwardedFrom(r *http.Request) (f forwarded, err error) {
 	if err == nil {
 		f = forwarded{
 			to: said.Get("to"), number: said.Get("request"), repeated: said.Get("repeated") == "true", path: said.Get("path"),
-			listen: said.Get("listen"), ingress: said.Get("ingress"), valueType: said.Get("type"), states: said["state"],
+			listen: said.Get("listen"), ingress: said.Get("ingress"), valueType: said.Get("type"), states: said["state"], watch: said.Get("watch") == "true",
 		}
 		f.wait, err = time.ParseDuration(said.Get("wait"))
 	}
@@ -145,7 +150,7 @@ func (e *exchange) hop(ending context.Context, owner control.Member) (r *reply, 
 		listen: e.server.Listen, ingress: strconv.Itoa(slices.Index(s.servers, e.server)), valueType: e.server.functions[e.to.Type].ValueType,
 	}
 	if len(e.states) > 0 {
-		f.states, f.valueType = e.states, ""
+		f.states, f.watch, f.valueType = e.states, e.watches, ""
 	}
 	out, err := e.outgoing(ctx, owner, &f)
 	if err != nil {
@@ -193,6 +198,8 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 		return nil, false, fmt.Errorf("worker %s does not have the address any more, or cannot commit", owner)
 	case r.outcome == outcomeMoving:
 		return nil, true, fmt.Errorf("worker %s does not take the request: %s", owner, r.reason)
+	case r.outcome == outcomeNoState: // that of an older worker has no ETag
+		return noState(), false, nil
 	case r.outcome == outcomeNotFound && len(e.states) > 0: // the client would take a 404 to mean that the states have no values
 		return nil, true, fmt.Errorf("worker %s has the address and does not know of reads for it: give all workers the same version and module", owner)
 	}

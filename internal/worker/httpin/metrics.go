@@ -27,23 +27,26 @@ const (
 	outcomeMoving        = "moving"   // no worker has the partition at the moment; nothing was accepted
 	outcomeUnknown       = "unknown"  // perhaps it was accepted
 	outcomeMisdirected   = "misdirected"
-	outcomeGone          = "gone"       // the client did not wait
-	outcomeRead          = "read"       // the client has got states, has them already, or wants others
-	outcomeReads         = "max_reads"  // readsAtOnce is reached for too long
-	outcomeNoState       = "no_state"   // none of the states has a value
-	outcomeUnreadable    = "unreadable" // a state is too large for an answer, or JSON cannot hold it
+	outcomeGone          = "gone"              // the client did not wait
+	outcomeRead          = "read"              // the client has got states, has them already, or wants others
+	outcomeReads         = "max_reads"         // readsAtOnce is reached for too long
+	outcomeNoState       = "no_state"          // none of the states has a value
+	outcomeUnreadable    = "unreadable"        // a state is too large for an answer, or JSON cannot hold it
+	outcomeWatches       = "max_waiting_reads" // the reads that wait for a change have used up their share
+	outcomePreflight     = "preflight"         // a browser was told that its page may ask
 )
 
 var outcomes = []string{
 	outcomeAnswered, outcomeTaken, outcomeLater, outcomeInvalidAnswer, outcomeGivenUp, outcomeRefused, outcomeNotFound, outcomeInvalid, outcomeTooLarge,
 	outcomeOther, outcomeFull, outcomeMemory, outcomeCapacity, outcomePending, outcomeMoving, outcomeUnknown, outcomeMisdirected, outcomeGone,
-	outcomeRead, outcomeReads, outcomeNoState, outcomeUnreadable,
+	outcomeRead, outcomeReads, outcomeNoState, outcomeUnreadable, outcomeWatches, outcomePreflight,
 }
 
 type metrics struct {
 	requests    *prometheus.CounterVec
 	duration    *prometheus.HistogramVec
 	open, limit *prometheus.GaugeVec
+	watches     *prometheus.GaugeVec
 	reads       prometheus.Gauge
 	forwarded   prometheus.Counter
 	clients     *capacity.Pool // counts what the clients of all ingresses hold
@@ -65,6 +68,9 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		limit: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "statefun_http_ingress_open_limit_requests", Help: "Largest number of requests that wait for their answer, maxOpen.",
 		}, labels),
+		watches: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "statefun_http_ingress_waiting_reads", Help: "Reads of web clients that wait for a change.",
+		}, labels),
 		reads: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "statefun_http_ingress_open_reads", Help: "Reads of web clients that are in the worker's store.",
 		}),
@@ -78,7 +84,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	readLimit.Set(readsAtOnce)
 	m.clients = capacity.New("web", capacity.OfProcess().Web)
 	r.MustRegister(m.clients.Collectors()...)
-	r.MustRegister(m.requests, m.duration, m.open, m.limit, m.reads, readLimit, m.forwarded)
+	r.MustRegister(m.requests, m.duration, m.open, m.limit, m.watches, m.reads, readLimit, m.forwarded)
 	return m
 }
 
@@ -87,6 +93,7 @@ type ingressMetrics struct {
 	outcomes    map[string]prometheus.Counter
 	duration    prometheus.Observer
 	open, limit prometheus.Gauge
+	watches     prometheus.Gauge
 }
 
 func (m *metrics) of(listen string) ingressMetrics {
@@ -95,6 +102,7 @@ func (m *metrics) of(listen string) ingressMetrics {
 		duration: m.duration.WithLabelValues(listen),
 		open:     m.open.WithLabelValues(listen),
 		limit:    m.limit.WithLabelValues(listen),
+		watches:  m.watches.WithLabelValues(listen),
 	}
 	for _, outcome := range outcomes {
 		one.outcomes[outcome] = m.requests.WithLabelValues(listen, outcome)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -32,6 +33,8 @@ const (
 	readQuery  = "request=states"
 	// etagBytes is how much of the body's hash is in the ETag.
 	etagBytes = 16
+	// noStateETag is that of an address without states, so that a client can wait for the first value.
+	noStateETag = `"none"`
 )
 
 // errUnreadable begins the errors of states that no attempt could put into an answer.
@@ -72,15 +75,15 @@ func (e *exchange) readHere(ctx context.Context, partition int32) (*reply, error
 		}
 		return again(outcomeReads, fmt.Sprintf("%d reads wait for the worker's disk already", readsAtOnce)), nil
 	}
-	object := stateObject{most: e.server.MaxBodyBytes}
-	err := s.worker.States(ctx, partition, e.to, e.states, object.add)
+	object := stateObject{names: e.states, most: e.server.MaxBodyBytes}
+	err := s.worker.States(ctx, partition, e.to, storedNames(e.states), object.visit)
 	switch {
 	case errors.Is(err, errUnreadable):
 		return fault(outcomeUnreadable, http.StatusBadGateway, err.Error()), nil
 	case err != nil:
 		return nil, err
 	case object.text.Len() == 0:
-		return fault(outcomeNoState, http.StatusNotFound, "none of the states that clients can read has a value for this id"), nil
+		return noState(), nil
 	}
 	object.text.WriteByte('}')
 	sum := sha256.Sum256(object.text.Bytes()) // of the body, so that all workers agree on it, also after a rescale
@@ -93,6 +96,21 @@ func (e *exchange) readHere(ctx context.Context, partition int32) (*reply, error
 		r.status, r.body, r.header["Content-Type"] = http.StatusOK, object.text.Bytes(), []string{"application/json"}
 	}
 	return r, nil
+}
+
+func noState() *reply {
+	r := fault(outcomeNoState, http.StatusNotFound, "none of the states that clients can read has a value for this id")
+	r.header.Set("Etag", noStateETag)
+	return r
+}
+
+// storedNames are the states of which the answer to a read is made. A run of a workflow stores its end in the place of its status.
+func storedNames(names []string) []string {
+	i := slices.Index(names, workflow.StatusState)
+	if i < 0 || slices.Contains(names, workflow.EndedState) {
+		return names
+	}
+	return slices.Concat(names[:i+1], []string{workflow.EndedState}, names[i+1:])
 }
 
 // conditionHeaders make a request depend on an ETag.
@@ -112,22 +130,42 @@ func (s *server) checkUnconditional(r *http.Request, function *module.HTTPFuncti
 // hasETag reports whether the lines of a header in conditionHeaders name one of the ETags.
 func hasETag(lines []string, etags ...string) bool {
 	for _, line := range lines {
-		if strings.TrimSpace(line) == "*" {
-			return true
-		}
 		for tag := range strings.SplitSeq(line, ",") {
 			if slices.Contains(etags, strings.TrimSpace(tag)) {
 				return true
 			}
 		}
 	}
-	return false
+	return isAnyETag(lines)
+}
+
+// isAnyETag reports whether such lines stand for all states that have a value.
+func isAnyETag(lines []string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "*" })
 }
 
 // stateObject collects states as a JSON object, without its closing brace.
 type stateObject struct {
-	text bytes.Buffer
-	most int64 // bytes of the whole object
+	names     []string // of the states that the client may read
+	hasStatus bool
+	text      bytes.Buffer
+	most      int64 // bytes of the whole object
+}
+
+// visit takes a state of storedNames. Its errors wrap errUnreadable.
+func (o *stateObject) visit(name string, v state.Value) error {
+	if slices.Contains(o.names, name) {
+		o.hasStatus = o.hasStatus || name == workflow.StatusState
+		return o.add(name, v)
+	}
+	if o.hasStatus || v.Type != workflow.EndedType { // the next run is under way, or this is a plain function
+		return nil
+	}
+	status, err := workflow.StatusOfEnd(v.Bytes)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	return o.add(workflow.StatusState, state.Value{Type: workflow.StatusType, Bytes: status})
 }
 
 // add appends a state. Its errors wrap errUnreadable.

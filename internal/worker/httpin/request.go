@@ -43,7 +43,7 @@ func (s *server) read(w http.ResponseWriter, r *http.Request, caller string, to 
 		e.states = s.statesAsked(r, function, &f)
 	}
 	if len(e.states) > 0 {
-		e.number = readNumber
+		e.number, e.watches = readNumber, e.isWatch()
 		return e, nil
 	}
 	e.sender = hash(caller, to.Type.Namespace, to.Type.Name)
@@ -93,8 +93,8 @@ func (s *server) readMessage(w http.ResponseWriter, e *exchange, caller string, 
 		return fault(outcomeInvalid, http.StatusUnsupportedMediaType, err.Error())
 	}
 	// A function that takes whole requests takes forms too, which a web page can send without the consent of this server.
-	if takesRequests(function) && !function.Anonymous && !e.forwarded.is() && isCrossOrigin(r) {
-		return fault(outcomeRefused, http.StatusForbidden, "web pages of other sites cannot send requests here")
+	if takesRequests(function) && !function.Anonymous && !e.forwarded.is() && isCrossOrigin(r) && !s.allowsPage(r) {
+		return otherOrigin(r)
 	}
 	selected, err := selectFrom(r, function)
 	if err != nil {
@@ -227,27 +227,33 @@ func idempotencyKey(r *http.Request, function *module.HTTPFunction) (string, err
 	return key, nil
 }
 
-// wait is how long a client wants to wait for the answer, and may: Prefer: wait=SECONDS, or respond-async. RFC 7240 has a server ignore the
-// preferences that it does not understand.
+// wait is how long a client wants to wait for the answer, and may.
 func (s *server) wait(h http.Header, f forwarded) time.Duration {
 	if f.is() {
 		return min(f.wait, s.Wait)
 	}
-	wait := s.Wait
+	if wait, asked := preferredWait(h); asked {
+		return min(wait, s.Wait)
+	}
+	return s.Wait
+}
+
+// preferredWait reads Prefer: wait=SECONDS, or respond-async. RFC 7240 has a server ignore the preferences that it does not understand.
+func preferredWait(h http.Header) (wait time.Duration, asked bool) {
 	for preference := range strings.SplitSeq(strings.Join(h.Values("Prefer"), ","), ",") {
 		preference, _, _ = strings.Cut(preference, ";")
 		name, value, _ := strings.Cut(preference, "=")
 		switch strings.ToLower(strings.TrimSpace(name)) {
 		case "respond-async":
-			wait = 0
+			asked = true
 		case "wait":
 			seconds, err := strconv.ParseUint(strings.Trim(strings.TrimSpace(value), `"`), 10, 31)
 			if err == nil || errors.Is(err, strconv.ErrRange) { // then seconds is the largest number
-				return min(time.Duration(seconds)*time.Second, s.Wait)
+				return time.Duration(seconds) * time.Second, true
 			}
 		}
 	}
-	return wait
+	return 0, asked
 }
 
 // traceOf is the trace that a request belongs to; nil: none.

@@ -156,3 +156,14 @@ func TestAForwardedRequestLeavesThoseOfOthersAlone(t *testing.T) {
 		w.request("GET", pay+"?request="+number, "", "Authorization", "Bearer b").gets(404, "")
 	})
 }
+
+func TestATokenInTheQueryCountsBesideTheSendersOwnAuthorization(t *testing.T) {
+	readAtBoth(t, withHook(t), func(_ *testing.T, _ *application, w *fake) {
+		for _, own := range []string{"HMAC c2lnbmF0dXJl", "Bearer a.b.c", "Basic YTpi"} {
+			w.request("POST", "/shop/log/x?access_token=s3:cret", "1", "Authorization", own).gets(204, "")
+			w.request("POST", "/shop/log/x?access_token=wrong", "1", "Authorization", own).gets(401, "not in the worker's token file")
+			w.request("POST", "/shop/log/x?a=1", "1", "Authorization", own).gets(401, "")
+		}
+		w.request("POST", "/shop/log/x?access_token=wrong", "1", "Authorization", "Bearer s3:cret").gets(204, "")
+	})
+}

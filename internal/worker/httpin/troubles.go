@@ -46,6 +46,7 @@ var failureTexts = map[string]struct{ why, advice string }{
 	outcomeInvalidAnswer: {"the function's answers are malformed", "Correct the function; the worker's log has the error"},
 	outcomeUnreadable:    {"states that they read are too large, or neither JSON nor text", "Read one of them: the answer names the state. Change read or maxBody"},
 	outcomeReads:         {"too many reads wait for the worker's disk", "See why the disk is slow, or run more workers"},
+	outcomeWatches:       {"too many reads wait for a change", "Run more workers, or raise maxOpen, the open files (ulimit -Hn) and the memory"},
 	outcomeLater:         {"the function has not answered within wait", "See why the function does not answer its caller; if it needs so long, raise wait"},
 }
 

@@ -92,13 +92,8 @@ func (r webRequest) appendMetadata(metadata []protocol.KafkaHeader) []protocol.K
 	return metadata
 }
 
-// isCrossOrigin reports whether a browser sends a request for a page of another site. Every method counts, because a GET can be a message too.
-func isCrossOrigin(r *http.Request) bool {
-	return new(http.CrossOriginProtection).Check(&http.Request{Method: http.MethodPost, URL: r.URL, Host: r.Host, Header: r.Header}) != nil
-}
-
 // handshake answers the OPTIONS request by which a sender of CloudEvents asks whether its events are wanted. The module says that they are: the
-// sender has a token, or the function is anonymous. The answer has no CORS header, so it allows a web page nothing.
+// sender has a token, or the function is anonymous.
 func handshake(origin string) *reply {
 	header := http.Header{}
 	header.Set("Allow", allowedMethods)

@@ -1,0 +1,44 @@
+package workflow
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// A run has StatusState while it is under way, and EndedState afterwards.
+const (
+	StatusState = "status"
+	EndedState  = "ended"
+)
+
+// StatusOfEnd makes a value of StatusType from one of EndedType, as the SDK does when it is asked for the status. It leaves out the result.
+func StatusOfEnd(value []byte) ([]byte, error) {
+	ended, err := read[struct {
+		Ended
+		Cancel bool `json:"cancel"` // a Cancel has come, and has not been the cause of the end
+	}]("end", value)
+	if err != nil {
+		return nil, err
+	}
+	var reason string
+	if ended.Result != nil && ended.State != Done {
+		failed, err := read[failure]("failure", ended.Result.Value)
+		if err != nil {
+			return nil, err
+		}
+		reason = failed.Reason
+	}
+	if ended.Cancel && reason == "" {
+		reason = "it was cancelled, but has gone on to its end"
+	} else if ended.Cancel {
+		reason += " (it was also cancelled)"
+	}
+	since := strings.TrimSuffix(time.UnixMilli(ended.At).UTC().Format("2006-01-02T15:04:05.000000"), ".000000") + "Z"
+	return json.Marshal(struct {
+		State  string          `json:"state"`
+		Since  string          `json:"since"`
+		Shown  json.RawMessage `json:"shown,omitempty"`
+		Reason string          `json:"reason,omitempty"`
+	}{ended.State, since, ended.Shown, reason})
+}
