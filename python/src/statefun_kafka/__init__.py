@@ -26,6 +26,7 @@ from ._app.messages import Address, Answer, Busy, Headers, MessageInfo, Request,
 from ._app.service import Service
 from ._app.state import State
 from ._app.steps import StepFunction
+from ._app.topics import Topic
 from ._app.types import Value, typename
 from ._codec.invalid import InvalidMessage
 from ._serve.server import serve
@@ -46,6 +47,7 @@ __all__ = [
     "State",
     "StepFunction",
     "Tick",
+    "Topic",
     "Value",
     "WebRequest",
     "asgi",

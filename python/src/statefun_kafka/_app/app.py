@@ -19,6 +19,7 @@ from .inputs import Inputs, Missed, several
 from .service import Service, duration, whole
 from .state import Layout
 from .steps import PREFIX, AsyncStep, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
+from .topics import Topic, Topics, topics_in
 from .types import Type, Value, check_name, is_record, members, message_types
 
 if TYPE_CHECKING:
@@ -38,8 +39,6 @@ __all__ = ["App", "Bound", "Function", "Target", "decoders", "hints_in", "read_m
 
 _RECORD = value_head("type.googleapis.com/io.statefun.sdk.egress.KafkaProducerRecord")
 
-Topics = str | Iterable[str]
-
 # How many names are kept encoded.
 _KEPT = 1000
 
@@ -47,13 +46,23 @@ _KEPT = 1000
 class App:
     """The functions of a program."""
 
-    def __init__(self, namespace: str, *, egress: str | None = None, registry: str | None = None, registry_keys: bool = False) -> None:
+    def __init__(
+        self,
+        namespace: str,
+        *,
+        egress: str | None = None,
+        registry: str | None = None,
+        registry_keys: bool = False,
+        origins: str | Iterable[str] = (),
+    ) -> None:
         """The namespace begins the names of functions and types. Records are written by the egress NAMESPACE/kafka, or by another one.
 
         With the URL of a schema registry, the values of all topics have schemas, and with registry_keys their keys too.
+        Web pages of the origins, such as "https://shop.example.com", may be web clients.
         """
         if registry_keys and not registry:
             raise ValueError("registry_keys needs a schema registry: give its URL as registry")
+        self.origins = several(origins)
         self.registry = registry
         self.registry_keys = registry_keys
         if not namespace or namespace != namespace.strip("/"):
@@ -105,12 +114,12 @@ class App:
         """Makes a Python function one that the worker calls, for the records of topics and for messages.
 
         Its annotations say which state and which messages it has: ``async def cart(ctx: Context[Cart], message: Item | Reminder)``.
-        The records of the topics are of the first type. Without a name, it has that of the Python function.
+        Records are of the first type, unless tags or a Topic say otherwise. Without a name, it has that of the Python function.
 
         Web clients may send the classes in web, of which the first is that of a body in JSON, and may read the states in read. With cron,
         the function gets a Tick at those times in the zone, UTC by default. Missed says which ticks come after an outage.
         """
-        inputs = Inputs(several(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
+        inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
 
         def bind(name: str, call: Callable[..., Any], scope: Mapping[str, Any]) -> Bound:
             state, message = state_and_message(call, scope)
@@ -130,8 +139,9 @@ class App:
         *,
         topic: Topics = (),
         signals: type | Iterable[type] = (),
-        signal_topics: Mapping[str, type] | None = None,
+        signal_topics: Mapping[str, Any] | Topic | Iterable[Topic] | None = None,
         web: type | Iterable[type] = (),
+        read: str | Iterable[str] = (),
         earlier: Sequence[Callable[[Workflow, Any], Awaitable[object]]] = (),
         queue: bool = False,
         keep: timedelta = ...,
@@ -149,8 +159,9 @@ class App:
         *,
         topic: Topics = (),
         signals: type | Iterable[type] = (),
-        signal_topics: Mapping[str, type] | None = None,
+        signal_topics: Mapping[str, Any] | Topic | Iterable[Topic] | None = None,
         web: type | Iterable[type] = (),
+        read: str | Iterable[str] = (),
         earlier: Sequence[Callable[..., Any]] = (),
         queue: bool = False,
         keep: timedelta = timedelta(days=1),
@@ -163,7 +174,7 @@ class App:
         """Makes ``async def order(wf: Workflow, start: Place) -> Receipt`` a workflow, with one run for each id.
 
         The records of topic start runs. Signals are the classes that wf.receive takes, and signal_topics names topics whose records are
-        signals. Web clients may send the classes in web.
+        signals. Web clients may send the classes in web. With read=["status"], they may read the Status of a run with GET.
 
         The same start again gets the result of the run, which stays for keep. With queue, each start begins a run of its own after the
         one before. A run whose journal does not fit the code goes on in the first of the earlier versions that it fits.
@@ -173,8 +184,8 @@ class App:
         """
         from ..workflow._definition import Definition, Options  # which imports this module
 
-        inputs = Inputs(several(topic), several(web), (), cron, zone, missed)
-        options = Options(several(signals), dict(signal_topics or {}), tuple(earlier), queue, keep, keep_failed, keep_steps)
+        inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
+        options = Options(several(signals), topics_in(signal_topics or ()), tuple(earlier), queue, keep, keep_failed, keep_steps)
         return self._declare(name, lambda name, code, scope: Definition(self, name, code, inputs, scope, options))
 
     def _declare(self, name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:

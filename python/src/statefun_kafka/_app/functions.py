@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Generic
 
 from .._codec.invalid import REFUSALS, WrongType, bug_behind, short, unreadable
@@ -15,6 +16,7 @@ from .inputs import Inputs, check_read, check_schedule, web_types
 from .log import log
 from .messages import Answer, Tick
 from .state import Layout
+from .topics import TOMBSTONE, Subscription, classes_in, subscriptions, type_names
 from .types import WIDER, Value, check_name, is_record, message_types
 
 if TYPE_CHECKING:
@@ -88,23 +90,37 @@ class Bound:
         self.layout = layout
         self.specs = self.layout.specs if self.layout else {}
         self.takes_values = any(member is Value or member is Any for member in taken)
-        taken = [member for member in taken if member is not Value and member is not Any]
+        self.takes_none = NoneType in taken
+        annotated, taken = taken, [member for member in taken if member not in (Value, Any, NoneType)]
         readers = {member: Reader(member) for member in taken if is_record(member) and member not in (Answer, Tick)}
         self.takes = decoders([*taken, *also], readers | {each: Reader(each) for each in also if each is not Answer}, app.namespace)
-        first = next((name.decode() for name in self.takes if name != _TICK), None)
-        self.topics = dict.fromkeys(topics, first)  # with the type of their records
-        if topics and first is None and not self.takes_values:
+        if topics and self.takes.keys() == {_TICK} and not self.takes_values:
             raise TypeError("it has a topic, but takes only ticks: add the class of the records to the annotation of its message")
+        self.topics = self._subscribe(annotated)
         self.web = web_types(inputs, app.namespace, None if self.takes_values else self.takes)
         check_read(inputs, self.layout)
         check_schedule(inputs, self.takes_values or _TICK in self.takes)
-        self._takes_records = self.takes | {
-            message_types(cls, app.namespace)[0].name.encode(): of_topic(reader, readers.values(), by_keys=bool(app.registry and topics))
-            for cls, reader in readers.items()
-        }
+        self._takes_records = self._record_decoders(readers)
         # It is no error, because a program may decode the text itself, or only pass it on.
         for field in (field for each in readers.values() for field in each.bytes_as_text() if topics):
             log.warning("%s gets the base64 that producers write for bytes: %s", field, _BYTES_REMEDY)
+
+    def _subscribe(self, annotated: list[Any]) -> dict[str, Subscription]:
+        return subscriptions(self.app, self.inputs.topics, annotated, None if self.takes_values else self.takes)
+
+    def _record_decoders(self, readers: dict[Any, Reader]) -> dict[bytes, Read]:
+        """What decodes the records of topics, by their type names."""
+        found = self.takes | ({TOMBSTONE.encode(): _or_none(_refuse_untyped)} if self.takes_none else {})
+        named = {cls for topic in self.inputs.topics for cls in classes_in(topic)}
+        told = {name for each in self.topics.values() for name in each.keys.get("types", {}).values()}
+        nullable = {name for each in self.topics.values() if each.keys.get("tombstones") == "null" for name in type_names(each.keys)}
+        for cls, reader in readers.items():
+            name = message_types(cls, self.app.namespace)[0].name
+            by_keys = bool(self.app.registry and self.inputs.topics) and cls not in named and name not in told
+            read = of_topic(reader, readers.values(), by_keys=by_keys)
+            # A function that names no topics may get them from a module that is written by hand.
+            found[name.encode()] = _or_none(read) if name in nullable or (self.takes_none and not self.topics) else read
+        return found
 
     def decode(self, message: Message) -> Any:
         """The value of a message. An InvalidMessage says why it has none."""
@@ -120,6 +136,14 @@ class Bound:
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call, if takes_batches says so."""
         raise NotImplementedError
+
+
+def _or_none(read: Read) -> Read:
+    return lambda data: None if data == b"null" else read(data)
+
+
+def _refuse_untyped(data: bytes) -> None:
+    raise ValueError("the record has a value, but names no type: correct the producer, or type_field or type_header of the topic")
 
 
 def read_message(read: Read, typename: bytes, value: bytes) -> Any:

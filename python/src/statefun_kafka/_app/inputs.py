@@ -7,6 +7,7 @@ from typing import Any, Literal, NamedTuple
 
 from .messages import Answer, Tick, WebRequest
 from .state import Layout
+from .topics import Topic
 from .types import is_record, message_types
 
 Missed = Literal["last", "all", "none"]
@@ -15,7 +16,7 @@ Missed = Literal["last", "all", "none"]
 class Inputs(NamedTuple):
     """The arguments of @app.function."""
 
-    topics: tuple[str, ...]
+    topics: tuple[Topic, ...]
     web: tuple[Any, ...]
     read: tuple[str, ...]
     cron: str | None

@@ -9,9 +9,14 @@ from typing import Any, NamedTuple
 from .app import App, Bound
 from .service import duration
 from .steps import MARGIN, Declaration, drain_for
+from .topics import ingress_topics
 
 # What YAML reads as a text without quotes, whatever version of YAML it is.
 _PLAIN = re.compile(r"(?!(?:true|false|yes|no|on|off|null|y|n)$)[A-Za-z][\w./*{}-]*(?::[\w./*{}-]+)*", re.ASCII | re.IGNORECASE)
+
+# In StateFun's kinds of document, released workers only warn of an unknown key, and would give records to wrong ids. They do refuse an
+# unknown value. A key in an application document would stop them too, but that document would clash with that of the user.
+_STOPS_OLDER_WORKERS = "  keyFormat: UUIDSerializer  # means text, and stops older workers, which would ignore id, typeFrom and first\n"
 
 
 class Addresses(NamedTuple):
@@ -38,7 +43,8 @@ def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
     for step in app.steps.values():
         documents.append(_document("statefun-kafka.v1/http-egress", _step(app, step, endpoint), step.place if with_places else None))
     if web := [_for_web_clients(bound) for bound in functions if bound.web or bound.inputs.read]:
-        documents.append(_document("statefun-kafka.v1/http-ingress", {"listen": addresses.web, "functions": web}))
+        origins = {"origins": list(app.origins)} if app.origins else {}
+        documents.append(_document("statefun-kafka.v1/http-ingress", {"listen": addresses.web, **origins, "functions": web}))
     for bound in functions:
         if bound.inputs.cron is not None:
             documents.append(_document("statefun-kafka.v1/schedule", _schedule(bound), app.places[bound.name] if with_places else None))
@@ -56,7 +62,9 @@ def _kafka(app: App, brokers: str) -> list[str]:
     if app.registry:
         documents.append(_document("statefun-kafka.v1/registry", {"url": app.registry}))
         formats = {"keyFormat": "registry" if app.registry_keys else "text", "valueFormat": "registry"}
-    topics = [topic | formats for topic in _topics(app.functions(), app.namespace)]
+    topics = list(ingress_topics(app).values())
+    # The line goes where it changes nothing: with a registry each topic has its own keyFormat, and without one the egress writes text.
+    guard = _STOPS_OLDER_WORKERS if any(each.needs_new_worker() for bound in app.functions() for each in bound.topics.values()) else ""
     if topics:
         ingress = {
             "id": f"{app.namespace}/topics",
@@ -66,8 +74,9 @@ def _kafka(app: App, brokers: str) -> list[str]:
             "forwardHeaders": True,
             "topics": topics,
         }
-        documents.append(_document("io.statefun.kafka.v1/ingress", ingress))
-    return [*documents, _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats})]
+        documents.append(_document("io.statefun.kafka.v1/ingress", ingress) + (guard if app.registry else ""))
+    egress = _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats})
+    return [*documents, egress + ("" if app.registry else guard)]
 
 
 def _step(app: App, step: Declaration, endpoint: str) -> dict[str, Any]:
@@ -99,30 +108,6 @@ def _schedule(bound: Bound) -> dict[str, Any]:
     inputs = bound.inputs
     keys = {"id": bound.name, "cron": inputs.cron, "zone": inputs.zone, "function": bound.name, "missed": inputs.missed}
     return {key: value for key, value in keys.items() if value is not None}
-
-
-def _topics(functions: list[Bound], namespace: str) -> list[dict[str, Any]]:
-    topics: dict[str, dict[str, Any]] = {}
-    for bound in functions:
-        for name, first in bound.topics.items():
-            kind = first or f"{namespace}/bytes"
-            simple = kind.startswith("io.statefun.types/")
-            topic = topics.setdefault(
-                name,
-                {
-                    "topic": name,
-                    "valueType": kind,
-                    "valueFormat": "bytes" if not first else "text" if simple else "json",
-                    "targets": [],
-                },
-            )
-            if topic["valueType"] != kind:
-                raise TypeError(
-                    f"the records of the topic {name} are of the type {topic['valueType']} for {topic['targets'][0]}, "
-                    f"and {kind} for {bound.name}: let the first type of both be the same"
-                )
-            topic["targets"].append(bound.name)
-    return list(topics.values())
 
 
 def _yaml(value: Any, depth: int) -> str:

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import timedelta
+from types import NoneType
 from typing import Any, NamedTuple
 
 from .._app.app import App, Bound
@@ -14,6 +15,7 @@ from .._app.context import Context, Effects
 from .._app.inputs import Inputs
 from .._app.messages import Answer, MessageInfo
 from .._app.state import Layout
+from .._app.topics import Subscription, Topic, classes_in, subscriptions
 from .._wire.protobuf import Message, Stored
 from ._call import Call
 from ._journal import Retry, Wake, digest, states_class
@@ -28,7 +30,7 @@ class Options(NamedTuple):
     """The arguments of @app.workflow that a plain function does not have."""
 
     signals: Iterable[type]
-    signal_topics: Mapping[str, type]
+    signal_topics: Sequence[Topic]
     earlier: Sequence[Code]
     queue: bool
     keep: timedelta
@@ -57,7 +59,11 @@ class Definition(Bound):
         namespace = app.namespace
         self.versions = versions_of(code, options.earlier, namespace, scope)
         self.queue, self.keep_failed, self.keep_steps = options.queue, options.keep_failed, options.keep_steps
-        signals = [each for each in dict.fromkeys([*options.signals, *options.signal_topics.values()]) if each is not Cancel]
+        self._signal_topics = options.signal_topics
+        if untyped := [each.name for each in options.signal_topics if not classes_in(each)]:
+            raise TypeError(f'the topic {untyped[0]} of signal_topics needs a class: write sf.Topic("{untyped[0]}", CLASS)')
+        of_topics = [cls for each in options.signal_topics for cls in classes_in(each)]
+        signals = [each for each in dict.fromkeys([*options.signals, *of_topics]) if each is not Cancel]
         self.start_classes = start_classes(self.versions, signals, namespace)
         self.starts = {name for each in self.start_classes for name in kinds_of(each, namespace).names}
         self.signal_kinds = {name: kinds_of(each, namespace) for each in signals for name in kinds_of(each, namespace).names}
@@ -68,8 +74,15 @@ class Definition(Bound):
             raise TypeError(f"{min(both)} starts a run, so it cannot be a signal too: give the signal a class of its own")
         self.states = Layout(states_class(options.keep, options.keep_failed), namespace)
         taken = [*self.start_classes, *signals]
+        if NoneType in taken:
+            raise TypeError('None is neither a start nor a signal: for a topic with tombstones, write sf.Topic(…, tombstones="skip")')
+        if others := [each for each in inputs.read if each != "status"]:
+            raise ValueError(f'read has {others[0]!r}, but web clients can read only the status of a run: write read=["status"]')
         super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Retry, Status, Wake, Answer])
-        self.topics |= {topic: kinds_of(each, namespace).names[0] for topic, each in options.signal_topics.items()}
+
+    def _subscribe(self, annotated: list[Any]) -> dict[str, Subscription]:
+        """A topic that names no class has starts only, even if the signals have tags too."""
+        return subscriptions(self.app, [*self.inputs.topics, *self._signal_topics], self.start_classes, self.takes)
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call. The journal is replayed at most once, however many messages the call has."""

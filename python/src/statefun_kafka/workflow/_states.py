@@ -147,8 +147,7 @@ class States:
         ended = self.ended
         if self.status or ended is None:
             return self.status or to_json(Status("unknown", signals=self.inbox.count() if self.inbox else 0))
-        reason = msgspec.json.decode(wire(ended.result), type=Failure).reason if ended.result and ended.state != "done" else ""
-        return to_json(Status(ended.state, since=EPOCH + ended.at * MILLISECOND, shown=ended.shown or None, reason=ended.explained(reason)))
+        return status_of_end(ended)
 
     def changes(self, busy: bool) -> list[bytes]:
         """What has to be written. The inbox of a busy address does not expire."""
@@ -208,3 +207,9 @@ def read_journal(data: bytes, pages: Sequence[bytes] = ()) -> Journal:
     """A whole journal, of its head and its pages. Pages beyond those that the head names do not count."""
     head = _pages.read_head(data)
     return _pages.whole(head, pages[: len(head.pages)])
+
+
+def status_of_end(ended: Ended) -> bytes:
+    """The status of a run that has ended. The worker makes the same for a web client that reads it."""
+    reason = msgspec.json.decode(wire(ended.result), type=Failure).reason if ended.result and ended.state != "done" else ""
+    return to_json(Status(ended.state, since=EPOCH + ended.at * MILLISECOND, shown=ended.shown or None, reason=ended.explained(reason)))
