@@ -44,11 +44,15 @@ from .._app.messages import (
 )
 from .._app.service import Service
 from .._app.steps import StepFunction
+from .._app.topics import TOMBSTONE, ingress_topics
 from .._app.types import Type, Value
-from .._codec.invalid import complaint
+from .._codec.invalid import InvalidMessage, complaint
 from .._codec.write import exact_json
 from .._wire.protobuf import Stored, address, function_head, header, read_address, read_headers, typed_value
-from . import _web
+from ..workflow._definition import Definition
+from ..workflow._journal import Ended
+from ..workflow._states import status_of_end
+from . import _records, _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._queues import Queued, Queues, Way, head_of
@@ -115,7 +119,7 @@ class SentRequest:
 
 @dataclass
 class DeadLetter:
-    """A record that a function has refused as invalid."""
+    """An invalid record. If it could not become a message, its address has no id."""
 
     to: Address
     reason: str
@@ -222,6 +226,27 @@ class TestKit:
             self._put(to, id, message, None, None)
         self._deliver()
 
+    def produce(self, topic: str, value: Any, *, key: Any = None, headers: Headers | None = None) -> None:
+        """Plays a producer. As a worker does, the kit finds the id and the type of the record, and delivers it to the topic's functions.
+
+        Bytes and texts are written as they are, None makes a tombstone or a record without a key, and all else becomes JSON. For the format
+        registry, give the JSON that a worker makes. An invalid record raises an InvalidMessage, or is found in dead_letters().
+        """
+        keys, headers = ingress_topics(self._app).get(topic), _records.forwarded(headers)
+        if keys is None:
+            raise LookupError(f"no function reads the topic {topic!r}: name it in topic= of a function")
+        try:
+            message = _records.decode(keys, _records.RawRecord(_records.bytes_of(key), _records.bytes_of(value), dict(headers)))
+        except _records.Invalid as error:
+            if not self._keeps_dead_letters:
+                raise InvalidMessage(f"a worker refuses the record of {topic}: {error}") from None
+            self._dead_letters.append(DeadLetter(Address(keys["targets"][0], ""), str(error)))
+            return
+        if message is not None:
+            for function in keys["targets"]:
+                self._put(function, *message, headers, None, topic=topic)
+            self._deliver()
+
     def post(self, to: Function[Any] | str, id: str, message: Any) -> Response:
         """Plays a web client that sends a message, to a function with web=.
 
@@ -253,9 +278,12 @@ class TestKit:
         """Plays a web client that reads the states in read= of a function. States that have had only their default are missing."""
         bound = self._bound(function)
         if not bound.inputs.read:
-            return _web.problem(404, f"web clients cannot read states of {bound.name}: a plain function allows it with read=[…]")
+            return _web.problem(404, f"web clients cannot read states of {bound.name}: allow it with read=[…]")
         target = address(function_head(bound.name), id)
-        return _web.states({name: stored for name in bound.inputs.read if (stored := self._stored(target, name.encode()))})
+        values = {name: stored for name in bound.inputs.read if (stored := self._stored(target, name.encode()))}
+        if not values and isinstance(bound, Definition) and (ended := self._stored(target, b"ended")):
+            values["status"] = (b"statefun.workflow/Status", status_of_end(msgspec.json.decode(ended[1], type=Ended)))
+        return _web.states(values)
 
     def tick(self, to: Function[Any] | str, id: str | None = None, *, missed: int = 0) -> None:
         """Sends the tick of a function's schedule, for the time now. It goes to the id that a worker chooses, the function's name."""
@@ -391,6 +419,10 @@ class TestKit:
             raise LookupError(f"the test does not run {to!r}")
         if not id:
             raise ValueError("a message needs an id to go to")
+        if message is None and not sender:
+            if (bound := self._app._functions.get(head)) is None or not bound.takes_none:
+                raise TypeError(f"{to!r} takes no tombstones: add None to the annotation of its message")
+            message = Value(TOMBSTONE, b"null")
         if isinstance(message, official.Message):
             message = Value(message.typed_value.typename, message.typed_value.value)
         value = self._app._encode(message) + (encode_headers(headers) if headers else b"")
