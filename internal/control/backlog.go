@@ -1,6 +1,9 @@
 package control
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // LongWait is how long something may wait in a queue before that is a problem. A busy application fills and empties its queues all the time.
 const LongWait = 10 * time.Second
@@ -9,6 +12,15 @@ const LongWait = 10 * time.Second
 type Waiting struct {
 	Egresses []EgressBacklog // only those for which something waits
 	Clients  int             // web clients that are connected to this worker and wait for their answers
+	Tables   []string        // the topics with first: true for which other topics wait
+}
+
+// TablesText says for which tables other topics wait.
+func TablesText(tables []string) string {
+	if len(tables) == 1 {
+		return "other topics wait for the table " + tables[0]
+	}
+	return "other topics wait for the tables " + strings.Join(tables, ", ")
 }
 
 // EgressKind says what waits for an egress.
