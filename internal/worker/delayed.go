@@ -40,7 +40,8 @@ func (w *runningWorker) resetGate() {
 	for i := range m.Ingresses {
 		in := &m.Ingresses[i]
 		for j := range in.Topics {
-			topics = append(topics, horizon.Topic{Name: in.SourceName(in.Topics[j].Topic), Feeds: reading.Targets(in, &in.Topics[j])})
+			t := &in.Topics[j]
+			topics = append(topics, horizon.Topic{Name: in.SourceName(t.Topic), Feeds: reading.Targets(in, t), Table: t.First})
 		}
 	}
 	var tasks []*task.Task
@@ -52,7 +53,7 @@ func (w *runningWorker) resetGate() {
 	}
 }
 
-// look asks Kafka in the background for what the gate needs to know.
+// look asks Kafka in the background for what the gate or the tables need to know.
 func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
 	gone := func(name string) bool { return w.discoveries.GoneTopics.Gone(name) != nil }
 	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), gone) // no record of them will come

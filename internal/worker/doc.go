@@ -42,6 +42,7 @@
 //   - a commit waits for brokers, and for the group while it rebalances. Workers that give partitions up wait for their own drain and commits only.
 //
 // Delayed messages do wait until other workers have read their topics. That makes no circle, because no reading waits for a delayed message.
+// Other topics wait for the tables and the mailboxes of all workers. That makes none either, because tables and mailboxes have readers of their own.
 //
 // An entry for each waiting address stays in memory, even if its messages are on disk. The entry records the address's turn, its failures, and that its rows on
 // disk come before new messages. Without the entry each message would need a disk read. TestAFanOutStormStaysInBoundedTransactions and the benchmark's scenario

@@ -179,6 +179,12 @@ var holds = map[string]hold{
 		a.cutOff()
 		return l.fills(reading.OutboxFull)
 	}},
+	"table": {control.HindranceTableLoads, "topic prices partition 0", func(t *testing.T) *lab {
+		l := newTableLab(t, tableModule(""))
+		l.block("prices", 0)
+		l.put("in", 0, "A", "sale")
+		return l.shown()
+	}},
 	"schema": {control.HindranceLimit, "registry", func(t *testing.T) *lab {
 		l := newRegistryLab(t, echo, "      targets: [test/f]", readsSchemas)
 		l.status.Store(http.StatusUnauthorized)

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/schedule"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
@@ -161,6 +162,9 @@ func sweep(p *partition, now time.Time) error {
 
 // patience returns how long messages may wait in a topic before they are copied into the changelog: at most a quarter of the topic's retention.
 func (w *runningWorker) patience(topic string) time.Duration {
+	if w.tables.Watches(topic) {
+		return horizon.TablePatience
+	}
 	if f := w.sources.SeparateOf(topic); f != nil {
 		t, _ := f.Topic(topic)
 		return min(longestWait, t.Retention/4)

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -25,7 +26,7 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
 		Registries: w.registries, Log: w.log, Retries: w.retries.Note, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
-		DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox,
+		DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox, LoadTables: w.tables.Load,
 	})
 }
 
@@ -69,6 +70,7 @@ func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patie
 func (w *runningWorker) replaceReaders() {
 	w.heedPauses()
 	w.resetGate()
+	w.tables.Reset(reading.Tables(w.module.get()), slices.Collect(w.partitions.runningTasks()))
 	w.housekeeping.leaving = true // a take-over under the previous module may have brought removed sources
 	if w.shutdown.stopping() {
 		w.readers.Replace(partitions{}.committedSources())

@@ -61,8 +61,9 @@ type loop struct {
 	discoveries  *discovery.Discoveries
 	httpEgresses *httpEgresses
 	outbox       *outbox.Partitions
-	messages     *router.Sender // sends messages between partitions
-	gate         *horizon.Gate  // keeps delayed messages behind earlier records
+	messages     *router.Sender  // sends messages between partitions
+	gate         *horizon.Gate   // keeps delayed messages behind earlier records
+	tables       *horizon.Tables // keeps the records of other topics behind earlier rows
 	epoch        epoch
 
 	next             nextTransaction
@@ -132,6 +133,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	}
 
 	w.connectTakeovers()
+	w.tables = horizon.NewTables(w.topics.Mailbox, w.plan.Partitions, w.look, w.log)
 	w.readers = w.newReaders()
 	w.gate = w.newGate()
 	w.housekeeping = w.newHousekeeping()

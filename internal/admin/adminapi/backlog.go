@@ -20,6 +20,7 @@ type Backlog struct {
 	OldestInput        *time.Time        `json:"oldestInput,omitempty" doc:"When the oldest input that waits arrived"`
 	OldestInputSeconds float64           `json:"oldestInputSeconds" doc:"How long it has waited; 0 if none waits"`
 	Functions          []FunctionBacklog `json:"functions" nullable:"false"`
+	LoadingTables      []string          `json:"loadingTables,omitempty" doc:"The topics with first: true for which other topics wait"`
 	Missing            []Missing         `json:"missing" nullable:"false"`
 
 	// These are not in Total, by which autoscalers go: more workers would not make them fewer.
@@ -42,6 +43,14 @@ func (b *Backlog) Others() (phrases []string) {
 		phrases = append(phrases, counted(b.WaitingClients, "web client waits", "web clients wait"))
 	}
 	return phrases
+}
+
+// Loading says for which tables other topics wait, or returns "".
+func (b *Backlog) Loading() string {
+	if len(b.LoadingTables) == 0 {
+		return ""
+	}
+	return control.TablesText(b.LoadingTables)
 }
 
 // addEgress adds what one worker has for an egress.
@@ -90,6 +99,7 @@ func (s *Server) backlog(ctx context.Context, in *BacklogInput) (*body[Backlog],
 	for _, p := range parts {
 		answer.UnreadRecords += p.list.UnreadRecords
 		answer.WaitingClients += p.list.WaitingClients
+		answer.LoadingTables = append(answer.LoadingTables, p.list.LoadingTables...)
 		for _, e := range p.list.Egresses {
 			answer.addEgress(e)
 		}
@@ -102,6 +112,8 @@ func (s *Server) backlog(ctx context.Context, in *BacklogInput) (*body[Backlog],
 		answer.OldestInput = earlier(answer.OldestInput, f.OldestInput)
 		answer.Functions = append(answer.Functions, FunctionBacklog{f.Function, f.WaitingInputs, f.OldestInput})
 	}
+	slices.Sort(answer.LoadingTables)
+	answer.LoadingTables = slices.Compact(answer.LoadingTables)
 	answer.Total = int64(answer.WaitingInputs) + answer.UnreadRecords
 	if answer.OldestInput != nil {
 		answer.OldestInputSeconds = max(0, time.Since(*answer.OldestInput).Seconds())
@@ -122,7 +134,7 @@ func (s *Server) ownBacklog(ctx context.Context) (own Backlog, err error) {
 	if err != nil {
 		return own, err
 	}
-	own.Egresses, own.WaitingClients = waiting.Egresses, waiting.Clients
+	own.Egresses, own.WaitingClients, own.LoadingTables = waiting.Egresses, waiting.Clients, waiting.Tables
 	partitions, err := s.worker.Partitions(ctx)
 	for _, p := range partitions {
 		for _, source := range p.Sources {

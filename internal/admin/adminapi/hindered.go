@@ -27,7 +27,7 @@ func hindranceTroubles(all []control.Hindrance) (causes, effects []Trouble) {
 		t := Trouble{Kind: TroubleKind(h.Kind), What: h.What, Why: h.Why, Since: h.Since, Advice: h.Advice}
 		switch h.Kind {
 		case control.HindranceLimit, control.HindranceClientsWait, control.HindranceClientsFail, control.HindranceTimersWait, control.HindranceTimersOvertake,
-			control.HindranceLargeState:
+			control.HindranceLargeState, control.HindranceTableLoads:
 			effects = append(effects, t)
 		default:
 			causes = append(causes, t)

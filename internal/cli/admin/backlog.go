@@ -73,6 +73,9 @@ func backlogText(b *adminapi.Backlog) string {
 	if b.OldestInput != nil {
 		text += "; the oldest has waited for " + since(b.OldestInput)
 	}
+	if b.Loading() != "" {
+		text += "; " + b.Loading()
+	}
 	for _, other := range b.Others() {
 		text += "; " + other
 	}

@@ -14,6 +14,8 @@
 // processed (processed.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
 //
 // Nothing is stored, and only the moment of firing changes. All methods of Gate belong to the worker's loop.
+//
+// Tables uses the same looks to keep records behind the earlier rows of topics with first: true (tables.go).
 package horizon
 
 import (
@@ -70,6 +72,7 @@ type Metrics struct{ Waiting, Ignored prometheus.Gauge }
 type Topic struct {
 	Name  string
 	Feeds []protocol.TypeName // empty: only its records say which functions
+	Table bool                // it has first: true
 }
 
 // Gate has the horizons of a worker.
@@ -115,7 +118,7 @@ func (g *Gate) Reset(a *module.Application, topics []Topic, tasks []*task.Task, 
 	g.endPreview()
 	g.makeLanes(topics)
 	g.forgetStalls(topics)
-	g.telling = telling{untold: map[*task.Task]time.Time{}}
+	g.telling = telling{untold: map[*task.Task]time.Time{}, tables: tablesWithoutOffsets(topics)}
 	g.Waiting.Set(0)
 	for _, t := range tasks {
 		g.telling.note(t, now)

@@ -28,6 +28,8 @@ type Question struct {
 	Partitions int32 // of the application
 	OfGroup    bool  // also how far the owners have read
 	Processed  bool  // records count as read when they are processed
+
+	probes []goal // that count as done if no record lies between them and their positions
 }
 
 // Answer is what a look has found.
@@ -48,7 +50,10 @@ type Clusters struct {
 	Away    []*sources.Separate // not asked, because each look would wait for the time-out
 }
 
-var errAway = errors.New("its cluster cannot be reached")
+var (
+	errAway      = errors.New("its cluster cannot be reached")
+	errNotListed = errors.New("the brokers do not list the partition")
+)
 
 // Ask makes one look. Any goroutine may call it.
 func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
@@ -76,6 +81,7 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 	}
 	if q.OfGroup {
 		c.fetch(ctx, q, a)
+		c.probe(ctx, q.probes, a)
 	}
 	expected := len(a.Ends)
 	for at, topics := range names {
@@ -100,6 +106,24 @@ func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
 		a.Err, a.Outage = err, !kafka.Denied(err)
 	}
 	a.Read = positions(q, all, offsets)
+}
+
+// probe passes over the end of a partition whose last records compaction has removed. No reader is told of those offsets, so no position reaches them.
+func (c Clusters) probe(ctx context.Context, goals []goal, a *Answer) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, to := range goals {
+		p, known := a.Read[to.TopicPartition]
+		if !known || a.Err != nil || to.isUnknown() {
+			return
+		}
+		at, topic := c.Sources.ClusterOf(to.Topic)
+		if empty, _ := at.Empty(ctx, topic, to.Partition, p.Done, to.end-1); !empty { // after an error the load waits on, and its reader reports the cause
+			return
+		}
+		p.Done = max(p.Done, to.end)
+		a.Read[to.TopicPartition] = p
+	}
 }
 
 // list adds the ends of one cluster, and reports whether it has found any.

@@ -21,7 +21,8 @@ import (
 //	120t     likewise, and it is throttled: its owner commits now and then, to show that it lives
 //	none     nothing counts as read yet
 //
-// The group has no offsets for an ingress with a client of its own. Its texts follow that of the mailbox, as ",NAME:120". See nameOf.
+// The group has no offsets for an ingress with a client of its own. Its texts follow that of the mailbox, as ",NAME:120". See nameOf. A table among them
+// also has its position there, under another name.
 
 const (
 	// nothingYet is the offset of a source of which nothing counts as read, not even if it is empty.
@@ -36,6 +37,7 @@ const (
 // Position is how far the owner of a topic partition has read it.
 type Position struct {
 	Offset    int64
+	Done      int64 // the committed position, below which all records are processed or pending rows; 0 if it is unknown
 	Throttled bool
 	Restoring bool   // the owner is taking the partition over, or has not discovered it yet
 	Commit    string // the id of the owner's last transaction
@@ -46,6 +48,16 @@ type telling struct {
 	untold    map[*task.Task]time.Time // since when a task has read on without a commit
 	throttled map[*task.Source]bool
 	checkedAt time.Time // when throttled was found
+	tables    []string  // whose positions are told
+}
+
+func tablesWithoutOffsets(topics []Topic) (names []string) {
+	for _, t := range topics {
+		if t.Table && module.HasIngressID(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 func (n *telling) note(t *task.Task, now time.Time) {
@@ -107,17 +119,19 @@ func (g *Gate) throttled() map[*task.Source]bool {
 
 // Reading returns the text for the offset of a source that has just been cut. The records that it has passed on to other partitions are in the same transaction.
 func (g *Gate) Reading(t *task.Task, s *task.Source) (text string) {
-	if g.wait == 0 {
-		return ""
-	}
-	if g.readTo(s) != s.Written() || g.telling.throttled[s] {
+	if g.wait > 0 && (g.readTo(s) != s.Written() || g.telling.throttled[s]) {
 		text = g.textOf(s)
 	}
 	if s.Ingress {
 		return text
 	}
+	for _, other := range t.Sources() { // first, because nothing ends the wait for a table that is left out
+		if slices.Contains(g.telling.tables, other.Topic) && len(text) < longestText {
+			text += nameOfPosition(other.Topic, other.Partition) + strconv.FormatInt(other.Written(), 10)
+		}
+	}
 	for _, other := range t.Sources() {
-		if module.HasIngressID(other.Topic) && len(text) < longestText {
+		if g.wait > 0 && module.HasIngressID(other.Topic) && len(text) < longestText {
 			text += nameOf(module.TopicPartition{Topic: other.Topic, Partition: other.Partition}) + g.textOf(other)
 		}
 	}
@@ -142,6 +156,18 @@ func nameOf(tp module.TopicPartition) string {
 	return "," + strconv.FormatUint(hash.Sum64(), 36) + ":"
 }
 
+func nameOfPosition(topic string, partition int32) string {
+	return nameOf(module.TopicPartition{Topic: topic + " position", Partition: partition})
+}
+
+// toldPosition returns the position of a table without an offset, or 0.
+func toldPosition(owner *transaction.Metadata, tp module.TopicPartition) int64 {
+	_, text, _ := strings.Cut(owner.Reading, nameOfPosition(tp.Topic, tp.Partition))
+	text, _, _ = strings.Cut(text, ",")
+	position, _ := strconv.ParseInt(text, 10, 64)
+	return position
+}
+
 // positions reads the texts. Metadata of another program counts as empty.
 func positions(q Question, all []module.TopicPartition, offsets map[module.TopicPartition]cluster.Offset) map[module.TopicPartition]Position {
 	found := make(map[module.TopicPartition]Position, len(all))
@@ -151,13 +177,19 @@ func positions(q Question, all []module.TopicPartition, offsets map[module.Topic
 	}
 	for _, tp := range all {
 		owner := &owners[tp.Partition%q.Partitions]
-		own, _, _ := transaction.ParseMetadata(offsets[tp].Metadata)
+		own, ours, _ := transaction.ParseMetadata(offsets[tp].Metadata)
 		text := own.Reading
 		if module.HasIngressID(tp.Topic) {
 			_, text, _ = strings.Cut(owner.Reading, nameOf(tp))
 		}
 		text, _, _ = strings.Cut(text, ",")
 		p := Position{Offset: max(offsets[tp].At, 0), Restoring: owner.Guess || offsets[tp].At < 0, Commit: owner.Transaction}
+		switch {
+		case module.HasIngressID(tp.Topic):
+			p.Done = toldPosition(owner, tp)
+		case ours && !own.Guess: // the offset of another program says nothing about where the owner begins
+			p.Done = p.Offset
+		}
 		text, p.Throttled = strings.CutSuffix(text, throttledMark)
 		if offset, err := strconv.ParseInt(text, 10, 64); err == nil {
 			p.Offset = offset

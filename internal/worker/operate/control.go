@@ -300,7 +300,7 @@ func (c *Control) Hindrances(ctx context.Context) (list []control.Hindrance, err
 // Backlog is control.Worker's.
 func (c *Control) Backlog(ctx context.Context) (all control.Waiting, err error) {
 	err = c.ask(ctx, func() {
-		all = control.Waiting{Egresses: c.parts.Outbox.Backlog(), Clients: c.parts.Web.WaitingClients()}
+		all = control.Waiting{Egresses: c.parts.Outbox.Backlog(), Clients: c.parts.Web.WaitingClients(), Tables: c.parts.Tables()}
 	})
 	return all, err
 }

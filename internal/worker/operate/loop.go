@@ -84,6 +84,7 @@ type Parts struct {
 	Messages   *router.Sender
 	Outbox     *outbox.Partitions
 	Web        *httpin.Service
+	Tables     func() []string // returns the tables for which other topics wait
 }
 
 // ModuleVersion is another version of the module on its way into the worker.

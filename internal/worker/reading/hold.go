@@ -22,11 +22,12 @@ const (
 	FunctionDown                // all functions that it feeds are down, and enough waits for them
 	SchemaMissing               // its next record needs a schema that the registry has not given yet
 	FarEnough                   // its functions have enough to do, and more records would make no batches or be left to the next owner; this is no limit
+	TableLoads                  // a topic with first: true has earlier records
 )
 
 // String is the reason as metrics and logs name it.
 func (r Reason) String() string {
-	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema", "read-ahead"}[r]
+	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema", "read-ahead", "table"}[r]
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,6 +55,9 @@ type reader struct {
 	feeds   map[module.TopicPartition]*Feed
 	closed  bool // the client is, or will be in a moment
 
+	followsTables bool                      // its records wait for the earlier rows of tables
+	loadBegan     atomic.Pointer[time.Time] // nil, unless they do so now
+
 	// The loop's.
 	replaced bool
 	aside    *reader    // of sources that were read here, until their functions had too much; nil: none
@@ -86,7 +90,7 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 	if len(feeds) == 0 {
 		return nil
 	}
-	r := &reader{readers: rs, kind: k, cluster: c, feeds: feeds, valve: rs.Budget.Valve()}
+	r := &reader{readers: rs, kind: k, cluster: c, feeds: feeds, valve: rs.Budget.Valve(), followsTables: len(rs.tables) > 0 && k != ofMailbox && !c.ofTables}
 	start := r.offsets(func(f *Feed) kgo.Offset {
 		f.reader = r
 		return f.begin()
@@ -191,6 +195,9 @@ func (r *reader) run(ctx context.Context) {
 		r.polled, r.decoded = 0, 0
 		r.checkTopicIDs(ctx, fetches)
 		fetches.EachError(func(topic string, partition int32, err error) { r.fault(ctx, topic, partition, err) })
+		if r.followsTables && !r.changed && !r.awaitTables(ctx, fetches) {
+			return
+		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) { r.deliver(ctx, p) })
 		if ctx.Err() != nil || r.changed || r.failed { // in this order: a route that was left behind may still set the last
 			return

@@ -16,6 +16,7 @@
 //	all topics feed the same functions     they wait together, when the whole budget is used
 //	a quick function whose ids are new     needs no share: its topics wait as soon as it has enough ready addresses (ahead.go)
 //	a record whose schema is not known     stops its partition, and no other (schemas.go)
+//	a topic with first: true               holds all other topics until its earlier records are loaded (tables.go)
 package reading
 
 import (
@@ -65,6 +66,7 @@ type Config struct {
 	Tasks      iter.Seq[*task.Task] // those of the partitions that run or are being revoked
 	Dispatcher *dispatch.Dispatcher
 	Outbox     *outbox.Partitions
+	LoadTables func(ended chan<- struct{}) // closes the channel when the rows that the tables have now are loaded
 }
 
 // Loop is the worker with its loop, as far as its readers need it. Any goroutine may call its first three methods.
@@ -102,6 +104,9 @@ type Cluster struct {
 	Settings kafka.Settings
 	// SourceName is what the application calls a topic of the cluster, TopicName the reverse.
 	SourceName, TopicName func(string) string
+
+	forTables *Cluster // see clusterFor
+	ofTables  bool     // this is such a copy
 }
 
 // Readers read the sources of the running partitions.
@@ -116,6 +121,7 @@ type Readers struct {
 	shares *Shares
 	aheads map[string]*readAhead // by the targets of their sources
 	now    []*reader             // that read now
+	tables []string              // the topics with first: true
 	busy   bool                  // sources wait, or messages are to be copied
 
 	denials map[string]denial // by topic
@@ -136,7 +142,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 		r.replaced = true
 		r.cancel()
 	}
-	rs.now = nil
+	rs.now, rs.tables = nil, Tables(rs.Module)
 	clear(rs.aheads) // records that are read again would pass for ids that repeat
 	mailboxes, ingresses := map[module.TopicPartition]*Feed{}, map[*Cluster]map[module.TopicPartition]*Feed{}
 	for t, s := range sources {
@@ -145,7 +151,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 			mailboxes[tp] = &Feed{Task: t, Source: s, invalid: module.InvalidHandling{Type: module.InvalidDeadLetter, LogLevel: slog.LevelWarn}}
 			continue
 		}
-		c := rs.ClusterOf(s.Topic)
+		c := rs.clusterFor(s.Topic)
 		if ingresses[c] == nil {
 			ingresses[c] = map[module.TopicPartition]*Feed{}
 		}
@@ -159,7 +165,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 
 // Add reads one more source of an ingress. The reader goes on with the others meanwhile.
 func (rs *Readers) Add(t *task.Task, s *task.Source) {
-	tp, c := module.TopicPartition{Topic: s.Topic, Partition: s.Partition}, rs.ClusterOf(s.Topic)
+	tp, c := module.TopicPartition{Topic: s.Topic, Partition: s.Partition}, rs.clusterFor(s.Topic)
 	switch r := rs.ingressReader(c); {
 	case r == nil:
 		rs.open(c, map[module.TopicPartition]*Feed{tp: rs.ingressFeed(t, s)}, ofIngresses)
@@ -226,6 +232,7 @@ type Feed struct {
 
 	// The reader's goroutine's, from the first batch on.
 	next    int64         // offset behind what was read
+	cleared int64         // the records below this offset need not wait for tables
 	epoch   int32         // leader epoch that the source knows of
 	schemas *schemaFinder // nil: its topic has no registry
 }
@@ -235,8 +242,12 @@ func (f *Feed) IsMailbox() bool { return f.decoder == nil }
 
 // Waits is why the source is not fetched now.
 func (f *Feed) Waits() Reason {
-	if f.waits == NoReason && f.reader.ahead != nil {
+	switch {
+	case f.waits != NoReason:
+	case f.reader.ahead != nil:
 		return FarEnough
+	case f.reader.waitsForTables():
+		return TableLoads
 	}
 	return f.waits
 }
