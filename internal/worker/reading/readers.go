@@ -57,6 +57,7 @@ type Config struct {
 	Log        *slog.Logger
 	Retries    retried.Reporter
 	Invalid    *prometheus.CounterVec // of invalid records, by topic, reason and handling
+	Skipped    *prometheus.CounterVec // of records whose type no function takes, by topic
 	Traces     bool                   // messages take along the trace of their record
 
 	DeadLetters *deadletter.Topic // makes the dead letters of invalid records

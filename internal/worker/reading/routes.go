@@ -64,6 +64,9 @@ func (rs *Readers) decoder(in *module.Ingress, t *module.IngressTopic) *ingress.
 	if in.Routed {
 		d.RouteBy(rs.Routes[in.ID])
 	}
+	if !t.TypeFrom.IsZero() {
+		d.CountSkipped(rs.Skipped.WithLabelValues(in.SourceName(t.Topic)).Inc)
+	}
 	if rs.Traces {
 		d.TraceUpTo(rs.Sizes.RecordBytes() / 2)
 	}
