@@ -33,6 +33,9 @@ func (w *runningWorker) committed(tx *cutTransaction, took time.Duration) {
 	close(tx.ended)
 	operate.EndAll(tx.requests, tx.ID, tx.CutAt, nil)
 	w.web.Committed(tx.web)
+	for i := range tx.Parts {
+		w.web.Stored(tx.Parts[i].Rows)
+	}
 	w.committedEvents(tx)
 	w.held.Committed(tx.Records, tx.Letters)
 	w.next.committed(tx, took, w.config.TransactionTimeout)
