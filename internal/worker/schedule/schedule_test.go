@@ -166,3 +166,23 @@ func TestOnlyTheOwnerOfItsPartitionSendsATick(t *testing.T) {
 		t.Errorf("the former owner wakes at %v", at)
 	}
 }
+
+// An older worker takes "*/1" for a restriction and plans a tick on every day. The partition may go back and forth between both versions.
+func TestThePositionOfAnOlderWorkerGivesNoTickOnAWrongDayAndLosesNone(t *testing.T) {
+	const day = 24 * time.Hour
+	l := newLab(t, midnight, spec("s", "0 3 */1 * mon", "UTC", module.MissedAll)) // a Saturday
+	older := func(nextDay int) {
+		next := time.Date(2000, 1, nextDay, 3, 0, 0, 0, time.UTC)
+		if err := l.task.SetSchedule("test/s", task.SchedulePosition{Rule: "0 3 */1 * mon UTC", Last: next.Add(-day), Next: next}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	older(1)
+	l.runAfter(3 * day) // Saturday's time and Monday's are overdue
+	older(4)
+	l.runAfter(0)
+	l.runAfter(5 * day)
+	older(10)
+	l.runAfter(day + 3*time.Hour)
+	l.expect("s", "2000-01-03T03:00:00Z", "2000-01-10T03:00:00Z")
+}
