@@ -156,7 +156,8 @@ func FuzzEncryptedKey(f *testing.F) {
 
 func TestLocationsAreRefusedByName(t *testing.T) {
 	e := &module.Endpoint{Position: module.Position{File: "/etc/statefun/module.yaml"}}
-	_, err := readLocation(e, "client_cert", "classpath:certs/own.pem")
+	e.Transport.ClientCert = "classpath:certs/own.pem"
+	_, err := ClientTLS(e)
 	if err == nil || !strings.Contains(err.Error(), "read client_cert: open /etc/statefun/certs/own.pem") {
 		t.Errorf("%v", err)
 	}

@@ -1,6 +1,7 @@
 package backoff
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,6 +12,8 @@ import (
 const firstTimestamp = 1e9
 
 var decimal = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?$`)
+
+var dateLayouts = []string{time.RFC1123, time.RFC1123Z, time.RFC850, time.ANSIC, time.RFC3339}
 
 // ParseRetryAfter returns the pause that a Retry-After header asks for (RFC 9110, section 10.2.3), or a header like it that counts in
 // another unit. The value is a number of units, which may have a fraction, a Unix time in seconds or milliseconds, or a date; for any
@@ -31,10 +34,31 @@ func ParseRetryAfter(value string, unit time.Duration, now time.Time, longest ti
 		}
 		return time.Duration(min(max(seconds, 0), longest.Seconds()) * float64(time.Second)).Round(time.Millisecond), true
 	}
-	for _, layout := range []string{time.RFC1123, time.RFC1123Z, time.RFC850, time.ANSIC, time.RFC3339} {
+	for _, layout := range dateLayouts {
 		if at, err := time.Parse(layout, value); err == nil {
 			return min(max(at.Sub(now), 0), longest), true
 		}
 	}
 	return 0, false
+}
+
+// Asked reads the pauses in the headers of an answer, where 0 stands for none. The first is that of Retry-After, or of the more exact headers that
+// Azure and OpenAI send with it. The second lasts until a quota that is used up is renewed, as GitHub, Okta and others tell it.
+func Asked(header func(name string) string, now time.Time, longest time.Duration) (retryAfter, quotaReset time.Duration) {
+	for _, layout := range dateLayouts {
+		if theirs, err := time.Parse(layout, header("Date")); err == nil && now.Sub(theirs).Abs() > 2*time.Second {
+			now = theirs // the server names times by its own clock
+		}
+	}
+	read := func(name string, unit time.Duration) time.Duration {
+		pause, _ := ParseRetryAfter(header(name), unit, now, longest)
+		return pause
+	}
+	retryAfter = cmp.Or(read("Retry-After-Ms", time.Millisecond), read("X-Ms-Retry-After-Ms", time.Millisecond), read("Retry-After", time.Second))
+	for _, prefix := range []string{"X-Ratelimit-", "X-Rate-Limit-", "Ratelimit-"} {
+		if header(prefix+"Reset") != "" && header(prefix+"Remaining") == "0" {
+			return retryAfter, max(read(prefix+"Reset", time.Second), time.Second) // the time is rounded, and may just be over
+		}
+	}
+	return retryAfter, 0
 }

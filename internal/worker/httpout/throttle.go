@@ -34,12 +34,9 @@ func (o *outcome) readThrottling(now time.Time) {
 	if o.status < 400 {
 		return
 	}
-	if theirs, err := http.ParseTime(o.headers.Get("Date")); err == nil && now.Sub(theirs).Abs() > 2*time.Second {
-		now = theirs // the service names times by its own clock
-	}
 	body := o.body[:min(len(o.body), errorBytes)]
-	o.wait = retryAfter(o.headers, now)
-	reset := quotaReset(o.headers, now)
+	wait, reset := backoff.Asked(o.headers.Get, now, longestHold)
+	o.wait = wait
 	switch o.status {
 	case http.StatusTooManyRequests:
 		o.throttled = true
@@ -52,30 +49,8 @@ func (o *outcome) readThrottling(now time.Time) {
 	}
 	o.wait = cmp.Or(o.wait, reset)
 	if delay := retryDelay.FindSubmatch(body); o.wait == 0 && delay != nil {
-		o.wait = waitOf(string(delay[1]), time.Second, now)
+		o.wait, _ = backoff.ParseRetryAfter(string(delay[1]), time.Second, now, longestHold)
 	}
-}
-
-// retryAfter reads Retry-After, and the more exact headers that Azure and OpenAI send with it.
-func retryAfter(headers http.Header, now time.Time) time.Duration {
-	milliseconds := cmp.Or(headers.Get("Retry-After-Ms"), headers.Get("X-Ms-Retry-After-Ms"))
-	return cmp.Or(waitOf(milliseconds, time.Millisecond, now), waitOf(headers.Get("Retry-After"), time.Second, now))
-}
-
-// quotaReset is how long it takes until a quota that is used up is renewed, as GitHub, Okta and others tell it; 0: none is used up.
-func quotaReset(headers http.Header, now time.Time) time.Duration {
-	for _, prefix := range []string{"X-Ratelimit-", "X-Rate-Limit-", "Ratelimit-"} {
-		if reset := headers.Get(prefix + "Reset"); reset != "" && headers.Get(prefix+"Remaining") == "0" {
-			return max(waitOf(reset, time.Second, now), time.Second) // the time is rounded, and may just be over
-		}
-	}
-	return 0
-}
-
-// waitOf returns the pause that the value of a header asks for, or 0.
-func waitOf(value string, unit time.Duration, now time.Time) time.Duration {
-	pause, _ := backoff.ParseRetryAfter(value, unit, now, longestHold)
-	return pause
 }
 
 // holdsAll reports whether the wait that an answer asks for is meant for all requests, and not only for its own.
