@@ -39,6 +39,7 @@ func (c *Caller) attempt(ctx context.Context, t *target, request []byte, now, de
 // token server would make messages fail.
 func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.Token, time.Duration) ([]byte, *Error)) (body []byte, failure *Error) {
 	err := l.Do(ctx, func(token *login.Token, waited time.Duration) (refused bool) {
+		inDoubt := token.InDoubt()
 		body, failure = send(token, waited)
 		if failure == nil && token.In(body) {
 			c.bodies.dropped(body)
@@ -49,7 +50,7 @@ func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.
 		}
 		failure.hide(token)
 		failure.loginWait = waited
-		return failure.Kind == KindStatus && failure.Status == http.StatusUnauthorized
+		return failure.Kind == KindStatus && login.Refuses(failure.Status, inDoubt)
 	})
 	switch {
 	case errors.Is(err, login.ErrRefused):
@@ -96,7 +97,7 @@ func (b *Bundle) logIn() bool {
 // screened takes the token out of an outcome. A call whose token was refused, or whose answer has the token, is made again by itself.
 func (b *Bundle) screened(o Outcome) Outcome {
 	switch failure := o.First.failure; {
-	case failure != nil && failure.Status == http.StatusUnauthorized:
+	case failure != nil && login.Refuses(failure.Status, b.token.InDoubt()):
 		o.First.failure = nil
 	case failure != nil:
 		failure.hide(b.token)

@@ -21,7 +21,7 @@ func fetchTokens(ctx context.Context, s Settings) []Login {
 	var steps []func()
 	for i := range found {
 		c, one := login.ConfigOf(&s.Module.Logins[i]), &found[i]
-		*one = Login{For: c.Name, FromFile: c.TokenFile != "" || c.AssertionFile != ""}
+		*one = Login{For: c.Name, FromFile: c.TokenFile != "" || c.AssertionFile != "" || c.TLS.ClientCert != "" || c.TLS.TrustCACerts != ""}
 		if !s.Endpoints {
 			one.Skipped = "--endpoints=false"
 			continue

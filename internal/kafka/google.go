@@ -41,7 +41,7 @@ func (s *tokenSource) fromGoogle(ctx context.Context) (string, time.Duration, er
 	}
 	token, err := found.TokenSource.Token()
 	if err != nil {
-		return "", 0, googleRefusal(err)
+		return "", 0, googleRefusal(err, s.Now())
 	}
 	now, end := s.Now(), token.Expiry
 	if end.IsZero() {
@@ -69,9 +69,9 @@ func (s *tokenSource) fromGoogle(ctx context.Context) (string, time.Duration, er
 }
 
 // googleRefusal leaves out the body of an answer, which may hold anything.
-func googleRefusal(err error) error {
+func googleRefusal(err error, now time.Time) error {
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.Response != nil {
-		return login.NewRefusal(refused.Response.StatusCode, refused.Body)
+		return login.NewRefusal(refused.Response, refused.Body, now)
 	}
 	return &login.NoAnswer{Err: err}
 }

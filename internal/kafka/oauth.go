@@ -38,14 +38,17 @@ type tokenSource struct {
 	login.Client // without a URL, Google's libraries fetch the tokens
 
 	plain      bool // Google's tokens are given as they are, not in the form of its brokers
+	forBrokers bool
 	extensions map[string]string
 	tls        *stores // for the endpoint; nil: the system's authorities
 
 	gate    chan struct{} // holds one while a token is looked at or fetched
 	token   string
-	refresh time.Time   // from when on another is fetched
-	expires time.Time   // from when on this one is of no use
-	refused atomic.Bool // brokers did not take the token
+	refresh time.Time             // from when on another is fetched
+	expires time.Time             // from when on this one is of no use
+	endless bool                  // only a refusal ends this one
+	refused atomic.Bool           // brokers did not take the token
+	paused  atomic.Pointer[error] // the last failure with which the endpoint has asked for a pause
 }
 
 func newTokenSource() *tokenSource {
@@ -98,6 +101,11 @@ func (d *draft) tokenSource(config module.Property, l jaasLogin) *tokenSource {
 	if strings.EqualFold(d.value("sasl.oauthbearer.header.urlencode"), "true") {
 		s.Style = login.EncodedBasic
 	}
+	options := map[string]module.Property{}
+	for name, value := range l.options {
+		options[name] = module.Property{Key: name, Value: value, Position: config.Position}
+	}
+	s.forBrokers, s.Parameters, s.tls = true, tokenParameters(options, "parameter_"), d.endpointStores(options)
 	if !d.google() && (!d.grant(s) || !d.tokenEndpoint(config, s)) {
 		return nil
 	}
@@ -106,7 +114,6 @@ func (d *draft) tokenSource(config module.Property, l jaasLogin) *tokenSource {
 			s.extensions[extension] = value
 		}
 	}
-	s.tls = d.endpointStores(config, l)
 	if d.login > 0 {
 		s.HTTP.Timeout = d.login
 	}
@@ -165,7 +172,7 @@ func (d *draft) tokenEndpoint(config module.Property, s *tokenSource) (ok bool) 
 		d.problem(at, "property "+key+": is not a URL of https, http or file", "write https://host/path")
 	case s.Machine:
 		return d.azureQuery(at, s)
-	case s.AssertionFile == "" && (s.ID == "" || s.Secret == ""):
+	case s.AssertionFile == "" && !s.hasClient():
 		d.problem(config, "property sasl.jaas.config: has no clientId or no clientSecret", "")
 	default:
 		return true
@@ -181,12 +188,28 @@ func (s *tokenSource) from() string {
 	return s.URL.Redacted()
 }
 
+// hasClient reports whether the endpoint can know the client, by its secret or by its certificate.
+func (s *tokenSource) hasClient() bool {
+	return s.ID != "" && (s.Secret != "" || s.tls != nil && s.tls.own != nil)
+}
+
+// tokenParameters reads the options of a login that are fields of the request for a token. An option with the prefix can name any field.
+func tokenParameters(options map[string]module.Property, prefix string) url.Values {
+	form := url.Values{"resource": strings.Fields(options["resource"].Value)}
+	for name, p := range options {
+		if field, has := strings.CutPrefix(name, prefix); has || name == "audience" {
+			form.Set(field, p.Value)
+		}
+	}
+	return form
+}
+
 // endpointStores reads the ssl.* options of the login, which are for the endpoint alone.
-func (d *draft) endpointStores(config module.Property, l jaasLogin) *stores {
+func (d *draft) endpointStores(options map[string]module.Property) *stores {
 	of := newDraft(nil)
-	for name, value := range l.options {
+	for name, p := range options {
 		if strings.HasPrefix(name, "ssl.") {
-			of.values[name] = module.Property{Key: name, Value: value, Position: config.Position}
+			of.values[name] = p
 		}
 	}
 	if len(of.values) == 0 {
@@ -232,7 +255,7 @@ func (s *tokenSource) auth(ctx context.Context) (oauth.Auth, error) {
 	defer func() { <-s.gate }()
 	if now := s.Now(); s.refused.Load() || s.token == "" || !now.Before(s.refresh) {
 		err := s.renew(ctx, !s.refused.Load() && now.Before(s.expires))
-		if err != nil && !s.Now().Before(s.expires) {
+		if err != nil && (!s.Now().Before(s.expires) || s.endless && s.refused.Load()) {
 			return oauth.Auth{}, fmt.Errorf("get a token for OAUTHBEARER from %s: %w", s.from(), err)
 		}
 		if err == nil {
@@ -253,7 +276,7 @@ func (s *tokenSource) renew(ctx context.Context, serves bool) error {
 		token, life, err := s.fetch(ctx)
 		now := s.Now()
 		if err == nil {
-			s.token, s.refresh, s.expires = token, now.Add(life/5*4), now.Add(life)
+			s.token, s.refresh, s.expires, s.endless = token, now.Add(life/5*4), now.Add(life), life == login.UntilRefused
 			return nil
 		}
 		if serves {
@@ -264,6 +287,7 @@ func (s *tokenSource) renew(ctx context.Context, serves bool) error {
 		if s.Machine {
 			passing, lasts = azurePassing(err)
 		}
+		wait = max(wait, login.Pause(err, now))
 		if !passing || time.Since(began)+wait > tokenPatience+lasts {
 			return err
 		}
@@ -273,12 +297,23 @@ func (s *tokenSource) renew(ctx context.Context, serves bool) error {
 	}
 }
 
-// fetch gets one token, and how long it lives from now on.
-func (s *tokenSource) fetch(ctx context.Context) (string, time.Duration, error) {
-	if s.URL != nil {
-		return s.Fetch(ctx)
+// fetch gets one token, and how long it lives from now on. During a pause that the endpoint has asked for, it repeats the endpoint's answer.
+func (s *tokenSource) fetch(ctx context.Context) (token string, life time.Duration, err error) {
+	if last := s.paused.Load(); last != nil && login.Pause(*last, s.Now()) > 0 {
+		return "", 0, *last
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.HTTP.Timeout)
-	defer cancel()
-	return s.fromGoogle(ctx)
+	if s.URL != nil {
+		token, life, err = s.Fetch(ctx)
+	} else {
+		bounded, cancel := context.WithTimeout(ctx, s.HTTP.Timeout)
+		defer cancel()
+		token, life, err = s.fromGoogle(bounded)
+	}
+	if login.Pause(err, s.Now()) > 0 {
+		s.paused.Store(new(err))
+	}
+	if s.forBrokers && life == login.UntilRefused { // A broker that refuses a token closes the connection, which may abort a transaction.
+		life = login.UnknownLife
+	}
+	return token, life, err
 }

@@ -25,13 +25,17 @@ const (
 	registryCluster  = "bearer.auth.logical.cluster"
 	registryProvider = "bearer.auth.custom.provider.class"
 	registryPool     = "bearer.auth.identity.pool.id"
+
+	// registryOptions begins the properties for the token server that Kafka has as options of sasl.jaas.config. Confluent's clients have none.
+	registryOptions   = "bearer.auth."
+	registryParameter = "parameter."
 )
 
 // registryNames are the properties beside ssl.*, and why one has no effect. Those that only name the source of credentials need no
 // warning: the other properties show it.
 var registryNames = map[string]string{
 	registryUser: "", registryToken: "", registryEndpoint: "", registryClient: "", registrySecret: "", registryScope: "", registryCluster: "", registryPool: "",
-	"basic.auth.credentials.source": "", "bearer.auth.credentials.source": "", registryProvider: "",
+	"basic.auth.credentials.source": "", "bearer.auth.credentials.source": "", registryProvider: "", "bearer.auth.resource": "", "bearer.auth.audience": "",
 	"auto.register.schemas": "workers register no schemas",
 	"use.latest.version":    "workers always write with the latest version of a subject",
 	"url":                   "the registry's key url names it",
@@ -53,19 +57,19 @@ type RegistryLogin struct {
 func ForRegistry(r *module.Registry) (*RegistryLogin, error) {
 	d := registryDraft(r.Properties)
 	l, stores := d.registryLogin()
+	var failed *storeError
 	if len(d.problems) == 0 && stores != nil {
-		var failed *storeError
 		l.TLS, failed = stores.load()
-		if failed != nil {
-			d.problem(failed.property, fmt.Sprintf("property %s: %v", failed.property.Key, failed.cause), "")
-		}
+	}
+	if len(d.problems) == 0 && failed == nil && l.tokens != nil {
+		failed = l.tokens.open()
+	}
+	if failed != nil {
+		d.problem(failed.property, fmt.Sprintf("property %s: %v", failed.property.Key, failed.cause), "")
 	}
 	if len(d.problems) > 0 {
 		module.SortProblems(d.problems)
 		return nil, module.Errors(d.problems)
-	}
-	if l.tokens != nil {
-		_ = l.tokens.open() // which fails only over stores, and this one has none
 	}
 	return l, nil
 }
@@ -90,10 +94,10 @@ func registryDraft(props []module.Property) *draft {
 			name = same
 		}
 		ignored, known := registryNames[name]
-		if r, has := tlsProperties[name]; has {
+		if r, has := tlsProperties[strings.TrimPrefix(name, registryOptions)]; has {
 			ignored, known = r.ignored, true
 		}
-		if _, is := ruleSwitch(name); is {
+		if _, is := ruleSwitch(name); is || strings.HasPrefix(name, registryOptions+registryParameter) {
 			known = true
 		}
 		switch {
@@ -163,17 +167,24 @@ func (d *draft) inherited() {
 func (d *draft) registryTokens() *tokenSource {
 	at := d.values[registryEndpoint]
 	endpoint, err := url.Parse(d.value(registryEndpoint))
+	options := map[string]module.Property{}
+	for key, p := range d.values {
+		if name, has := strings.CutPrefix(key, registryOptions); has {
+			options[name] = p
+		}
+	}
+	s := newTokenSource()
+	s.URL, s.ID, s.Secret, s.Scope = endpoint, d.value(registryClient), d.value(registrySecret), d.value(registryScope)
+	s.Parameters, s.tls = tokenParameters(options, registryParameter), d.endpointStores(options)
 	switch {
 	case err != nil:
 		d.problem(at, "property "+registryEndpoint+": is not a URL", "")
 	case endpoint.Scheme == "file" && endpoint.Path != "":
 	case endpoint.Scheme != "https" && endpoint.Scheme != "http" || endpoint.Host == "":
 		d.problem(at, "property "+registryEndpoint+": is not a URL of https, http or file", "write https://host/path")
-	case d.value(registryClient) == "" || d.value(registrySecret) == "":
+	case !s.hasClient():
 		d.problem(at, "property "+registryEndpoint+" needs "+registryClient+" and "+registrySecret, "")
 	}
-	s := newTokenSource()
-	s.URL, s.ID, s.Secret, s.Scope = endpoint, d.value(registryClient), d.value(registrySecret), d.value(registryScope)
 	return s
 }
 
@@ -199,5 +210,12 @@ func (l *RegistryLogin) Anonymous() bool {
 func (l *RegistryLogin) Rejected() {
 	if l.tokens != nil {
 		l.tokens.refused.Store(true)
+	}
+}
+
+// KeepPause takes over the pause that the same token server has asked of the login which this one replaces.
+func (l *RegistryLogin) KeepPause(old *RegistryLogin) {
+	if l.tokens != nil && old.tokens != nil && l.tokens.from() == old.tokens.from() {
+		l.tokens.paused.Store(old.tokens.paused.Load())
 	}
 }

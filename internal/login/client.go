@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -22,6 +23,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,8 +33,10 @@ const (
 	// tokenBytes bounds the answer of a token server, and a token in a file.
 	tokenBytes = 64 << 10
 
-	// UnknownLife is how long a token is used that does not say when it ends.
+	// UnknownLife is how long a token is taken to be valid for sure if it does not say when it ends.
 	UnknownLife = time.Minute
+	// UntilRefused is the life that Fetch gives such a token of a token server. Servers that leave out the end also limit their log-ins.
+	UntilRefused = 100 * 365 * 24 * time.Hour
 	// longestLife keeps a huge expires_in from overflowing a Duration.
 	longestLife = math.MaxInt32 * time.Millisecond
 
@@ -55,10 +59,13 @@ const (
 // A Client fetches tokens. It holds secrets: never print it.
 type Client struct {
 	// URL is that of the token server. With the scheme file, it names a file that another program keeps fresh.
-	URL             *url.URL
-	ID, Secret      string
-	Style           Style
-	Scope, Audience string
+	URL        *url.URL
+	ID, Secret string
+	Scope      string
+	// Style is the one that is tried first.
+	Style Style
+	// Parameters are further fields of the form. They replace the client's own.
+	Parameters url.Values
 	// AssertionFile stands for the secret. If AssertionIsGrant, it stands for the whole client.
 	AssertionFile    string
 	AssertionIsGrant bool
@@ -67,70 +74,14 @@ type Client struct {
 
 	HTTP *http.Client
 	Now  func() time.Time
+
+	accepted bool // the token server has accepted Style
 }
 
 // NewClient returns a client that waits so long for a token. It follows no redirect, which would get the secret.
 func NewClient(timeout time.Duration) Client {
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return Client{Now: time.Now, HTTP: &http.Client{Timeout: timeout, CheckRedirect: stay}}
-}
-
-// NoAnswer is the error of a token server that could not be reached, or whose answer broke off.
-type NoAnswer struct{ Err error }
-
-// Error is the text of the cause.
-func (e *NoAnswer) Error() string { return e.Err.Error() }
-
-// Unwrap returns the cause.
-func (e *NoAnswer) Unwrap() error { return e.Err }
-
-// A Refusal is an answer of a token server without a token. It leaves out the server's free text, which may hold anything.
-type Refusal struct {
-	Status  int    `json:"-"`
-	Code    string `json:"error"`       // as in RFC 6749, section 5.2
-	Numbers []int  `json:"error_codes"` // by which Entra ID's manual lists its errors
-	page    bool   // the answer is HTML, which no token server gives
-}
-
-// NewRefusal reads an answer without a token.
-func NewRefusal(status int, body []byte) *Refusal {
-	var answer struct {
-		Refusal
-		OktaCode string `json:"errorCode"`
-	}
-	body = bytes.TrimPrefix(body, []byte(byteOrderMark))
-	_ = json.Unmarshal(body, &answer) // the status alone says something too
-	return &Refusal{Status: status, Code: cmp.Or(answer.Code, answer.OktaCode), Numbers: answer.Numbers, page: isPage(body)}
-}
-
-func isPage(body []byte) bool { return strings.HasPrefix(http.DetectContentType(body), "text/html") }
-
-// Error names the status and the code.
-func (r *Refusal) Error() string {
-	text := fmt.Sprintf("it answers with status %d", r.Status)
-	if r.Code != "" {
-		text += fmt.Sprintf(" %.100q", r.Code)
-	}
-	if r.page {
-		text += " and a web page"
-	}
-	if len(r.Numbers) > 0 {
-		text += fmt.Sprintf(" (AADSTS%d)", r.Numbers[0])
-	}
-	return text
-}
-
-// claimsSuccess reports whether the status is that of an answer with a token. GitHub and Slack give their errors such a status.
-func (r *Refusal) claimsSuccess() bool {
-	return r.Status == http.StatusOK || r.Status == http.StatusCreated
-}
-
-// Passing reports whether the same request may get a token a moment later.
-func Passing(err error) bool {
-	if r, is := errors.AsType[*Refusal](err); is {
-		return r.Status >= http.StatusInternalServerError || r.Status == http.StatusTooManyRequests || r.Status == http.StatusRequestTimeout
-	}
-	return errors.As(err, new(*NoAnswer))
 }
 
 // Fetch gets one token, and how long it lives from now on.
@@ -142,7 +93,46 @@ func (c *Client) Fetch(ctx context.Context) (token string, life time.Duration, e
 		life, _ = c.lifeOf(token)
 		return token, min(life, UnknownLife), nil // The file is small and may change at any time.
 	}
-	request, err := c.request(ctx)
+	styles := c.styles()
+	for i, style := range styles {
+		token, life, failure := c.ask(ctx, style)
+		if failure == nil {
+			c.Style, c.accepted = style, true
+		}
+		if !mayBeOfStyle(failure) {
+			return token, life, failure
+		}
+		if Pause(failure, c.Now()) > 0 { // The next style has its turn after the pause.
+			c.Style = styles[(i+1)%len(styles)]
+			return "", 0, failure
+		}
+		if weight(failure) > weight(err) {
+			err = failure
+		}
+	}
+	return "", 0, err
+}
+
+// styles returns each way to send the secret until the token server has accepted one, and from then on only that one. RFC 6749 demands
+// EncodedBasic, but some servers do not decode it, and others want the style for which the client is registered.
+func (c *Client) styles() []Style {
+	switch {
+	case c.Secret == "" || c.AssertionFile != "" || c.Machine:
+		return []Style{InForm} // A client that is known by its certificate names itself there (RFC 8705).
+	case c.accepted:
+		return []Style{c.Style}
+	}
+	all := []Style{EncodedBasic, InForm, PlainBasic}
+	if escaped(c.ID+c.Secret) == c.ID+c.Secret {
+		all = all[:2] // both kinds of Basic make the same request
+	}
+	first := max(0, slices.Index(all, c.Style))
+	return slices.Concat(all[first:], all[:first])
+}
+
+// ask makes one request for a token.
+func (c *Client) ask(ctx context.Context, style Style) (token string, life time.Duration, err error) {
+	request, err := c.request(ctx, style)
 	if err != nil {
 		return "", 0, err
 	}
@@ -161,7 +151,7 @@ func (c *Client) Fetch(ctx context.Context) (token string, life time.Duration, e
 	case len(body) > tokenBytes:
 		return "", 0, fmt.Errorf("its answer has more than %d bytes", tokenBytes)
 	}
-	refusal := NewRefusal(response.StatusCode, body)
+	refusal := NewRefusal(response, body, c.Now())
 	if refusal.claimsSuccess() {
 		token, life, err = c.granted(body)
 		if err == nil || refusal.Code == "" && !refusal.page {
@@ -177,13 +167,14 @@ func (c *Client) Fetch(ctx context.Context) (token string, life time.Duration, e
 func (c *Client) fromFile() bool { return c.URL.Scheme == "file" }
 
 // request is what the token server is asked.
-func (c *Client) request(ctx context.Context) (*http.Request, error) {
+func (c *Client) request(ctx context.Context, style Style) (*http.Request, error) {
 	method, body := http.MethodGet, ""
 	if !c.Machine {
-		form, err := c.form()
+		form, err := c.form(style)
 		if err != nil {
 			return nil, err
 		}
+		maps.Copy(form, c.Parameters)
 		method, body = http.MethodPost, form.Encode()
 	}
 	request, err := http.NewRequestWithContext(ctx, method, c.URL.String(), strings.NewReader(body))
@@ -196,11 +187,11 @@ func (c *Client) request(ctx context.Context) (*http.Request, error) {
 		return request, nil
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	switch {
-	case c.AssertionFile != "":
-	case c.Style == PlainBasic:
+	switch style {
+	case InForm:
+	case PlainBasic:
 		request.SetBasicAuth(c.ID, c.Secret)
-	case c.Style == EncodedBasic:
+	case EncodedBasic:
 		request.SetBasicAuth(escaped(c.ID), escaped(c.Secret))
 	}
 	return request, nil
@@ -209,7 +200,7 @@ func (c *Client) request(ctx context.Context) (*http.Request, error) {
 // escaped writes a space as %20, which every server decodes. Authlib leaves a plus as it is.
 func escaped(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
-func (c *Client) form() (url.Values, error) {
+func (c *Client) form(style Style) (url.Values, error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	set := func(name, value string) {
 		if value != "" {
@@ -217,9 +208,8 @@ func (c *Client) form() (url.Values, error) {
 		}
 	}
 	set("scope", c.Scope)
-	set("audience", c.Audience)
 	if c.AssertionFile == "" {
-		if c.Style == InForm {
+		if style == InForm {
 			set("client_id", c.ID)
 			set("client_secret", c.Secret)
 		}
@@ -304,7 +294,7 @@ func ClaimsOf(token string) (said Claims) {
 func (c *Client) lifeOf(token string) (life time.Duration, known bool) {
 	end := ClaimsOf(token).Expires
 	if end <= 0 || end > 1<<40 {
-		return UnknownLife, false
+		return UntilRefused, false
 	}
 	return max(0, time.Unix(int64(end), 0).Sub(c.Now())), true
 }

@@ -3,7 +3,6 @@ package login
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
+	"github.com/statefun-kafka/statefun-kafka/internal/keystore"
 	"github.com/statefun-kafka/statefun-kafka/internal/lograte"
 )
 
@@ -40,8 +40,12 @@ type Config struct {
 	// Name is what errors, the log and the metrics call the log-in.
 	Name                             string
 	TokenURL, ClientID, ClientSecret string
-	Scope, Audience                  string
+	Scope                            string
 	TokenFile, AssertionFile         string
+	// Parameters are further fields of the request for a token. They are encoded as a form, so that a Config can be compared.
+	Parameters string
+	// TLS is for the token server.
+	TLS keystore.ClientFiles
 	// Header carries the token; empty: Authorization.
 	Header string
 }
@@ -75,10 +79,10 @@ type Login struct {
 	failure   error         // of the last fetch
 	fetched   chan struct{} // closed when the next fetch has ended
 	notBefore time.Time     // a refusal causes no fetch before this time
+	revoked   revocations
 
 	// Only the goroutine touches these fields.
 	client Client
-	styles []Style // the ways to send the secret that may be the right one
 	warned lograte.Limiter
 }
 
@@ -88,11 +92,11 @@ func New(c Config, o Options) *Login {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	l := &Login{config: c, options: o, refused: make(chan struct{}, 1), fetched: make(chan struct{}), client: NewClient(fetchTime), styles: []Style{PlainBasic}}
+	l := &Login{config: c, options: o, refused: make(chan struct{}, 1), fetched: make(chan struct{}), client: NewClient(fetchTime)}
 	l.ctx, l.end = context.WithCancel(context.Background())
 	client := &l.client
-	client.ID, client.Secret, client.Scope, client.Audience, client.AssertionFile = c.ClientID, c.ClientSecret, c.Scope, c.Audience, c.AssertionFile
-	client.HTTP.Transport = &http.Transport{Proxy: func(r *http.Request) (*url.URL, error) { return ProxyFor(r.URL) }, DialContext: o.Dial, DisableKeepAlives: true}
+	client.ID, client.Secret, client.Style, client.Scope, client.AssertionFile = c.ClientID, c.ClientSecret, EncodedBasic, c.Scope, c.AssertionFile
+	client.Parameters, _ = url.ParseQuery(c.Parameters) // ConfigOf has encoded them
 	switch u, err := url.Parse(c.TokenURL); {
 	case c.TokenFile != "":
 		client.URL, l.from = &url.URL{Scheme: "file", Path: filepath.ToSlash(c.TokenFile)}, "its file"
@@ -100,9 +104,6 @@ func New(c Config, o Options) *Login {
 		client.URL, l.from = &url.URL{}, "its tokenUrl"
 	default:
 		client.URL, l.from = u, u.Scheme+"://"+u.Host // the rest may have secrets
-	}
-	if c.ClientSecret != "" {
-		l.styles = allStyles
 	}
 	return l
 }
@@ -136,11 +137,12 @@ func (l *Login) Do(ctx context.Context, send func(t *Token, waited time.Duration
 		return nil
 	}
 	began := time.Now()
-	t, err := l.renew(ctx, t)
+	renewed, err := l.renew(ctx, t)
 	if err != nil {
 		return err
 	}
-	if !send(t, waited+time.Since(began)) {
+	if !send(renewed, waited+time.Since(began)) {
+		l.noteRevoked(t, renewed)
 		return nil
 	}
 	l.options.Metrics.refusals.WithLabelValues(l.config.Name).Inc()
@@ -176,6 +178,7 @@ func (l *Login) renew(ctx context.Context, refused *Token) (*Token, error) {
 	l.mu.Lock()
 	t, failure, fetched, soon := l.token.Load(), l.failure, l.fetched, time.Until(l.notBefore) <= firstPause
 	if t.secret == refused.secret {
+		l.revoked.suspect = refused
 		select {
 		case l.refused <- struct{}{}:
 		default:
@@ -233,14 +236,14 @@ func (l *Login) keep() {
 		switch {
 		case refusals == 0:
 			pause = 0
-		case l.client.fromFile():
+		case l.client.fromFile(), l.renewalHelps():
 			pause = firstPause
 		}
 		if err == nil {
 			failures = 0
 		} else {
 			failures++
-			pause = min(backoff.After(failures, firstPause, longestPause), renewIn)
+			pause = max(min(backoff.After(failures, firstPause, longestPause), renewIn), Pause(err, time.Now()))
 			renewIn = pause
 		}
 		l.publish(token, err, time.Now().Add(pause))
@@ -284,76 +287,31 @@ func (l *Login) fetch() (t *Token, renewIn time.Duration, err error) {
 		return t, readEvery, err
 	case err != nil:
 		return nil, longestPause, err
+	case life == UntilRefused:
+		t.doubtFrom = time.Now().Add(UnknownLife)
 	}
 	return t, max(life/3*2-time.Since(began), soonestRenewal), nil
 }
 
-var allStyles = []Style{EncodedBasic, InForm, PlainBasic}
-
-// ask sends the secret in each style until the token server has accepted one, and from then on only in that one. RFC 6749 demands EncodedBasic,
-// but some servers do not decode it, and others want the style for which the client is registered.
+// ask fetches a token with the certificates that the files have now, because certificates are replaced while a worker runs.
 func (l *Login) ask(ctx context.Context) (secret string, life time.Duration, err error) {
-	c := &l.client
-	for i, style := range l.styles {
-		if i > 0 && style == PlainBasic && url.QueryEscape(c.ID+c.Secret) == c.ID+c.Secret {
-			break // the same request as with EncodedBasic
-		}
-		c.Style = style
-		secret, life, failure := c.Fetch(ctx)
-		if failure == nil {
-			l.styles = []Style{style}
-		}
-		if !refusesClient(failure) {
-			return secret, life, failure
-		}
-		if err == nil || saysLittle(err) { // any other refusal has got further
-			err = failure
-		}
-	}
-	if c.Secret == "" || l.options.Secret == nil {
+	trust, err := l.config.TLS.Load()
+	if err != nil {
 		return "", 0, err
 	}
+	c := &l.client
+	c.HTTP.Transport = &http.Transport{
+		Proxy: func(r *http.Request) (*url.URL, error) { return ProxyFor(r.URL) }, DialContext: l.options.Dial, DisableKeepAlives: true,
+		TLSClientConfig: trust, ForceAttemptHTTP2: true,
+	}
+	secret, life, err = c.Fetch(ctx)
+	if !mayBeOfStyle(err) || c.Secret == "" || l.options.Secret == nil {
+		return secret, life, err
+	}
 	if found := l.options.Secret(l.config); found != "" && found != c.Secret {
-		c.Secret, l.styles = found, allStyles // for the next fetch: a secret with other characters may need another style
+		c.Secret, c.accepted = found, false // for the next fetch: a secret with other characters may need another style
 	}
 	return "", 0, err
-}
-
-// refusesClient reports whether the token server may not have accepted the client's credentials.
-func refusesClient(err error) bool {
-	r, is := errors.AsType[*Refusal](err)
-	if !is || r.Code == "invalid_scope" || r.Code == "invalid_target" {
-		return false
-	}
-	return r.Status == http.StatusBadRequest || r.Status == http.StatusUnauthorized || r.Status == http.StatusForbidden || r.claimsSuccess() && !r.page
-}
-
-// saysLittle reports whether a refusal may be about nothing but the style: the server does not know the client, or a gateway is in the way.
-func saysLittle(err error) bool {
-	r, is := errors.AsType[*Refusal](err)
-	return is && (r.Code == "invalid_client" || r.Code == "" && r.Status == http.StatusForbidden)
-}
-
-func adviceFor(err error) string {
-	r, is := errors.AsType[*Refusal](err)
-	slow, _ := errors.AsType[net.Error](err)
-	switch {
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return ": add the authority of the token server's certificate to those of the system, or name its folder in the variable SSL_CERT_DIR"
-	case errors.As(err, new(*NoAnswer)) && slow != nil && slow.Timeout():
-		return ": check host and port in tokenUrl, that no firewall is in the way, and whether the worker needs HTTPS_PROXY"
-	case !is || Passing(err):
-		return ""
-	case r.page:
-		return ": check tokenUrl, which has to be the token endpoint and no page for people, and that no proxy or firewall answers in its place"
-	case r.Code == "invalid_request":
-		return ": check scope and audience, and the log of the token server"
-	case r.Status == http.StatusForbidden && r.Code != "invalid_client", r.Code == "invalid_scope", r.Code == "invalid_target":
-		return ": check scope and audience, and that the client may ask for them"
-	case refusesClient(err):
-		return ": check clientId and the secret or assertion, and that the client may use the grant client_credentials"
-	}
-	return ": check tokenUrl"
 }
 
 // publish tells callers, the log and the metrics of the outcome of a fetch.

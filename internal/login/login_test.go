@@ -25,7 +25,8 @@ const secret = "a+b/c%d~e f"
 // at returns a log-in at a token server in memory.
 func at(t *testing.T, server http.HandlerFunc) *Login {
 	s := memnet.NewServer(server)
-	l := New(Config{Name: "shop/*", TokenURL: s.URL + "/token?key=hush", ClientID: "shop", ClientSecret: secret, Scope: "a b", Audience: "bank"}, Options{Dial: memnet.Dial})
+	spec := &module.Login{For: []string{"shop/*"}, TokenURL: s.URL + "/token?key=hush", ClientID: "shop", ClientSecret: secret, Scope: "a b", Audience: "bank"}
+	l := New(ConfigOf(spec), Options{Dial: memnet.Dial})
 	t.Cleanup(func() {
 		l.Close()
 		s.Close()
@@ -89,7 +90,9 @@ func TestTheErrorIsThatOfTheStyleThatGotFurthest(t *testing.T) {
 }
 
 func TestEachRefusalOfBasicLeadsToTheNextStyle(t *testing.T) {
-	for status, body := range map[int]string{403: "<html>", 400: `{"errorCode": "invalid_client"}`, 200: `{"error": "invalid_client"}`} {
+	for status, body := range map[int]string{
+		403: "<html>", 400: `{"errorCode": "invalid_client"}`, 200: `{"error": "invalid_client"}`, 422: `{"detail": []}`, 404: "", 412: "", 500: "<html>",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			want(t, at(t, func(w http.ResponseWriter, r *http.Request) {
 				if r.FormValue("client_secret") != secret {
@@ -140,11 +143,11 @@ func TestAnswersOfTokenServers(t *testing.T) {
 		`{"access_token": "t", "token_type": "bearer", "expires_in": "300"}`:                        300 * time.Second,
 		"\ufeff" + `{"access_token": "t", "token_type": "BearerToken", "expires_in": 90.0}`:         90 * time.Second,
 		`{"access_token": "t", "expires_in": 1e300}`:                                                longestLife,
-		`{"access_token": "t", "expires_in": ""}`:                                                   UnknownLife,
-		`{"access_token": "t", "expires_in": null}`:                                                 UnknownLife,
-		`{"access_token": "t", "expires_in": 0}`:                                                    UnknownLife,
-		`{"access_token": "t", "error": "none"}`:                                                    UnknownLife,
-		`{"access_token": "t"}`:                                                                     UnknownLife,
+		`{"access_token": "t", "expires_in": ""}`:                                                   UntilRefused,
+		`{"access_token": "t", "expires_in": null}`:                                                 UntilRefused,
+		`{"access_token": "t", "expires_in": 0}`:                                                    UntilRefused,
+		`{"access_token": "t", "error": "none"}`:                                                    UntilRefused,
+		`{"access_token": "t"}`:                                                                     UntilRefused,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := at(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, answer) })

@@ -4,18 +4,28 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/keystore"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // ConfigOf returns the configuration of a module's log-in.
 func ConfigOf(l *module.Login) Config {
+	form := url.Values{"resource": strings.Fields(l.Resource)}
+	if l.Audience != "" {
+		form.Set("audience", l.Audience)
+	}
+	for name, value := range l.Parameters {
+		form.Set(name, value)
+	}
 	return Config{
-		Name: strings.Join(l.For, ", "), TokenURL: l.TokenURL, ClientID: l.ClientID, ClientSecret: l.ClientSecret, Scope: l.Scope, Audience: l.Audience,
+		Name: strings.Join(l.For, ", "), TokenURL: l.TokenURL, ClientID: l.ClientID, ClientSecret: l.ClientSecret, Scope: l.Scope, Parameters: form.Encode(),
 		TokenFile: l.TokenFile, AssertionFile: l.AssertionFile, Header: l.Header,
+		TLS: keystore.ClientFiles{TrustCACerts: l.TrustCACerts, ClientCert: l.ClientCert, ClientKey: l.ClientKey, ClientKeyPassword: l.ClientKeyPassword},
 	}
 }
 
@@ -121,6 +131,19 @@ func (s *Set) Failure() (all error) {
 		}
 	}
 	return all
+}
+
+// Revoked returns the sorted names of the log-ins whose tokens are revoked again and again.
+func (s *Set) Revoked() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, l := range s.logins {
+		if l.oftenRevoked() {
+			names = append(names, c.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Close ends all log-ins.

@@ -3,6 +3,7 @@ package login
 import (
 	"bytes"
 	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -18,15 +19,16 @@ const (
 	shortestInAnswer = 16
 )
 
-// A Token is one token of a Login, ready to be sent. It never changes. A nil Token stands for a call without a log-in: Line, Hide and In take it.
+// A Token is one token of a Login, ready to be sent. It never changes. A nil Token stands for a call without a log-in: Line, Hide, In and InDoubt take it.
 type Token struct {
 	// Header and Value make the header of a request.
 	Header, Value string
 
-	secret  string
-	line    []byte
-	expires time.Time
-	recent  []Recent // this token, and then the one before it
+	secret    string
+	line      []byte
+	expires   time.Time
+	recent    []Recent  // this token, and then the one before it
+	doubtFrom time.Time // see InDoubt; zero: the token says when it ends
 }
 
 // A Recent is a token that a server may repeat.
@@ -59,6 +61,17 @@ func newToken(header, secret string, expires time.Time, before *Token) (*Token, 
 		t.recent = append(t.recent, before.recent[0])
 	}
 	return t, nil
+}
+
+// InDoubt reports whether the token does not say when it ends, and is old enough to have ended.
+func (t *Token) InDoubt() bool {
+	return t != nil && !t.doubtFrom.IsZero() && time.Now().After(t.doubtFrom)
+}
+
+// Refuses reports whether a status calls for a new token. Some gateways answer an ended token with 403, so that status counts if the token was in
+// doubt when it was sent. A new token is not in doubt, so a second 403 is an ordinary answer.
+func Refuses(status int, inDoubt bool) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden && inDoubt
 }
 
 // Line is the header as HTTP/1.1 writes it.

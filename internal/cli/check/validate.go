@@ -329,6 +329,7 @@ func missingFiles(m *module.Module) (warnings []module.Problem) {
 	for _, l := range m.Logins {
 		checkFile(l.Position, "tokenFile", l.TokenFile)
 		checkFile(l.Position, "assertionFile", l.AssertionFile)
+		client(l.Position, l.TrustCACerts, l.ClientCert, l.ClientKey, l.ClientKeyPassword)
 	}
 	return warnings
 }

@@ -2,7 +2,6 @@ package httpout
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -22,9 +21,10 @@ func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *
 		return route.do(ctx, r, own, trace)
 	}
 	err := l.Do(ctx, func(token *login.Token, _ time.Duration) (refused bool) {
+		inDoubt := token.InDoubt()
 		o = route.do(ctx, r, own.with(token), trace)
 		o.why = token.Hide(o.why)
-		return o.status == http.StatusUnauthorized && !o.throttled
+		return login.Refuses(o.status, inDoubt) && !o.throttled
 	})
 	if err == nil {
 		return o

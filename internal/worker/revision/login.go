@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,5 +30,8 @@ func (c *comparison) logins() {
 		before, after := c.was.logins[name], c.is.logins[name]
 		secretly("clientSecret", before.ClientSecret != after.ClientSecret)
 		secretly("tokenUrl", before.TokenURL != after.TokenURL)
+		for _, parameter := range slices.Sorted(maps.Keys(after.Parameters)) {
+			secretly("parameters."+parameter, before.Parameters[parameter] != after.Parameters[parameter])
+		}
 	})
 }

@@ -9,7 +9,7 @@ func TestSchedulesAndLoginsChangeWithoutARestart(t *testing.T) {
 	const (
 		nightly = "---\nkind: statefun-kafka.v1/schedule\nspec: {id: shop/nightly, cron: 0 3 * * *, function: shop/report}\n"
 		client  = "---\nkind: statefun-kafka.v1/login\n" +
-			"spec: {for: [shop/bank, shop/*], header: X-Token, tokenUrl: 'https://l/t?key=first', clientId: shop, clientSecret: s3same}\n"
+			"spec: {for: [shop/bank, shop/*], header: X-Token, tokenUrl: 'https://l/t?key=first', clientId: shop, clientSecret: s3same, parameters: {password: hush}}\n"
 		whole = shop + bank + nightly + client
 		name  = "log-in for shop/*, shop/bank: "
 	)
@@ -25,6 +25,7 @@ func TestSchedulesAndLoginsChangeWithoutARestart(t *testing.T) {
 		{"s3same", "0therwise", []string{name + "clientSecret (the difference is a secret)"}},
 		{"key=first", "key=second", []string{name + "tokenUrl (the difference is a secret)"}},
 		{"clientId: shop", "clientId: store", []string{name + "clientId shop → store"}},
+		{"hush", "quiet", []string{name + "parameters.password (the difference is a secret)"}},
 		{client, "", []string{name + "removed"}},
 	} {
 		var got []string
