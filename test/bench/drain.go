@@ -64,7 +64,29 @@ func (l *lab) drain(ctx context.Context, s system, j job) (res result, err error
 	if err := r.start(); err != nil {
 		return res, err
 	}
-	passed, err := r.follow(ctx, s.patience*time.Duration(1+(inputs-1)/patientFor))
+	return r.measureDrain(ctx, r)
+}
+
+// drainer is what works off a backlog: the one process of a run, or a fleet.
+type drainer interface {
+	ledger() (ledger, error)
+	alive() error
+	tails() string
+}
+
+func (r *run) alive() error {
+	if r.process.Ended() {
+		return errors.New("the process has ended")
+	}
+	return nil
+}
+
+func (r *run) tails() string { return "its log ends with\n" + r.process.tail() }
+
+// measureDrain follows a drain that has begun, and checks its outputs.
+func (r *run) measureDrain(ctx context.Context, by drainer) (res result, err error) {
+	inputs := len(r.work.ids)
+	passed, err := r.follow(ctx, by, r.system.patience*time.Duration(1+(inputs-1)/patientFor))
 	if err != nil {
 		return res, err
 	}
@@ -79,7 +101,7 @@ func (l *lab) drain(ctx context.Context, s system, j job) (res result, err error
 }
 
 // follow notes the course of a drain, and returns when the reader has all outputs.
-func (r *run) follow(ctx context.Context, patience time.Duration) (passed course, err error) {
+func (r *run) follow(ctx context.Context, by drainer, patience time.Duration) (passed course, err error) {
 	inputs, step := int64(len(r.work.ids)), int64(-1)
 	for read := false; !read; {
 		read = r.reader != nil && int64(r.reader.progress()) == inputs
@@ -90,7 +112,7 @@ func (r *run) follow(ctx context.Context, patience time.Duration) (passed course
 		// The reader is late, so the last milestone is not the time at which it ends, but that of the last commit.
 		if now := sum * milestones / inputs; sum > 0 && (now > step || sum >= inputs && !slices.Equal(offsets, passed[len(passed)-1].offsets)) {
 			m := milestone{at: time.Since(r.started), offsets: offsets}
-			if m.used, err = r.ledger(); err != nil {
+			if m.used, err = by.ledger(); err != nil {
 				return nil, err
 			}
 			passed, step = append(passed, m), now
@@ -101,8 +123,8 @@ func (r *run) follow(ctx context.Context, patience time.Duration) (passed course
 				return nil, err
 			}
 		}
-		if r.process.Ended() || time.Since(r.started) > patience {
-			return nil, fmt.Errorf("%s has ended or run out of time, with %d offsets for %d inputs; its log ends with\n%s", r.system.Title, sum, inputs, r.process.tail())
+		if by.alive() != nil || time.Since(r.started) > patience {
+			return nil, fmt.Errorf("%s has ended or run out of time, with %d offsets for %d inputs; %s", r.system.Title, sum, inputs, by.tails())
 		}
 		if err := rest(ctx, lookEvery); err != nil {
 			return nil, err
@@ -141,7 +163,7 @@ func (r *run) committed(ctx context.Context) (offsets []int64, sum int64, err er
 }
 
 // deleteTopics frees the gigabyte that a drain has written, so that the broker does not flush or compact it during the next one.
-func (r *run) deleteTopics(ctx context.Context) error {
+func (r *run) deleteTopics(ctx context.Context, more ...string) error {
 	if r.lab.keep {
 		return nil
 	}
@@ -152,7 +174,7 @@ func (r *run) deleteTopics(ctx context.Context) error {
 	own := slices.DeleteFunc(all.Names(), func(topic string) bool {
 		return !strings.HasPrefix(topic, r.name+"-") && !strings.HasPrefix(topic, r.name+".")
 	})
-	deleted, err := r.lab.admin.DeleteTopics(ctx, append(own, r.out)...)
+	deleted, err := r.lab.admin.DeleteTopics(ctx, slices.Concat(own, more, []string{r.out})...)
 	if err = errors.Join(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete the topics of %s: %w", r.name, err)
 	}

@@ -38,7 +38,7 @@ func scenarios(o options) []scenario {
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 	}
 	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
-	return slices.Concat(start, drains(o), latencies, formats(o), webs(o), reads(o), disruptions(o), scalings(o),
+	return slices.Concat(start, drains(o), latencies, formats(o), crossings(o), webs(o), reads(o), disruptions(o), scalings(o),
 		[]scenario{storm(o), inside(o), paging(o), watching(o)},
 		pressures(o), waitings(o), pythons(o), sagas(o), stepScenarios(o), tens(o), promises(o), punctuality(o), []scenario{restartOnStates(o)})
 }

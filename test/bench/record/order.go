@@ -32,10 +32,21 @@ func Order(seq uint64) []byte {
 	return append(strconv.AppendUint([]byte(orderHead), seq, 10), orderTail...)
 }
 
+// idHead begins an order that has its id in a field.
+const idHead = `{"id":"`
+
+// OrderWithID returns Order with one more field, id.
+func OrderWithID(seq uint64, id string) []byte {
+	return append([]byte(idHead+id+`",`), Order(seq)[1:]...)
+}
+
 // OfOrder gives the value with the number of an order, and checks all other bytes of that. It parses no JSON, so that the function's time does
 // not hide the worker's.
 func OfOrder(order []byte) ([]byte, error) {
 	rest, head := bytes.CutPrefix(order, []byte(orderHead))
+	if bytes.HasPrefix(order, []byte(idHead)) {
+		_, rest, head = bytes.Cut(order, []byte(orderHead[1:]))
+	}
 	digits, tail := bytes.CutSuffix(rest, []byte(orderTail))
 	if !head || !tail {
 		return nil, fmt.Errorf("%.500q is no order of the benchmark", order)
