@@ -60,6 +60,9 @@ func keyOf(format module.KeyFormat, n int) []byte {
 	if format == module.KeyHex || format == module.KeyBase64 { // for bytes, of which a number is one way to make some
 		return binary.BigEndian.AppendUint64(nil, uint64(n))
 	}
+	if format == module.KeyUUID {
+		return binary.BigEndian.AppendUint64(make([]byte, 8, 16), uint64(n))
+	}
 	key, err := format.Key(strconv.Itoa(n))
 	if err != nil {
 		panic(err) // a small number fits every format

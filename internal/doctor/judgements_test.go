@@ -155,6 +155,11 @@ var judgements = []judgement{
 	}, Broken, "workers do not read a recreated one; otherwise: create it"},
 	{"ingress.partitions", "there is no plan", noPlanAtAll, Unknown, ""},
 	{"ingress.partitions", "it is aligned", func(*Facts) {}, OK, "8 partitions for 4 of the application: records stay"},
+	{"ingress.partitions", "the id is a field", func(f *Facts) {
+		for i := range f.Plan.Topics {
+			f.Plan.Topics[i].IDFrom.Field = "user"
+		}
+	}, OK, "the id is field user of the value: records are passed on"},
 	{"ingress.partitions", "it crosses", func(f *Facts) { f.Plan.Partitions = 3 }, OK, "a detour through the mailbox"},
 	{"ingress.retention", "it may not be read", untoldTopic("orders"), Unknown, "orders"},
 	{"ingress.retention", "records go before the application is back", topic("orders", "retention.ms", "3600000"), Warning, "retention.ms=259200000"},

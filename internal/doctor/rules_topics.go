@@ -147,7 +147,9 @@ func ingressPartitions(f *Facts) []verdict {
 		if t.Role != topics.RoleIngress && t.Role != topics.RoleOwn || !t.Exists {
 			continue
 		}
-		if n := f.Plan.Partitions; t.Partitions%n == 0 {
+		if id := t.IDFrom; !id.IsZero() {
+			list = append(list, ok("the id is %s: records are passed on to the worker of their id, in the order of each partition", id).of(t.Name))
+		} else if n := f.Plan.Partitions; t.Partitions%n == 0 {
 			list = append(list, ok("%d partitions for %d of the application: records stay with the worker that reads them", t.Partitions, n).of(t.Name))
 		} else {
 			list = append(list, ok("%d partitions for %d of the application: records take a detour through the mailbox topic, which is correct but slower; "+

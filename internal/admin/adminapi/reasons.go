@@ -118,7 +118,7 @@ var ownWords = map[string]bool{
 	"url": true, "connect": true, "connect-timeout": true, "tls": true, "write-timeout": true, "read-timeout": true, "call-timeout": true, "closed": true,
 	"answer-too-large": true, "request-too-large": true, "cancelled": true,
 	"state-type": true, "overflow": true, "skipped": true, "no-key": true, "tombstone": true, "too-large": true, "unknown-target": true,
-	"unknown-topic": true, "not-authorized": true, "own-topic": true, "key-required": true, "refused-by-topic": true,
+	"unknown-topic": true, "not-authorized": true, "own-topic": true, "key-required": true, "refused-by-topic": true, "no-id": true, "no-type": true,
 }
 
 // reasonWithoutValues is what can be told of an error whatever it quotes. The kind may be left out if the text begins with it.

@@ -112,6 +112,10 @@ func runBench(ctx context.Context, p *cli.Program, flags benchFlags, args []stri
 	if flags.sample > 0 {
 		flags.ids = 0
 	}
+	if flags.ids > 0 && !to.declared.ID.IsZero() {
+		fmt.Fprintf(p.Err, "the id is %s, so the records keep their ids: give records with many ids, or copy some with --sample 1000\n", to.declared.ID)
+		flags.ids = 0
+	}
 	keys, err := flags.keys(ctx, to)
 	if err != nil {
 		return err

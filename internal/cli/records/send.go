@@ -26,7 +26,8 @@ type target struct {
 	cli.Cluster
 	topic     string
 	valueType string
-	ingress   bool // the module reads the topic
+	ingress   bool                // the module reads the topic
+	declared  module.IngressTopic // how the module reads it
 	format    module.Format
 	registry  string        // id of the schema registry that the format uses
 	schemas   *schemaWriter // nil if records are written without schemas
@@ -35,6 +36,10 @@ type target struct {
 // withIngressTopic returns the target with the name and format of a topic that an ingress reads.
 func (t target) withIngressTopic(it *module.IngressTopic) target {
 	t.topic, t.ingress, t.format, t.registry = it.Topic, true, it.Format, it.Registry
+	t.declared = *it
+	if len(it.Types) > 0 {
+		return t // no type holds for all records
+	}
 	switch it.Format.Value {
 	case module.ValueText, module.ValueJSON, module.ValueConnectJSON, module.ValueRegistry:
 		t.valueType = "" // the record has text, which the worker converts to the type
@@ -81,7 +86,8 @@ func NewSend(p *cli.Program) *cobra.Command {
 
 Give the records as arguments, with --json, or on standard input, one on each line. A record is key=value, or a JSON object
 {"key":"…","value":…,"headers":{"…":"…"}}, whose value is sent as compact JSON. The value null makes a tombstone, a record
-without a value. An object without a key makes a record without a key.
+without a value. An object without a key makes a record without a key. If the topic has its id or type in a field or a header,
+the command warns of a record that would reach no function, or another id than its key.
 
 A record has the time at which it is sent, and workers run on the real clock. To try another date, such as the first of a month,
 use the test kit of the Python or Go SDK, whose clock a test sets: see "Test your functions" in the manual.
@@ -147,7 +153,7 @@ func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string
 		return err
 	}
 	// A signal ends the reading of records. Records that the client has by then are still flushed, up to their timeout.
-	s := &sender{cl: cl, to: to}
+	s := &sender{cl: cl, to: to, preview: newPreview(ctx, to, p.Log)}
 	err = s.sendAll(ctx, p, records)
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), flags.timeout+flushSlack)
 	defer cancel()
@@ -250,8 +256,9 @@ var errRefused = errors.New("a record was refused")
 
 // sender produces records and counts the acknowledgements.
 type sender struct {
-	cl *kgo.Client
-	to target
+	cl      *kgo.Client
+	to      target
+	preview *preview
 
 	mu           sync.Mutex // guards the fields below, which the client's callbacks write
 	acknowledged int
@@ -270,6 +277,8 @@ func checkPairs(args []string) error {
 	for _, arg := range args {
 		_, err := parsePair(arg)
 		switch {
+		case err != nil && strings.HasPrefix(arg, "{"):
+			return cli.Usagef(`%w; a record without a key is given as --json '{"value":%s}'`, err, arg)
 		case err != nil && cli.LooksLikeModule(arg):
 			return cli.Usagef("%w; a module is given with --module %s", err, arg)
 		case err != nil:
@@ -346,6 +355,7 @@ func (s *sender) send(ctx context.Context, t inputRecord) error {
 	if _, failure := s.result(); failure != nil {
 		return errRefused
 	}
+	s.preview.look(r, t.key)
 	s.cl.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

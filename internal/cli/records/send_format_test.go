@@ -30,3 +30,18 @@ func testRecordsAreSentAndShownInTheFormatOfTheirTopic(t *testing.T) {
 	_, stderr := clitest.Run(t, clitest.ExitUsage, []string{"send", "-m", path, "ada=hello"})
 	clitest.Has(t, stderr, `"ada"`, "whole number")
 }
+
+func TestSendWarnsOfRecordsThatDoNotReachTheIDOfTheirKey(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 1})
+		keys := "    - topic: names\n      valueFormat: json\n      id: {field: user}\n      typeFrom: {field: type}\n      types: {hello: a/Hello}\n"
+		path := clitest.WriteModule(t, strings.Replace(clitest.Greeter, "    - topic: names\n", keys, 1), addr)
+		if _, stderr := clitest.Run(t, clitest.ExitOK, []string{"send", "-m", path, "--json", `{"value":{"type":"hello","user":7}}`}); strings.Contains(stderr, "a record") {
+			t.Errorf("a good record: %s", stderr)
+		}
+		_, stderr := clitest.Run(t, clitest.ExitOK, []string{"send", "-m", path, `ada={"type":"hello","user":"bob"}`, `ada={"type":"hello"}`, `ada={"type":"bye"}`})
+		clitest.Has(t, stderr, "not its key", "field user of the value, which is missing", "will be skipped")
+		_, stderr = clitest.Run(t, clitest.ExitUsage, []string{"send", "-m", path, `{"user":7}`})
+		clitest.Has(t, stderr, `--json '{"value":{"user":7}}'`)
+	})
+}

@@ -107,6 +107,7 @@ func (p *Plan) layIngresses(c *cluster) ([]Topic, Errors) {
 			} else if !p.options.CreateIngress {
 				problems = append(problems, p.missingIngress(in.ID.String(), t))
 			}
+			t.IDFrom = it.ID
 			list = append(list, t)
 		}
 	}
@@ -245,7 +246,7 @@ func (p *Plan) warnings(c *cluster) []string {
 		list = append(list, c.String())
 	}
 	for _, t := range p.Topics {
-		if (t.Role == RoleIngress || t.Role == RoleOwn) && p.Partitions > 0 && t.Partitions%p.Partitions != 0 {
+		if (t.Role == RoleIngress || t.Role == RoleOwn) && p.Partitions > 0 && t.Partitions%p.Partitions != 0 && t.IDFrom.IsZero() {
 			list = append(list, fmt.Sprintf("ingress topic %s has %d partitions, the application %d: "+
 				"records take a detour through the mailbox topic, which is correct but slower; a multiple of %d partitions avoids it",
 				t.Name, t.Partitions, p.Partitions, p.Partitions))

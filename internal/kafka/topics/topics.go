@@ -82,6 +82,8 @@ type Topic struct {
 	// Role is one of the Role constants. A topic that is both ingress and egress has the role it was first named in.
 	Role   string
 	Exists bool
+	// IDFrom is where the first ingress that reads the topic finds the ids. Unless that is the key, records cross with any number of partitions.
+	IDFrom module.RecordPart
 }
 
 // Options beat the module.

@@ -91,7 +91,7 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 		return nil, fmt.Errorf("%w: it still cannot become a message: %w", control.ErrInvalid, err)
 	}
 	if len(messages) == 0 {
-		return nil, fmt.Errorf("%w: the module sends this record to no function: change its targets, or drop it", control.ErrInvalid)
+		return nil, fmt.Errorf("%w: the module sends this record to no function: change its targets or types, or drop it", control.ErrInvalid)
 	}
 	return messages, nil
 }
