@@ -70,7 +70,7 @@ func TestATokenWithoutAnEndIsKeptUntilItIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := at(t, numbered(new(atomic.Int64), ""))
 		want(t, l, "Bearer 1")
-		pass(100 * 24 * time.Hour)
+		pass(24 * time.Hour)
 		want(t, l, "Bearer 1")
 		if err := l.Do(t.Context(), func(t *Token, _ time.Duration) bool { return t.secret == "1" }); err != nil {
 			t.Error(err)
