@@ -73,6 +73,9 @@ func (e *exchange) watchHere(ctx context.Context, partition int32) (*reply, erro
 		}
 		e.await(ctx, nil, pause) // or a function that writes the same value in each commit would make all its watches read as often
 		e.await(ctx, changed, e.wait)
+		if e.server.service.isStopping() { // the store may be closed, and the next request finds any change
+			return r, nil
+		}
 	}
 }
 
@@ -87,12 +90,15 @@ func (e *exchange) isUnchanged(r *reply) bool {
 
 // mayWait reports whether a watch goes on. One of a worker that stops does not, so that its client turns to another worker.
 func (e *exchange) mayWait() bool {
-	s := e.server.service
+	return time.Since(e.began) < e.wait && !e.server.service.isStopping() && e.http.Context().Err() == nil
+}
+
+func (s *Service) isStopping() bool {
 	select {
 	case <-s.ended:
-		return false
+		return true
 	default:
-		return time.Since(e.began) < e.wait && s.ending.Err() == nil && e.http.Context().Err() == nil
+		return s.ending.Err() != nil
 	}
 }
 
