@@ -195,7 +195,7 @@ func TestTheStatusOfARunTellsItsEnd(t *testing.T) {
 		w.request("GET", pay, "").gets(404, "")
 		const failure, since = `"result":{"type":"statefun.workflow/Failure","value":{"reason":"no","raised":"hidden"}}`, `"since":"1970-01-01T00:00:00Z"`
 		for _, end := range [][2]string{
-			{`"state":"done","at":1500,"shown":[1],"result":{"value":{"reason":"hidden"}},"ends":[{}]`, `"state":"done","since":"1970-01-01T00:00:01.500000Z","shown":[1]`},
+			{`"state":"done","at":1500,"shown":[1],"result":{"value":{"reason":"hidden"}}`, `"state":"done","since":"1970-01-01T00:00:01.500000Z","shown":[1]`},
 			{`"state":"done","cancel":true`, `"state":"done",` + since + `,"reason":"it was cancelled, but has gone on to its end"`},
 			{`"state":"cancelled",` + failure, `"state":"cancelled",` + since + `,"reason":"no"`},
 			{`"state":"failed","cancel":true,` + failure, `"state":"failed",` + since + `,"reason":"no (it was also cancelled)"`},
