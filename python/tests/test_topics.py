@@ -6,7 +6,6 @@ from typing import Annotated, Literal
 from uuid import UUID
 
 import msgspec
-import pydantic
 import pytest
 
 import statefun_kafka as sf
@@ -35,18 +34,8 @@ class Cancelled(msgspec.Struct, tag="cancelled"):
     reason: str
 
 
-class Kind(enum.Enum):
+class Kind(enum.StrEnum):
     CLOSED = "closed"
-
-
-class Opened(pydantic.BaseModel):
-    version: Literal[1] = 1
-    kind: Literal["opened", "reopened"] = pydantic.Field(alias="event.kind")
-
-
-class Closed(pydantic.BaseModel):
-    version: Literal[1] = 1
-    kind: Literal[Kind.CLOSED] = pydantic.Field(alias="event.kind")
 
 
 def declare(app, name, topic, annotation):
@@ -88,12 +77,22 @@ def test_each_class_of_a_tagged_union_arrives_and_other_types_are_skipped():
 
 
 def test_the_tags_of_pydantic_may_have_an_alias_several_values_and_enums():
+    pydantic = pytest.importorskip("pydantic")
+
+    class Opened(pydantic.BaseModel):
+        version: Literal[1] = 1
+        kind: Literal["opened", "reopened"] = pydantic.Field(alias="event.kind")
+
+    class Closed(pydantic.BaseModel):
+        version: Literal[1] = 1
+        kind: Literal[Kind.CLOSED] = pydantic.Field(alias="event.kind")
+
     app = sf.App("shop")
     got = declare(app, "f", "in", Annotated[Opened | Closed, pydantic.Field(discriminator="kind")])
     assert ingress_topics(app)["in"]["types"] == {"opened": "shop/Opened", "reopened": "shop/Opened", "closed": "shop/Closed"}
-    for kind in ("reopened", "viewed"):
+    for kind in ("reopened", "viewed", "closed"):
         TestKit(app).produce("in", {"event.kind": kind}, key="k")
-    assert [message.kind for _, message in got] == ["reopened"]
+    assert [message.kind for _, message in got] == ["reopened", Kind.CLOSED]
 
 
 def test_one_tagged_class_can_be_picked_from_a_topic():
