@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
-from .._codec.tags import tag_field, tags_of
+from .._codec.tags import Tags, tag_fields, tags_of
 from .log import log
 from .messages import Tick
 from .types import SIMPLE, Value, is_record, members, message_types
@@ -44,7 +44,7 @@ class Topic:
     """The field of the value that names the type of a record."""
     type_header: str | None = None
     """The header that names the type of a record."""
-    types: Mapping[str, Any] | Mapping[int, Any] | None = None
+    types: Mapping[str, Any] | Mapping[int, Any] | None = dataclasses.field(default=None, hash=False)
     """The class for each name in that field or header. By default the tags of the classes are the names."""
     other_types: Unwanted | None = None
     """What becomes of a record with another name. By default it is skipped and counted."""
@@ -82,11 +82,30 @@ def _problems(topic: Topic) -> Iterable[str]:
             yield f"{name}={given[name]!r} is unknown: use one of {', '.join(get_args(words))}{advice}"
     if not isinstance(topic.first, bool):
         yield f"first={topic.first!r} is neither True nor False"
-    if topic.types is not None:
-        if not isinstance(topic.types, Mapping) or not topic.types or not all(isinstance(each, str | int) for each in topic.types):
-            yield 'types has a class for each name: write, for example, types={"placed": Placed}'
-        if not (topic.type_field or topic.type_header):
-            yield "types needs type_field or type_header, which says where a record names its type"
+    yield from _problems_of_types(topic)
+
+
+def _problems_of_types(topic: Topic) -> Iterable[str]:
+    if isinstance(topic.type, Topic):
+        yield "a dict of topics has classes as its values: give an sf.Topic alone or in a list"
+    if isinstance(topic.type, str):
+        yield f"{topic.type!r} is a text, where the class of the records belongs: for the field with the id, write id={topic.type!r}"
+    if topic.types is None:
+        return
+    if not isinstance(topic.types, Mapping) or not topic.types or not all(map(_spelling, topic.types)):
+        yield 'types has a class for each name: write, for example, types={"placed": Placed}'
+    if len(set(map(_spelling, topic.types))) < len(topic.types):
+        yield 'types has a name twice, because a worker reads 1 and "1" as the same: keep one of them'
+    if any(cls is None or len(members(cls)) > 1 for cls in topic.types.values()):
+        yield "types has one class for each name: leave a name out to skip it, and for tombstones add None to the function's annotation"
+    if not (topic.type_field or topic.type_header):
+        yield "types needs type_field or type_header, which says where a record names its type"
+
+
+def _spelling(name: Any) -> str:
+    """A key of types as a worker finds it in a record. It is empty if no record can have it."""
+    value = getattr(name, "value", name)
+    return str(value).lower() if isinstance(value, bool) else str(value) if isinstance(value, str | int) else ""
 
 
 _NAME = r"(?:\\.|[^\\.[*])+"
@@ -146,6 +165,14 @@ def subscriptions(app: App, topics: Sequence[Topic], annotated: Sequence[Any], t
             'it takes None, but gets no tombstones: write sf.Topic("NAME", Row | None) for the topic that has them, or remove None'
         )
     return found
+
+
+def skipped_classes(topic: Topic, keys: dict[str, Any], classes: Iterable[Any]) -> list[Any]:
+    """Those of the classes whose tags a worker skips in a topic, although the program has not chosen the topic's classes."""
+    if _is_bare(topic) or classes_in(topic) or "types" not in keys or topic.other_types == "invalid":
+        return []
+    field = keys["typeFrom"].get("field")
+    return [cls for cls in classes if any(field in (None, _path_to(key)) for key in tags_of(cls))]
 
 
 def ingress_topics(app: App) -> dict[str, dict[str, Any]]:
@@ -251,17 +278,30 @@ def _types(topic: Topic, classes: list[Any], *, has_schemas: bool) -> tuple[dict
     """Where a record names its type, and the class for each name. Both are empty if all records have one type."""
     type_from = _given({"field": topic.type_field, "header": topic.type_header})
     if topic.types:
-        return type_from, {str(getattr(name, "value", name)): cls for name, cls in topic.types.items()}
+        return type_from, {_spelling(name): cls for name, cls in topic.types.items()}
     if has_schemas and _is_bare(topic):  # A schema tells its classes apart without tags: see of_topic.
         return {}, {}
     tags = {cls: {_path_to(key): names for key, names in tags_of(cls).items()} for cls in classes}
-    field = topic.type_field or tag_field(list(tags.values()), least=1 if type_from or topic.other_types else 2)
+    field = topic.type_field or _tag_field(topic, list(tags.values()))
     pairs = [(name, cls) for cls in tags for name in tags[cls].get(field or "", ())]
     types = dict(pairs)
     needs_all = topic.type is not None and len(tags) > 1
     if len(types) < len(pairs) or (needs_all and len(set(types.values())) < len(tags)) or (not types and (type_from or topic.other_types)):
-        raise TypeError('no tags tell its classes apart: write, for example, sf.Topic(NAME, type_field="type", types={"placed": Placed})')
+        where = f'type_header="{topic.type_header}"' if topic.type_header else f'type_field="{topic.type_field or "type"}"'
+        raise TypeError(f'no tags tell its classes apart: write, for example, sf.Topic(NAME, {where}, types={{"placed": Placed}})')
     return type_from or _given({"field": field}), types
+
+
+def _tag_field(topic: Topic, classes: list[Tags]) -> str | None:
+    """The field with the tags. A Literal may also be a version or a currency, and a wrong guess would skip wanted records."""
+    found = tag_fields(classes, least=2)
+    if topic.type_header:
+        return found[0] if len(found) == 1 else None
+    if not found and topic.other_types:
+        found = tag_fields(classes, least=1)
+        if len(found) > 1:
+            raise TypeError(f"each of the fields {' and '.join(found)} could name the type: say which one does, with type_field")
+    return found[0] if found else None
 
 
 def _tombstones(topic: Topic, annotated: Sequence[Any], *, has_null: bool) -> str | None:

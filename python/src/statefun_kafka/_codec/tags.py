@@ -25,11 +25,11 @@ def tags_of(cls: Any) -> Tags:
     return tags
 
 
-def tag_field(classes: list[Tags], *, least: int) -> str | None:
-    """The key of the first class that tells the most classes apart, if these are at least so many."""
+def tag_fields(classes: list[Tags], *, least: int) -> list[str]:
+    """The keys of the first class that tell the most classes apart, if these are at least so many."""
     counts = {}
     for key in classes[0] if classes else ():
         values = [value for tags in classes for value in tags.get(key, ())]
         if len(set(values)) == len(values):
             counts[key] = sum(key in tags for tags in classes)
-    return max((key for key in counts if counts[key] >= least), key=counts.__getitem__, default=None)
+    return [key for key, count in counts.items() if count == max(least, *counts.values())]

@@ -15,7 +15,7 @@ from .._app.context import Context, Effects
 from .._app.inputs import Inputs
 from .._app.messages import Answer, MessageInfo
 from .._app.state import Layout
-from .._app.topics import Subscription, Topic, classes_in, subscriptions
+from .._app.topics import Subscription, Topic, classes_in, skipped_classes, subscriptions
 from .._wire.protobuf import Message, Stored
 from ._call import Call
 from ._journal import Retry, Wake, digest, states_class
@@ -82,7 +82,17 @@ class Definition(Bound):
 
     def _subscribe(self, annotated: list[Any]) -> dict[str, Subscription]:
         """A topic that names no class has starts only, even if the signals have tags too."""
-        return subscriptions(self.app, [*self.inputs.topics, *self._signal_topics], self.start_classes, self.takes)
+        topics = [*self.inputs.topics, *self._signal_topics]
+        found = subscriptions(self.app, topics, self.start_classes, self.takes)
+        arriving = [*self.start_classes, *self.inputs.web, *(cls for topic in topics for cls in classes_in(topic))]
+        for topic in topics:
+            if skipped := skipped_classes(topic, found[topic.name].keys, [each for each in annotated if each not in arriving]):
+                signal = skipped[0].__name__
+                raise TypeError(
+                    f"the topic {topic.name} would skip the signal {signal}: name the classes that the topic has, "
+                    f'as sf.Topic("{topic.name}", START | {signal}, …), or as sf.Topic("{topic.name}", START, …)'
+                )
+        return found
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call. The journal is replayed at most once, however many messages the call has."""
