@@ -31,8 +31,15 @@ func (r *reader) ingressOf(o *object, topics func(o *object, common IngressTopic
 		o.report(`missing key "consumerGroupId"`, o.misspelt("consumerGroupId"))
 	}
 	in.AutoOffsetReset = r.autoOffsetReset(o, in.Properties)
-	in.Startup = r.startup(o.child("startupPosition"))
+	startup := o.child("startupPosition")
+	in.Startup = r.startup(startup)
 	in.Topics = topics(o, o.recordHandling(DefaultIngressTopic()))
+	for i := range in.Topics {
+		if t := &in.Topics[i]; t.First && startup == nil { // a warning would come too late, because only the first start chooses the position
+			r.report(t.Position, fmt.Sprintf("topic %s has first: true, but without a startupPosition the rows that it already has are never read", t.Topic),
+				"write startupPosition: {type: earliest} for the ingress, or {type: latest} to read only new rows")
+		}
+	}
 	if in.ID == (protocol.TypeName{}) {
 		return
 	}

@@ -23,7 +23,8 @@ func moduleOfTopic(t *testing.T, keys string) (*Module, error) {
 	t.Helper()
 	return moduleOfText(t, fmt.Sprintf(`{kind: %s, spec: {functions: a/b, urlPathTemplate: "http://h"}}
 ---
-{kind: %s, spec: {id: a/in, address: "h:1", consumerGroupId: a, topics: [{targets: [a/b], %s}]}}`, kindEndpointV2, kindIngress, keys))
+{kind: %s, spec: {id: a/in, address: "h:1", consumerGroupId: a, startupPosition: {type: latest},
+  topics: [{targets: [a/b], %s}]}}`, kindEndpointV2, kindIngress, keys))
 }
 
 func TestTheIDAndTheTypesOfATopicAreReadAndPrinted(t *testing.T) {
@@ -74,6 +75,14 @@ func TestAnIDOrATypeThatNoRecordCanHaveIsRefused(t *testing.T) {
 		if _, err := moduleOfTopic(t, keys); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", keys, err, want)
 		}
+	}
+}
+
+func TestATableHasToSayWhereReadingBegins(t *testing.T) {
+	_, err := moduleOfText(t, `{kind: `+kindIngress+`, spec: {id: a/in, address: "h:1", consumerGroupId: a,
+  topics: [{topic: t, valueType: a/V, targets: [], first: true}]}}`)
+	if err == nil || !strings.Contains(err.Error(), "write startupPosition: {type: earliest}") {
+		t.Errorf("got %v", err)
 	}
 }
 
