@@ -22,6 +22,8 @@ type advice struct {
 	ids, types atomic.Bool // the same about ids from a field, and about types that are skipped
 	simple     bool        // some values have one of the SDKs' types
 	taken      [][]byte    // the types that are not skipped, as records name them
+
+	untyped atomic.Int64 // counts the records that name no type
 }
 
 // The subjects of advice.
@@ -90,6 +92,27 @@ func (a *advice) lookAtSkipped(r *kgo.Record, word []byte) {
 			a.give(aboutTypes, fmt.Sprintf("the record of partition %d offset %d is skipped, because its type is %.100q and types of the topic has only %q: "+
 				"add that spelling if it means the same", r.Partition, r.Offset, word, taken))
 		}
+	}
+}
+
+// lookAtUntyped looks at a record that gets the valueType of its topic, and may name its type in another place than typeFrom says.
+// Such records may be the rule, so only some of them are searched.
+func (a *advice) lookAtUntyped(r *kgo.Record, from *part, value *document) {
+	const first, every = 16, 1000
+	if n := a.untyped.Add(1); n > first && n%every != 0 || value.json == nil || !a.types.Load() {
+		return
+	}
+	if hint := from.lookalike(r, value); hint != "" && a.types.Swap(false) {
+		a.give(aboutTypes, fmt.Sprintf("the record of partition %d offset %d gets the valueType of the topic, because %s is missing%s: "+
+			"check the producer, and typeFrom of the topic", r.Partition, r.Offset, from.RecordPart, hint))
+	}
+}
+
+// lookAtQuotedID looks at a record whose id is a header that begins with a quote.
+func (a *advice) lookAtQuotedID(r *kgo.Record, from module.RecordPart) {
+	if a.ids.Swap(false) {
+		a.give(aboutIDs, fmt.Sprintf("%s of the record of partition %d offset %d looks like a string of JSON. Its quotes are a part of the id, "+
+			"so the same id without quotes has another state: let the producer write the header as plain text", from, r.Partition, r.Offset))
 	}
 }
 

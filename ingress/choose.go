@@ -111,6 +111,7 @@ func (c *chooser) chooseType(r *kgo.Record, value *document) (*valueType, error)
 	word, err := c.typePart.read(r, value)
 	switch {
 	case isAbsent(err) && c.topic.ValueType != "":
+		c.advice.lookAtUntyped(r, &c.typePart, value)
 		return &c.valueType, nil
 	case err != nil:
 		return nil, c.withoutPart(&c.typePart, r, value, err)
@@ -142,6 +143,9 @@ func (c *chooser) chooseID(r *kgo.Record, doc *document) (string, error) {
 	}
 	if string(id) == "0" && c.idPart.Header == "" && doc.isProtobuf() {
 		c.advice.lookAtZeroID(r, c.idPart.RecordPart)
+	}
+	if c.idPart.Header != "" && id[0] == '"' {
+		c.advice.lookAtQuotedID(r, c.idPart.RecordPart)
 	}
 	return string(id), nil
 }

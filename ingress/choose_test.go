@@ -185,6 +185,51 @@ func TestAHeaderChoosesTheTypeBeforeTheValueIsRead(t *testing.T) {
 	}
 }
 
+func TestAnIDOrATypeThatIsProbablyMisreadGetsAdvice(t *testing.T) {
+	field, header := module.RecordPart{Field: "type"}, module.RecordPart{Header: "ce_type"}
+	for _, test := range []struct {
+		from   module.RecordPart
+		record *kgo.Record
+		want   string
+	}{
+		{header, keyless(`{}`, "id", "7", "ce-type", "placed"), `it has the header "ce-type"`},
+		{field, keyless(`{"Type":"placed"}`, "id", "7"), "it has the field Type"},
+		{field, keyless(`{"schema":{},"payload":{"type":"placed"}}`, "id", "7"), "connect-json"},
+		{field, keyless(`"{\"type\":\"placed\"}"`, "id", "7"), "only an object"},
+		{field, keyless(`{"type":"placed"}`, "id", `"7"`), "quotes are a part of the id"},
+		{field, keyless(`{"cents":1}`, "id", "7"), ""},
+		{field, &kgo.Record{Headers: keyless("", "id", "7").Headers}, ""},
+	} {
+		topic := mixedTopic(test.from, module.ValueJSON)
+		topic.ID, topic.ValueType, topic.Tombstones = module.RecordPart{Header: "id"}, "a/Old", module.TombstonesNull
+		d, advice := decoderFor(topic), ""
+		d.Advise(func(_, text string) { advice += text })
+		if _, err := d.Decode(test.record); err != nil || !strings.Contains(advice, test.want) || test.want == "" && advice != "" {
+			t.Errorf("%s: the advice is %q, and the error %v", test.record.Value, advice, err)
+		}
+	}
+}
+
+func TestChangeEventsAreReadOrRefusedByName(t *testing.T) {
+	topic := module.IngressTopic{
+		ID: module.RecordPart{KeyField: "id"}, TypeFrom: module.RecordPart{Field: "op"}, Types: map[string]string{"c": "a/Row", "d": "a/Gone"}, ValueType: "a/None",
+		Format: module.Format{Key: module.KeyConnectJSON, Value: module.ValueConnectJSON}, Tombstones: module.TombstonesNull,
+	}
+	d, key, deletion := decoderFor(topic), []byte(`{"payload":{"id":7},"schema":{}}`), []byte(`{"payload":{"after":null,"before":{"id":7},"op":"d"},"schema":{}}`)
+	expectOutcome(t, d, record(key, deletion), "7 a/Gone")
+	expectOutcome(t, d, record(key, nil), "7 a/None null")
+	expectOutcome(t, d, record(key, []byte(`{"schema":null,"payload":null}`)), "7 a/None null")
+	expectOutcome(t, d, record(key, []byte{}), "!undecodable")
+	expectOutcome(t, d, record([]byte(`{"id":null}`), nil), "!no-id…is null")
+	expectOutcome(t, d, record([]byte(`Struct{id=7}`), nil), "!undecodable")
+	expectOutcome(t, d, record(nil, nil), "!no-id…no key")
+	expectOutcome(t, d, keyless(`{"op":"t"}`), "nothing")
+	topic.ID, topic.Tombstones = module.RecordPart{Field: "after.id"}, module.TombstonesSkip
+	expectOutcome(t, decoderFor(topic), record(key, deletion), "!no-id…after.id")
+	topic.TypeFrom = module.RecordPart{Header: "op"}
+	expectOutcome(t, decoderFor(topic), keyless(`{"after":{"id":7}}`, "op", "\xa1\x01c"), "!no-type…not UTF-8") // a string of AMQP
+}
+
 func FuzzMemberAgreesWithPackageJSON(f *testing.F) {
 	for _, text := range []string{`{"a":[{"id":1},"\\"], "id" : -1.5e3 }`, `{"\u0069d":"\ud83d","":null}`, `{"id":{"id":[]},"b":true}`, `{"id":"\`} {
 		f.Add([]byte(text))
