@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -113,5 +115,38 @@ func TestARecordWithoutItsIDIsReplayedAfterAReloadHasCorrectedTheField(t *testin
 		f.change("types: {", "types: {refunded: test/command, ")
 		l.putEvents(0, "refunded", `{"buyer":8}`)
 		l.expect("8", `1:{"buyer":8}`)
+	})
+}
+
+func TestADeadLetterThatHasLostTheHeaderOfItsTypeIsNotReplayed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := withMixedEvents()
+		s.module = strings.Replace(s.module, "types:", "valueType: test/command, types:", 1)
+		l := newLab(t, s, echo)
+		l.up()
+		noise := make([]byte, 2*l.running().recordSize.DeadLetterBytes())
+		_, _ = rand.Read(noise)
+		r := &kgo.Record{Topic: "events", Value: []byte(`{"user":7}`), Headers: []kgo.RecordHeader{{Key: "type", Value: []byte("viewed")}, {Key: "noise", Value: noise}}}
+		letter := l.running().deadLetters.OfRecord(r, &ingress.Invalid{Reason: ingress.OtherType, Detail: errors.New("its type is viewed")})
+		if err := l.manual.ProduceSync(t.Context(), letter).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.replay(l.letter().LetterPosition); !errors.Is(err, control.ErrInvalid) || !strings.Contains(err.Error(), "its headers were too large") {
+			t.Errorf("the replay: %v", err)
+		}
+	})
+}
+
+func TestOnlyATopicWhoseKeysAreIDsIsWarnedOfItsPartitions(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, withMixedEvents(), echo)
+		l.up()
+		for warnings, topic := range []string{"events", "in"} {
+			l.growTo(topic, 3)
+			time.Sleep(time.Minute)
+			if log := l.said.tail(1000); strings.Count(log, "has got more partitions") != warnings+1 || strings.Count(log, "no multiple") != warnings {
+				t.Errorf("want %d warnings after topic %s has grown", warnings, topic)
+			}
+		}
 	})
 }

@@ -23,8 +23,11 @@ func (t *Topic) Fit(r *kgo.Record) {
 	}
 	all := len(r.Headers)
 	r.Headers = ownHeaders(r)
-	if len(r.Headers) < all && (recordsize.Size(r) <= most || t.compress(r, most)) {
-		return
+	if leftOut := all - len(r.Headers); leftOut > 0 {
+		r.Headers = append(r.Headers, header(HeaderHeaderCount, strconv.Itoa(leftOut)))
+		if recordsize.Size(r) <= most || t.compress(r, most) {
+			return
+		}
 	}
 	t.leaveOut(r, most)
 }

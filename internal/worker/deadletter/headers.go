@@ -37,6 +37,7 @@ const (
 	HeaderEgressCluster = HeaderPrefix + "egress-cluster" // the address of the egress' cluster
 	HeaderType          = HeaderPrefix + "type"           // of the value, where it is what a function sent to a sink
 	HeaderValueBytes    = HeaderPrefix + "value-bytes"    // how large the value is that was left out
+	HeaderHeaderCount   = HeaderPrefix + "header-count"   // how many headers were left out
 )
 
 // timeFormat is how a header tells a timestamp: RFC 3339 in UTC with milliseconds.

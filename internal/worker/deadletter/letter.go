@@ -29,6 +29,8 @@ type Letter struct {
 	Timestamp time.Time         // of the record that it is of; zero: not known
 	LeftOut   int               // bytes of the value, if the topic did not take it
 
+	lostHeaders bool // the topic did not take them
+
 	Attempts              int // that failed in a row, 0: not known
 	FirstFailure          time.Time
 	FirstError, LastError string
@@ -53,6 +55,7 @@ func Parse(r *kgo.Record) Letter {
 	moment := func(name string) time.Time { return parseTime(texts[name]) }
 	l.Application, l.Reason, l.Detail, l.Egress = texts[HeaderApplication], texts[HeaderReason], texts[HeaderDetail], texts[HeaderEgress]
 	l.Timestamp, l.LeftOut = moment(HeaderTimestamp), int(number(HeaderValueBytes))
+	l.lostHeaders = number(HeaderHeaderCount) > 0
 	l.Attempts, l.FirstError, l.LastError = int(number(HeaderAttempts)), texts[HeaderFirstError], texts[HeaderLastError]
 	l.FirstFailure, l.LastFailure = moment(HeaderFirstFailure), moment(HeaderLastFailure)
 	if name, is := strings.CutSuffix(texts[HeaderAddress], "/"+string(r.Key)); is { // a message has the id as its key

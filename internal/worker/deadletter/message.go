@@ -60,10 +60,14 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 		Partition: letter.Origin.Partition, Offset: letter.Origin.Offset, Timestamp: letter.Timestamp,
 		Key: letter.Record.Key, Value: letter.Record.Value, Headers: letter.Headers,
 	}
-	decoder := l.decoderOf(ctx, letter.Origin, r)
+	decoder, needsHeaders := l.decoderOf(ctx, letter.Origin, r)
 	if decoder == nil {
 		return nil, fmt.Errorf("%w: it comes from topic %s, which is no ingress of the module any more: send the message again yourself, then drop it",
 			control.ErrInvalid, letter.Origin.Topic)
+	}
+	if letter.lostHeaders && needsHeaders {
+		return nil, fmt.Errorf("%w: its headers were too large for the dead-letter topic, and its message depends on them: "+
+			"produce the record at offset %d of topic %s partition %d again, then drop it", control.ErrInvalid, r.Offset, letter.Origin.Topic, r.Partition)
 	}
 	type decoded struct {
 		messages []protocol.Envelope
@@ -97,23 +101,25 @@ func (l *Letters) decodeAgain(ctx context.Context, letter *Letter) (messages []p
 }
 
 // decoderOf is the decoder for a topic as the application names it, nil if it reads no such topic. The record gets the topic's own name.
-func (l *Letters) decoderOf(ctx context.Context, from *task.Origin, r *kgo.Record) *ingress.Decoder {
+// With needsHeaders, a record may become another message if it has lost its headers.
+func (l *Letters) decoderOf(ctx context.Context, from *task.Origin, r *kgo.Record) (_ *ingress.Decoder, needsHeaders bool) {
 	for i := range l.Module.Ingresses {
 		in := &l.Module.Ingresses[i]
 		for j := range in.Topics {
-			if in.SourceName(in.Topics[j].Topic) != from.Topic {
+			t := &in.Topics[j]
+			if in.SourceName(t.Topic) != from.Topic {
 				continue
 			}
-			r.Topic = in.Topics[j].Topic
-			d := ingress.NewDecoder(in, &in.Topics[j], l.Router.Known, l.Sizes.Largest())
+			r.Topic = t.Topic
+			d := ingress.NewDecoder(in, t, l.Router.Known, l.Sizes.Largest())
 			if in.Routed {
 				d.RouteBy(l.Routes[in.ID])
 			}
-			if client := l.Registries[in.Topics[j].Registry]; client != nil {
+			if client := l.Registries[t.Registry]; client != nil {
 				d.UseSchemas(client.Waiting(ctx, registry.ShowPatience))
 			}
-			return d
+			return d, in.Routed || t.ForwardHeaders || t.ID.Header != "" || t.TypeFrom.Header != ""
 		}
 	}
-	return nil
+	return nil, false
 }

@@ -305,12 +305,19 @@ func (s *Sources) Look(ctx context.Context) error {
 			continue
 		}
 		s.c.Log.Info("an ingress topic has got more partitions", "topic", *t.Topic, "from", before, "to", len(t.Partitions))
-		if int32(len(t.Partitions))%s.c.Plan.Partitions != 0 {
+		if int32(len(t.Partitions))%s.c.Plan.Partitions != 0 && s.keysAreIDs(*t.Topic) {
 			s.c.Log.Warn("the partitions of an ingress topic are no multiple of the application's: many of its records go through the mailbox topic, which is slower",
 				"topic", *t.Topic, "partitions", s.c.Plan.Partitions)
 		}
 	}
 	return nil
+}
+
+// keysAreIDs reports whether some ingress takes the keys of a topic as ids. Other records go through the mailbox with any number of partitions.
+func (s *Sources) keysAreIDs(topic string) bool {
+	return slices.ContainsFunc(s.c.Module.Ingresses, func(in module.Ingress) bool {
+		return slices.ContainsFunc(in.Topics, func(t module.IngressTopic) bool { return t.Topic == topic && t.ID.IsZero() })
+	})
 }
 
 // sizes are the partition counts of the ingress topics as they were seen last. They only grow: a topic with fewer
