@@ -50,6 +50,7 @@ func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.
 		}
 		failure.hide(token)
 		failure.loginWait = waited
+		l.Answered(token, failure.Status)
 		return failure.Kind == KindStatus && login.Refuses(failure.Status, inDoubt)
 	})
 	switch {
@@ -101,6 +102,7 @@ func (b *Bundle) screened(o Outcome) Outcome {
 		o.First.failure = nil
 	case failure != nil:
 		failure.hide(b.token)
+		b.caller.login.Login().Answered(b.token, failure.Status)
 	case b.token.In(o.Body):
 		b.caller.bodies.dropped(o.Body)
 		return Outcome{Number: o.Number}

@@ -177,3 +177,24 @@ func TestA403RenewsAnOldTokenWithoutAnEndForCallsAndBundles(t *testing.T) {
 		want(t, together(t, c, "a", "b"), "to a", "to b")
 	})(t)
 }
+
+func TestA404RenewsAnOldTokenWithoutAnEndForLaterCalls(t *testing.T) {
+	onVirtualClock(func(t *testing.T) {
+		var last atomic.Int64
+		tokens := inMemoryAt(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"access_token": "%d"}`, last.Add(1)) })
+		l, server := login.New(login.Config{TokenURL: tokens}, login.Options{Dial: memnet.Dial}), &bundleServer{answer: echoes}
+		t.Cleanup(l.Close)
+		c := offered(t, inMemoryAt(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Authorization") != fmt.Sprint("Bearer ", last.Load()) {
+				w.WriteHeader(http.StatusNotFound)
+				return
+			}
+			server.ServeHTTP(w, r)
+		}), async(), Shared{Dial: memnet.Dial, Login: login.SlotOf(l)})
+		<-time.After(2 * time.Minute)
+		last.Add(1)
+		_, _ = c.Call(t.Context(), anybody, []byte("request"), nil) // this one may fail
+		<-time.After(time.Second)
+		call(t, c, "to request")
+	})(t)
+}

@@ -27,6 +27,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
 
 const (
@@ -250,7 +252,22 @@ func (c *Client) granted(body []byte) (string, time.Duration, error) {
 			life = said
 		}
 	}
+	if life == UntilRefused {
+		life = c.lifeByOtherNames(body)
+	}
 	return token, life, nil
+}
+
+// lifeByOtherNames reads the end of a token from the fields that some servers have in the place of expires_in: as seconds, a Unix time or a date.
+func (c *Client) lifeByOtherNames(body []byte) time.Duration {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(bytes.TrimPrefix(body, []byte(byteOrderMark)), &fields) // granted has read it
+	for _, name := range []string{"expiresIn", "expires", "expires_at", "expires_on", "expiresAt"} {
+		if life, _ := backoff.ParseRetryAfter(strings.Trim(string(fields[name]), `"`), time.Second, c.Now(), longestLife); life > 0 {
+			return life
+		}
+	}
+	return UntilRefused
 }
 
 // tokenIn opens the file anew each time, because Kubernetes replaces it through a link.

@@ -179,10 +179,7 @@ func (l *Login) renew(ctx context.Context, refused *Token) (*Token, error) {
 	t, failure, fetched, soon := l.token.Load(), l.failure, l.fetched, time.Until(l.notBefore) <= firstPause
 	if t.secret == refused.secret {
 		l.revoked.suspect = refused
-		select {
-		case l.refused <- struct{}{}:
-		default:
-		}
+		l.wantToken()
 	}
 	l.mu.Unlock()
 	switch {
@@ -194,6 +191,28 @@ func (l *Login) renew(ctx context.Context, refused *Token) (*Token, error) {
 		return t, nil
 	}
 	return l.await(ctx, fetched)
+}
+
+// Answered takes in the status of a request. Some servers answer an ended token with 400, 404 or a redirect, and a token in doubt would then be
+// sent for ever. So such a status renews it for later requests. This request is not repeated, because it may have acted. The Login may be nil.
+func (l *Login) Answered(t *Token, status int) {
+	failed := status >= http.StatusMultipleChoices && status <= http.StatusInternalServerError && status != http.StatusNotModified
+	if !failed || status == http.StatusTooManyRequests || Refuses(status, true) || l == nil || !t.InDoubt() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.token.Load() == t {
+		l.wantToken()
+	}
+}
+
+// wantToken tells the goroutine to replace the present token. The caller holds mu.
+func (l *Login) wantToken() {
+	select {
+	case l.refused <- struct{}{}:
+	default:
+	}
 }
 
 // await returns the outcome of the next fetch.

@@ -160,3 +160,34 @@ func TestAPathThatIsAlwaysRefusedIsNoRevocation(t *testing.T) {
 		}
 	})
 }
+
+func TestTheEndOfATokenIsFoundUnderOtherNames(t *testing.T) {
+	fields := []string{`"expiresIn": 900`, `"expires": "900"`, `"expires_on": "1750000900"`, `"expiresAt": 1750000900000`, `"expires_at": "2025-06-15T15:21:40Z"`}
+	for _, field := range fields {
+		c := Client{Now: func() time.Time { return time.Unix(1750000000, 0) }}
+		if _, life, err := c.granted([]byte(`{"access_token": "t", ` + field + `}`)); err != nil || life != 15*time.Minute {
+			t.Errorf("%s: the token lives for %v: %v", field, life, err)
+		}
+	}
+}
+
+func TestAFailedRequestRenewsOnlyAnOldTokenWithoutAnEnd(t *testing.T) {
+	for status, renewals := range map[int]int64{302: 1, 400: 1, 404: 1, 500: 1, 0: 0, 200: 0, 304: 0, 429: 0, 503: 0} {
+		for fields, fetches := range map[string]int64{"": 1 + renewals, `, "expires_in": 3600`: 1} {
+			synctest.Test(t, func(t *testing.T) {
+				var last atomic.Int64
+				l := at(t, numbered(&last, fields))
+				want(t, l, "Bearer 1")
+				first := l.Ready()
+				for range 100 {
+					l.Answered(first, status)
+					l.Answered(l.Ready(), status)
+					pass(time.Second)
+				}
+				if last.Load() != fetches {
+					t.Errorf("status %d%s: %d fetches, want %d", status, fields, last.Load(), fetches)
+				}
+			})
+		}
+	}
+}

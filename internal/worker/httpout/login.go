@@ -24,6 +24,7 @@ func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *
 		inDoubt := token.InDoubt()
 		o = route.do(ctx, r, own.with(token), trace)
 		o.why = token.Hide(o.why)
+		l.Answered(token, o.status)
 		return login.Refuses(o.status, inDoubt) && !o.throttled
 	})
 	if err == nil {
