@@ -92,7 +92,7 @@ func (e *exchange) readHere(ctx context.Context, partition int32) (*reply, error
 		return fault(outcomeRead, http.StatusPreconditionFailed, "the states do not have the ETag that If-Match names: read them without that header"), nil
 	}
 	r := &reply{outcome: outcomeRead, status: http.StatusNotModified, header: http.Header{"Etag": {etag}, "Cache-Control": {"private, no-cache"}}}
-	if !hasETag(e.http.Header["If-None-Match"], etag, "W/"+etag) { // proxies that compress an answer make its ETag weak
+	if !knowsETag(e.http.Header["If-None-Match"], etag) {
 		r.status, r.body, r.header["Content-Type"] = http.StatusOK, object.text.Bytes(), []string{"application/json"}
 	}
 	return r, nil
@@ -127,16 +127,16 @@ func (s *server) checkUnconditional(r *http.Request, function *module.HTTPFuncti
 	return nil
 }
 
-// hasETag reports whether the lines of a header in conditionHeaders name one of the ETags.
-func hasETag(lines []string, etags ...string) bool {
-	for _, line := range lines {
-		for tag := range strings.SplitSeq(line, ",") {
-			if slices.Contains(etags, strings.TrimSpace(tag)) {
-				return true
-			}
-		}
-	}
-	return isAnyETag(lines)
+// hasETag reports whether the lines of If-Match name exactly this ETag.
+func hasETag(lines []string, etag string) bool {
+	tags := strings.Split(strings.Join(lines, ","), ",")
+	return isAnyETag(lines) || slices.ContainsFunc(tags, func(tag string) bool { return strings.TrimSpace(tag) == etag })
+}
+
+// knowsETag reports whether the lines of If-None-Match name an ETag in any spelling. A proxy that compresses an answer makes its ETag weak or
+// appends a word such as -gzip, and a shell takes its quotes away. Without a match no read would wait, and its client would ask without a pause.
+func knowsETag(lines []string, etag string) bool {
+	return isAnyETag(lines) || slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, strings.Trim(etag, `"`)) })
 }
 
 // isAnyETag reports whether such lines stand for all states that have a value.

@@ -74,6 +74,8 @@ func (t *tally) ended(r *reply, began time.Time, wait time.Duration) {
 	switch {
 	case r == nil, r.outcome == outcomeAnswered: // the status is the function's own
 		return
+	case r.outcome == outcomeRefused: // as the operators want it
+		return
 	case r.outcome == outcomeLater:
 		if wait == 0 || time.Since(began) < wait { // the module or the client wants no answer now
 			return

@@ -55,10 +55,38 @@ func (e *exchange) watch(ctx context.Context, p *places) *reply {
 		e.await(ctx, nil, backoff.Jitter(askAgainAfter, 0.5, 1.5))
 		r = e.run(ctx)
 	}
-	if r != nil && r.isOfRow() {
-		r.header.Set(appliedHeader, applied)
+	if r == nil || !r.isOfRow() {
+		return r
 	}
+	if refusal := e.checkAccessAgain(); refusal != nil {
+		r.discard()
+		return refusal
+	}
+	r.header.Set(appliedHeader, applied)
 	return r
+}
+
+// checkAccessAgain refuses a watch whose token or states were taken away while it waited, or its client would get values that were written later.
+func (e *exchange) checkAccessAgain() *reply {
+	s := e.server
+	if e.forwarded.is() { // the worker that the client has asked decides
+		return nil
+	}
+	if _, err := s.caller(e.http); err != nil {
+		return s.refusalOf(e.http, err)
+	}
+	if !s.letsRead(s.functions[e.to.Type], e.states) {
+		return e.worded(again(outcomeRefused, "a reload has taken some of them out of read while the request waited"))
+	}
+	return nil
+}
+
+// discard frees the connection to the owner of a reply that will not be written.
+func (r *reply) discard() {
+	if r.rest != nil {
+		r.rest.Close()
+		r.written()
+	}
 }
 
 // watchHere reads this worker's store until the states have changed or the wait is over. It joins the watchers BEFORE the first read, and the
@@ -83,7 +111,7 @@ func (e *exchange) watchHere(ctx context.Context, partition int32) (*reply, erro
 func (e *exchange) isUnchanged(r *reply) bool {
 	if r != nil && r.outcome == outcomeNoState {
 		known := e.http.Header["If-None-Match"]
-		return !isAnyETag(known) && hasETag(known, noStateETag, "W/"+noStateETag)
+		return !isAnyETag(known) && knowsETag(known, noStateETag)
 	}
 	return r != nil && r.status == http.StatusNotModified
 }

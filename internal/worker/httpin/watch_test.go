@@ -3,6 +3,7 @@ package httpin
 import (
 	"context"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -208,5 +209,57 @@ func TestTheStatusOfARunTellsItsEnd(t *testing.T) {
 		w.request("GET", pay, "").gets(502, "the end of the run cannot be read")
 		a.change("status", workflow.StatusType, `{"state":"running"}`)
 		w.request("GET", pay, "").reads(`{"status":{"state":"running"}}`)
+	})
+}
+
+func TestAWatchWaitsThoughAProxyHasChangedTheETag(t *testing.T) {
+	readAtBoth(t, unchanged, func(_ *testing.T, a *application, w *fake) {
+		for _, spelling := range []string{`"TAG-gzip"`, `W/"TAG-br"`, `"TAG--gzip"`, `"TAG;gzip"`, `TAG`} {
+			a.change("balance", "", "")
+			for _, balance := range []string{"1", "2"} {
+				c := w.watch(strings.Replace(spelling, "TAG", strings.Trim(w.etag(), `"`), 1))
+				c.waits()
+				a.change("balance", values.Long, balance)
+				c.reads(`{"balance":` + balance + `}`)
+			}
+		}
+	})
+}
+
+// reloadable is a worker whose list under read can change while requests wait.
+type reloadable struct {
+	*fake
+	read atomic.Pointer[[]string]
+}
+
+func (r *reloadable) Readable(string, protocol.TypeName) []string { return *r.read.Load() }
+
+func TestAWatchGetsNoStateThatAReloadHasTakenAway(t *testing.T) {
+	readAtBoth(t, unchanged, func(t *testing.T, a *application, w *fake) {
+		worker := &reloadable{fake: w}
+		w.worker = worker
+		for i := range fewestFailures {
+			worker.read.Store(&[]string{"balance", "limit"})
+			c := w.watch(w.etag())
+			worker.read.Store(&[]string{"limit"})
+			a.change("balance", values.String, strings.Repeat("x", i+1))
+			c.gets(503, "a reload has taken")
+		}
+		if troubles := w.Hindrances("w"); len(troubles) > 0 {
+			t.Errorf("operators are told of their own change: %+v", troubles)
+		}
+	})
+}
+
+func TestAWatchGetsNothingAfterItsTokenWasRemoved(t *testing.T) {
+	readAtBoth(t, func(in *module.HTTPIngress) { withHook(t)(in); in.MaxBodyBytes = 4 * heldAnswer }, func(t *testing.T, a *application, w *fake) {
+		c := w.request("GET", pay+"?access_token=s3%3Acret", "", "If-None-Match", noStateETag, "Prefer", "wait=25")
+		if err := os.WriteFile(w.servers[0].Tokens, []byte("shop view "+strings.Repeat("0", 64)+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(20 * time.Second)
+		c.waits()
+		a.change("balance", values.String, strings.Repeat("x", 2*heldAnswer))
+		c.gets(401, "token file")
 	})
 }
