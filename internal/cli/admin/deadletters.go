@@ -69,7 +69,7 @@ The newest of each partition come first.`,
 		if err != nil {
 			return err
 		}
-		return s.printPartial(answer, answer.Missing, func() error { return s.printDeadLetters(answer) })
+		return s.printPartial(answer, answer.Missing, func() error { return s.printDeadLetters(answer, filter.function) })
 	})
 }
 
@@ -86,9 +86,12 @@ func messageText(l *control.DeadLetter) string {
 	return cli.Truncate(valueText(&l.Value), maxMessageWidth)
 }
 
-func (s *session) printDeadLetters(answer *client.DeadLetters) error {
+func (s *session) printDeadLetters(answer *client.DeadLetters, function string) error {
 	if len(answer.DeadLetters) == 0 {
 		fmt.Fprintln(s.Out, "no dead letter")
+		if function != "" {
+			fmt.Fprintln(s.Out, "records that could not become a message have no function: list them without --function")
+		}
 		return nil
 	}
 	t := cli.NewTable("LETTER", "GIVEN UP", "FOR", "REASON", "ATTEMPTS", "SINCE THEN", "MESSAGE", "WHY")
@@ -100,6 +103,8 @@ func (s *session) printDeadLetters(answer *client.DeadLetters) error {
 			to = wording.AddressWord(l.Function + "/" + l.Key)
 		case l.Egress != "":
 			to = "egress " + wording.ShellWord(l.Egress)
+		case l.Key == "" && l.Origin != nil:
+			to = "topic " + wording.ShellWord(l.Origin.Topic)
 		}
 		if l.Failures != nil {
 			attempts = strconv.Itoa(l.Failures.Attempts)

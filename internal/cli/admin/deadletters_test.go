@@ -65,3 +65,14 @@ func testDeadLettersAreListedAndReplayedOnce(t *testing.T) {
 		app.Run(clitest.ExitUsage, wrong...)
 	}
 }
+
+func TestARecordWithoutAKeyIsListedByItsTopic(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.GiveUp(control.DeadLetter{Time: time.Now().Add(-time.Hour).UTC(), Reason: "no-id", Origin: &control.Origin{Topic: "clicks"}})
+		out, _ := app.Run(clitest.ExitOK, "dead-letters")
+		clitest.Has(t, out, "topic clicks")
+		out, _ = app.Run(clitest.ExitOK, "dead-letters", "--function", "shop/cart")
+		clitest.Has(t, out, "list them without --function")
+	})
+}
