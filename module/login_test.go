@@ -114,3 +114,13 @@ func TestProblemsOfTheRequestForAToken(t *testing.T) {
 		checkOwnProblems(t, map[string]string{loginOf("for: [shop/pay], " + keys): "own.yaml:3: spec." + want})
 	}
 }
+
+func TestAnAssertionOrAKeyAmongTheParametersIsNotShown(t *testing.T) {
+	for _, name := range []string{"assertion", "api_key", "subject_token"} {
+		shown, err := json.Marshal(Login{Parameters: map[string]string{name: "s3same"}}.print())
+		ofRegistry := Property{Key: "bearer.auth.parameter." + name, Value: "s3same"}
+		if all := fmt.Sprintf("%s %v", shown, ofRegistry); err != nil || strings.Contains(all, "s3same") {
+			t.Errorf("got %s, %v", all, err)
+		}
+	}
+}

@@ -35,7 +35,7 @@ func Secret(key string) bool {
 			return true
 		}
 	}
-	return false
+	return strings.HasSuffix(key, "assertion") || strings.HasSuffix(key, "api_key") // fields of a request for a token; assertion.file is only a path
 }
 
 var (
