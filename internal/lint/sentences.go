@@ -20,20 +20,24 @@ var textReaders = map[string]string{
 	"internal/doctor/gather.go":                  "errors of the Kafka client",
 	"internal/doctor/rules_access.go":            "the names of Kafka's error codes",
 	"internal/doctor/rules_recording.go":         "the names of Kafka's error codes",
+	"internal/doctor/rules_runs.go":              "the names of Kafka's error codes",
 	"internal/kafka/schemas/jsonschema_rules.go": "errors of the library for JSON Schema",
 	"internal/kafka/schemas/protobuf_write.go":   "errors of the library for Protobuf",
 	"internal/kafka/topics/fit.go":               "why brokers refuse a topic",
+	"internal/login/refusal.go":                  "alerts of package tls, which have no type",
 	"internal/worker/httpout/retry.go":           "answers of services",
 	"internal/worker/httpout/throttle.go":        "answers of services",
 	"statefun/internal/lenient/time.go":          "durations as Python prints them",
 
 	// These look for a name or a mark that has a space in it, whatever sentence is around it.
-	"internal/cli/advice.go":                 "the names of commands",
-	"internal/cli/reference.go":              "the mark before the generated part of a page",
-	"internal/protocol/workflow/timeline.go": "a mark in the stored status of a run",
-	"internal/task/epoch.go":                 "a mark in a stored progress row",
-	"internal/worker/revision/ingress.go":    "the separator in the name of a part of the module",
-	"module/origin.go":                       "a comment in generated modules",
+	"internal/cli/advice.go":                      "the names of commands",
+	"internal/cli/reference.go":                   "the mark before the generated part of a page",
+	"internal/cli/serve/devrestart.go":            "the name of a part of the module",
+	"internal/protocol/workflow/notice/stored.go": "the name of a step in a stored journal",
+	"internal/protocol/workflow/timeline.go":      "a mark in the stored status of a run",
+	"internal/task/epoch.go":                      "a mark in a stored progress row",
+	"internal/worker/revision/ingress.go":         "the separator in the name of a part of the module",
+	"module/origin.go":                            "a comment in generated modules",
 }
 
 var (

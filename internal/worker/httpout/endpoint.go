@@ -26,7 +26,8 @@ type Route struct {
 // NewRoute returns the route to the endpoint of e, which is a version of the service's egress. It connects to nothing.
 func (s *Service) NewRoute(e *module.HTTPEgress, slot *login.Slot) (r *Route, err error) {
 	r = &Route{login: slot}
-	if r.client, err = s.endpointClient(*e, e.Endpoint); err == nil && e.Endpoint.Canary != nil {
+	r.client, err = s.endpointClient(*e, e.Endpoint)
+	if err == nil && e.Endpoint.Canary != nil {
 		r.canary, err = s.endpointClient(*e, e.Endpoint.CanaryEndpoint())
 	}
 	if err != nil {

@@ -37,7 +37,8 @@ func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *pro
 	}
 	list.Store, list.Partitions = c.app.Store, slices.Sorted(maps.Keys(before))
 	page, err = list.List(ctx, q, after)
-	if err = errors.Join(err, c.ask(ctx, func() { since = c.epochs() })); err == nil && !maps.Equal(before, since) {
+	err = errors.Join(err, c.ask(ctx, func() { since = c.epochs() }))
+	if err == nil && !maps.Equal(before, since) {
 		err = control.ErrRestoring
 	}
 	return page, err

@@ -35,7 +35,8 @@ func (h *History) read(ctx context.Context, q *control.RunQuery, after *int64) (
 	case err != nil:
 		return page, err
 	default:
-		if page, err = h.search(ctx, q, after); err != nil || page.Next != nil {
+		page, err = h.search(ctx, q, after)
+		if err != nil || page.Next != nil {
 			return page, err
 		}
 	}

@@ -112,7 +112,8 @@ func (h *History) Aborted(b *Batch, err error, now time.Time) {
 	if !errors.Is(err, ErrRefused) && !errors.Is(err, context.DeadlineExceeded) {
 		return
 	}
-	if t.aborts++; t.aborts == 1 {
+	t.aborts++
+	if t.aborts == 1 {
 		t.pause = 0
 		return
 	}
