@@ -45,3 +45,22 @@ def test_uses_of_a_step_that_trade_places_do_not_get_each_others_results(wrap, o
 
 def test_other_arguments_fit():
     assert deployed(str, "A BB ccc") == ["A=1 BB=2 ccc=3"]
+
+
+@pytest.mark.parametrize("order", ["new a bb", "bb ccc last"])
+def test_a_version_in_which_arguments_have_moved_is_the_last_choice_and_is_logged(order, caplog):
+    assert (deployed(str, order, "a bb ccc"), caplog.text) == (["a=1 bb=2 ccc=3"], "")
+    assert deployed(str, order) == deployed(str, order, "fits-not") != []
+    assert "may give a step the result of another" in caplog.text
+
+
+def test_edited_arguments_take_the_new_version_without_a_warning(caplog):
+    assert (deployed(str, "A ccc ccc", "a bb ccc"), caplog.text) == (["A=1 ccc=2 ccc=3"], "")
+
+
+def test_a_use_that_is_put_before_the_only_one_is_logged(caplog):
+    kit = TestKit(app := version(str, "a"))
+    with kit.hold(app.steps["price"].egress):
+        kit.send("t/w", "x", Go())
+        kit.deploy(version(str, "new a"))
+    assert "may give a step the result of another" in caplog.text

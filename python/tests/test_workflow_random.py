@@ -30,7 +30,7 @@ class Note:
 def program(chance, depth):
     if depth == 0:
         return (chance.choices(["call", "sleep", "receive", "first", "fail", "run"], [6, 3, 3, 3, 1, 6])[0], chance.randrange(3))
-    kind = chance.choice(["both", "both", "gather", "timeout", "except", "finally", "shield", "ignore", "later", "shared", "limit"])
+    kind = chance.choice(["both", "both", "gather", "timeout", "except", "finally", "shield", "ignore", "later", "shared", "limit", "held"])
     return (kind, program(chance, chance.randrange(depth)), program(chance, depth - 1))
 
 
@@ -54,6 +54,8 @@ async def play(wf, node):
             value = await wf.gather(play(wf, one), play(wf, other))
         case "limit", one, other:
             value = await wf.gather(play(wf, one), play(wf, other), play(wf, ("run", 0)), limit=2)
+        case "held", _, one:
+            value = [await wf.gather(*(wf.run(STEPS[wf._app], n) for n in range(3)), limit=2), await play(wf, one)]
         case "later", _, one:
             step = wf.call("other/f", "later", 0, int)
             value = [await play(wf, one), await step]

@@ -328,14 +328,20 @@ class TestKit:
             raise TypeError(f"the fake of {step.label} is no function: write, for example, kit.mock({step.label}, lambda *_: RESULT)")
         self._fakes[step.declaration.name] = fake
 
-    def retry(self, workflow: Function[Any] | str, id: str, *, step: str | None = None, new_key: bool = False, force: bool = False) -> None:
-        """Runs a failed or cancelled run again, as the command workflows retry does. If the workflow refuses, this raises a ValueError."""
+    def retry(
+        self, workflow: Function[Any] | str, id: str, *, step: str | None = None, new_key: bool = False, force: bool = False, run: str = ""
+    ) -> None:
+        """Runs a failed or cancelled run again, as the command workflows retry does. If the workflow refuses, this raises a ValueError.
+
+        With queue=True it takes the latest such run, unless run names one of state(…).history.earlier.
+        """
         name = self._bound(workflow).name
         history = self._stored(address(function_head(name), id), b"history")
         if history is None:
             raise LookupError(f"{name} has no history for {id!r}: no run has failed or was cancelled there, or keep_failed is over")
-        end = msgspec.json.decode(history[1])["end"]
-        retry = {"run": end["run"], "epoch": end.get("epoch", 0), "step": step or "", "new_key": new_key, "force": force}
+        head = msgspec.json.decode(history[1])
+        end = next((each for each in head.get("earlier", ()) if each["run"] == run), head)["end"]
+        retry = {"run": run or end["run"], "epoch": end.get("epoch", 0), "step": step or "", "new_key": new_key, "force": force}
         self.send(name, id, Value("statefun.workflow/Retry", exact_json(retry)))
         if self._stored(address(function_head(name), id), b"history") == history:
             raise ValueError(f"{name} has refused to run {id!r} again: its log says why")

@@ -15,9 +15,9 @@ import msgspec
 from .._app.messages import MILLISECOND, Answer
 from .._app.steps import StepFunction
 from ._failures import failure_of
-from ._journal import FAILURE, JSON, Entry, Packed
+from ._journal import FAILURE, JSON, Entry, Packed, digest
 from ._messages import Failed, Misfit
-from ._order import is_reordered, mark_of
+from ._order import Changes, mark_of, warn
 from ._run import NOTHING, Run
 from ._tasks import Step, running_place
 from ._values import json_or_bytes, kinds_of, pack
@@ -46,11 +46,11 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     entry, given = run.journal.steps[index], mark_of((*args, *kwargs.values()))
     if not run.replaying:
         entry.given = given
-    elif (
-        entry.given != given and run.version.compares_values and is_reordered(run.marks.setdefault(function.label, {}), entry.given, given)
-    ):
-        cause = f'up to "{entry.name}", the code runs {function.label} with the arguments of the run in another order'
-        raise run.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
+        if not run.doubt and function.label in run.marks and given in run.marks[function.label].lost:
+            _doubt(run, entry)
+            warn(run.definition.name, run.id, run.doubt)
+    elif entry.given != given and run.version.compares_values:
+        _note_change(run, function.label, entry, given)
     if entry.is_open():
         try:
             arguments = function.declaration.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
@@ -60,9 +60,36 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
-            mark = _withdrawn_with(run, index)
-            run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag, mark))
+            if run.tasks.current.path:
+                entry.arguments = digest(arguments)
+            if not (run.journal.aside and run.reuses(index, step._kinds)):
+                mark = _withdrawn_with(run, index)
+                run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag, mark))
+        elif entry.held:  # unless a gather holds it again, because its limit may have been edited
+            run.released[index] = None
     return step
+
+
+def _note_change(run: Run, label: str, entry: Entry, given: int) -> None:
+    changes = run.marks.setdefault(label, Changes())
+    if changes.add(entry.given, given) and not run.doubt:
+        _doubt(run, entry)
+    if changes.is_reordered():
+        cause = f'up to "{entry.name}", the code runs {label} with the arguments of the run in another order'
+        raise run.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
+
+
+def _doubt(run: Run, entry: Entry) -> None:
+    run.doubt = f'{running_place(sys._getframe())}: arguments have moved between "{entry.name}" and an earlier use of its function'
+
+
+def request_released(run: Run) -> None:
+    """Makes the first requests of the steps whose turn in a gather has come."""
+    for index in run.released:
+        if index in run.attempts and run.journal.steps[index].held:
+            run.change(index).held = False
+            request(run, index)
+    run.released.clear()
 
 
 def request(run: Run, index: int) -> None:

@@ -58,6 +58,8 @@ class Cache:
     def put(self, run: Run, head: bytes, changed: set[int]) -> None:
         """Keeps a run, and drops those that have waited longest."""
         size = _RUN_BYTES + _STEP_BYTES * len(run.steps) + _GROWTH * run.size + run.argument_bytes
+        if run.journal.aside:  # which only the pages measure
+            size += _GROWTH * sum(run.journal.pages)
         kept, dropped = Kept(run, head, changed, size, time.monotonic()), []
         with self._lock:
             if not self._admits(kept) or self._runs.setdefault((run.definition, run.id), kept) is not kept:
@@ -101,7 +103,8 @@ def catch_up(kept: Kept, head: Journal, pages: Sequence[bytes]) -> bool:
         if start != old.start or not entries.keys() >= kept.changed:
             return False
         results = [(each.result, each.result.added) for each in entries.values() if each.result]
-        fits = kept.run.catch_up(replace(head, start=start, steps=old.steps), entries)
+        doubt = kept.run.doubt
+        fits = kept.run.catch_up(replace(head, start=start, aside=old.aside, steps=old.steps), entries) and kept.run.doubt == doubt
         return fits and all(each.added == added for each, added in results)  # only a replay stores what new fields have got
     except Exception:  # a replay from the start tries the other versions too, and names the cause
         return False

@@ -5,12 +5,21 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Awaitable, Sequence
 from types import CoroutineType
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._blocks import clean_ups
 from ._messages import Cancelled, Failed
 from ._run import Run
 from ._tasks import Limit, Step, Task, branch_frames, failed_branch
+
+
+class Raised(NamedTuple):
+    """An exception, and the first branch that it has ended, with the turns in which that branch began and ended."""
+
+    error: BaseException
+    path: str
+    began: int
+    ended: int
 
 
 async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> list[Any]:
@@ -29,12 +38,15 @@ async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -
         raise
     group = _Group(run, works, handling)
     try:
+        if limit:
+            group.hold(works, limit)
         for _ in works[:limit]:
-            tasks.start(group.queue.popleft())
+            group.start_next()
         for number, branch in enumerate(group.branches):
             if not branch.end._done and number < len(works) - len(group.queue):  # one that is still in the queue never begins
                 await tasks.wait((branch.end,), limited=False)  # time-outs and cancellations reach the branches themselves
         if (error := group.error()) is not None:
+            _give_up_held(run, works)
             raise error
         return [branch.value for branch in group.branches]
     finally:
@@ -47,17 +59,32 @@ def _check(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> None
         raise TypeError("wf.gather takes steps and coroutines, each coroutine once: for a list, write wf.gather(*branches)")
     if limit is not None and (not isinstance(limit, int) or limit < 1):
         raise run.tasks.abort(ValueError(f"limit={limit!r} of wf.gather must be a whole number of at least 1, or None"))
-    if limit is not None and len(codes) < len(works):
+    if limit is not None and len(codes) < len(works) and not _can_hold(run, works):
+        rule = "limit= of wf.gather takes either coroutines, or steps of wf.run that were made since the last await"
         advice = "take the step within an async def one(item), and write wf.gather(*map(one, items), limit=…)"
-        raise run.tasks.abort(TypeError(f"limit= of wf.gather cannot hold back a step, which begins when its method is called: {advice}"))
+        raise run.tasks.abort(TypeError(f"{rule}: {advice}"))
     # Steps that begin together are taken back if one of them does not fit. With a limit, names and results need room beforehand too.
     steps = 2 * len(codes) if limit else len(codes) if run.rules > 1 else 0
     if steps and not run.has_room(steps) and not run.tasks.spares():  # a clean-up does as much as it can
         raise Failed(f"the journal has no room for the {len(codes)} branches of wf.gather: split the work among several workflows")
 
 
+def _can_hold(run: Run, works: Sequence[Awaitable[Any]]) -> bool:
+    """Only of wf.run can a run make the request later. A coroutine among the steps could await one that is held back behind it."""
+    new = {id(each) for each in run.this_turn if each._index in run.readers and each._index not in run.held}
+    return len(new.intersection(map(id, works))) == len(works)
+
+
+def _give_up_held(run: Run, works: Sequence[Awaitable[Any]]) -> None:
+    """Code that awaits these steps in order to undo them must not wait for ever."""
+    for step in works:
+        if isinstance(step, Step) and step._index in run.open and run.journal.steps[step._index].held:
+            run.give_up(step, Failed("the step has not begun, because its wf.gather was interrupted"))
+
+
 class _Group:
     def __init__(self, run: Run, works: Sequence[Awaitable[Any]], handling: BaseException | None) -> None:
+        self._run = run
         tasks = self._tasks = run.tasks
         parent = self._parent = tasks.current
         frames = self._frames = branch_frames(3)
@@ -76,6 +103,27 @@ class _Group:
         self.queue = deque(self.branches)  # those that have not begun
         self._errors: list[BaseException] = []  # in the order in which they were raised
         self._had: set[object] = set()  # what was raised in a branch, and not yet in the parent
+        self._began: dict[str, int] = {}  # by the path of a branch, its first turn
+        self._held: dict[str, int] = {}  # by the path of a branch in the queue, its step
+
+    def hold(self, works: Sequence[Awaitable[Any]], limit: int) -> None:
+        """Takes back the requests of the steps beyond the limit, which have not left this call yet."""
+        run = self._run
+        for branch, step in zip(self.branches[limit:], works[limit:], strict=True):
+            if isinstance(step, Step):
+                self._held[branch.path] = step._index
+                run.held.add(step._index)
+                run.released.pop(step._index, None)
+                if run.take_back(step):
+                    run.change(step._index).held = True
+
+    def start_next(self) -> None:
+        run, branch = self._run, self.queue.popleft()
+        self._began[branch.path] = run.turn
+        if (index := self._held.pop(branch.path, None)) is not None:
+            run.held.discard(index)
+            run.released[index] = None
+        self._tasks.start(branch)
 
     def _ended(self, branch: Task) -> None:
         tasks, error = self._tasks, branch.end._error
@@ -86,8 +134,9 @@ class _Group:
             self._errors.append(error)
             if not isinstance(error, Cancelled):
                 tasks.failures.setdefault(self, error)
+                self._run.raised.setdefault(id(error), Raised(error, branch.path, self._began[branch.path], self._run.turn))
         if self.queue and self._interruption() is None:
-            tasks.start(self.queue.popleft())
+            self.start_next()
 
     def _interruption(self) -> Cancelled | None:
         """The cancellation or time-out that has reached a branch, or keeps one from beginning."""
@@ -123,6 +172,7 @@ class _Group:
 
     def close(self) -> None:
         self._tasks.failures.pop(self, None)
+        self._run.held.difference_update(self._held.values())
         for branch in self.queue:
             branch.code.close()
         for each in self._frames, self.branches:  # these are in cycles, which would leave them to the garbage collector

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Iterable
 
 import msgspec
 
@@ -11,30 +11,49 @@ from . import _journal
 from ._journal import IN_VALUE, NO_JSON, Inbox, Packed, Wake, digest
 
 
-def put(inbox: Inbox, signal: Packed, number: int, is_awaited: bool) -> Wake | None:
+def put(inbox: Inbox, signal: Packed, number: int | None, is_awaited: bool) -> Wake | None:
     """Adds a signal. A function cannot leave a message in its queue, so one without room has to go round as the delayed message given here.
 
-    The number is that of a signal which comes back, and else 0. The first of each type has more room, and always if the run awaits it,
+    The number is that of a signal which comes back. The first of each type has more room, and always if the run awaits it,
     or signals that nobody receives would keep out the one that the run waits for.
     """
     left, back, size = inbox.left.get(signal.type, 0), inbox.back.get(signal.type, 0), _size(signal)
-    if 0 < number <= back:  # a dead letter of it was replayed
+    if number is not None and inbox.unheard.get(signal.type) == number:
+        del inbox.unheard[signal.type]
+    if number is not None and number <= back:  # a dead letter of it was replayed
         return None
-    is_next = number == back + 1 if number else left == back
+    is_next = left == back if number is None else number == back + 1
     has_room = inbox.size + size <= _journal.INBOX_BYTES or (
         (is_awaited or inbox.size + size <= 4 * _journal.INBOX_BYTES) and all(each.type != signal.type for each in inbox.signals)
     )
     if is_next and has_room:
         inbox.signals.append(signal)
         inbox.size += size
-        if number:
+        if number is not None:
             inbox.back[signal.type] = number
             inbox.away -= size
         return None
-    if not number:
+    if number is None:
         number = inbox.left[signal.type] = left + 1
         inbox.away += size
     return Wake("", inbox.id, number, signal)
+
+
+def put_first(inbox: Inbox, signals: Iterable[Packed], awaited: Container[str]) -> list[Wake]:
+    """Fills an inbox that has only signals on their way round with earlier ones. So those without room can get numbers below zero."""
+    first = Inbox(inbox.id)
+    wakes = [(each.type, wake) for each in signals if (wake := put(first, each, None, each.type in awaited))]
+    inbox.signals, inbox.size, inbox.away = first.signals, first.size, inbox.away + first.away
+    for type, count in first.left.items():
+        inbox.left.setdefault(type, 0)
+        inbox.back[type] = inbox.back.get(type, 0) - count
+    return [msgspec.structs.replace(wake, number=wake.number + inbox.back[type]) for type, wake in wakes]
+
+
+def only_round(inbox: Inbox) -> Inbox | None:
+    """What a history keeps of an inbox, so that a retry gets the signals that are on their way round."""
+    last = {type: inbox.left[type] for type in sorted(going_round(inbox))}
+    return msgspec.structs.replace(inbox, signals=[], size=0, probing=False, unheard=last | inbox.unheard) if last else None
 
 
 def is_full(inbox: Inbox | None, type: str) -> bool:
@@ -86,7 +105,7 @@ def forget_round(inbox: Inbox) -> int:
     """Waits no longer for the probe and for the signals on their way round, and counts these. One that does come back is taken as new."""
     count = inbox.count() - len(inbox.signals)
     inbox.former, inbox.id = inbox.id, digest(inbox.id.encode())
-    inbox.left, inbox.back, inbox.away, inbox.probing = {}, {}, 0, False
+    inbox.left, inbox.back, inbox.unheard, inbox.away, inbox.probing = {}, {}, {}, 0, False
     return count
 
 

@@ -23,6 +23,8 @@ JSON = "json"  # what a step function has returned
 
 AGAIN = "statefun.workflow/again"  # the header of a start that begins a new run if the last one has failed
 
+KEEP, REPEAT = "keep", "repeat"  # see Entry.retry
+
 
 class Room(NamedTuple):
     """How many bytes a journal may have."""
@@ -107,6 +109,10 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     error: str = ""  # of the last attempt that was repeated
     took: int = 0  # the milliseconds of the last attempt
     key: str = ""  # the name of which its key comes, if that is another one: see _keys
+    arguments: str = ""  # a digest of all arguments of a step function within a gather, which only a retry compares
+    held: bool = False  # the limit of a gather has kept its first attempt back
+    retry: str = ""  # in a history, what a retry from the failed step does with it, whatever its turn is: see _branches
+    aside: dict[str, Entry] | None = None  # in the line of the start, Journal.aside
 
     def kind(self) -> str:
         """The first word of its name."""
@@ -122,8 +128,9 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
 
     def reopened(self) -> Entry:
         """The entry as it was when the step began."""
-        return Entry(
-            self.name, self.turn, self.input, 0 if self.asks() else self.due, n=self.n, undo=self.undo, key=self.key, given=self.given
+        due = 0 if self.asks() else self.due
+        return msgspec.structs.replace(
+            self, due=due, left=False, done=0, at=0, result=None, full=False, failures=0, round=0, error="", took=0, retry=""
         )
 
 
@@ -140,6 +147,7 @@ class End(msgspec.Struct, omit_defaults=True):
     step: str = ""  # the one that has failed, or else the last one
     steps: int = 0
     cancel: bool = False  # as in Ended
+    first: str = ""  # as in Journal
 
     def cut(self, length: int) -> End:
         """Itself, with texts of at most so many characters."""
@@ -170,6 +178,10 @@ class Journal(msgspec.Struct, omit_defaults=True):
     lines: int = 0  # in them
     end: End | None = None  # only in a history
     unread: list[Packed] = []  # in a history, the signals that the run had not received
+    ahead: int = 0  # how many of those came before its end, and so before those that go round
+    round: Inbox | None = None  # in a history, the inbox without its signals, if further ones go round
+    earlier: list[Journal] = []  # in a history: see _histories
+    aside: dict[str, Entry] | None = None  # by key, the steps that a retry has cut off, and that do not repeat: see _branches
 
     def tag(self, index: int) -> str:
         """The text by which a reply names a step. That of an earlier epoch or attempt names none."""
@@ -203,6 +215,7 @@ class Inbox(msgspec.Struct, omit_defaults=True):
     away: int = 0  # the bytes of the others
     probing: bool = False  # a signal waits for a probe, which is on its way
     former: str = ""  # its id before an import or a revert
+    unheard: dict[str, int] = {}  # by type, the number of a signal that went round while the run was failed, and has not come since
 
     def count(self) -> int:
         """How many wait, here or on their way round."""

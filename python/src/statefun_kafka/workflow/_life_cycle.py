@@ -7,14 +7,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from .._codec.invalid import InvalidMessage
-from . import _inbox, _replies
+from . import _histories, _inbox, _replies
+from ._branches import mark_failure
 from ._call import Call
 from ._failures import failure_of
-from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Journal, Packed, digest
+from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Inbox, Journal, Packed, digest
 from ._keys import key_of
 from ._messages import Cancelled, Failed, Misfit
 from ._run import Run
-from ._tasks import Expired
 from ._values import pack
 from ._versions import new_run
 
@@ -64,8 +64,16 @@ def next_start(call: Call) -> Packed | None:
     inbox = call.states.inbox
     if inbox and call.states.journal is None and call.definition.queue and (start := _inbox.oldest_start(inbox)):
         call.at = max(call.at, start.at)  # in a backlog, the run before may have ended before this start was written
+        drop_older_cancel(call, start.at)
         return _inbox.remove(inbox, start)
     return None
+
+
+def drop_older_cancel(call: Call, written: int) -> None:
+    """A Cancel between two runs of a queue has either overtaken the next start, or come too late for the last run. Their times decide."""
+    if (inbox := call.states.inbox) and (cancel := _inbox.oldest(inbox, {CANCEL})) and 0 < cancel.at <= written:
+        _inbox.remove(inbox, cancel)
+        call.warn("a Cancel that came after the end of a run, and before the next start was written")
 
 
 def conclude(call: Call, run: Run) -> None:
@@ -99,7 +107,7 @@ def end(call: Call, journal: Journal, how: str, value: Any) -> None:
     run = call.run if call.run and call.run.root.has_ended() else None  # else none of its code has a part in the end
     step, reason = journal.steps[-1].name if journal.steps else "", ""
     if how != "done":
-        step, value = _failed_step(run, value) if run else _open_step(journal), failure_of(value)
+        step, value = mark_failure(run, value) if run else _open_step(journal), failure_of(value)
         reason = value.reason
     result = None if value is None else pack(value, call.namespace).limited(f"the result of {definition.name}")
     at = max(call.at, run.now) if run else call.at  # a reply has the time of its cause, which can lie before a later signal
@@ -108,17 +116,28 @@ def end(call: Call, journal: Journal, how: str, value: Any) -> None:
     )
     ended.cancel = how != "cancelled" and (journal.cancelled or (run is not None and run.tasks.cancelled))
     summary = End(journal.run, how, at, journal.began, journal.epoch, ended.explained(reason), run.version.name if run else "", step)
-    summary.steps, summary.cancel = len(journal.steps), ended.cancel
+    summary.steps, summary.cancel, summary.first = len(journal.steps), ended.cancel, journal.first
     _stop(call, journal)
-    unread: list[Packed] = []
-    if states.inbox and not definition.queue:
-        ended.unread, unread, states.inbox = states.inbox.count(), states.inbox.signals, None
+    inbox = None if definition.queue else states.inbox
+    if inbox:
+        ended.unread, states.inbox = inbox.count(), None
     if (how != "done" or (definition.keep_steps and not _has_failed_run(call))) and not states.is_damaged:
-        journal.raise_format()
-        states.set_history(replace(journal.without_pages(), waiting="", callers=[], end=summary, unread=unread))
+        _histories.add(call, _history_of(journal, summary, inbox))
     states.end(ended, summary)
     for caller in journal.callers:
         _replies.join(call, caller)
+
+
+def _history_of(journal: Journal, end: End, inbox: Inbox | None) -> Journal:
+    journal.raise_format()
+    history = replace(journal.without_pages(), waiting="", callers=[], end=end)
+    if journal.aside:
+        reached = {each.key for each in journal.steps if not each.asks() or each.done}
+        history.aside = {key: each for key, each in journal.aside.items() if key not in reached} or None
+    if inbox:
+        history.unread, history.ahead = inbox.signals, len(inbox.signals)
+        history.round = None if end.state == "done" else _inbox.only_round(inbox)
+    return history
 
 
 def _has_failed_run(call: Call) -> bool:
@@ -130,18 +149,3 @@ def _has_failed_run(call: Call) -> bool:
 def _open_step(journal: Journal) -> str:
     """The step from which a run that was ended by force can go on without a loss: an open one, of those that began last."""
     return next((each.name for each in reversed(journal.steps) if each.is_open() and each.kind() not in ("send", "publish")), "")
-
-
-def _failed_step(run: Run, error: BaseException | None) -> str:
-    """The step whose failure or time-out has ended a run. If the code has raised Failed by itself, it is the step with the last result."""
-    entries, seen = run.journal.steps, set()
-    failed = {id(step._error): name for name, step in run.steps.items() if step._error is not None}
-    while error is not None and id(error) not in seen:
-        if id(error) in failed:
-            return failed[id(error)]
-        if isinstance(error, Expired) and error.__cause__ is None:  # else a branch had failed before the time was over
-            return entries[error.timer._index].name
-        seen.add(id(error))
-        error = error.__cause__ or error.__context__
-    last = max((each for each in entries if each.done and not each.undo), key=lambda each: each.done, default=None)
-    return last.name if last else ""

@@ -1,7 +1,8 @@
 """Finds uses of one step function that have traded places, so that each would get the result of another.
 
 Arguments may change under a run, so a journal has no digest of them. It has a mark of the small ones, such as ids and amounts. Other marks
-are an edit. The same marks in another order are another order.
+are an edit. The same marks in another order are another order. A mark that has moved to another use can be either: a use was inserted or
+removed, or the amounts 10 and 20 have become 20 and 40. So that is only a doubt.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from enum import Enum
 from typing import Any
 from uuid import UUID
 from zlib import crc32
+
+from .._app.log import is_new_failure, log
 
 _LONGEST_TEXT = 200
 _MOST_FIELDS = 16
@@ -39,9 +42,30 @@ def _text(value: Any) -> str:
     return str(value) if type(value) in _NUMBERS or isinstance(value, Enum) else ""
 
 
-def is_reordered(surplus: dict[int, int], had: int, has: int) -> bool:
-    """Notes that a use has another mark than it had, and says whether all such uses of its function together have the marks they had."""
-    for mark, change in ((had, -1), (has, 1)):
-        if count := surplus.pop(mark, 0) + change:
-            surplus[mark] = count
-    return not surplus
+class Changes:
+    """The uses of one step function that have another mark than they had."""
+
+    def __init__(self) -> None:
+        self._surplus: dict[int, int] = {}
+        self.lost: set[int] = set()
+        self._gained: set[int] = set()
+
+    def add(self, had: int, has: int) -> bool:
+        """Notes such a use, and says whether a mark has moved between it and another one."""
+        for mark, change in ((had, -1), (has, 1)):
+            if count := self._surplus.pop(mark, 0) + change:
+                self._surplus[mark] = count
+        self.lost.add(had)
+        self._gained.add(has)
+        return has in self.lost or had in self._gained
+
+    def is_reordered(self) -> bool:
+        """Whether all of them together have the marks that they had."""
+        return not self._surplus
+
+
+def warn(workflow: str, id: str, doubt: str) -> None:
+    """Logs that a run goes on in spite of a doubt."""
+    if is_new_failure(f"order of {workflow}", doubt.partition(": ")[0]):
+        advice = "Give a new use a name with .named(…), and keep the old code in earlier=[…]. Sort a set before a loop over it"
+        log.warning("%s/%r may give a step the result of another: %s. %s", workflow, id, doubt, advice)

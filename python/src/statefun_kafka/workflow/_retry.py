@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from .._app.context import Effects
 from .._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer
-from . import _attempts, _inbox, _life_cycle, _replies, _signals
+from . import _attempts, _histories, _inbox, _life_cycle, _replies, _signals
 from ._call import WEB, Call
-from ._journal import CANCEL, FAILURE, Caller, Ended, Entry, Journal, Packed, Retry, Wake
+from ._journal import FAILURE, KEEP, REPEAT, Caller, Ended, Entry, Journal, Packed, Retry, Wake
 from ._messages import Failure, Misfit, Result
 from ._run import Effect, Run
 from ._tasks import Step
@@ -91,10 +91,9 @@ def rejoin(call: Call, start: Packed) -> bool:
     """
     states = call.states
     is_latest = _began_with(states.journal or states.ended, start)
-    head = states.head_of_history()
-    end = head.end if head and _began_with(head, start) else None
+    end = next((each.end for each in _histories.heads(call) if _began_with(each, start)), None)
     if end and end.state != "done":
-        refusal = _retry(call, Retry()) if end.state == "failed" else "it was cancelled"
+        refusal = _retry(call, Retry(run=end.run, epoch=end.epoch)) if end.state == "failed" else "it was cancelled"
         if refusal:
             call.warn(f"the Retry of its caller: {refusal}")
         if refusal and not is_latest:
@@ -121,16 +120,13 @@ def _retry(call: Call, message: Retry) -> str:
             version_for(call.definition, journal.start)
     except (_Refused, Misfit) as refusal:
         return str(refusal)
-    call.states.set_history(None)
+    _histories.remove(call, history.run)
     if run is None:
         _life_cycle.begin_or_fail(call, journal)
     else:
         call.states.begin(journal)
         _begin_again(call, run, results)
-    later = [each for each in _inbox.take_all(call.states.inbox) if each not in history.unread]  # one may wait for a new start too
-    for signal in (*signals, *history.unread, *later):
-        if signal.type != CANCEL:
-            _signals.keep(call, signal)
+    _signals.restore(call, history, signals)
     return ""
 
 
@@ -138,7 +134,7 @@ def _history(call: Call, message: Retry) -> Journal:
     states = call.states
     if states.journal is not None:
         raise _Refused("a run is under way")
-    history = states.history()
+    history = _histories.find(call, message.run)
     if history is None or history.end is None:
         raise _Refused("no failed run is kept at this address")
     is_outdated = states.ended and states.ended.at != history.end.at and not call.definition.queue  # an older SDK leaves the history
@@ -164,13 +160,16 @@ def _cut(history: Journal, message: Retry) -> tuple[Journal, list[Entry], list[P
     if undone and not message.force:
         raise _Refused(f'"{undone.name}" may have undone an earlier step, so it takes force')
     later = sorted((each for each in history.steps if each.done >= cut and each.result), key=lambda each: each.done)
-    results = [
-        each for each in later if each.turn < cut and each is not step and each.asks() and each.result and each.result.type != FAILURE
-    ]
+    from_failure = history.end is not None and name == history.end.step
+    answered = (each for each in later if each.turn < cut and each.asks() and each.result and each.result.type != FAILURE)
+    results = [each for each in answered if each is not step and not (from_failure and each.retry == REPEAT)]
     signals = [each.result for each in later if each.kind() == "receive" and each.result]
-    steps = [each if 0 < each.done < cut else each.reopened() for each in kept]
+    steps = [replace(each, retry="") if 0 < each.done < cut else each.reopened() for each in kept]
     renewed = history.renewed | ({step.key or name: history.epoch + 1} if step and message.new_key else {})
-    journal = replace(history.without_pages(), steps=steps, epoch=history.epoch + 1, renewed=renewed, end=None, unread=[], cancelled=False)
+    journal = replace(history.without_pages(), steps=steps, epoch=history.epoch + 1, renewed=renewed, cancelled=False)
+    journal.end, journal.unread, journal.ahead, journal.round, journal.earlier = None, [], 0, None, []
+    aside = (history.aside or {}) | {each.key: each for each in history.steps[len(kept) :] if each.retry == KEEP}
+    journal.aside = aside if from_failure and aside else None
     return journal, results, signals
 
 
@@ -186,7 +185,9 @@ def _begin_again(call: Call, run: _Rerun, results: list[Entry]) -> None:
                 entry.due = call.at + time // MILLISECOND
             run.set_timer(index, time, call.at)
         elif index not in answered:
-            run.ask_again(index, call.effects)
+            entry.held = index in run.held
+            if not entry.held:
+                run.ask_again(index, call.effects)
     for old in results:
         entries[old.n].failures, entries[old.n].took = old.failures, old.took
         if not run.root.has_ended():
@@ -195,9 +196,9 @@ def _begin_again(call: Call, run: _Rerun, results: list[Entry]) -> None:
 
 def recover(call: Call, notice: Wake) -> None:
     """Lets the step with a tag, or with * each open step, go on without what it has waited for."""
-    journal, inbox, lost = call.states.journal, call.states.inbox, notice.lost
-    if lost == "*" and inbox and (count := _inbox.forget_round(inbox)):
-        call.warn(f"{count} signals and starts that had found no room, and may be lost")
+    journal, lost = call.states.journal, notice.lost
+    if lost == "*":
+        _signals.forget_round(call)
     if journal is None or notice.run not in ("", journal.run) or (lost != "*" and call.open_step(lost) is None):
         return
     call.resumed(journal)
@@ -206,7 +207,7 @@ def recover(call: Call, notice: Wake) -> None:
     unknown: list[tuple[Step[Any], Failure | Answer]] = []
     for index, step in list(run.open.items()):
         entry = journal.steps[index]
-        if lost not in ("*", journal.tag(index)) or (notice.steps is not None and index >= notice.steps):
+        if entry.held or lost not in ("*", journal.tag(index)) or (notice.steps is not None and index >= notice.steps):
             continue
         if entry.due:
             run.cancel_timer(index)

@@ -131,6 +131,7 @@ def _start(call: Call, start: Packed, asked: str, asker: Caller | None, info: Me
         if not _replies.is_deadlock(call, asker):
             _signals.keep(call, msgspec.structs.replace(start, at=call.at))
     elif before is None or call.definition.queue or (_has_failed(call) and info._reserved(AGAIN) is not None):
+        _life_cycle.drop_older_cancel(call, call.at)
         begin = _life_cycle.begin_or_fail if asker and asker.waiting else _life_cycle.begin
         begin(call, _life_cycle.journal_of(call, start, asked))
     elif set(before.asked.split()) & set(asked.split()):
@@ -168,7 +169,6 @@ def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, d
 
 
 def _wake(call: Call, value: Wake | Answer, info: MessageInfo) -> None:
-    states = call.states
     step = call.open_step(value.tag if isinstance(value, Answer) else value.step)
     if step is not None and (run := call.run) and (index := step._index) in run.attempts:
         if result := _attempts.take_answer(run, index, value, call.at) if isinstance(value, Answer) else _attempts.end_pause(run, index):
@@ -178,10 +178,12 @@ def _wake(call: Call, value: Wake | Answer, info: MessageInfo) -> None:
             _finish(call, step, pack(msgspec.structs.replace(value, tag=None), call.namespace))
     elif value.lost:
         past_start(lambda: _retry.recover(call, value))
-    elif value.signal is None:
+    elif value.signal:
+        _signals.come_back(call, value, value.signal)
+    elif value.inbox:
+        _signals.check_round(call, value)
+    else:
         past_start(lambda: _signals.end_timer(call, value.step, _late.overdue(info._reserved(FIRED))))
-    elif states.inbox and value.inbox in (states.inbox.id, states.inbox.former):  # else its run has ended, or the inbox has expired
-        _signals.keep(call, value.signal, value.number if value.inbox == states.inbox.id else 0)
 
 
 def _finish(call: Call, step: Step[Any], result: Packed | None) -> None:
@@ -224,14 +226,24 @@ def _cancel_without_run(call: Call, asker: Caller | None) -> None:
     if (end := states.end_of_history()) and end.state == "failed" and not end.cancel:
         states.amend_history(end=msgspec.structs.replace(end, cancel=True))  # so that a Retry does not pass it by
     if states.ended:
-        if _has_failed(call):
+        is_kept = call.definition.queue and asker is None
+        if _has_failed(call) or (is_kept and states.ended.state == "done"):
             states.ended = msgspec.structs.replace(states.ended, cancel=True)
-        if asker is None and states.ended.state == "done":
+        if is_kept:
+            _keep_cancel(call, call.at)
+        elif asker is None and states.ended.state == "done":
             call.warn("a Cancel, because the run is done")
         _replies.fail(call, asker, "the run has ended", 409)
     elif asker:
         _replies.fail(call, asker, "there is no such run", 404)
     else:
-        inbox = states.inbox = states.inbox or Inbox(digest(call.key.encode()))
-        if not _inbox.oldest(inbox, {CANCEL}):
-            _inbox.put(inbox, Packed(CANCEL, msgspec.Raw(b"{}")), 0, is_awaited=True)
+        _keep_cancel(call, 0)
+
+
+def _keep_cancel(call: Call, at: int) -> None:
+    """With a time, the Cancel is only for a start that was written before it."""
+    inbox = call.states.inbox = call.states.inbox or Inbox(digest(call.key.encode()))
+    if cancel := _inbox.oldest(inbox, {CANCEL}):
+        cancel.at = at and max(at, cancel.at)
+    else:
+        _inbox.put(inbox, Packed(CANCEL, msgspec.Raw(b"{}"), at=at), None, is_awaited=True)

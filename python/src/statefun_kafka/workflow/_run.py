@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from contextvars import copy_context
 from datetime import datetime, timedelta
+from heapq import heappush
 from itertools import count
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -29,6 +30,8 @@ from ._values import Kinds, for_journal, recall
 if TYPE_CHECKING:
     from ._attempts import Attempts
     from ._definition import Definition
+    from ._gather import Raised
+    from ._order import Changes
     from ._versions import Version
 
 NOTHING = object()  # what a step sends that only waits
@@ -51,10 +54,10 @@ class Run:
 
     # With so many attributes and no slots, Python would give each run a large dict.
     __slots__ = (
-        "_changed", "_context", "_counts", "_keys", "_moved", "_recorded", "_refusals", "_results", "_room", "_sent", "_this_turn",
-        "_timeouts", "_turn", "argument_bytes", "attempts", "calls", "dates", "definition", "effects", "failed_calls", "id", "journal",
-        "marks", "now", "open", "readers", "receives", "requests", "restart", "root", "rules", "shown", "size", "spared", "steps",
-        "tasks", "timers", "version",
+        "_changed", "_context", "_counts", "_keys", "_moved", "_recorded", "_refusals", "_results", "_room", "_sent", "_timeouts",
+        "argument_bytes", "attempts", "calls", "dates", "definition", "doubt", "effects", "failed_calls", "held", "id", "journal",
+        "marks", "now", "open", "raised", "readers", "receives", "released", "requests", "restart", "reused", "root", "rules", "shown",
+        "size", "spared", "steps", "tasks", "this_turn", "timers", "turn", "version",
     )  # fmt: skip
 
     root: Task
@@ -74,7 +77,12 @@ class Run:
         self.spared: set[int] = set()  # the steps that undo, or are shielded
         self.requests: list[tuple[int, int]] = []  # made in this call: the index of the output, and that of the step
         self.size = journal.start.size()
-        self.marks: dict[str, dict[int, int]] = {}  # by step function, for _order
+        self.marks: dict[str, Changes] = {}  # by step function
+        self.doubt = ""  # why this version may give a step the result of another
+        self.raised: dict[int, Raised] = {}  # the failures of branches, by the id of the exception
+        self.reused: list[tuple[int, int, Entry]] = []  # a heap of the results from before a retry: their order, the index, the old entry
+        self.held: set[int] = set()  # the steps that wait for their turn in a gather
+        self.released: dict[int, None] = {}  # those that do so no longer, and whose request is to be made
         self.argument_bytes = 0  # in attempts
         self.calls = 0  # since its replay
         self.receives: list[Step[Any]] = []
@@ -91,10 +99,10 @@ class Run:
         self._room = _journal.ROOM[self.rules]
         self._changed: set[int] = set()  # in this call
         self._sent: dict[int, tuple[int, int]] = {}  # where the message or the request of a step is among the effects of this call
-        self._this_turn: list[Step[Any]] = []  # the steps with a result to come that have begun since the last result
+        self.this_turn: list[Step[Any]] = []  # the steps with a result to come that have begun since the last result
         self._moved: dict[tuple[int, str, int], int] = {}  # the timers to which the code now gives another time
         self._timeouts: set[int] = set()  # whose blocks the code is in
-        self._turn = self._refusals = 0
+        self.turn = self._refusals = 0
 
     @property
     def replaying(self) -> bool:
@@ -188,13 +196,13 @@ class Run:
             name = f"{first} #{number}"
         self.size += len(to_json(name)) + _journal.STEP_BYTES
         if self.effects is not None:
-            index = self._add(Entry(name, self._turn, sent, key=self._key(first, name)))
-            if effect is not None:
+            index = self._add(Entry(name, self.turn, sent, key=self._key(first, name)))
+            if effect is not None and not (self.journal.aside and self.reuses(index, kinds)):
                 self.perform(index, effect)
         else:
             index = self._recorded.pop(name, -1)
             entry = self.journal.steps[index] if index >= 0 else None
-            if entry is None or entry.turn != self._turn or (entry.input != sent and not self._accepts(content, sent, entry)):
+            if entry is None or entry.turn != self.turn or (entry.input != sent and not self._accepts(content, sent, entry)):
                 raise self._other_step(name, index)
             if effect is not None and not entry.done:
                 self.found_open(index, effect)
@@ -209,15 +217,47 @@ class Run:
         self.steps[name] = step
         if kinds is not None:
             self.open[index] = step
-            self._this_turn.append(step)
+            self.this_turn.append(step)
         return step
 
     def _key(self, first: str, name: str) -> str:
         """Entry.key for a new step. A run that began in format 1 keeps the keys that an older SDK would give."""
-        if not first.startswith(COUNTED if self.rules > 1 else "run "):
+        if not first.startswith("run " if self.rules == 1 else (*COUNTED, "publish ") if self.tasks.current.path else COUNTED):
             return ""
         key = self._keys.free(self.tasks.scope(self.tasks.clean_ups()) + first)
         return "" if key == name else key
+
+    def reuses(self, index: int, kinds: Kinds | None) -> bool:
+        """Whether a new step has had its effect before a retry. If so, it gets its old result when the code waits."""
+        entry = self.journal.steps[index]
+        old = (self.journal.aside or {}).get(entry.key)
+        if old is None or (old.input, old.arguments) != (entry.input, entry.arguments):
+            return False
+        if old.result and kinds:
+            result = msgspec.structs.replace(old.result)  # reading can change it
+            try:
+                self._read(index, kinds, result)
+            except Misfit:
+                return False
+            entry.failures, entry.took = old.failures, old.took
+            heappush(self.reused, (old.done, index, msgspec.structs.replace(old, result=result)))
+        return True
+
+    def take_back(self, step: Step[Any]) -> bool:
+        """Removes the message or the request of a step from the effects of this call, and says whether it was there."""
+        if self.effects is None or (sent := self._sent.pop(step._index, None)) is None:
+            return False
+        effects, at = (self.effects.messages, sent[0]) if step._to else (self.effects.outputs, sent[1])
+        effects[at] = b""
+        return True
+
+    def give_up(self, step: Step[Any], error: Failed) -> None:
+        """Ends a step that has had no effect."""
+        if self.effects is not None:
+            self.change(step._index).left = True
+        self._close(step._index)
+        step._error = error
+        self.tasks.finish(step, -1)
 
     def found_open(self, index: int, effect: Effect) -> None:
         """A replay has come to a step without a result. Its effect has happened."""
@@ -230,18 +270,11 @@ class Run:
         """The steps that were to begin together with the refused one are taken back, so that a fan-out is made whole or not at all."""
         self._refusals += 1
         error = Failed("the journal is full: use wf.restart, or split the work among several workflows")
-        for step in self._this_turn if self.rules > 1 else ():
-            if (index := step._index) in self.spared or not self.journal.steps[index].asks():
-                continue
-            if self.effects is not None:
-                self.change(index).left = True
-                message, output = self._sent[index]
-                effects, at = (self.effects.messages, message) if step._to else (self.effects.outputs, output)
-                effects[at] = b""
-            self._close(index)
-            step._error = error
-            self.tasks.finish(step, -1)
-        self._this_turn.clear()
+        for step in self.this_turn if self.rules > 1 else ():
+            if step._index not in self.spared and self.journal.steps[step._index].asks():
+                self.take_back(step)
+                self.give_up(step, error)
+        self.this_turn.clear()
         return error if self._refusals < _MOST_REFUSALS else self.tasks.abort(RuntimeError(f"the code goes on although {error}"))
 
     def _accepts(self, content: Any, sent: str, entry: Entry) -> bool:
@@ -250,10 +283,10 @@ class Run:
 
     def _other_step(self, name: str, index: int) -> BaseException:
         entries = self.journal.steps
-        if index >= 0 and entries[index].turn == self._turn:
+        if index >= 0 and entries[index].turn == self.turn:
             cause = f'"{name}" was sent with another value'
         else:
-            began = next((f'"{each}"' for each, at in self._recorded.items() if entries[at].turn == self._turn), "nothing")
+            began = next((f'"{each}"' for each, at in self._recorded.items() if entries[at].turn == self.turn), "nothing")
             cause = f'the code begins "{name}" where the run began {began}'
         return self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
 
@@ -363,7 +396,7 @@ class Run:
         result = result and for_journal(result, step._kinds, self.rules)
         room = self._room.undo if step._index in self.spared else self._room.results
         entry.full = result is not None and self.size + result.size() > room
-        entry.done, entry.at, entry.result = self._turn + 1, at, None if entry.full else result
+        entry.done, entry.at, entry.result = self.turn + 1, at, None if entry.full else result
         self._deliver(entry)
 
     def cancel(self, at: int) -> None:
@@ -372,7 +405,7 @@ class Run:
             return
         if before:
             self.journal.raise_format()
-        self._add(entry := Entry(f"cancel #{before + 1}" if before else "cancel", self._turn, done=self._turn + 1, at=at))
+        self._add(entry := Entry(f"cancel #{before + 1}" if before else "cancel", self.turn, done=self.turn + 1, at=at))
         self._deliver(entry)
 
     def _deliver(self, entry: Entry) -> None:
@@ -388,10 +421,7 @@ class Run:
         """Goes on to the turn of a result, and gives the step its value. If that cannot be read, nothing has changed."""
         result = entry.result
         if step is not None and result is not None and step._kinds is not None:
-            if result.type == JSON:
-                value = self._context.run(recall, self.readers[step._index], result)
-            else:
-                value = self._context.run(step._kinds.unpack, result)
+            value = self._read(step._index, step._kinds, result)
             self.size += result.size()
             if type(value) is Failure:
                 step._error = error_of(value, self.rules)
@@ -403,10 +433,13 @@ class Run:
             step._error = Failed(f'the journal has no room for the result of "{entry.name}"')
         if step is not None:
             self._close(step._index)
-        self._turn = entry.done
-        self._this_turn.clear()
+        self.turn = entry.done
+        self.this_turn.clear()
         if entry.at > self.now:
             self.now = entry.at
+
+    def _read(self, index: int, kinds: Kinds, result: Packed) -> Any:
+        return self._context.run(recall, self.readers[index], result) if result.type == JSON else self._context.run(kinds.unpack, result)
 
     def receivers(self) -> dict[str, Step[Any]]:
         """For each type of signal that the code waits for, the step that gets the next one."""

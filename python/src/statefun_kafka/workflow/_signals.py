@@ -2,28 +2,76 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from datetime import timedelta
+from heapq import heappop
 
-from .._app.messages import REPLY_TO
+from .._app.messages import MILLISECOND, REPLY_TO
 from .._codec.write import to_json
-from . import _inbox, _journal, _late, _life_cycle
+from . import _attempts, _inbox, _journal, _late, _life_cycle
 from ._call import Call, past_start
-from ._journal import Inbox, Packed, Wake, digest
+from ._journal import CANCEL, Inbox, Journal, Packed, Wake, digest
 from ._keys import key_of
 from ._run import Run
 
 _ROUND = timedelta(seconds=5)
+_LONGEST_ROUND = timedelta(minutes=10)  # while the run is failed
 _MOST_FOR_RETRY = 100  # signals, each of which writes the history anew
 _MOST_RUNS = 10_000  # that begin for one message
 
 
-def keep(call: Call, signal: Packed, number: int = 0) -> None:
+def keep(call: Call, signal: Packed, number: int | None = None) -> None:
     """Puts a signal or a start into the inbox, or sends it round if there is no room."""
     states = call.states
     inbox = states.inbox = states.inbox or Inbox(digest(call.key.encode()))
-    awaited = call.resumed(states.journal).receivers() if states.journal else call.definition.starts
-    if wake := _inbox.put(inbox, signal, number, signal.type in awaited):
-        call.context(call.key).send(call.definition.name, call.id, wake, after=_ROUND)
+    if wake := _inbox.put(inbox, signal, number, signal.type in _awaited(call)):
+        _send_round(call, wake)
+
+
+def _awaited(call: Call) -> Container[str]:
+    return call.resumed(call.states.journal).receivers() if call.states.journal else call.definition.starts
+
+
+def _send_round(call: Call, wake: Wake, after: timedelta = _ROUND) -> None:
+    call.context(call.key).send(call.definition.name, call.id, wake, after=after)
+
+
+def come_back(call: Call, wake: Wake, signal: Packed) -> None:
+    """Takes a signal that has gone round. That of a run which can be retried goes on, ever more slowly, until the history is gone."""
+    if (inbox := call.states.inbox) and wake.inbox in (inbox.id, inbox.former):
+        keep(call, signal, wake.number if wake.inbox == inbox.id else None)
+    elif (head := call.states.head_of_history()) and head.end and head.round and wake.inbox in (head.round.id, head.round.former):
+        _send_round(call, wake, min(max(_ROUND, (call.at - head.end.at) // 10 * MILLISECOND), _LONGEST_ROUND))
+
+
+def restore(call: Call, history: Journal, received: list[Packed]) -> None:
+    """Gives a retried run its signals in their order: those that it had received, had waiting, had going round, and got after its end."""
+    states, first, last = call.states, received + history.unread[: history.ahead], history.unread[history.ahead :]
+    last += [each for each in _inbox.take_all(states.inbox) if each not in last and each.type != CANCEL]  # one may be in both places
+    if history.round:
+        history.round.former = states.inbox.id if states.inbox else history.round.former
+        _send_round(call, Wake(inbox=history.round.id, number=history.epoch + 1), 2 * _LONGEST_ROUND)
+    else:
+        first, last = first + last, []
+    inbox = states.inbox = history.round or states.inbox or (Inbox(digest(call.key.encode())) if first else None)
+    for wake in _inbox.put_first(inbox, first, _awaited(call)) if inbox else ():
+        _send_round(call, wake)
+    for signal in last:
+        keep(call, signal)
+
+
+def check_round(call: Call, wake: Wake) -> None:
+    """By now, all that went round before a retry has come. If an import has lost it, later signals must not wait behind it for ever."""
+    inbox, journal = call.states.inbox, call.states.journal
+    if inbox and journal and inbox.unheard and (wake.inbox, wake.number) == (inbox.id, journal.epoch):
+        give_up_probe(call)
+        forget_round(call)
+
+
+def forget_round(call: Call) -> None:
+    """Waits no longer for the signals on their way round."""
+    if call.states.inbox and (count := _inbox.forget_round(call.states.inbox)):
+        call.warn(f"{count} signals and starts that had found no room, and may be lost")
 
 
 def keep_for_retry(call: Call, signal: Packed) -> None:
@@ -32,7 +80,7 @@ def keep_for_retry(call: Call, signal: Packed) -> None:
     if head is None or head.end is None or head.end.state != "failed":
         return
     unread = [*head.unread, signal]
-    if len(unread) > _MOST_FOR_RETRY or len(to_json(unread)) > _journal.INBOX_BYTES:
+    if len(unread) - head.ahead > _MOST_FOR_RETRY or len(to_json(unread[head.ahead :])) > _journal.INBOX_BYTES:
         call.warn("a signal for which its failed run has no room: send it again after 'workflows retry'")
     else:
         call.states.amend_history(unread=unread)
@@ -43,8 +91,10 @@ def go_on(call: Call) -> None:
     has_run = call.states.journal is not None  # which force can end
     for _ in range(_MOST_RUNS):
         run = call.run
-        while run and not run.root.has_ended() and _receive(call, run):
+        while run and not run.root.has_ended() and (_reuse(run) if run.reused else _receive(call, run)):
             pass
+        if run and run.released:
+            _attempts.request_released(run)
         if run and run.root.has_ended():
             _life_cycle.conclude(call, run)
         elif start := _life_cycle.next_start(call):
@@ -52,6 +102,14 @@ def go_on(call: Call) -> None:
         else:
             return
     raise RecursionError(f"{call.definition.name} restarts for ever, and never waits")
+
+
+def _reuse(run: Run) -> bool:
+    """Gives the run the next of the results from before its retry, and says that it has gone on."""
+    _, index, old = heappop(run.reused)
+    if index in run.open:  # a full journal can have taken the step back
+        run.finish(run.open[index], max(old.at, run.now), old.result)
+    return True
 
 
 def _receive(call: Call, run: Run) -> bool:

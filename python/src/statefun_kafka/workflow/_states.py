@@ -150,10 +150,10 @@ class States:
         return status_of_end(ended)
 
     def changes(self, busy: bool) -> list[bytes]:
-        """What has to be written. The inbox of a busy address does not expire."""
+        """What has to be written. The inbox of a busy address does not expire, and an empty one still knows its former id."""
         if not self.is_damaged:
             self.head = self._write_journal(self.journal) if self.journal else None
-        inbox = to_json(self.inbox) if self.inbox and self.inbox.count() else None
+        inbox = to_json(self.inbox) if self.inbox and (self.inbox.count() or (busy and self.inbox.former)) else None
         written = {b"status": self.status, b"journal": self.head, b"ended": self._write_ended(), b"inbox" if busy else b"early": inbox}
         *cells, history = self._definition.states.cells
         changes = [cell.change(written.get(cell.name)) for cell in cells if written.get(cell.name) != self._stored.get(cell.name)]

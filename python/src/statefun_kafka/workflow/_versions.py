@@ -15,6 +15,7 @@ from .._serve.place import place_of
 from ._api import Workflow
 from ._journal import Journal, Packed
 from ._messages import Misfit
+from ._order import warn
 from ._run import Run
 from ._values import FORCE, Kinds, ValueMisfit, for_journal, kinds_of
 
@@ -129,24 +130,33 @@ def _begin(definition: Definition, id: str, journal: Journal, effects: Effects, 
 
 
 def resume(definition: Definition, id: str, journal: Journal, kind: type[Run] = Run) -> Run:
-    """The run in the first version that fits its journal. A replay has no effect, so it is safe to try."""
-    causes = []
+    """The run in the first version that fits its journal. A replay has no effect, so it is safe to try.
+
+    A version with a doubt comes last: see _order.
+    """
+    causes, versions = [], list(definition.versions)
     stored = [journal.start, *(each.result for each in journal.steps if each.result)] if journal.pages or definition.versions[1:] else []
     before = [(each, each.value, each.data, each.added) for each in stored]
-    for version in definition.versions:
+    for tried, version in enumerate(versions):
         run = kind(definition, id, journal, version)
         try:
             run.replay(Workflow(run))
         except Exception as error:
-            run.tasks.close()
             causes.append(_cause(error, version))
-            for each, value, data, added in before:  # the new fields of this version are not those of the next one
-                each.value, each.data, each.added = value, data, added
         else:
-            if journal.pages and any(each.added != added for each, _, _, added in before):
-                journal.pages, journal.sum, journal.lines = [], 0, 0  # so the pages are written anew, with the new fields
-            return run
-    raise _no_version(causes)
+            if not run.doubt or len(versions) == 1 or tried >= len(definition.versions):
+                break
+            versions.append(version)
+        run.tasks.close()
+        for each, value, data, added in before:  # the new fields of this version are not those of the next one
+            each.value, each.data, each.added = value, data, added
+    else:
+        raise _no_version(causes)
+    if run.doubt:
+        warn(definition.name, id, run.doubt)
+    if journal.pages and any(each.added != added for each, _, _, added in before):
+        journal.pages, journal.sum, journal.lines = [], 0, 0  # so the pages are written anew, with the new fields
+    return run
 
 
 def _cause(error: Exception, version: Version) -> str:
