@@ -296,7 +296,7 @@ def test_the_work_of_the_kit_grows_with_the_open_calls_and_no_faster(seed):
         count, kit = itertools.count(), TestKit(app, seed=seed)
 
         def trace(frame, *_):
-            if frame.f_code.co_filename.endswith(("_kit.py", "_queues.py")):
+            if frame.f_code.co_filename.endswith(("_kit.py", "_worker.py", "_queues.py")):
                 next(count)
                 return trace
             return None

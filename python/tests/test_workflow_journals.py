@@ -8,7 +8,7 @@ import pytest
 
 from statefun_kafka._wire.protobuf import address, function_head
 from statefun_kafka.testing import TestKit
-from statefun_kafka.testing._kit import _State
+from statefun_kafka.testing._worker import _State
 
 
 @pytest.mark.parametrize("format", [1, 2])

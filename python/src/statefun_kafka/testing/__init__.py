@@ -10,8 +10,9 @@
 The functions are called by the code that serves them, with requests as a worker writes them.
 """
 
-from ._kit import DeadLetter, Record, SentMessage, SentRequest, TestKit
 from ._kit import M as M  # a type variable that released versions have here
+from ._kit import TestKit
+from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import Deployment
 from ._web import Response
 

@@ -1,0 +1,92 @@
+"""What leaves the functions of a test, in the form in which the test looks at it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any
+
+import msgspec
+
+from .._app.messages import EPOCH, MILLISECOND, RESERVED, TIMESTAMP, Address, Request
+from .._wire.protobuf import read_address, read_headers
+from ._answer import read_value
+from ._refusals import Deployment, record_parts, request_in
+
+
+@dataclass
+class Record:
+    """A record that a function has written. A value that is no text is bytes."""
+
+    key: str
+    value: str | bytes
+    headers: list[tuple[str, bytes | None]] = field(default_factory=list)
+    timestamp: datetime | None = None
+
+    def json(self) -> Any:
+        """The value, read as JSON."""
+        return msgspec.json.decode(self.value)
+
+
+@dataclass
+class SentMessage:
+    """A message to a function that the test does not run, or holds."""
+
+    id: str
+    message: Any
+    sender: Address
+
+
+@dataclass
+class SentRequest:
+    """A request to a service."""
+
+    request: Request
+    sender: Address
+
+
+@dataclass
+class DeadLetter:
+    """An invalid record. If it could not become a message, its address has no id."""
+
+    to: Address
+    reason: str
+
+
+class Outputs:
+    """What functions have given to egresses: records by topic, and requests by service."""
+
+    def __init__(self, deployment: Deployment) -> None:
+        self._deployment = deployment
+        self.records: dict[str, list[Record]] = {}
+        self.requests: dict[str, list[SentRequest]] = {}
+
+    def write(self, sender: bytes, egress: str, output: bytes) -> None:
+        """Reads an output as its egress would."""
+        typename, value = read_value(output)
+        if (content := request_in(self._deployment, egress, output)) is not None:
+            members = msgspec.json.decode(content, type=dict[str, msgspec.Raw])
+            given = {key: member for key, member in members.items() if bytes(member) != b"null"}  # which a worker takes for absent
+            request = msgspec.json.decode(msgspec.json.encode(given), type=Request)
+            self.requests.setdefault(egress, []).append(SentRequest(request, Address(*read_address(sender))))
+            return
+        if not typename.endswith(b".KafkaProducerRecord"):
+            self.records.setdefault(egress, []).append(Record("", _text_or_bytes(value)))
+            return
+        topic, key, content = record_parts(value)
+        headers = read_headers(value)
+        moment = next((data for name, data in headers if name == TIMESTAMP and data), None)
+        record = Record(
+            key.decode(),
+            _text_or_bytes(content),
+            [each for each in headers if not each[0].startswith(RESERVED)],
+            EPOCH + int(moment) * MILLISECOND if moment else None,
+        )
+        self.records.setdefault(topic, []).append(record)
+
+
+def _text_or_bytes(data: bytes) -> str | bytes:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data
