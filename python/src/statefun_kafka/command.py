@@ -150,7 +150,7 @@ async def _serve_many(job: Job, host: str, port: int, processes: int) -> int:
             if not await pool.grow():
                 await pool.close()
                 return 1
-        log.info("%d processes serve at http://%s:%d", processes, host, port)
+        log.info("%d processes serve at http://%s:%d", processes, host, listener.getsockname()[1])
         accepting = asyncio.create_task(pool.accept(listener))
         await stop.wait()
         accepting.cancel()

@@ -22,6 +22,7 @@ from .._app.log import log, shortened
 from .._app.module import Addresses, write
 from .load import NotFound, load
 from .server import Server, default_drain
+from .stop import reset_signals_in_forks
 from .tokens import Tokens
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
@@ -215,6 +216,7 @@ async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, dr
 
     for number in (signal.SIGINT, signal.SIGTERM):  # the parent gets them too, and says when to end
         loop.add_signal_handler(number, lambda: None)
+    reset_signals_in_forks(signal.SIGINT, signal.SIGTERM)
     channel.setblocking(False)
     loop.add_reader(channel, take)
     await stop.wait()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
+import threading
 import time
 from collections.abc import Callable
 
@@ -37,4 +38,31 @@ def stop_on_signal(again: Callable[[int], object] = exit_now, *, hangup: bool = 
         signal.signal(number, handle)  # This runs also while a function blocks the loop, which still hears of the signal by its socket.
     if hangup and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
         loop.add_signal_handler(signal.SIGHUP, stop.set)
+    if numbers:
+        reset_signals_in_forks(*numbers)
     return stop
+
+
+def reset_signals_in_forks(*numbers: int) -> None:
+    """Keeps the present handlers of the signals from the processes that a step or a function forks.
+
+    Such a process shares the socket by which the loop hears of signals. So the SIGTERM with which multiprocessing ends a process would
+    stop the server, and not that process.
+    """
+    handlers, forking = {number: signal.getsignal(number) for number in numbers}, threading.local()
+
+    def block() -> None:  # The signal may come before the child has run.
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
+
+    def unblock() -> None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, forking.mask)
+
+    def reset() -> None:
+        for number, handler in handlers.items():
+            if signal.getsignal(number) is handler:
+                signal.set_wakeup_fd(-1)
+                # Ctrl-C reaches all processes of the terminal, and their work is to end within the drain.
+                signal.signal(number, (lambda *_: None) if number == signal.SIGINT else signal.SIG_DFL)
+        unblock()
+
+    os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=reset)
