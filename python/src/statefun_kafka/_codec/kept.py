@@ -3,7 +3,8 @@
 This is a stored format. It is the usual JSON with every field in it, taken from the attributes and not from serializers. Reading it checks
 no constraint and runs no validator. What the annotation does not tell is in keys that begin with @:
 
-    @type      the name of the class. For a class without fields, @value has the value, and @with its zone, maxlen or default_factory
+    @type      the name of the class. For a class without fields, @value has the value, and @with its zone, maxlen or default_factory,
+               or the name that an enum has for a number
     @unset     the fields of a pydantic model that were not given
     @extra     the extra fields of such a model
     @private   its private attributes
@@ -49,6 +50,7 @@ class Keeper:
         self._annotation = annotation
         self._fill = filler(annotation)
         self._decode: Any = None  # for the annotations with which msgspec does the same as the walk, many times as fast
+        self._has_times = any(each in (datetime, time) for each in declared(annotation))
         if all(map(_is_simple, declared(annotation))):
             with contextlib.suppress(TypeError, NameError):
                 self._decode = msgspec.json.Decoder(annotation).decode
@@ -59,7 +61,7 @@ class Keeper:
 
     def usual(self, value: Any, came: bytes | None = None) -> bytes | None:
         """The usual JSON of a value, if that is its kept form too. Came is the JSON from which the value was read."""
-        if self._decode is None:
+        if self._decode is None or (self._has_times and came is None):  # A time that has lost its zone is still equal.
             return None
         try:
             data = to_json(self._fill(value) if self._fill else value)
@@ -104,10 +106,15 @@ def _is_simple(annotation: Any) -> bool:
     if not isinstance(cls, type) or hasattr(cls, "__pydantic_validator__"):
         return False
     if (fields := fields_of(cls)) is None:
-        return issubclass(cls, enum.Enum) or hasattr(cls, "__required_keys__")
+        return not any(map(_is_numbered, cls)) if issubclass(cls, enum.Enum) else hasattr(cls, "__required_keys__")
     if issubclass(cls, msgspec.Struct) and cls.__struct_config__.omit_defaults:
         return False
     return not has_hooks(cls) and compares_all_fields(cls) and all(each.init for each in fields)
+
+
+def _is_numbered(value: Any) -> bool:
+    """Whether it is a member of an enum whose number may come of auto(), and so pass to another member when one is inserted."""
+    return isinstance(value, enum.Enum) and type(value.value) is int and value.name in type(value).__members__
 
 
 def _write(value: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
@@ -162,6 +169,8 @@ def _named(cls: type, written: Any, setting: Any = None) -> dict[str, Any]:
 
 def _write_leaf(value: Any, slot: Slot) -> Any:
     written = write_leaf(value)
+    if _is_numbered(value):
+        return _named(type(value), written, value.name)
     zone = value.tzinfo.key if isinstance(value, datetime | time) and isinstance(value.tzinfo, ZoneInfo) else None
     with contextlib.suppress(Unfit):
         if zone is None and type(read_leaf(written, slot)) is type(value):
@@ -263,6 +272,8 @@ class _Reading:
             made = object.__new__(classes[0])
             vars(made).update(self._attributes(written, _MORE))
             return made
+        if type(content) is int and setting is not None:
+            return _member(classes or list(slot.classes), setting, content)
         cls = classes[0] if classes else STANDARD.get(name)
         if cls is None:
             raise mismatch(name, slot)
@@ -340,6 +351,14 @@ class _Reading:
         extra = {name: each for name, each in self._attributes(written, _EXTRA).items() if name not in layout.names}
         private = (getattr(rehearsed, "__pydantic_private__", None) or {}) | self._attributes(written, _PRIVATE)
         return layout.make_model(values, written.get(_UNSET, ()), extra, private)
+
+
+def _member(classes: list[Any], name: str, number: int) -> Any:
+    """The member of an enum that still has both the name and the number. The enum itself may have been renamed."""
+    for cls in classes:
+        if issubclass(cls, enum.Enum) and name in cls.__members__ and cls[name].value == number:
+            return cls[name]
+    raise Unfit("", f"is the stored member {name} = {number}, which its enum no longer has: keep that name with that number")
 
 
 def _stored_fields(written: dict[str, Any]) -> dict[str, Any]:
