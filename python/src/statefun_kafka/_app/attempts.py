@@ -11,7 +11,6 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from datetime import timedelta
-from functools import partial
 from typing import Any
 
 import msgspec
@@ -92,13 +91,13 @@ class Attempts:
             step = self._steps.get(attempt.step)
             if step is None:
                 raise Misdirected(f"there is no step {short(attempt.step)} here")
-            given = step.read_arguments(attempt.arguments)
+            call = step.read_call(attempt.arguments, fakes.get(step.name))
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise RequestError(f"this is no request for a step: {error}") from None
         _key.set(attempt.key)
         began = time.monotonic()
         try:
-            value, raised = await self._call(step, partial(fakes.get(step.name, step.code), *given.args, **given.kwargs))
+            value, raised = await self._call(step, call)
         except Busy as busy:
             value, raised = None, busy
         if step.name in fakes and isinstance(raised, AssertionError):  # The test has failed, not the step.

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from functools import cached_property
-from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, TypeVar, overload
+from functools import cached_property, partial
+from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, TypeVar, get_args, get_origin, overload
 
 import msgspec
 
@@ -51,6 +51,7 @@ _NOT_RUN = frozenset((301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 407, 408
 _TOO_LARGE = 413
 
 _REQUEST = value_head("statefun.http/Request")
+_BY_KEYWORD = "@keywords"  # among the arguments, the names of those that were given by keyword
 _NAME = re.compile(r"[\w.-]{1,100}")
 
 
@@ -83,6 +84,7 @@ class Report(msgspec.Struct, omit_defaults=True):
 read_attempt = msgspec.json.Decoder(Attempt).decode
 _read_report = msgspec.json.Decoder(Report).decode
 _read_members = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+_read_names = msgspec.json.Decoder(list[str]).decode
 
 
 class Outcome(NamedTuple):
@@ -135,7 +137,10 @@ class Declaration:
         try:
             hints = self.hints()
             found = {name: Keeper(_annotation(each, hints.get(name, Any))) for name, each in self.signature.parameters.items()}
-            return found | {"return": Keeper(hints.get("return", Any))}
+            result = hints.get("return", Any)
+            if get_origin(result) in (Awaitable, Coroutine):  # The attempt awaits what a def returns.
+                result = (Any, *get_args(result))[-1]
+            return found | {"return": Keeper(result)}
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
 
@@ -145,7 +150,7 @@ class Declaration:
 
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         """The JSON of the arguments, by the names of their parameters."""
-        written = {}
+        written: dict[str, Any] = {_BY_KEYWORD: list(kwargs)} if kwargs else {}
         try:
             given = self.signature.bind(*args, **kwargs).arguments
         except TypeError as error:
@@ -185,9 +190,10 @@ class Declaration:
         """What writes and reads the result."""
         return self.codecs["return"]
 
-    def read_arguments(self, data: msgspec.Raw) -> inspect.BoundArguments:
-        """The arguments of a request. Misdirected says that they are for another version of the step."""
+    def read_call(self, data: msgspec.Raw, fake: Callable[..., Any] | None) -> Callable[[], Any]:
+        """The function, or its fake, with the arguments of a request. Misdirected says that they are for another version of the step."""
         given, bound = _read_members(data), self.signature.bind_partial()
+        keywords = _read_names(given.pop(_BY_KEYWORD, b"[]"))
         for name, value in given.items():
             if name not in self.signature.parameters:
                 raise Misdirected(f"the step {self.name} has no parameter {short(name)} here")
@@ -198,7 +204,28 @@ class Declaration:
         bound.apply_defaults()
         if missing := self.signature.parameters.keys() - bound.arguments.keys():
             raise Misdirected(f"the step {self.name} needs the argument {min(missing)} here")
-        return bound
+        if fake is not None:  # Its parameters may have other names, and no defaults.
+            return partial(fake, *bound.args, **bound.kwargs)
+        return _as_called(self.code, bound, given.keys(), keywords)
+
+
+def _as_called(code: Callable[..., Any], bound: inspect.BoundArguments, given: Container[str], keywords: list[str]) -> Callable[[], Any]:
+    """The call as the workflow has written it: a decorator may look an argument up by keyword, or fill in one that was left out."""
+    args: list[Any] = []
+    kwargs: dict[str, Any] = {}
+    for name, parameter in reversed([*bound.signature.parameters.items()]):
+        value, kind = bound.arguments[name], parameter.kind
+        if kind is parameter.VAR_KEYWORD:
+            kwargs |= value
+        elif kind is parameter.VAR_POSITIONAL:
+            args += value
+        elif not args and name not in given:
+            continue
+        elif kind is parameter.KEYWORD_ONLY or (kind is parameter.POSITIONAL_OR_KEYWORD and not args and name in keywords):
+            kwargs = {name: value} | kwargs
+        else:  # also a default, if this version has a new parameter before a given one
+            args.insert(0, value)
+    return partial(code, *args, **kwargs)
 
 
 def _annotation(parameter: inspect.Parameter, hint: Any) -> Any:
