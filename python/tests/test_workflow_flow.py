@@ -10,7 +10,7 @@ import time
 import uuid
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager, closing, suppress
 from dataclasses import dataclass
-from decimal import Decimal
+from fractions import Fraction
 
 import pytest
 from test_workflow import MINUTE, Go, Note, build, deploy, kit_of, out
@@ -401,7 +401,7 @@ def test_a_child_is_cancelled_with_the_code_that_has_called_it_or_awaits_it(how,
 
 class NoTea(Failed):
     def __init__(self, *, left):
-        self.left, self.price = left, Decimal(1)
+        self.left, self.price = left, Fraction(1)
 
     def __str__(self):
         return f"no tea for {self.price}"
