@@ -19,8 +19,9 @@ from types import FrameType
 from typing import Any
 from weakref import WeakValueDictionary
 
+from .._app.steps import StepFunction
 from .._codec.invalid import PACKAGE, package_of
-from ._tasks import RUNS_BRANCHES, running_place
+from ._tasks import RUNS_BRANCHES, Step, running_place
 
 _CLOCK = "reads the wall clock, which is different in a replay: write wf.now()"
 _SLEEP = "does not wait durably: write await wf.sleep(…), wf.gather(…) or with wf.timeout(…)"
@@ -48,6 +49,8 @@ _seeded: WeakValueDictionary[int, random.Random] = WeakValueDictionary()  # thos
 _CLIENTS = ("http.client", "urllib.request", "requests.api", "requests.sessions", "httpx._api", "httpx._client", "aiohttp.client")
 _MODULES = dict.fromkeys((*_CLIENTS, "socket", "subprocess", "smtplib"), _OUTSIDE)
 
+_CALL, _TEXT, _EQUAL = StepFunction.__call__.__code__, Step.__str__.__code__, Step.__eq__.__code__
+
 # What these do on behalf of the code does not reach it.
 _TRUSTED: tuple[str, ...] = (PACKAGE, "logging", "importlib", "_frozen_importlib", "warnings")
 _TRUSTED += ("loguru", "structlog", "opentelemetry", "sentry_sdk", "prometheus_client")
@@ -65,6 +68,8 @@ def watch() -> Iterator[None]:
 
 def _look(frame: FrameType, event: str, called: Any) -> None:
     mistake = _of_builtin(called, frame) if event == "c_call" else _of_function(frame) if event == "call" else None
+    if event == "call" and mistake is None and (mistake := _of_step(frame)) and frame.f_back:
+        frame, event = frame.f_back, "c_call"  # as for a builtin, the frame is now that of the caller
     if mistake is None:
         return
     caller: FrameType | None = frame
@@ -78,6 +83,16 @@ def _look(frame: FrameType, event: str, called: Any) -> None:
 def _is_trusted(frame: FrameType) -> bool:
     """The garbage collector can end any object of the program in the middle of a workflow, so __del__ is trusted too."""
     return frame.f_code.co_name == "__del__" or package_of(frame) in _TRUSTED
+
+
+def _of_step(frame: FrameType) -> str | None:
+    code = frame.f_code
+    if code is _CALL:
+        name = frame.f_locals["self"].__name__
+        return f"{name}(…) calls the plain function, which each replay would repeat: write await wf.run({name}, …)"
+    if code is _TEXT or (code is _EQUAL and not isinstance(frame.f_locals["other"], Step | None)):
+        return "a step is not its result: await it"
+    return None
 
 
 def _of_builtin(called: Any, frame: FrameType) -> str | None:

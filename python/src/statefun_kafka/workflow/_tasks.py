@@ -75,6 +75,15 @@ class Step(Generic[T_co]):
     def __bool__(self) -> bool:
         raise TypeError("a step is neither true nor false: await it to get its result")
 
+    # These do what those of object do. They are written out so that _mistakes sees code that takes a step for its result.
+    def __str__(self) -> str:
+        return repr(self)
+
+    def __eq__(self, other: object) -> bool:
+        return True if self is other else NotImplemented
+
+    __hash__ = object.__hash__
+
 
 def first_done(steps: Iterable[Step[T_co]]) -> Step[T_co]:
     """The step that got its result first."""
