@@ -18,7 +18,7 @@ def fan_out(count, limit):
         async def one(n):
             paid = await wf.run(pay, n) + await wf.run(pay, -n)
             wf.publish("paid", str(n))
-            wf.send("other/f", "a", n)
+            wf.send("other/f", "a", str(wf.uuid()))
             return paid + n
 
         return await wf.gather(*map(one, range(1, count + 1)), limit=limit)
@@ -34,7 +34,8 @@ def test_a_retry_repeats_nothing_of_other_branches(count, limit, refused):
     bank.retry()
     assert Counter(bank.asked) == Counter(numbers + [-n for n in numbers] + 2 * refused)
     assert sorted(int(each.value) for each in bank.kit.published("paid")) == numbers
-    assert (len(bank.kit.sent("other/f")), out(bank.kit)) == (count, [str(numbers)])
+    ids = [each.message for each in bank.kit.sent("other/f")]
+    assert (len(ids), len(set(ids)), out(bank.kit)) == (count, count, [str(numbers)])
 
 
 @pytest.mark.parametrize("seed", range(25))

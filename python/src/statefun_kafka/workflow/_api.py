@@ -52,7 +52,7 @@ class Workflow:
         self._run = run
         self._app = run.definition.app
         self._random: random.Random | None = None
-        self._uuids = 0
+        self._uuids: dict[str, int] = {}  # by branch, because a retry changes the order of branches
 
     @property
     def replaying(self) -> bool:
@@ -75,8 +75,9 @@ class Workflow:
         """A new id, which is the same in each replay."""
         if self._run.rules == 1:
             return UUID(int=self.random().getrandbits(128), version=4)
-        self._uuids += 1
-        return UUID(digest(f"{self._run.journal.run} uuid {self._uuids}".encode(), 16), version=4)
+        path = self._run.tasks.current.path
+        count = self._uuids[path] = self._uuids.get(path, 0) + 1
+        return UUID(digest(f"{self._run.journal.run} uuid {path}{count}".encode(), 16), version=4)
 
     def show(self, value: Any) -> None:
         """Puts a value into the status, for clients and operators. It is no step."""
