@@ -97,7 +97,7 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	return outbox.New(outbox.Needs{
 		Application: w.config.ApplicationID, Destinations: destinations, MostRows: limits.OutboxRows, MostBytes: limits.OutboxBytes,
 		Post: w.background.post, Spawn: w.background.run, Refused: w.refusedForGood, Reply: w.reply, Failed: w.shutdown.fail, Metrics: w.metrics.outbox,
-		Log: w.log,
+		MarkOf: httpout.MarkOfRow, Log: w.log,
 	})
 }
 

@@ -44,7 +44,7 @@ func newRunMetrics(f factory) runs.Metrics {
 func (w *runningWorker) addEnds(p *partition, c *calls.Call) {
 	for i := range c.Ends {
 		if end := &c.Ends[i]; end.State != workflow.Done {
-			p.outbox.Withdraw(httpout.MarkOf(c.Target, end.Run, end.Epoch))
+			p.outbox.Withdraw(w.now, c.Target.ID, httpout.MarkOf(c.Target, end.Run, end.Epoch))
 		}
 		for _, r := range w.runs.Add(&w.next.ends, c.Target, &c.Ends[i], w.now) {
 			w.next.addRecord(r)

@@ -111,7 +111,7 @@ func egressTroubles(egresses []control.EgressBacklog, now time.Time) (list []Tro
 				Kind:   TroubleEgressRemoved,
 				Since:  e.Oldest,
 				What:   fmt.Sprintf("%s for %s, which is no egress or sink of the module", waiting, e.Egress),
-				Advice: "Put it back into the module, and restart the workers; remove it only when the backlog has nothing for it",
+				Advice: adviceOnRemoved(e.Egress),
 			})
 		case e.Kind != control.EgressHTTP && isLate(e, now):
 			list = append(list, Trouble{
@@ -122,4 +122,14 @@ func egressTroubles(egresses []control.EgressBacklog, now time.Time) (list []Tro
 		}
 	}
 	return list
+}
+
+// adviceOnRemoved knows the egress of a step function by the name that the SDKs give it.
+func adviceOnRemoved(egress string) string {
+	_, step, isStep := strings.Cut(egress, "/step.")
+	if !isStep {
+		return "Put it back into the module, and restart the workers; remove it only when the backlog has nothing for it"
+	}
+	return fmt.Sprintf("Runs that wait for this step cannot go on. Declare it again, after a renaming with @app.step(%q), and restart the workers "+
+		"with the new module. Or find the runs with workflows list --state running, and end them with workflows cancel --force", step)
 }

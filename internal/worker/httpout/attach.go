@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 )
 
 // attach lets a feed take the place of the last one of its partition.
@@ -14,7 +15,7 @@ func (s *Service) attach(feed *partitionFeed) {
 	if before := s.feeds[feed.Partition]; before != nil {
 		s.detach(before)
 	}
-	s.feeds[feed.Partition], feed.shares, feed.marks = feed, map[*request]share{}, map[*request]id{}
+	s.feeds[feed.Partition], feed.shares, feed.marks = feed, map[*request]share{}, map[*request]outbox.Mark{}
 	for _, d := range s.drains {
 		d.take(feed)
 	}
@@ -43,8 +44,8 @@ func (s *Service) detach(feed *partitionFeed) {
 	s.failed.keep(func(r *run) bool { return r.request != nil })
 }
 
-// add takes rows that a feed has found.
-func (s *Service) add(feed *partitionFeed, all []facts) {
+// add takes rows that a feed has found. Of a withdrawal it only notes the number.
+func (s *Service) add(feed *partitionFeed, all []facts, withdrawals map[outbox.Mark]uint64) {
 	if s.feeds[feed.Partition] != feed {
 		return
 	}
@@ -53,7 +54,10 @@ func (s *Service) add(feed *partitionFeed, all []facts) {
 	}
 	for i := range all {
 		f := &all[i]
-		if f.isPart {
+		if f.withdraws {
+			withdrawals[f.mark] = f.seq
+		}
+		if f.isPart || f.withdraws {
 			continue
 		}
 		fn := s.functions[f.function]
@@ -112,7 +116,7 @@ func (f *partitionFeed) link(q *request, row *facts) {
 	if row.share != noShare {
 		f.shares[q] = row.share
 	}
-	if row.mark != (id{}) {
+	if row.mark != (outbox.Mark{}) {
 		f.marks[q] = row.mark
 	}
 	q.older = f.last

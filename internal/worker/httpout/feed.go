@@ -30,16 +30,15 @@ type partitionFeed struct {
 	ended   chan struct{} // there is something in done
 	oldest  atomic.Int64  // when the first row was put that waits, in milliseconds; 0: none waits
 
-	mu        sync.Mutex
-	done      []*run
-	withdrawn []string // see Withdraw
+	mu   sync.Mutex
+	done []*run
 
 	// Only the service's decide touches these.
 	addresses   map[sender]*address
-	shares      map[*request]share // of the requests that have one; a field would make all requests larger
-	marks       map[*request]id    // the same for the digests of marks, see MarkOf
-	first, last *request           // in the order of their rows
-	leaving     bool               // no more attempts begin, see Drain
+	shares      map[*request]share       // of the requests that have one; a field would make all requests larger
+	marks       map[*request]outbox.Mark // the same for marks, see MarkOf
+	first, last *request                 // in the order of their rows
+	leaving     bool                     // no more attempts begin, see Drain
 }
 
 // Wake makes Run look for new rows.
@@ -81,10 +80,11 @@ func (f *partitionFeed) Run(ctx context.Context) {
 }
 
 // read gives the service the facts of all rows from a sequence number on, and returns the number that follows the last row.
+// The service gets them all at once, or it could begin a request whose withdrawal is a later row.
 func (f *partitionFeed) read(from uint64) (next uint64, err error) {
-	withdrawn := f.takeWithdrawn() // BEFORE the rows are read, so that all requests with these marks are found
 	_, to := state.PrefixRange(state.OutboxPrefix(f.Target))
-	for {
+	var batches [][]facts
+	for more := true; more; {
 		var all []facts
 		err := f.Store.Scan(state.OutboxKey(f.Target, from), to, readRows, func(key, value []byte) error {
 			row, err := factsOf(key, value)
@@ -95,15 +95,20 @@ func (f *partitionFeed) read(from uint64) (next uint64, err error) {
 			return from, fmt.Errorf("partition %d: read the requests to egress %s: %w", f.Partition, f.Target, err)
 		}
 		if len(all) > 0 {
-			from = all[len(all)-1].seq + 1
-			f.service.post(func() { f.service.add(f, all); f.service.withdraw(f, withdrawn) })
-		} else if len(withdrawn) > 0 {
-			f.service.post(func() { f.service.withdraw(f, withdrawn) })
+			from, batches = all[len(all)-1].seq+1, append(batches, all)
 		}
-		if len(all) < readRows {
-			return from, nil
-		}
+		more = len(all) == readRows
 	}
+	if len(batches) > 0 {
+		f.service.post(func() {
+			withdrawals := map[outbox.Mark]uint64{}
+			for _, all := range batches {
+				f.service.add(f, all, withdrawals)
+			}
+			f.service.withdraw(f, withdrawals)
+		})
+	}
+	return from, nil
 }
 
 // item reads one row into memory that the caller owns. It returns false if the row is gone.
@@ -189,7 +194,7 @@ func (f *partitionFeed) result(r *run) (result outbox.Result, there bool, err er
 	if err != nil {
 		return result, false, err
 	}
-	result.Removing = r.removing
+	result.Mark, result.Removing = MarkOfRow(item.Sender, item.Payload), r.removing
 	result.Removed = func() { s.post(func() { s.rowRemoved(r) }) }
 	if result.Refusal != nil {
 		f.Metrics.Refused(f.Target, result.Refusal.Reason)

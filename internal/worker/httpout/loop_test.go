@@ -247,10 +247,17 @@ func (l *loop) stall(on bool) {
 func (l *loop) send(id string, requests ...string) { l.sendAt(time.Now(), 0, id, requests...) }
 
 func (l *loop) sendAt(at time.Time, partition int32, id string, requests ...string) {
-	l.mu.Lock()
+	var payloads [][]byte
 	for _, r := range requests {
+		payloads = append(payloads, outbox.AppendRecord(nil, l.record(r)))
+	}
+	l.putRows(at, partition, id, payloads...)
+}
+
+func (l *loop) putRows(at time.Time, partition int32, id string, payloads ...[]byte) {
+	l.mu.Lock()
+	for _, payload := range payloads {
 		l.numbers++
-		payload := outbox.AppendRecord(nil, l.record(r))
 		row := state.Outbox{Since: at, ID: fmt.Sprint("app/x/", partition, "/", l.numbers), Sender: id, Payload: payload}
 		key := rowKey(partition, state.OutboxKey("shop/bank", l.numbers))
 		l.rows[key], l.keys[partition] = state.AppendOutbox(nil, row), append(l.keys[partition], key)
@@ -325,7 +332,7 @@ func (s store) Scan(from, to []byte, limit int, visit func(key, value []byte) er
 	var values [][]byte
 	all := s.keys[s.partition]
 	at, _ := slices.BinarySearch(all, rowKey(s.partition, from))
-	for ; at < len(all) && all[at] < rowKey(s.partition, to) && len(keys) < limit; at++ {
+	for ; at < len(all) && all[at] < rowKey(s.partition, to) && (limit == 0 || len(keys) < limit); at++ {
 		if value := s.rows[all[at]]; value != nil {
 			keys, values = append(keys, all[at]), append(values, bytes.Clone(value))
 		}

@@ -26,7 +26,8 @@ type facts struct {
 	function         protocol.TypeName
 	sender           string
 	share            share
-	mark             id // the digest of its mark; zero: it has none
+	mark             outbox.Mark
+	withdraws        bool // it is no request, but the withdrawal of that mark
 	overlaps         bool
 	isPart, hasParts bool
 }
@@ -63,6 +64,9 @@ func factsOf(key, value []byte) (f facts, err error) {
 	if _, isPart := outbox.ParsePart(item.Payload); isPart {
 		return facts{seq: item.Seq, isPart: true}, nil
 	}
+	if mark, withdraws := outbox.ParseWithdrawal(item.Payload); withdraws {
+		return facts{seq: item.Seq, mark: mark, withdraws: true}, nil
+	}
 	f = facts{seq: item.Seq, since: item.Since.UnixMilli(), bytes: int32(item.Bytes), id: idOf(item.ID), sender: item.Sender}
 	s, err := storedOf(item.Payload)
 	if errors.Is(err, protocol.ErrNewer) {
@@ -72,9 +76,7 @@ func factsOf(key, value []byte) (f facts, err error) {
 	}
 	f.function, f.share, f.overlaps = s.function, shareNamed(s.share), s.overlaps
 	f.hasParts, f.bytes = s.size > 0, f.bytes+int32(s.size)
-	if s.run != "" {
-		f.mark = idOf(markOf(s.address(item.Sender), s.run))
-	}
+	f.mark = s.mark(item.Sender)
 	if bytes.Contains(s.value, []byte(`"key"`)) {
 		var own struct{ Key string }
 		if json.Unmarshal(s.value, &own) == nil {

@@ -1,46 +1,45 @@
 package httpout
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 )
 
-// A run that fails or is cancelled may leave thousands of steps waiting for their turn. Their requests are withdrawn when the end of the run is committed.
-// Only the memory knows of that until the next transactions have removed the rows, so after a crash in between the requests are still made.
+// A run that fails or is cancelled may leave thousands of steps waiting for their turn. The transaction that ends the run withdraws their requests.
 
 // MarkOf returns the mark of the requests whose HeaderRun names a run.
-func MarkOf(at protocol.Address, run string, epoch int) string {
-	return markOf(at, fmt.Sprintf("%s.%d", run, epoch))
+func MarkOf(at protocol.Address, run string, epoch int) outbox.Mark {
+	return stored{function: at.Type, run: fmt.Sprintf("%s.%d", run, epoch)}.mark(at.ID)
 }
 
-func markOf(at protocol.Address, header string) string { return header + " " + at.String() }
-
-// Withdraw ends the requests that have one of the marks. An attempt under way goes on, and is the last one.
-func (f *partitionFeed) Withdraw(marks []string) {
-	f.mu.Lock()
-	f.withdrawn = append(f.withdrawn, marks...)
-	f.mu.Unlock()
-	f.Wake()
+// MarkOfRow returns the mark of any row of the outbox. It parses only requests that may have one.
+func MarkOfRow(sender string, payload []byte) outbox.Mark {
+	const withoutTopic = "\x01\x00"
+	if !bytes.HasPrefix(payload, []byte(withoutTopic)) || !bytes.Contains(payload, []byte(HeaderRun)) {
+		return outbox.Mark{}
+	}
+	s, _ := storedOf(payload) // A row that is no request names no run.
+	return s.mark(sender)
 }
 
-func (f *partitionFeed) takeWithdrawn() (marks []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	marks, f.withdrawn = f.withdrawn, nil
-	return marks
+// mark is a stored format, because withdrawals have it.
+func (s stored) mark(sender string) outbox.Mark {
+	if s.run == "" {
+		return outbox.Mark{}
+	}
+	return outbox.Mark(idOf(s.run + " " + s.function.String() + "/" + sender))
 }
 
-func (s *Service) withdraw(feed *partitionFeed, marks []string) {
-	if len(marks) == 0 || len(feed.marks) == 0 {
+// withdraw ends the requests whose rows come before the withdrawal of their mark. An attempt under way goes on, and is the last one.
+func (s *Service) withdraw(feed *partitionFeed, withdrawals map[outbox.Mark]uint64) {
+	if len(withdrawals) == 0 {
 		return
 	}
-	withdrawn := map[id]bool{}
-	for _, mark := range marks {
-		withdrawn[idOf(mark)] = true
-	}
 	for q := feed.first; q != nil; q = q.newer {
-		if !withdrawn[feed.marks[q]] {
+		if q.seq >= withdrawals[feed.marks[q]] {
 			continue
 		}
 		if q.run == nil {

@@ -15,7 +15,7 @@ func ParsePart(payload []byte) (part []byte, isPart bool) {
 
 // rowsOf returns for how many waiting rows a payload counts.
 func rowsOf(payload []byte) int {
-	if _, isPart := ParsePart(payload); isPart {
+	if bytes.HasPrefix(payload, []byte(partStart)) || bytes.HasPrefix(payload, []byte(withdrawalStart)) {
 		return 0
 	}
 	return 1

@@ -23,6 +23,8 @@ type Needs struct {
 	Spawn        func(f func()) // runs f on a goroutine that the worker waits for
 	// Refused takes a row that its target refuses for good, in the transaction that removes it.
 	Refused func(partition int32, target string, r Result)
+	// MarkOf returns the mark of a row, see Withdraw; nil: no row has one. Any goroutine may call it.
+	MarkOf func(sender string, payload []byte) Mark
 	// Reply takes the message that a target answers with, in the transaction that removes its row.
 	Reply   func(partition int32, e protocol.Envelope)
 	Failed  func(err error) // ends the loop; called on it
@@ -78,8 +80,6 @@ type Partition struct {
 
 	removed  []func() // to be told when the next transaction is committed
 	removing []func() // and the one that runs
-
-	withdrawn, withdrawing []string // marks, of the same two transactions
 }
 
 // Source is the partition whose rows an outbox has.
@@ -112,6 +112,7 @@ type box struct {
 	lane      Deliverer // nil while there is nothing to deliver
 	inherited uint64    // see Config
 	stranded  time.Time // when the first row was put, if the module lacks the target
+	marks     map[Mark]marked
 	newest
 }
 
@@ -139,10 +140,11 @@ func (o *Partitions) Open(ctx context.Context, id int32, s Source) (*Partition, 
 		}
 		row, _ := state.ParseOutbox(value) // a row that cannot be read is kept all the same, without an age
 		p.count(target, rowsOf(row.Payload), int64(len(key)+len(value)))
+		p.noteMark(target, &Item{Seq: seq, Bytes: len(key) + len(value), Outbox: row})
 		if before == nil || before.boxes[target] != nil && seq < before.boxes[target].inherited {
 			p.boxes[target].inherited = seq + 1
 		}
-		if _, known := o.Destinations[target]; !known && p.boxes[target].rows == 1 {
+		if _, known := o.Destinations[target]; !known && p.boxes[target].stranded.IsZero() {
 			p.boxes[target].stranded = row.Since
 		}
 		return nil
@@ -184,18 +186,16 @@ func (p *Partition) Put(now time.Time, sender, target string, payload []byte) {
 	item.Bytes = len(row.Key) + len(row.Value)
 	p.source.Rows.Put(row)
 	p.count(target, rowsOf(payload), int64(item.Bytes))
+	p.noteMark(target, &item)
 	p.boxes[target].keep(item)
 	p.put = true
 }
-
-// Withdraw takes the rows with a mark back when the next transaction is committed.
-func (p *Partition) Withdraw(mark string) { p.withdrawn = append(p.withdrawn, mark) }
 
 // count notes rows that were added, or removed when negative.
 func (p *Partition) count(target string, rows int, bytes int64) {
 	b := p.boxes[target]
 	if b == nil {
-		b = &box{}
+		b = &box{marks: map[Mark]marked{}}
 		p.boxes[target] = b
 	}
 	b.add(rows, bytes)
@@ -224,6 +224,9 @@ func (p *Partition) Waits(target string) (rows int, since time.Time) {
 
 // oldest is when the first row was put that waits; false when none does.
 func (b *box) oldest() (time.Time, bool) {
+	if b.rows == 0 && !b.stranded.IsZero() { // They were all withdrawn.
+		return time.Time{}, false
+	}
 	if b.lane == nil {
 		return b.stranded, !b.stranded.IsZero()
 	}
@@ -234,7 +237,6 @@ func (b *box) oldest() (time.Time, bool) {
 func (p *Partition) Cut() {
 	p.committing, p.put = p.put, false
 	p.removing, p.removed = p.removed, nil
-	p.withdrawing, p.withdrawn = p.withdrawn, nil
 }
 
 // Committed delivers the rows that the transaction of the last cut has brought, and tells of those that it has removed.
@@ -243,7 +245,7 @@ func (p *Partition) Committed() {
 		tell()
 	}
 	p.removing = nil
-	if !p.committing && len(p.withdrawing) == 0 {
+	if !p.committing {
 		return
 	}
 	p.committing = false
@@ -252,7 +254,7 @@ func (p *Partition) Committed() {
 	}
 }
 
-// deliver wakes a lane for each target for which rows are committed, and tells the lanes what is withdrawn.
+// deliver wakes a lane for each target for which rows are committed.
 func (p *Partition) deliver() error {
 	for name, b := range p.boxes {
 		if b.lane == nil && b.rows > 0 && !p.all.stopping {
@@ -260,27 +262,30 @@ func (p *Partition) deliver() error {
 				return err
 			}
 		}
-		if lane, can := b.lane.(Withdrawer); can && len(p.withdrawing) > 0 {
-			lane.Withdraw(p.withdrawing)
-		} else if b.lane != nil {
+		if b.lane != nil {
 			b.lane.Wake()
 		}
 	}
-	p.withdrawing = nil
 	return nil
 }
 
-// openLane begins to deliver to a target, if the module has it.
+// openLane begins to deliver to a target. If the module lacks the target, rows can still be withdrawn.
 func (p *Partition) openLane(name string, b *box) error {
 	all, ctx := p.all, p.ctx
 	var target Target
 	newDeliverer := all.Destinations[name].NewDeliverer
 	if newDeliverer == nil {
 		open, err := all.target(name)
-		if open == nil {
+		switch {
+		case open != nil:
+			target, newDeliverer = open, func(c Config) Deliverer { return NewLane(c) }
+		case err != nil || len(b.marks) == 0:
 			return err
+		default:
+			newDeliverer = func(c Config) Deliverer {
+				return &sweeper{Config: c, markOf: all.MarkOf, since: b.stranded, woken: make(chan struct{}, 1), waiting: map[Mark][]Result{}}
+			}
 		}
-		target, newDeliverer = open, func(c Config) Deliverer { return NewLane(c) }
 	}
 	b.lane = newDeliverer(Config{
 		Partition: p.id, Target: name, Store: p.source.Store, Deliver: target, Inherited: b.inherited, Metrics: all.Metrics, Logger: all.Log,
@@ -320,6 +325,9 @@ func (p *Partition) settle(s *settled) {
 	for _, r := range s.results {
 		p.source.Rows.Put(state.Row{Key: state.OutboxKey(s.target, r.Seq)})
 		p.count(s.target, -1, -int64(r.Bytes))
+		if r.Mark != (Mark{}) {
+			r.Parts = append(r.Parts, p.boxes[s.target].unmark(r.Mark)...)
+		}
 		for _, part := range r.Parts {
 			p.source.Rows.Put(state.Row{Key: state.OutboxKey(s.target, part.Seq)})
 			p.count(s.target, 0, -int64(part.Bytes))

@@ -49,6 +49,7 @@ func (r *Refusal) Unwrap() error { return r.Err }
 type Result struct {
 	Item
 	Parts   []Item   // the rows that are removed with it; see NewPart
+	Mark    Mark     // of the row
 	Refusal *Refusal // nil: delivered
 	// Reply is a message that the transaction brings which removes the row; nil: none.
 	Reply *protocol.Envelope
@@ -67,10 +68,4 @@ type Deliverer interface {
 	Wake()
 	// Oldest is when the first row was put that waits; false when none does. Any goroutine may call it.
 	Oldest() (time.Time, bool)
-}
-
-// A Withdrawer is a Deliverer whose rows can have marks, by which their sender takes them back.
-type Withdrawer interface {
-	// Withdraw is called on the loop, in place of Wake. It must not wait.
-	Withdraw(marks []string)
 }
