@@ -25,6 +25,7 @@ type RunQuery struct {
 	Prefix   string // of the id
 	State    string
 	Reason   string    // a part of the reason
+	Retried  bool      // only the rows that follow a retry
 	From, To time.Time // From is inclusive, To exclusive
 	Limit    int
 	Until    time.Time // when to stop looking and return what was found; zero: never
@@ -32,7 +33,7 @@ type RunQuery struct {
 
 // Selects reports whether a run belongs to the list. One that cannot be read does, because it may be in any state.
 func (q *RunQuery) Selects(r *workflow.Row) bool {
-	if q.Function != "" && r.Function != q.Function || !strings.HasPrefix(r.ID, q.Prefix) {
+	if q.Function != "" && r.Function != q.Function || !strings.HasPrefix(r.ID, q.Prefix) || q.Retried && r.Epoch == 0 {
 		return false
 	}
 	return r.State == workflow.Unreadable || (q.State == "" || r.State == q.State) && strings.Contains(r.Reason, q.Reason) && q.Overlaps(r.Time, r.Time)

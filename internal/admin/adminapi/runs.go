@@ -22,6 +22,7 @@ type RunsInput struct {
 	Prefix   string    `query:"prefix" doc:"Only those whose id begins with this"`
 	State    string    `query:"state" doc:"Only those in this state" enum:"running,done,failed,cancelled"`
 	Reason   string    `query:"reason" doc:"Only those whose reason contains this; needs the role read-payloads"`
+	Retried  bool      `query:"retried" doc:"Only the rows that follow a retry, which tell what has become of failed runs"`
 	From     time.Time `query:"from" doc:"Only those that ended, or began to wait, at this time or later"`
 	To       time.Time `query:"to" doc:"Only those that did so before this time"`
 	Limit    int       `query:"limit" doc:"Most entries in the answer" minimum:"1" maximum:"1000" default:"100"`
@@ -163,7 +164,8 @@ func (in *RunsInput) query(ctx context.Context) (q control.RunQuery, err error) 
 		return q, huma.Error403Forbidden("selecting runs by their reason needs the role read-payloads")
 	}
 	return control.RunQuery{
-		Function: in.Function, Prefix: in.Prefix, State: in.State, Reason: in.Reason, From: in.From, To: in.To, Limit: in.Limit, Until: time.Now().Add(searchTime),
+		Function: in.Function, Prefix: in.Prefix, State: in.State, Reason: in.Reason, From: in.From, To: in.To, Retried: in.Retried,
+		Limit: in.Limit, Until: time.Now().Add(searchTime),
 	}, nil
 }
 
@@ -179,6 +181,9 @@ func (in *RunsInput) Values() url.Values {
 		if !at.IsZero() {
 			values.Set(name, at.Format(time.RFC3339Nano))
 		}
+	}
+	if in.Retried {
+		values.Set("retried", "true")
 	}
 	if in.Limit > 0 {
 		values.Set("limit", strconv.Itoa(in.Limit))

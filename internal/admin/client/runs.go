@@ -59,7 +59,30 @@ func (c *Client) Runs(ctx context.Context, f RunFilter, limit int) (*Runs, error
 	}
 	all.More, all.Missing = all.More || stored.More, addMissing(all.Missing, missing)
 	all.keepNewest(limit)
-	return all, nil
+	return all, c.markRetried(ctx, f, all)
+}
+
+// markRetried notes what has become of the listed runs that were retried. It reads the states BEFORE the history, so that a run which ends meanwhile is in one.
+func (c *Client) markRetried(ctx context.Context, f RunFilter, all *Runs) error {
+	if !slices.ContainsFunc(all.Runs, workflow.MayBeRetried) {
+		return nil
+	}
+	retries, ended, retried := workflow.Retries{}, &Runs{}, RunFilter{Function: f.Function, Prefix: f.Prefix, Retried: true}
+	missing, err := c.VisitStoredRuns(ctx, retried, func(r *workflow.Row) { retries.Add(*r) })
+	if err != nil {
+		return err
+	}
+	retried.From = f.From
+	if err := c.readHistory(ctx, retried, 0, ended); err != nil {
+		return err
+	}
+	retries.Add(ended.Runs...)
+	retries.Mark(all.Runs)
+	all.Missing = addMissing(all.Missing, missing)
+	if len(all.Gaps) == 0 { // A gap after the selected time may hide a retry.
+		all.Gaps = append(all.Gaps, ended.Gaps...)
+	}
+	return nil
 }
 
 // settleTime is more than it takes a record to become visible, and than the clocks of two machines differ.

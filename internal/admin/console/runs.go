@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -12,6 +13,7 @@ type runsPage struct {
 	Function, Prefix, State string
 	States                  []string // to choose from
 	Stored                  bool     // the runs come from the states of addresses, and not from the history
+	MayLackRetries          bool
 	Next                    string
 	First                   bool
 }
@@ -38,6 +40,37 @@ func runs(r *request) error {
 	} else if err := r.get("/runs/ended", query, &page.EndedRunList); err != nil {
 		return err
 	}
+	if err := page.markRetried(r); err != nil {
+		return err
+	}
 	page.Next = nextPage("/workflows", query, page.Cursor)
 	return r.show("runs", "Workflows", &page)
+}
+
+// mostRetries is the largest page of the API.
+const mostRetries = 1000
+
+// markRetried notes what has become of the runs that were retried. It reads one page of each list, so that the console answers soon.
+func (p *runsPage) markRetried(r *request) error {
+	if !slices.ContainsFunc(p.Runs, workflow.MayBeRetried) {
+		return nil
+	}
+	var stored adminapi.StoredRunList
+	var ended adminapi.EndedRunList
+	in := adminapi.RunsInput{Function: p.Function, Prefix: p.Prefix, Retried: true, Limit: mostRetries}
+	if err := r.get("/runs/stored", in.Values(), &stored); err != nil {
+		return err
+	}
+	in.From = slices.MinFunc(p.Runs, func(a, b workflow.Row) int { return a.Time.Compare(b.Time) }).Time
+	if err := r.get("/runs/ended", in.Values(), &ended); err != nil {
+		return err
+	}
+	retries := workflow.Retries{}
+	retries.Add(ended.Runs...)
+	for _, a := range stored.Addresses {
+		retries.Add(a.Runs...)
+	}
+	retries.Mark(p.Runs)
+	p.MayLackRetries = stored.Cursor != "" || ended.Cursor != "" || len(stored.Missing) > 0 || len(ended.Gaps) > 0
+	return nil
 }

@@ -84,3 +84,18 @@ func TestASecondCancelIsSentOnlyOnPurpose(t *testing.T) {
 		}
 	})
 }
+
+func TestARunThatWaitsForAReplyIsShownWithWhatTheCalledAddressDoes(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		hasRun(app, "child", `{"name":"sleep"}`, "sleep")
+		app.Send(clitest.Cart("broken"), "shop/Ask", nil)
+		app.Fail(clitest.Cart("broken"), "a bug")
+		for id, want := range map[string]string{"no reply": "workflows cancel shop/cart/a", "child": "workflows show shop/cart/child", "broken": "status is failing"} {
+			call := "call shop/cart/" + id + " Ask #2"
+			hasRun(app, "a", `{"name":"`+call+`"}`, call)
+			out, _ := app.Run(clitest.ExitOK, "workflows", "show", "shop/cart/a")
+			clitest.HasInOrder(t, out, "Step 1 waits for", id, want)
+		}
+	})
+}

@@ -118,6 +118,9 @@ func (s *session) printRunList(found *client.Runs, filter *runFilterFlags) error
 		if r.Epoch > 0 {
 			state += fmt.Sprintf(" (retry %d)", r.Epoch)
 		}
+		if r.Now != "" {
+			state += ", retried: now " + r.Now
+		}
 		if !r.Time.IsZero() {
 			since = r.Time.Local().Format(time.DateTime)
 		}

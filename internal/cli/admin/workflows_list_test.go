@@ -99,3 +99,32 @@ func TestWorkflowsListSaysWhatItMayLack(t *testing.T) {
 		clitest.Run(t, cli.ExitPartial, []string{"workflows", "--admin", a.url})
 	})
 }
+
+func TestAFailedRunThatWasRetriedIsMarkedAndNotRetriedAgain(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		a := newRunList(t)
+		record := func(id string, ago time.Duration, end workflow.End) {
+			end.At = time.Now().Add(-ago).UnixMilli()
+			a.EndRun(end.Row(clitest.Cart(id)))
+		}
+		record("x-restored", 6*time.Hour, workflow.End{Run: "r", Epoch: 1, State: workflow.Done})
+		for _, id := range []string{"x-restored", "x-queue", "r-again", "r-running", "r-restarted", "r-done"} {
+			record(id, 5*time.Hour, workflow.End{Run: "r", State: workflow.Failed})
+		}
+		record("r-done", 2*time.Hour, workflow.End{Run: "r", Epoch: 1, State: workflow.Cancelled})
+		record("r-done", time.Hour, workflow.End{Run: "r", Epoch: 2, State: workflow.Done})
+		record("r-restarted", time.Hour, workflow.End{Run: "s", First: "r", Epoch: 1, State: workflow.Done})
+		record("r-again", time.Hour, workflow.End{Run: "r", Epoch: 1, State: workflow.Failed})
+		record("x-queue", time.Hour, workflow.End{Run: "another", Epoch: 1, State: workflow.Done})
+		a.SetState(clitest.Cart("r-running"), "status", workflow.StatusType, []byte(`{}`))
+		a.SetState(clitest.Cart("r-running"), "journal", workflow.JournalType, []byte(`{"format":2,"run":"r","epoch":1}`))
+
+		out := a.expect(0, "--state failed --from 12h --to 3h", "r-done r-restarted r-running r-again x-queue x-restored")
+		clitest.HasInOrder(t, out, "r-done", "now done", "r-restarted", "now done", "r-running", "now running", "r-again", "now failed")
+		if strings.Count(out, "retried") != 4 {
+			t.Errorf("want 4 retried runs:\n%s", out)
+		}
+		out, _ = clitest.Run(t, 0, strings.Fields("workflows retry --prefix r- --since 12h --until 3h --yes --admin "+a.url))
+		clitest.Has(t, out, "no run was found")
+	})
+}

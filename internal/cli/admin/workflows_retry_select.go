@@ -77,10 +77,10 @@ func (r *retrying) retrySelected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	seen := map[[3]string]bool{}
+	seen := map[workflow.RunKey]bool{}
 	for i := range found.Runs { // The newest end of a run comes first.
 		row := &found.Runs[i]
-		if key := [3]string{row.Function, row.ID, row.Run}; !seen[key] && row.State != workflow.Unreadable {
+		if key := row.RunKey(); !seen[key] && row.Now == "" && row.State != workflow.Unreadable {
 			seen[key] = true
 			r.planListed(ctx, row)
 		}

@@ -89,7 +89,11 @@ or a request. The command calls shows the times of the clock. Long results of st
 		if areAll {
 			d.NoTimer = s.stepsWithoutTimer(ctx, at, run)
 		}
-		return s.print(d, func() error { return s.printRun(at, d) })
+		return s.print(d, func() error {
+			err := s.printRun(at, d)
+			s.printOpenCalls(ctx, at, d)
+			return err
+		})
 	})
 }
 

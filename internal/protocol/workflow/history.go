@@ -5,6 +5,7 @@ import "encoding/json"
 // End is how one run has ended. A retry keeps Run, and raises Epoch.
 type End struct {
 	Run     string `json:"run,omitempty"`
+	First   string `json:"first,omitempty"` // after a restart, the run that the start has begun
 	Epoch   int    `json:"epoch,omitempty"`
 	State   string `json:"state"` // done, failed or cancelled
 	Reason  string `json:"reason,omitempty"`

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -14,8 +15,10 @@ type Row struct {
 	ID       string    `json:"id"`
 	State    string    `json:"state" doc:"running, done, failed or cancelled; not-started if signals wait for a start; unreadable"`
 	Time     time.Time `json:"time,omitzero" required:"false" doc:"When the run ended, or since when it waits. In the history, the worker's clock gives it"`
-	Run      string    `json:"run,omitempty" doc:"Names a run that has ended, unless an older SDK has ended it"`
+	Run      string    `json:"run,omitempty" doc:"Names a run that has ended or was retried, unless an older SDK has ended it"`
+	First    string    `json:"first,omitempty" doc:"After a restart, the name that the run had at its start"`
 	Epoch    int       `json:"epoch,omitempty" doc:"How often the run was retried"`
+	Now      string    `json:"now,omitempty" doc:"The state of a run that was retried after this end. Only the command workflows list sets it"`
 	Version  string    `json:"version,omitempty" doc:"Version of the workflow's code"`
 	Reason   string    `json:"reason,omitempty" doc:"Why the run has failed, was cancelled, or cannot be read"`
 	Step     string    `json:"step,omitempty" doc:"The step that failed, or else the last one"`
@@ -53,7 +56,7 @@ func (e *End) Row(at protocol.Address) Row {
 	began, ended := Time(min(max(e.Began, 0), lastMilli)), Time(min(max(e.At, 0), lastMilli))
 	return Row{
 		Function: at.Type.String(), ID: at.ID, State: cut(e.State), Time: ended, Run: cut(e.Run), Epoch: e.Epoch, Version: cut(e.Version),
-		Reason: wording.Cut(e.Reason, longestListedReason), Step: cut(e.Step), Steps: e.Steps, Began: began, Ended: ended,
+		Reason: wording.Cut(e.Reason, longestListedReason), Step: cut(e.Step), Steps: e.Steps, Began: began, Ended: ended, First: cut(e.First),
 	}
 }
 
@@ -75,7 +78,7 @@ func RowsOf(at protocol.Address, values []protocol.StateValue) (rows []Row) {
 		var err error
 		switch v.Type {
 		case JournalType:
-			err = checkFormat(v.Value)
+			err = nameRetry(rows, v.Value)
 		case HistoryType:
 			rows, err = withHistory(rows, at, v.Value)
 		default:
@@ -93,6 +96,21 @@ func RowsOf(at protocol.Address, values []protocol.StateValue) (rows []Row) {
 		}
 	}
 	return rows
+}
+
+// nameRetry checks the format of a journal, and names a retried run in the row of its status. Other journals are not decoded, which would be slow.
+func nameRetry(rows []Row, journal []byte) error {
+	if err := checkFormat(journal); err != nil || len(rows) == 0 || !bytes.Contains(journal, []byte(`"epoch"`)) {
+		return err
+	}
+	head, err := read[struct {
+		Run, First string
+		Epoch      int
+	}]("journal", journal)
+	if err == nil && head.Epoch > 0 {
+		rows[0].Run, rows[0].First, rows[0].Epoch = cut(head.Run), cut(head.First), head.Epoch
+	}
+	return err
 }
 
 func (e *Ended) rows(at protocol.Address) (rows []Row) {

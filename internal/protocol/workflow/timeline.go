@@ -85,6 +85,18 @@ func (r *Run) AddTimer(typename string, value []byte, due time.Time) {
 	}
 }
 
+// Called returns the address to which a call has gone, and "" for any other step. The name of a call is "call ADDRESS CLASS", and " #2" may follow.
+func (s *Span) Called() string {
+	words := strings.Split(s.Name, " ")
+	if strings.HasPrefix(words[len(words)-1], "#") {
+		words = words[:len(words)-1]
+	}
+	if len(words) < 3 || words[0] != callStep {
+		return ""
+	}
+	return strings.Join(words[1:len(words)-1], " ")
+}
+
 // Pending reports whether a result may still come.
 func (s *Span) Pending() bool { return s.State == StepWaiting || s.State == StepOpen }
 

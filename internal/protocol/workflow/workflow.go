@@ -203,11 +203,11 @@ func (m *Message) Text() string {
 	case m == nil:
 		return ""
 	case m.Type == bareType:
-		return withoutUnset(m.Value)
+		return plainText(m.Value, 0)
 	case len(m.Bytes) > 0:
 		return m.Type + " base64:" + base64.StdEncoding.EncodeToString(m.Bytes)
 	case len(m.Value) > 0:
-		return m.Type + " " + withoutUnset(m.Value)
+		return m.Type + " " + plainText(m.Value, 0)
 	}
 	return m.Type
 }
