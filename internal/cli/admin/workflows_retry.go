@@ -35,6 +35,7 @@ type retryReport struct {
 type retriedRun struct {
 	Function    string         `json:"function"`
 	ID          string         `json:"id"`
+	Run         string         `json:"run,omitempty"`
 	State       string         `json:"state"`
 	Detail      string         `json:"detail"`
 	Plan        *workflow.Plan `json:"plan,omitempty"`
@@ -42,6 +43,7 @@ type retriedRun struct {
 	Transaction string         `json:"transaction,omitempty"`
 
 	at      protocol.Address
+	first   string // see Journal.FirstRun
 	message workflow.Retry
 	send    client.Change
 	code    int // the exit code, if this is the only run
@@ -52,7 +54,7 @@ type retrying struct {
 	*session
 	change        changeFlags
 	selected      runFilterFlags
-	step          string
+	step, runName string
 	newKey, force bool
 	timeout       time.Duration
 	runs          []*retriedRun
@@ -85,6 +87,7 @@ run was not seen to begin within --timeout, or if some of several runs are refus
 	r.addFilters(cmd, p, &admin)
 	r.change.addWithoutAbandon(flags)
 	flags.StringVar(&r.step, "from", "", "the step to begin at, by its name in workflows show")
+	flags.StringVar(&r.runName, "run", "", "an earlier failed run of a queue, by its name in workflows show")
 	flags.BoolVar(&r.newKey, "new-key", false, "give that step a new idempotency key, for a service that remembers its refusal")
 	flags.BoolVar(&r.force, "force", false, "retry a run although it may have undone steps, or has failed and got a Cancel")
 	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin again")
@@ -103,8 +106,8 @@ func notRetried(code int, format string, args ...any) error {
 }
 
 // checkHistory refuses an address that is busy, or has no history of a failed or cancelled run.
-func (r *retrying) checkHistory(address string, heads *workflow.Run) error {
-	history := heads.History
+func (r *retrying) checkHistory(run *retriedRun, heads *workflow.Run) error {
+	address, history := run.word(), heads.HistoryOf(run.Run)
 	if heads.Ended != nil && heads.Ended.Run == "" { // An SDK that knows no history leaves that of an earlier run.
 		history = nil
 	}
@@ -113,6 +116,8 @@ func (r *retrying) checkHistory(address string, heads *workflow.Run) error {
 		return notRetried(cli.ExitConflict, "a run of %s is under way", address)
 	case ended == nil:
 		return notRetried(cli.ExitNotFound, "%s has no run that has ended, or its steps are no longer kept", address)
+	case history == nil && run.Run != "":
+		return notRetried(cli.ExitNotFound, "%s keeps no run %q: see %s", address, run.Run, r.showCommand(run))
 	case history == nil && ended.State != workflow.Done:
 		return notRetried(cli.ExitNotFound, "the steps of %s are not kept: keep_failed is over, or the run has ended on an SDK that keeps none", address)
 	case history == nil || history.End.State == workflow.Done:
@@ -126,18 +131,18 @@ func (r *retrying) checkHistory(address string, heads *workflow.Run) error {
 // plan makes the checks of the SDK, whose refusal would only be in the function's log.
 func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Run) error {
 	address := run.word()
-	if err := r.checkHistory(address, heads); err != nil {
+	if err := r.checkHistory(run, heads); err != nil {
 		return err
 	}
 	past, err := r.readRun(ctx, run.at, runOfHistory)
 	if err != nil {
 		return err
 	}
-	history := past.History
-	if history == nil || history.End != heads.History.End {
+	history := past.HistoryOf(run.Run)
+	if history == nil || history.End != heads.HistoryOf(run.Run).End {
 		return notRetried(cli.ExitConflict, "the run of %s has just changed: see %s", address, r.showCommand(run))
 	}
-	run.Overtaken = heads.Earlier() != nil
+	run.Run, run.first, run.Overtaken = history.Run, history.FirstRun(), heads.Earlier() != nil || history != past.History
 	run.Plan = history.PlanRetry(r.step)
 	switch {
 	case run.Plan == nil:
@@ -215,8 +220,8 @@ func (r *retrying) lookAt(ctx context.Context, run *retriedRun) {
 		return
 	}
 	id, epoch := run.message.Run, run.message.Epoch
-	switch end := now.EndAfter(epoch); {
-	case now.History != nil && now.History.Run == id && now.History.Epoch == epoch:
+	switch kept, end := now.HistoryOf(id), now.EndAfter(run.first, epoch); {
+	case kept != nil && kept.Epoch == epoch:
 		run.note(retrySent, cli.ExitPartial, unseen)
 	case now.Journal != nil && now.Journal.Epoch > epoch:
 		run.note(workflow.Running, cli.ExitOK, "the run has begun again; to follow it: "+r.showCommand(run))

@@ -61,7 +61,10 @@ func (r *retrying) describePlan(plan *workflow.Plan) string {
 	} else if plan.From != "" {
 		text = fmt.Sprintf("from the step %q", plan.From)
 	}
-	text += ", keeping " + cli.Count(plan.Kept, "result")
+	text += ", keeping " + cli.Count(plan.Kept, "step")
+	if plan.Beside > 0 {
+		text += "\n  repeats only if the code now sends other values, or cannot read the result: " + cli.Count(plan.Beside, "kept step") + " of other branches"
+	}
 	list := func(label string, names []string) {
 		if len(names) > 0 {
 			text += "\n  " + label + ": " + stepNames(names)

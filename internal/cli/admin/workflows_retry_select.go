@@ -35,6 +35,8 @@ func (r *retrying) run(ctx context.Context, args []string, isFiltered bool) erro
 		return err
 	case r.step != "" && new(cli.TimeFlag).Set(r.step) == nil:
 		return cli.Usagef("--from names a step here: to select runs by time, write --since %s", wording.ShellWord(r.step))
+	case r.runName != "" && len(list) != 1:
+		return cli.Usagef("--run needs one address")
 	case len(list) > 0 && isFiltered:
 		return cli.Usagef("give addresses or a filter, not both")
 	case len(list) > 0:
@@ -55,6 +57,7 @@ func (r *retrying) retryNamed(ctx context.Context, list []protocol.Address) erro
 			continue
 		}
 		run := newRetriedRun(at)
+		run.Run = r.runName
 		r.runs = append(r.runs, run)
 		heads, err := r.readRun(ctx, at, withoutSteps)
 		if err == nil {
@@ -85,20 +88,33 @@ func (r *retrying) retrySelected(ctx context.Context) error {
 			r.planListed(ctx, row)
 		}
 	}
+	r.keepOnePerAddress()
 	if err := r.carryOut(ctx); err != nil {
 		return err
 	}
 	return checkRunsComplete(found)
 }
 
+// keepOnePerAddress refuses all but the oldest of the failed runs of a queue, because an address ignores a Retry while a run is under way.
+func (r *retrying) keepOnePerAddress() {
+	busy := map[protocol.Address]bool{}
+	for _, run := range slices.Backward(r.inState(retryPlanned)) {
+		if busy[run.at] {
+			run.fail(notRetried(cli.ExitConflict, "an earlier run of this id is retried first: repeat the command when that run has ended"))
+		}
+		busy[run.at] = true
+	}
+}
+
 func (r *retrying) planListed(ctx context.Context, row *workflow.Row) {
 	run := newRetriedRun(row.Address())
+	run.Run = row.Run
 	heads, err := r.readRun(ctx, run.at, withoutSteps)
 	switch {
 	case err != nil:
 	case heads.WasRetried(row.Run, row.Epoch):
 		return
-	case heads.History == nil || heads.History.Run != row.Run || heads.History.Epoch != row.Epoch:
+	case row.Run == "" || heads.HistoryOf(row.Run) == nil || heads.HistoryOf(row.Run).Epoch != row.Epoch:
 		err = notRetried(cli.ExitNotFound, "the steps of the run that ended at %s are not kept; it may have been retried since", cli.LocalTime(row.Time))
 	default:
 		err = r.plan(ctx, run, heads)

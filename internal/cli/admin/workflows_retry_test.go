@@ -1,8 +1,10 @@
 package admin_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -72,10 +74,34 @@ func TestRetrySaysWhatRepeatsAndThenOnlyWhatItHasSeen(t *testing.T) {
 			if code := command.Wait(t); code != test.code {
 				t.Errorf("the exit code is %d, want %d", code, test.code)
 			}
-			clitest.HasInOrder(t, command.Out.String(), `"run charge", keeping 1 result`, "at once: run charge, request shop/mail /\n", "again: publish sorry\n", want)
+			clitest.HasInOrder(t, command.Out.String(), `"run charge", keeping 1 step`, "at once: run charge, request shop/mail /\n", "again: publish sorry\n", want)
 			if made := app.Changes(); len(made) != 1 || string(made[0].Change.Value) != `{"run":"ab","epoch":1,"new_key":true}` {
 				t.Errorf("changed are %+v", made)
 			}
 		})
 	}
+}
+
+func TestTheFailedRunsOfAQueueAreShownAndRetriedOneByOne(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		history := func(run string, ago time.Duration, earlier string) string {
+			return fmt.Sprintf(`{"format":2,"run":%[1]q,"steps":[{"name":"run %[1]s"}],"end":{"run":%[1]q,"state":"failed","step":"run %[1]s","at":%d},"earlier":[%s]}`,
+				run, time.Now().Add(-ago).UnixMilli(), earlier)
+		}
+		app.SetState(clitest.Cart("a"), "history", workflow.HistoryType, []byte(history("new", time.Second, history("old", 2*time.Second, ""))))
+		expect := func(code int, command string, want ...string) {
+			out, said := app.Run(code, strings.Fields("workflows "+command)...)
+			clitest.HasInOrder(t, out+said, want...)
+		}
+		expect(clitest.ExitOK, "show shop/cart/a", "--run old, failed", "STEP", "run new")
+		expect(clitest.ExitOK, "show shop/cart/a --run old", "STEP", "run old")
+		expect(clitest.ExitNotFound, "show shop/cart/a --run x", "keeps no run")
+		expect(clitest.ExitNotFound, "retry shop/cart/a --run x --yes", "keeps no run")
+		expect(clitest.ExitPartial, "retry --since 1h --dry-run", `"run old"`, "is retried first")
+		expect(clitest.ExitPartial, "retry shop/cart/a --run old --yes", `"run old"`, "has not been seen to begin")
+		if made := app.Changes(); len(made) != 1 || string(made[0].Change.Value) != `{"run":"old","epoch":0}` {
+			t.Errorf("changed are %+v", made)
+		}
+	})
 }

@@ -49,12 +49,14 @@ type runDetails struct {
 	Retries     int               `json:"retries,omitempty"`
 	EarlyCancel bool              `json:"cancelWaits,omitempty"` // a Cancel is kept for the start
 	Earlier     string            `json:"earlierRun,omitempty"`  // the state of an earlier run that --history shows
+	Older       []workflow.Row    `json:"olderRuns,omitempty"`   // the failed runs of a queue that --run shows
 }
 
 // NewWorkflowsShow returns the command workflows show.
 func NewWorkflowsShow(p *cli.Program) *cobra.Command {
 	var admin sessionFlags
 	var history bool
+	var name string
 	cmd := &cobra.Command{
 		Use:   "show NAMESPACE/NAME/ID",
 		Short: "Show the steps of one run",
@@ -72,14 +74,20 @@ or a request. The command calls shows the times of the clock. Long results of st
   statefun-kafka workflows show shop/order 17 --output json`,
 	}
 	cmd.Flags().BoolVar(&history, "history", false, "show the last run whose steps were kept, also if a later run of a queue has begun")
+	cmd.Flags().StringVar(&name, "run", "", "show this one of the older failed runs of a queue")
 	return admin.runCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address) error {
 		scope := newestRun
-		if history {
+		if history || name != "" {
 			scope = runOfHistory
 		}
 		run, address, err := s.findRun(ctx, at, scope)
 		if err != nil {
 			return err
+		}
+		if chosen := run.HistoryOf(name); chosen == nil && name != "" {
+			return &cli.Failure{Title: "No such run", Detail: fmt.Sprintf("%s keeps no run %q", wording.AddressWord(at.String()), name), ExitCode: cli.ExitNotFound}
+		} else if chosen != run.History {
+			run = &workflow.Run{History: chosen}
 		}
 		areAll, err := s.readTimers(ctx, at, run)
 		if err != nil {
@@ -142,6 +150,11 @@ func detailsOf(run *workflow.Run, address *control.Address) *runDetails {
 	if earlier := run.Earlier(); earlier != nil {
 		d.Earlier = earlier.State
 	}
+	for _, h := range run.Histories() {
+		if h != run.History {
+			d.Older = append(d.Older, h.End.Row(address.Address()))
+		}
+	}
 	switch ended := run.Outcome(); {
 	case ended != nil:
 		d.State, d.Ended, d.Result, d.Shown = ended.State, workflow.Time(ended.At), ended.Result, ended.Shown
@@ -185,6 +198,11 @@ func (s *session) printRun(at protocol.Address, d *runDetails) error {
 		if fact[1] != "" {
 			fmt.Fprintf(s.Out, "%-16s%s\n", fact[0]+":", cli.QuoteUnprintable(fact[1]))
 		}
+	}
+	for i := range d.Older {
+		r := &d.Older[i]
+		text := fmt.Sprintf("--run %s, %s at %s: %s", r.Run, r.State, r.Time.Local().Format(time.DateTime), r.Reason)
+		fmt.Fprintf(s.Out, "%-16s%s\n", "older run:", cli.Truncate(cli.Flatten(text), longestResult))
 	}
 	if len(d.Steps) == 0 {
 		if d.State == workflow.Done && d.Start == nil {

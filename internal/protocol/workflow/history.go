@@ -1,6 +1,10 @@
 package workflow
 
-import "encoding/json"
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+)
 
 // End is how one run has ended. A retry keeps Run, and raises Epoch.
 type End struct {
@@ -44,6 +48,27 @@ func (r *Run) Past() *Run {
 	return &Run{History: r.History}
 }
 
+// Histories returns all histories that the address keeps, the oldest first.
+func (r *Run) Histories() []*Journal {
+	if r.History == nil {
+		return nil
+	}
+	return slices.DeleteFunc(append(slices.Clone(r.History.Older), r.History), func(h *Journal) bool { return h == nil })
+}
+
+// HistoryOf returns the history of a run, or nil. An empty name stands for the last run whose steps were kept.
+func (r *Run) HistoryOf(run string) *Journal {
+	for _, h := range slices.Backward(r.Histories()) {
+		if run == "" || h.Run == run {
+			return h
+		}
+	}
+	return nil
+}
+
+// FirstRun returns the name that the run had before any restart.
+func (j *Journal) FirstRun() string { return cmp.Or(j.First, j.Run) }
+
 // Outcome returns how the newest run has ended, or nil if it has not. The history is kept for longer than the result.
 func (r *Run) Outcome() *Ended {
 	switch {
@@ -64,28 +89,30 @@ func (r *Run) Outcome() *Ended {
 // WasRetried reports whether the states show that a run has gone on after it failed or was cancelled in an epoch.
 func (r *Run) WasRetried(run string, epoch int) bool {
 	isLater := func(j *Journal) bool { return j != nil && j.Run == run && j.Epoch > epoch }
-	return isLater(r.Journal) || isLater(r.History) || run != "" && r.Ended != nil && r.Ended.Run == run && r.Ended.State == Done
+	return isLater(r.Journal) || isLater(r.HistoryOf(run)) || run != "" && r.Ended != nil && r.Ended.Run == run && r.Ended.State == Done
 }
 
 // EndOf returns the end of a run in one epoch, if the states still have it.
 func (r *Run) EndOf(run string, epoch int) *End {
-	return r.findEnd(func(of string, in int) bool { return of == run && in == epoch })
+	return r.findEnd(func(e *End) bool { return e.Run == run && e.Epoch == epoch })
 }
 
-// EndAfter returns the end of a run in a later epoch, if the states have one.
-func (r *Run) EndAfter(epoch int) *End {
-	return r.findEnd(func(_ string, in int) bool { return in > epoch })
+// EndAfter returns an end in a later epoch of the run with that FirstRun, if the states have one.
+func (r *Run) EndAfter(first string, epoch int) *End {
+	return r.findEnd(func(e *End) bool { return cmp.Or(e.First, e.Run) == first && e.Epoch > epoch })
 }
 
-func (r *Run) findEnd(matches func(run string, epoch int) bool) *End {
-	if h := r.History; h != nil && matches(h.Run, h.Epoch) {
-		return &h.End
+func (r *Run) findEnd(matches func(*End) bool) *End {
+	for _, h := range r.Histories() {
+		if matches(&End{Run: h.Run, First: h.First, Epoch: h.Epoch}) {
+			return &h.End
+		}
 	}
 	if r.Ended == nil {
 		return nil
 	}
 	for i := range r.Ended.Ends {
-		if end := &r.Ended.Ends[i]; matches(end.Run, end.Epoch) {
+		if end := &r.Ended.Ends[i]; matches(end) {
 			return end
 		}
 	}

@@ -22,7 +22,9 @@ type Plan struct {
 	Later []string `json:"later,omitempty"`
 	// Undone are those of Later that may have undone steps whose results stay. A Retry needs Force then.
 	Undone []string `json:"undoing,omitempty"`
-	Kept   int      `json:"keptResults"`
+	Kept   int      `json:"keptSteps"`
+	// Beside counts those of Kept that other branches have begun after the failure.
+	Beside int `json:"keptOfOtherBranches,omitempty"`
 	// BeforeCancel says that the run goes on from where its first Cancel reached it, because the step is not before that.
 	BeforeCancel bool `json:"beforeCancel,omitempty"`
 }
@@ -34,20 +36,26 @@ func (j *Journal) PlanRetry(step string) *Plan {
 	if from < 0 && plan.From != "" {
 		return nil
 	}
-	cut := j.cutAt(from)
+	cut, fromFailure := j.cutAt(from), plan.From == j.End.Step
 	for i := range j.Steps {
 		switch s := &j.Steps[i]; {
 		case s.is(cancelStep) && s.Done == cut:
 			plan.BeforeCancel = true
+		case s.Done > 0 && s.Done < cut && !s.Left:
+			plan.Kept++
 		case !s.is(runStep, callStep, requestStep, sendStep, publishStep):
 		case s.Left && !s.Undo: // It was taken back before it had an effect.
+		case s.Turn >= cut && fromFailure && s.Retry == "keep":
+			plan.Kept++
+			plan.Beside++
 		case s.Turn >= cut:
 			plan.Later = append(plan.Later, s.Name)
 			if s.Undo && !s.is(publishStep) {
 				plan.Undone = append(plan.Undone, s.Name)
 			}
 		case s.is(sendStep, publishStep):
-		case i == from, s.Done == 0, s.Done >= cut && (s.hasFailed() || s.Full):
+			plan.Kept++
+		case i == from, s.Done == 0, s.Done >= cut && (s.hasFailed() || s.Full || fromFailure && s.Retry == "repeat"):
 			plan.Again = append(plan.Again, s.Name)
 		default:
 			plan.Kept++

@@ -125,23 +125,31 @@ func (e *Ended) rows(at protocol.Address) (rows []Row) {
 	return rows
 }
 
-// withHistory adds the run of a history. If rows have that run already, its row is replaced, because the history may say more.
+// withHistory adds the runs of a history. If rows have such a run already, its row is replaced, because the history may say more.
 func withHistory(rows []Row, at protocol.Address, history []byte) ([]Row, error) {
 	if err := checkFormat(history); err != nil {
 		return rows, err
 	}
-	head, err := read[struct{ End End }]("history", history)
+	type ends struct {
+		End     End
+		Earlier []ends
+	}
+	head, err := read[ends]("history", history)
 	if err != nil {
 		return rows, err
 	}
-	row := head.End.Row(at)
-	if i := slices.IndexFunc(rows, func(r Row) bool { return r.Key() == row.Key() && (r.Run == "" || r.Run == row.Run) }); i >= 0 {
-		row.Past = rows[i].Past
-		rows[i] = row
-		return rows, nil
+	all := slices.Concat(head.Earlier, []ends{*head})
+	for n := range all {
+		row := all[n].End.Row(at)
+		row.Past = true
+		if i := slices.IndexFunc(rows, func(r Row) bool { return r.Key() == row.Key() && (r.Run == "" || r.Run == row.Run) }); i >= 0 {
+			row.Past = rows[i].Past
+			rows[i] = row
+		} else {
+			rows = append(rows, row)
+		}
 	}
-	row.Past = true
-	return append(rows, row), nil
+	return rows, nil
 }
 
 // AddRow counts a row of RowsOf as Add counts its state.

@@ -84,6 +84,9 @@ type Journal struct {
 	Epoch  int      `json:"epoch"` // how often the run was retried
 	Pages  []int    `json:"pages"` // their sizes in bytes
 	End    End      `json:"end"`   // of a history
+	First  string   `json:"first"` // as in End
+	// Older are the histories of earlier failed runs of a queue, the oldest first. They have no pages.
+	Older []*Journal `json:"earlier"`
 }
 
 // Step is one entry of a journal.
@@ -98,6 +101,8 @@ type Step struct {
 	Result *Message `json:"result"`
 	Full   bool     `json:"full"` // the journal had no room for the result
 	Undo   bool     `json:"undo"` // it began while the code handled an exception
+	// Retry is keep or repeat for a step in another branch than the failed one. It counts only for a retry from the step of the end.
+	Retry string `json:"retry"`
 
 	// These are of a step function.
 	Failures int    `json:"failures"` // how many attempts have failed
