@@ -3,12 +3,10 @@ package admin
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
@@ -32,10 +30,6 @@ func (f *runFilterFlags) add(cmd *cobra.Command, p *cli.Program, admin *sessionF
 	flags.Var(&f.to, "to", "only those that did so before then")
 	completeFlag(cmd, "function", func() []string { return admin.CompleteFunctions(cmd, p, "") })
 	completeFlag(cmd, "state", func() []string { return []string{workflow.Running, workflow.Done, workflow.Failed, workflow.Cancelled} })
-}
-
-func (f *runFilterFlags) given(flags *pflag.FlagSet) bool {
-	return slices.ContainsFunc([]string{"function", "prefix", "state", "reason", "from", "to"}, flags.Changed)
 }
 
 func (f *runFilterFlags) filter() client.RunFilter {
