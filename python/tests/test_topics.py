@@ -103,6 +103,14 @@ def test_one_tagged_class_can_be_picked_from_a_topic():
     assert reasons(kit).startswith("no-type")
 
 
+@pytest.mark.parametrize("value", ["all orders", 12, {"partitions": 3}, ["a"], Order(5), dict, list[int], print])
+def test_a_value_of_a_dict_that_is_no_class_of_messages_is_ignored(value, caplog):
+    kit, got = reading({"orders": value}, Order | Payment)
+    kit.produce("orders", {"cents": 5}, key="k")
+    assert got == [("k", Order(5))]
+    assert "the value for the topic orders is no class of messages" in caplog.text
+
+
 @pytest.mark.parametrize("settings", [{}, {"registry": "http://127.0.0.1:8081"}])
 def test_each_topic_of_a_dict_has_its_own_class(settings):
     kit, got = reading({"orders": Order, "payments": Payment}, Order | Payment, **settings)

@@ -124,11 +124,27 @@ def _path_to(key: str) -> str:
 def topics_in(argument: Topics) -> tuple[Topic, ...]:
     """The value of topic= or signal_topics=, without its short forms."""
     if isinstance(argument, Mapping):
-        return tuple(Topic(name, cls) for name, cls in argument.items())
+        return tuple(_topic_of_dict(name, cls) for name, cls in argument.items())
     listed = argument if isinstance(argument, Iterable) and not isinstance(argument, str) else [argument]
     topics = [each if isinstance(each, Topic) else Topic(each) for each in listed]
     # The order of a set changes from run to run, and so would the module.
     return tuple(sorted(topics, key=lambda each: each.name) if isinstance(argument, set | frozenset) else topics)
+
+
+def _topic_of_dict(name: str, value: Any) -> Topic:
+    """Released versions read only the keys of a dict, so a program may have descriptions or settings as its values."""
+    if (
+        value is None
+        or isinstance(value, Topic)
+        or any(isinstance(cls, type) and (cls in SIMPLE or is_record(cls)) for cls in members(value))
+    ):
+        return Topic(name, value)
+    log.warning(
+        'the value for the topic %s is no class of messages, and is ignored: give a class, a list of names, or sf.Topic("%s", id=…)',
+        name,
+        name,
+    )
+    return Topic(name)
 
 
 def classes_in(topic: Topic) -> list[Any]:
