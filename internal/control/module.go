@@ -58,6 +58,8 @@ type ModuleChange struct {
 	Refused string `json:"refused,omitempty" doc:"Why a running worker cannot apply the change; absent if it can"`
 	// Condition is there only if nobody has asked the application.
 	Condition string `json:"condition,omitempty" doc:"The condition under which a running worker can apply the change"`
+	// Warning does not keep a worker from applying the change.
+	Warning string `json:"warning,omitempty" doc:"What the change may do to stored states"`
 	// Ingress says that it changes what is read.
 	Ingress bool `json:"-"`
 }
@@ -88,6 +90,9 @@ func (c ModuleChange) String() string {
 	}
 	if c.Refused != "" {
 		text += ": not while the worker runs: " + c.Refused
+	}
+	if c.Warning != "" {
+		text += "; warning: " + c.Warning
 	}
 	return text
 }

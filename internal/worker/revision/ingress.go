@@ -12,6 +12,8 @@ const (
 	otherCluster = "the connection to another cluster is prepared when a worker starts: restart the workers one after the other"
 	moved        = "its positions belong to the cluster that it was on: restart the workers one after the other, and it begins by its startupPosition"
 	sharedTopic  = "several ingresses read the topic, and each has a position of its own: restart the workers one after the other"
+
+	otherIDs = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
 )
 
 func (c *comparison) ingresses() {
@@ -27,6 +29,7 @@ func (c *comparison) ingresses() {
 // ingress compares an ingress, or a topic of one.
 func (c *comparison) ingress(part string) {
 	before, after := c.was.ingressOf(part), c.is.ingressOf(part)
+	first := len(c.changes)
 	compare(c.was.settings[part], c.is.settings[part], func(key, was, is string) {
 		if !strings.HasPrefix(key, "properties.") && (key != "address" || !slices.Equal(before.OtherCluster, after.OtherCluster)) {
 			c.add(Change{Part: part, Key: key, Before: was, After: is})
@@ -36,12 +39,23 @@ func (c *comparison) ingress(part string) {
 		if was, is := routesOf(before, topic), routesOf(after, topic); was != is {
 			c.add(Change{Part: part, Key: "target", Before: was, After: is})
 		}
+		warnOfIDs(c.changes[first:], c.is.settings[part])
 		return
 	}
 	if after.OtherCluster != nil { // the others are those of all clients
 		compareProperties(before.Properties, after.Properties, func(key, was, is string) {
 			c.add(Change{Part: part, Key: key, Before: was, After: is})
 		})
+	}
+}
+
+// warnOfIDs marks the last of a topic's changes that decide the ids of its records.
+func warnOfIDs(changes []Change, is settings) {
+	for i, one := range slices.Backward(changes) {
+		if strings.HasPrefix(one.Key, "id.") || one.Key == "keyFormat" && is["id.field"] == "" && is["id.header"] == "" {
+			changes[i].Warning = otherIDs
+			return
+		}
 	}
 }
 

@@ -1,0 +1,30 @@
+package revision
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestAChangeOfIDsHasOneWarning(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		warnings      int
+	}{
+		{"", "id: {field: user},", 1},
+		{"id: {field: user},", "", 1},
+		{"id: {field: user},", "id: {field: shop},", 1},
+		{"id: {field: user},", "id: {header: user},", 1},
+		{"", "keyFormat: long,", 1},
+		{"id: {header: user},", "id: {header: user}, keyFormat: hex,", 0},
+		{"id: {field: user},", "id: {field: user}, tombstones: skip,", 0},
+	} {
+		with := func(keys string) string {
+			return replace("topic: orders,", "topic: orders, valueFormat: json, "+keys)(shop)
+		}
+		changes := Compare(load(t, with(c.before)), load(t, with(c.after)), 4)
+		if strings.Count(fmt.Sprint(changes), "warning: records may get other ids") != c.warnings || len(changes) == 0 || len(Refusals(changes)) > 0 {
+			t.Errorf("from %q to %q: %v", c.before, c.after, changes)
+		}
+	}
+}
