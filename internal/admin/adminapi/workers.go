@@ -75,10 +75,13 @@ func (s *Server) differingModules(ctx context.Context, modules []control.Module)
 	for i := range parts[1:] {
 		other := &parts[i+1]
 		if keys := differences(first.list, other.list); len(keys) > 0 {
+			why := "they differ in " + strings.Join(keys[:min(len(keys), 5)], ", ")
+			if first.list.Version != other.list.Version && slices.ContainsFunc(keys, isIgnoredByOlder) {
+				why += ". If their files are the same, the older worker ignores id, typeFrom and first, and misreads records: stop or upgrade it"
+			}
 			troubles = append(troubles, Trouble{
 				Kind: TroubleModulesDiffer, What: fmt.Sprintf("the workers %s and %s run different modules", first.worker, other.worker),
-				Why:    "they differ in " + strings.Join(keys[:min(len(keys), 5)], ", "),
-				Advice: "Give all workers the same module files, then run statefun-kafka reload",
+				Why: why, Advice: "Give all workers the same module files, then run statefun-kafka reload",
 			})
 		}
 	}
@@ -91,11 +94,16 @@ func differences(a, b control.Application) (keys []string) {
 	both := maps.Clone(left)
 	maps.Copy(both, right)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
-		if left[key] != right[key] && (a.Version == b.Version || left[key] != "" && right[key] != "") {
+		if left[key] != right[key] && (a.Version == b.Version || isIgnoredByOlder(key) || left[key] != "" && right[key] != "") {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// isIgnoredByOlder reports whether a key changes the results, although released versions only warn of it. No version prints these keys unless they are set.
+func isIgnoredByOlder(key string) bool {
+	return strings.HasPrefix(key, "topics.id.") || strings.HasPrefix(key, "topics.typeFrom.") || strings.HasPrefix(key, "topics.first ")
 }
 
 // ownKeys are the keys of a module that depend on a worker's machine.
