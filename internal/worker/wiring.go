@@ -133,7 +133,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	}
 
 	w.connectTakeovers()
-	w.tables = horizon.NewTables(w.topics.Mailbox, w.plan.Partitions, w.look, w.log)
+	w.tables = horizon.NewTables(w.topics.Mailbox, w.plan.Partitions, w.lookAtTables, w.log)
 	w.readers = w.newReaders()
 	w.gate = w.newGate()
 	w.housekeeping = w.newHousekeeping()

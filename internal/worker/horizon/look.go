@@ -43,6 +43,12 @@ type Answer struct {
 	Grown bool
 }
 
+// Unknown replaces the ends of a topic with the reason why they do not count.
+func (a *Answer) Unknown(topic string, why error) {
+	maps.DeleteFunc(a.Ends, func(tp module.TopicPartition, _ int64) bool { return tp.Topic == topic })
+	a.Ends[module.TopicPartition{Topic: topic}], a.Err = UnknownEnd, why
+}
+
 // Clusters are what a look asks.
 type Clusters struct {
 	Group   *cluster.Group

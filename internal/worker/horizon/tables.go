@@ -65,7 +65,7 @@ type load struct {
 	began, movedAt, loggedAt time.Time
 }
 
-// NewTables knows no table until Reset. The function look is Config.Look.
+// NewTables knows no table until Reset. The function look works like Config.Look.
 func NewTables(mailbox string, partitions int32, look func(Question, func(*Answer)), log *slog.Logger) *Tables {
 	return &Tables{question: Question{Mailbox: mailbox, Partitions: partitions}, ask: look, log: log, loaded: map[module.TopicPartition]int64{}}
 }
@@ -115,6 +115,16 @@ func (ts *Tables) Proceed(now, latest time.Time) time.Time {
 		ts.loads = slices.DeleteFunc(ts.loads, func(l *load) bool { return slices.Contains(asking, l) && ts.advance(l, a) })
 	})
 	return latest
+}
+
+// Shrunk returns the tables that end below what a load has reached.
+func (ts *Tables) Shrunk(a *Answer) (names []string) {
+	for tp, end := range a.Ends {
+		if end < ts.loaded[tp] && !slices.Contains(names, tp.Topic) {
+			names = append(names, tp.Topic)
+		}
+	}
+	return names
 }
 
 // advance moves a load on, and reports whether it has ended.
