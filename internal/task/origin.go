@@ -70,8 +70,8 @@ func (o *Origin) append(dst []byte, fn protocol.TypeName) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(o.Offset))
 }
 
-// cutOrigin takes the origin off an Invocation that has one behind it.
-func cutOrigin(invocation []byte) ([]byte, *Origin) {
+// CutOrigin takes the origin off an Invocation that has one behind it.
+func CutOrigin(invocation []byte) ([]byte, *Origin) {
 	content, end := findOrigin(invocation)
 	if content == nil {
 		return invocation, nil

@@ -103,11 +103,11 @@ func FuzzCutOrigin(f *testing.F) {
 	f.Add(sent.Invocation)
 	f.Add((&Origin{"in", 3, 41}).AppendTo(sent).Invocation)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		rest, o := cutOrigin(b)
+		rest, o := CutOrigin(b)
 		if !bytes.HasPrefix(b, rest) {
 			t.Fatalf("%x is no beginning of %x", rest, b)
 		}
-		if again, same := cutOrigin(o.append(rest, address("f/K").Type)); o != nil && len(o.Topic) < 249 && (!bytes.Equal(again, rest) || *same != *o) {
+		if again, same := CutOrigin(o.append(rest, address("f/K").Type)); o != nil && len(o.Topic) < 249 && (!bytes.Equal(again, rest) || *same != *o) {
 			t.Fatalf("%x and %+v became %x and %+v", rest, o, again, same)
 		}
 	})

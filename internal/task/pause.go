@@ -53,6 +53,20 @@ func (t *Task) Unpause(a protocol.Address) bool {
 	return true
 }
 
+// IsMostlyPaused reports whether most messages of a function are for paused addresses. It visits each address that has messages.
+func (t *Task) IsMostlyPaused(fn protocol.TypeName) bool {
+	f, paused := t.functions[fn], 0
+	if f == nil {
+		return false
+	}
+	for _, q := range f.queues {
+		if q.paused {
+			paused += q.Waiting()
+		}
+	}
+	return 2*paused > f.backlog
+}
+
 // AddressScanner is state.Partition.Addresses, or finds addresses in the same way.
 type AddressScanner func(q state.AddressScan, visit func(protocol.Address) bool) error
 

@@ -196,7 +196,7 @@ func (t *Task) answerWeb(e protocol.Envelope, nowMillis int64) {
 	if r == nil || r.Status != WebOpen {
 		return
 	}
-	message, _ := cutOrigin(e.Invocation)
+	message, _ := CutOrigin(e.Invocation)
 	_, argument, err := protocol.ParseInvocation(protocol.WithoutTrace(message))
 	if err != nil {
 		t.WebChanged(nil, err)

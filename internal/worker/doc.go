@@ -31,7 +31,7 @@
 //
 // # Workers never wait for each other
 //
-// Only the reading of ingresses waits for limits. Otherwise workers that send to each other in a circle could deadlock. None of the waits of a worker depends on
+// Only reading waits for limits, and never sending. Otherwise workers that send to each other in a circle could deadlock. None of the waits of a worker depends on
 // the progress of another worker:
 //
 //   - at the limit of calls in flight, the answer of a function makes room;
@@ -39,6 +39,7 @@
 //   - the mailbox of another worker is a topic, so the receiver need not be there. Messages within a worker are always accepted, and go to disk
 //     if memory is short;
 //   - a worker does not read its own mailbox while twice the read budget is used. Waiting messages then go to disk, whether or not functions answer;
+//   - nor does it read on where records of other workers have filled a partition to twice limits.pending. Its own calls end that wait;
 //   - a commit waits for brokers, and for the group while it rebalances. Workers that give partitions up wait for their own drain and commits only.
 //
 // Delayed messages do wait until other workers have read their topics. That makes no circle, because no reading waits for a delayed message.

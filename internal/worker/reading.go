@@ -98,10 +98,7 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 	}
 	w.gate.Read(b.Feed.Task, b.Feed.Source, w.now)
 	b.Feed.Source.Behind = b.End < b.Readable
-	if w.readers.Overflows(b.Feed) {
-		w.deadLetterBatch(b)
-		return
-	}
+	overflowed := w.readers.TakeOverflow(b, w.deadLetterOverflow)
 	p, t, s := w.partitions[b.Feed.Task.Partition], b.Feed.Task, b.Feed.Source
 	now := w.now.UnixMilli()
 	rest := b.Envelopes
@@ -128,6 +125,10 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 	if b.Feed.IsMailbox() {
 		w.messages.Read(p.id)
 	}
+	if overflowed { // dead letters take no room
+		w.readers.HoldForSchema(b)
+		return
+	}
 	w.readers.Hold(b)
 }
 
@@ -148,26 +149,16 @@ func (w *runningWorker) cross(p *partition, s *task.Source, r *reading.Record, e
 	}
 }
 
-// deadLetterBatch sends a whole batch to the dead-letter topic, because its partition has too many pending messages.
-func (w *runningWorker) deadLetterBatch(b *reading.Batch) {
-	t, s, rest := b.Feed.Task, b.Feed.Source, b.Envelopes
-	for i := range b.Records {
-		r := &b.Records[i]
-		envelopes := rest[:r.Messages]
-		rest = rest[r.Messages:]
-		fresh := s.Fresh(r.Offset)
-		t.Arrive(s, r.Offset, nil, 0)
-		if !fresh {
-			continue
-		}
-		if r.DeadLetter != nil {
-			w.deadLetters.addRecord(t.Partition, r.DeadLetter)
-		}
-		for _, e := range envelopes {
-			w.deadLetters.addMessage(t.Partition, e.Target.Type,
-				w.deadLetters.OfMessage(task.Dropped{Envelope: e, Origin: s.Origin(r.Offset)}, failures.Reason(failures.ErrOverflow), failures.ErrOverflow))
-		}
+// deadLetterOverflow sends the messages of a record to the dead-letter topic, because their partition has too many pending messages.
+func (w *runningWorker) deadLetterOverflow(f *reading.Feed, offset int64, envelopes []protocol.Envelope) {
+	if !f.Source.Fresh(offset) {
+		return
 	}
-	s.Pass(b.End)
-	w.readers.HoldForSchema(b)
+	for _, e := range envelopes {
+		dropped := task.Dropped{Envelope: e, Origin: f.Source.Origin(offset)}
+		if f.IsMailbox() {
+			dropped.Invocation, dropped.Origin = task.CutOrigin(e.Invocation)
+		}
+		w.deadLetters.addMessage(f.Task.Partition, e.Target.Type, w.deadLetters.OfMessage(dropped, failures.Reason(failures.ErrOverflow), failures.ErrOverflow))
+	}
 }

@@ -29,6 +29,8 @@ const (
 	sampleEvery = 10 * time.Millisecond
 	// judgeEvery is how often a lasting wait is checked for a problem. The check goes over all calls in flight.
 	judgeEvery = time.Second
+	// mostVisited bounds the addresses among which the status looks for paused ones, because the loop waits meanwhile.
+	mostVisited = 100_000
 )
 
 // Waits measures where calls, reading and the loop itself wait, and logs the waits that are a problem.
@@ -325,12 +327,30 @@ func (ws *Waits) Hindrances() (list []control.Hindrance) {
 		what := fmt.Sprintf("addresses of %s wait to be called (%s)", key.name, key.reason)
 		if key.isTopic {
 			what = fmt.Sprintf("reading of topic %s is paused (%s)", key.name, key.reason)
+			text = ws.explain(text, one.source)
 		}
 		help := cmp.Or(text.help, "see the worker's log")
 		list = append(list, control.Hindrance{Kind: control.HindranceLimit, What: what, Why: text.why, Since: &since, Advice: strings.ToUpper(help[:1]) + help[1:]})
 	}
 	slices.SortFunc(list, func(a, b control.Hindrance) int { return strings.Compare(a.What, b.What) })
 	return list
+}
+
+// explain adds to the text of a topic's wait who fills the disk, and whether other topics wait in turn. It names no id, because every role may read it.
+func (ws *Waits) explain(text waitText, f *reading.Feed) waitText {
+	name, _ := ws.Readers.Culprit(f)
+	if fn, err := protocol.ParseTypeName(name); err == nil && f.Waits() == reading.DiskFull {
+		t := ws.Readers.FullTask(f)
+		text.why += fmt.Sprintf(" for %s in partition %d", fn, t.Partition)
+		if t.Use(fn).Addresses <= mostVisited && t.IsMostlyPaused(fn) {
+			text.why += ", most of them for paused addresses"
+			text.help = "resume them (statefun-kafka addresses --status paused lists them), or raise limits.pending"
+		}
+	}
+	if ws.Readers.MayHaveRows(f) {
+		text.why += "; all topics that wait for a table wait for this topic"
+	}
+	return text
 }
 
 // isProblem reports whether a lasting wait is a problem that the status does not show already.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
-	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // Reason is why a source is not fetched now.
@@ -18,7 +17,7 @@ const (
 	WindowFull                  // too many records lie between its position and what was read
 	BudgetUsed                  // waiting messages use up the read budget
 	OutboxFull                  // too many records wait for other clusters
-	DiskFull                    // too many messages of its partition wait on disk
+	DiskFull                    // too many messages wait on disk in its partition, or where its records go
 	FunctionDown                // all functions that it feeds are down, and enough waits for them
 	SchemaMissing               // its next record needs a schema that the registry has not given yet
 	FarEnough                   // its functions have enough to do, and more records would make no batches or be left to the next owner; this is no limit
@@ -49,6 +48,7 @@ func (rs *Readers) Hold(b *Batch) {
 	defer rs.holdAhead(b) // last, because a limit may set the source aside
 	f := b.Feed
 	f.brought += b.Bytes
+	rs.noteFull(b)
 	rs.HoldForSchema(b)
 	if f.waits != NoReason {
 		return
@@ -179,9 +179,12 @@ func (rs *Readers) mustWait(f *Feed, part float64) Reason {
 		if rs.Budget.UsedTo(2 * part) {
 			return BudgetUsed
 		}
+		if rs.awaitedTask(f, part) != nil {
+			return DiskFull
+		}
 	case rs.Outbox.Full(part):
 		return OutboxFull
-	case limits.PendingFull == module.PendingPause && rs.fillsDisk(f.Task, f.targets, part):
+	case rs.awaitedTask(f, part) != nil:
 		return DiskFull
 	case rs.feedsOutage(f, part):
 		return FunctionDown
@@ -193,57 +196,6 @@ func (rs *Readers) mustWait(f *Feed, part float64) Reason {
 		}
 	}
 	return NoReason
-}
-
-// Overflows reports whether the records of a source go to the dead-letter topic because too much waits on disk.
-func (rs *Readers) Overflows(f *Feed) bool {
-	return rs.Module.Application.Limits.PendingFull == module.PendingDeadLetter && !f.IsMailbox() && rs.fillsDisk(f.Task, f.targets, 1)
-}
-
-// IsFull reports whether a function gets no messages from web clients, because too much waits on disk in a partition, or because they would
-// take the share of the topics.
-func (rs *Readers) IsFull(t *task.Task, fn protocol.TypeName) bool {
-	// A topic that waits for the disk goes on only below continueBelow. Clients who fill it up again would keep that topic waiting for ever.
-	if target := []protocol.TypeName{fn}; rs.fillsDisk(t, target, continueBelow) && (rs.fillsDisk(t, target, 1) || rs.waitsForDisk(t)) {
-		return true
-	}
-	pending := rs.Module.Application.Limits.PendingBytes
-	if t.Rows().Bytes >= pending/2 && rs.shares.crowdsTopics(fn, slices.Values([]*task.Task{t}), pending, func(u task.Use) int64 { return u.Rows }) {
-		return true
-	}
-	return rs.Budget.UsedTo(0.5) && rs.shares.crowdsTopics(fn, rs.Tasks, rs.Budget.Limit(), func(u task.Use) int64 { return u.Heap + u.Entries })
-}
-
-// waitsForDisk reports whether a topic waits because of what a partition has on disk.
-func (rs *Readers) waitsForDisk(t *task.Task) bool {
-	for f := range rs.ingresses() {
-		if f.Task == t && f.waits == DiskFull {
-			return true
-		}
-	}
-	return false
-}
-
-// fillsDisk reports whether a source of a partition waits because too much waits on disk: when it feeds a function that has
-// more there than the others, or may do so.
-func (rs *Readers) fillsDisk(t *task.Task, targets []protocol.TypeName, part float64) bool {
-	most := part * float64(rs.Module.Application.Limits.PendingBytes)
-	if float64(t.Rows().Bytes) < most {
-		return false
-	}
-	functions := 0
-	t.Uses(func(_ protocol.TypeName, u task.Use) {
-		if u.Rows > 0 {
-			functions++
-		}
-	})
-	fills := len(targets) == 0
-	t.Uses(func(fn protocol.TypeName, u task.Use) {
-		if float64(u.Rows) >= most/float64(functions) {
-			fills = fills || slices.Contains(targets, fn) || !rs.shares.Of(fn).Fed
-		}
-	})
-	return fills
 }
 
 // feedsOutage reports whether all functions that a source feeds are down, and have enough to do when they come back. An endpoint
@@ -272,7 +224,7 @@ func (rs *Readers) Culprit(f *Feed) (function string, bytes int64) {
 	}
 	switch f.waits {
 	case DiskFull:
-		f.Task.Uses(func(fn protocol.TypeName, u task.Use) { take(fn, u.Rows) })
+		rs.FullTask(f).Uses(func(fn protocol.TypeName, u task.Use) { take(fn, u.Rows) })
 	case FunctionDown:
 		for _, fn := range f.targets {
 			take(fn, rs.shares.Of(fn).Rows)

@@ -15,6 +15,7 @@
 //	a topic whose targets are computed     may feed any function. It waits when the whole budget is used, or a function uses up limits.pending
 //	all topics feed the same functions     they wait together, when the whole budget is used
 //	a quick function whose ids are new     needs no share: its topics wait as soon as it has enough ready addresses (ahead.go)
+//	a partition at limits.pending          stops the sources that bring records for it, and at last its mailbox (pending.go)
 //	a record whose schema is not known     stops its partition, and no other (schemas.go)
 //	a topic with first: true               holds all other topics until its earlier records are loaded (tables.go)
 package reading
@@ -223,6 +224,7 @@ type Feed struct {
 	targets []protocol.TypeName // that each record goes to, or to some of them; nil: the records say so
 	ahead   *readAhead          // nil: it is read as far as the limits allow
 	waits   Reason              // none: it is fetched
+	filled  *destination        // that was full when its last batch added to it; nil: none
 	paused  bool                // the client was told so
 	held    atomic.Bool         // paused, for the reader's goroutine
 	wait    *schemaWait         // nil: it waits for no schema

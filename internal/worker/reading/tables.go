@@ -29,6 +29,11 @@ func Tables(m *module.Module) (names []string) {
 	return names
 }
 
+// MayHaveRows reports whether the load of a table waits for a source.
+func (rs *Readers) MayHaveRows(f *Feed) bool {
+	return f.reader.cluster.ofTables || f.IsMailbox() && len(rs.tables) > 0
+}
+
 // clusterFor returns the cluster whose reader gets an ingress topic. Tables have a copy of their cluster, and so another reader.
 func (rs *Readers) clusterFor(topic string) *Cluster {
 	c := rs.ClusterOf(topic)

@@ -1,0 +1,140 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+const (
+	crossingLimit   = 100_000 // limits.pending
+	crossingRecords = 200     // they have ten times that limit
+)
+
+// crossing has a paused address, whose records are written to the other partition.
+type crossing struct {
+	*lab
+	owner *lab // of the address
+	from  int32
+	id    string
+}
+
+func withCrossing(t *testing.T, policy string, test func(t *testing.T, c crossing)) {
+	for _, workers := range []int{1, 2} {
+		virtual.Subtest(t, fmt.Sprint(workers, " workers"), func(t *testing.T) {
+			l := newTableLab(t, tableModule(fmt.Sprintf("  limits: {pending: %d, pendingFull: %s}\n", crossingLimit, policy)))
+			l.up()
+			c := crossing{lab: l, owner: l}
+			if workers == 2 {
+				c.owner, c.from, _ = (&shop{lab: l}).second()
+			}
+			c.id = idIn(1-c.from, 2, 0)
+			c.owner.operator(c.id, control.Change{Action: control.ActionPause})
+			test(t, c)
+		})
+	}
+}
+
+// fill writes the records, and checks that the limit has held.
+func (c crossing) fill(topic string) {
+	c.t.Helper()
+	for first := 0; first < crossingRecords; first += 5 {
+		c.putMany(topic, c.from, 5, func(i int) (string, string) { return c.id, fmt.Sprintf("%-5000d", first+i) })
+		time.Sleep(200 * time.Millisecond)
+	}
+	time.Sleep(2 * time.Second)
+	if held := c.owner.metric("statefun_worker_pending_bytes"); held < crossingLimit || held > 3*crossingLimit {
+		c.t.Fatalf("%v bytes are pending under a limit of %d", held, crossingLimit)
+	}
+}
+
+// resume expects the first records in their order.
+func (c crossing) resume(records int) {
+	c.t.Helper()
+	c.owner.operator(c.id, control.Change{Action: control.ActionResume})
+	var want []string
+	for i := range records {
+		want = append(want, fmt.Sprintf("%d:%-5000d", i+1, i))
+	}
+	c.expect(c.id, want...)
+}
+
+func TestRecordsThatCrossWaitForAFullPartition(t *testing.T) {
+	withCrossing(t, "pause", func(t *testing.T, c crossing) {
+		c.fill("prices")
+		other := idIn(c.from, 2, 0)
+		c.putFor(other, "sale")
+		time.Sleep(2 * control.LongWait)
+		cause := fmt.Sprintf("for test/f in partition %d, most of them for paused addresses; all topics that wait for a table", 1-c.from)
+		if list := c.owner.hindrances(); !slices.ContainsFunc(list, func(h control.Hindrance) bool { return strings.Contains(h.Why, cause) }) {
+			t.Errorf("the status does not name the cause: %v", list)
+		}
+		c.resume(crossingRecords)
+		c.expect(other, "1:sale")
+	})
+}
+
+func TestOnlyTheRecordsForAFullPartitionBecomeDeadLetters(t *testing.T) {
+	withCrossing(t, "dead-letter", func(t *testing.T, c crossing) {
+		c.fill("in")
+		other, neighbor := idIn(c.from, 2, 0), idIn(1-c.from, 2, 1)
+		c.put("in", 1-c.from, other, ">"+neighbor+":hello") // the full partition reads this record, and gets a function's message
+		c.expect(neighbor, "1:hello")
+		letters := c.read("app-dead-letter")
+		kept := crossingRecords - len(letters)
+		for i, letter := range letters {
+			h := map[string]string{}
+			for _, one := range letter.Headers {
+				h[one.Key] = string(one.Value)
+			}
+			if h[deadletter.HeaderReason] != "overflow" || h[deadletter.HeaderTopic] != "in" || h[deadletter.HeaderOffset] != fmt.Sprint(kept+i) {
+				t.Fatalf("dead letter %d has the headers %v", i, h)
+			}
+		}
+		c.resume(kept)
+	})
+}
+
+func TestAFullPartitionStillGetsTheMessagesOfFunctions(t *testing.T) {
+	withCrossing(t, "pause", func(_ *testing.T, c crossing) {
+		sender, neighbor := idIn(c.from, 2, 0), idIn(1-c.from, 2, 1)
+		for _, to := range []string{c.id, c.id, c.id, c.id} {
+			c.putFor(sender, ">"+to+":"+strings.Repeat("x", crossingLimit))
+			time.Sleep(time.Second)
+		}
+		c.putFor(sender, ">"+neighbor+":hello")
+		c.expect(neighbor, "1:hello")
+	})
+}
+
+// Each worker's mailbox waits, with records that the other worker has passed on.
+func TestWorkersThatFillEachOtherGoOn(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l, ids := newTableLab(t, tableModule(fmt.Sprintf("  limits: {pending: %d, readBudget: 256 KB}\n", crossingLimit))), []string{idIn(1, 2, 0), idIn(0, 2, 0)}
+		l.up()
+		w2, _, _ := (&shop{lab: l}).second()
+		g := newGate(ids...)
+		l.become(g.behind(echo))
+		w2.become(g.behind(echo))
+		release := l.withhold("app-mailbox")
+		time.Sleep(6 * time.Second) // the fetches under way end
+		for from, id := range ids {
+			l.putMany("in", int32(from), 2*crossingRecords, func(i int) (string, string) { return id, fmt.Sprintf("%-5000d", i) })
+		}
+		time.Sleep(2 * time.Second)
+		release()
+		for _, w := range []*lab{l, w2} {
+			w.until("the mailbox waits", func() bool { return w.metric(topicWaited, "topic", "app-mailbox", "reason", "pending") > 0 })
+		}
+		g.open()
+		for _, id := range ids {
+			l.reaches(2*crossingRecords, "the results are", func() int { return len(l.outputs()[id]) })
+		}
+	})
+}
