@@ -26,7 +26,8 @@ func (w *runningWorker) newReaders() *reading.Readers {
 	return reading.New(w.background.ctx, reading.Config{
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
 		Registries: w.registries, Log: w.log, Retries: w.retries.Note, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
-		Skipped: w.metrics.otherTypes, DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox, LoadTables: w.tables.Load,
+		Skipped: w.metrics.otherTypes, DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox,
+		LoadTables: w.tables.Load,
 	})
 }
 
