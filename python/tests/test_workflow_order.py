@@ -5,7 +5,7 @@ from test_workflow import MINUTE, Go, Note, out
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Misfit, Workflow
+from statefun_kafka.workflow import Misfit, Workflow, same_steps
 
 
 def version(wrap, *orders):
@@ -23,7 +23,7 @@ def version(wrap, *orders):
 
         return code
 
-    app.workflow("w", earlier=list(map(code_for, orders[1:])))(code_for(orders[0]))
+    app.workflow("w", earlier=[each if callable(each) else code_for(each) for each in orders[1:]])(code_for(orders[0]))
     return app
 
 
@@ -58,9 +58,57 @@ def test_edited_arguments_take_the_new_version_without_a_warning(caplog):
     assert (deployed(str, "A ccc ccc", "a bb ccc"), caplog.text) == (["A=1 ccc=2 ccc=3"], "")
 
 
-def test_a_use_that_is_put_before_the_only_one_is_logged(caplog):
-    kit = TestKit(app := version(str, "a"))
+def after_the_first_step(before, *orders):
+    """The output, and the articles whose steps have run since the deployment."""
+    kit, ran = TestKit(app := version(str, before)), []
     with kit.hold(app.steps["price"].egress):
         kit.send("t/w", "x", Go())
-        kit.deploy(version(str, "new a"))
+        kit.deploy(app := version(str, *orders))
+        app.steps["price"].code = lambda article: ran.append(article) or len(article)
+    kit.advance(MINUTE)
+    return out(kit), ran
+
+
+@pytest.mark.parametrize(("before", "after"), [("a", "new a"), ("a bb", "bb a"), ("a bb ccc", "ccc bb a")])
+def test_a_use_that_is_put_before_a_passed_one_does_not_make_that_run_twice(before, after):
+    with pytest.raises(Misfit, match=r'would repeat "run price".*earlier='):
+        after_the_first_step(before, after)
+    assert after_the_first_step(before, after, before) == after_the_first_step(before, before)
+    assert after_the_first_step(before, after, same_steps())[1] == ["a", *after.split()[1:]]
+
+
+def test_an_edit_of_one_of_two_uses_that_differ_only_in_long_arguments_fits(caplog):
+    first, second = "1" * 300, "2" * 300
+    assert after_the_first_step(f"{first} {second}", f"short {second}")[1] == [first, second]
     assert "may give a step the result of another" in caplog.text
+
+
+def loop_over(items):
+    app = sf.App("t")
+
+    @app.step
+    def double(text: str) -> str:
+        return text * 2
+
+    async def all_of(wf):
+        for each in items:
+            wf.publish("out", await wf.run(double, str(each)))
+
+    @app.workflow("w")
+    async def code(wf: Workflow, go: Go) -> None:
+        await all_of(wf)
+
+    kit = TestKit(app)
+    kit.send("t/w", "x", Go())
+    return out(kit)
+
+
+@pytest.mark.parametrize("items", [{"a", "b"}, frozenset({("a", 1), ("b", 2)})])
+def test_the_first_test_names_a_loop_of_steps_over_a_set(items):
+    with pytest.raises(TypeError, match=r"test_workflow_order.py:\d+: .* write sorted"):
+        loop_over(items)
+    assert len(loop_over(sorted(items))) == 2
+
+
+def test_a_set_of_numbers_has_one_order_in_all_processes():
+    assert loop_over({1, 2}) == ["11", "22"]

@@ -17,7 +17,7 @@ from .._app.steps import StepFunction
 from ._failures import failure_of
 from ._journal import FAILURE, JSON, Entry, Packed, digest
 from ._messages import Failed, Misfit
-from ._order import Changes, mark_of, warn
+from ._order import Changes, Repeats, mark_of, warn
 from ._run import NOTHING, Run
 from ._tasks import Step, running_place
 from ._values import json_or_bytes, kinds_of, pack
@@ -46,9 +46,6 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     entry, given = run.journal.steps[index], mark_of((*args, *kwargs.values()))
     if not run.replaying:
         entry.given = given
-        if not run.doubt and function.label in run.marks and given in run.marks[function.label].lost:
-            _doubt(run, entry)
-            warn(run.definition.name, run.id, run.doubt)
     elif entry.given != given and run.version.compares_values:
         _note_change(run, function.label, entry, given)
     if entry.is_open():
@@ -60,8 +57,9 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
-            if run.tasks.current.path:
-                entry.arguments = digest(arguments)
+            entry.arguments = digest(arguments)
+            if function.label in run.marks:
+                _compare_new(run, run.marks[function.label], entry)
             if not (run.journal.aside and run.reuses(index, step._kinds)):
                 mark = _withdrawn_with(run, index)
                 run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag, mark))
@@ -70,8 +68,18 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     return step
 
 
+def _compare_new(run: Run, changes: Changes, entry: Entry) -> None:
+    if other := changes.done.get(entry.arguments):
+        cause = f'"{entry.name}" would repeat "{other}", which now has other arguments, as after an inserted use or in a loop over a set'
+        raise run.tasks.abort(Repeats(f"{running_place(sys._getframe())}: {cause}", run.version))
+    if not run.doubt and entry.given in changes.lost:
+        _doubt(run, entry)
+        warn(run.definition.name, run.id, run.doubt)
+
+
 def _note_change(run: Run, label: str, entry: Entry, given: int) -> None:
     changes = run.marks.setdefault(label, Changes())
+    changes.done[entry.arguments] = entry.name
     if changes.add(entry.given, given) and not run.doubt:
         _doubt(run, entry)
     if changes.is_reordered():

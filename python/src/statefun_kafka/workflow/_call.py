@@ -15,6 +15,8 @@ from .._codec.write import to_json
 from .._wire.protobuf import Stored, answer
 from . import _cache, _inbox, _late, _requests
 from ._journal import Caller, Journal
+from ._mistakes import refuse_set_loops
+from ._order import Repeats
 from ._pages import Damaged
 from ._run import Run
 from ._states import States
@@ -36,8 +38,9 @@ _SHORT_RUN, _REPLAYS = 32, 8
 class Call:
     """One call. Its attributes key, at and caller are those of the message at hand."""
 
-    def __init__(self, definition: Definition, id: str, stored: dict[bytes, Stored | None]) -> None:
+    def __init__(self, definition: Definition, id: str, stored: dict[bytes, Stored | None], unfit: list[Repeats]) -> None:
         self.definition, self.id = definition, id
+        self.unfit = unfit  # the versions with which this call was tried in vain
         self.namespace = definition.app.namespace
         self.effects = Effects(definition, stored)
         self.states = States(definition, stored)
@@ -62,7 +65,7 @@ class Call:
         if self.run is None:
             if self.states.is_damaged:
                 raise Damaged
-            self.run, self._kept = self._kept or resume(self.definition, self.id, journal), None
+            self.run, self._kept = self._kept or resume(self.definition, self.id, journal, unfit=self.unfit), None
             self.run.effects = self.effects
         return self.run
 
@@ -70,6 +73,8 @@ class Call:
         """The answer of the call, after which the run waits in the cache."""
         states, run = self.states, self.run or self._kept
         self.note_status()
+        if run and self.definition.app.names_mistakes and len(run.attempts) < _SHORT_RUN:  # or each call would walk a whole fan-out
+            refuse_set_loops(branch for index in run.attempts for branch in run.open[index]._waiters)
         if run and run.requests:
             _requests.overlap(run)
         if run:

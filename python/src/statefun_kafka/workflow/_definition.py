@@ -21,6 +21,7 @@ from ._call import Call
 from ._journal import Retry, Wake, digest, states_class
 from ._messages import Cancel, Result, Status
 from ._mistakes import watch
+from ._order import Repeats
 from ._routing import answer_call
 from ._values import kinds_of, name_of
 from ._versions import Code, start_classes, versions_of
@@ -95,11 +96,16 @@ class Definition(Bound):
         return found
 
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
-        """Answers a call. The journal is replayed at most once, however many messages the call has."""
-        if not self.app.names_mistakes:
-            return answer_call(Call(self, id, states), messages)
-        with self.watched():
-            return answer_call(Call(self, id, states), messages)
+        """Answers a call. Its journal is replayed once for all of its messages."""
+        unfit: list[Repeats] = []
+        while True:  # When no version is left, resume raises a plain Misfit.
+            try:
+                if not self.app.names_mistakes:
+                    return answer_call(Call(self, id, states, unfit), messages)
+                with self.watched():
+                    return answer_call(Call(self, id, states, unfit), messages)
+            except Repeats as error:
+                unfit.append(error)
 
     def watched(self) -> AbstractContextManager[None]:
         """Within it, code that would not replay is an error, if the application asks for that."""

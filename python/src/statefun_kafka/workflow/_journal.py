@@ -109,7 +109,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     error: str = ""  # of the last attempt that was repeated
     took: int = 0  # the milliseconds of the last attempt
     key: str = ""  # the name of which its key comes, if that is another one: see _keys
-    arguments: str = ""  # a digest of all arguments of a step function within a gather, which only a retry compares
+    arguments: str = ""  # a digest of all arguments of a step function, which no replay compares
     held: bool = False  # the limit of a gather has kept its first attempt back
     retry: str = ""  # in a history, what a retry from the failed step does with it, whatever its turn is: see _branches
     aside: dict[str, Entry] | None = None  # in the line of the start, Journal.aside

@@ -7,21 +7,23 @@ from __future__ import annotations
 
 import asyncio
 import dis
+import gc
 import os
 import random
 import socket
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from datetime import date
 from types import FrameType
 from typing import Any
+from uuid import UUID
 from weakref import WeakValueDictionary
 
 from .._app.steps import StepFunction
 from .._codec.invalid import PACKAGE, package_of
-from ._tasks import RUNS_BRANCHES, Step, running_place
+from ._tasks import RUNS_BRANCHES, Step, Task, running_place
 
 _CLOCK = "reads the wall clock, which is different in a replay: write wf.now()"
 _SLEEP = "does not wait durably: write await wf.sleep(…), wf.gather(…) or with wf.timeout(…)"
@@ -49,6 +51,8 @@ _seeded: WeakValueDictionary[int, random.Random] = WeakValueDictionary()  # thos
 _CLIENTS = ("http.client", "urllib.request", "requests.api", "requests.sessions", "httpx._api", "httpx._client", "aiohttp.client")
 _MODULES = dict.fromkeys((*_CLIENTS, "socket", "subprocess", "smtplib"), _OUTSIDE)
 
+_SET_ITERATOR = type(iter({0}))
+
 _CALL, _TEXT, _EQUAL = StepFunction.__call__.__code__, Step.__str__.__code__, Step.__eq__.__code__
 
 # What these do on behalf of the code does not reach it.
@@ -64,6 +68,18 @@ def watch() -> Iterator[None]:
         yield
     finally:
         sys.setprofile(None)
+
+
+def refuse_set_loops(branches: Iterable[Task]) -> None:
+    """Fails if a waiting branch is within a loop over a set of texts, whose order is another one in each process."""
+    for branch in branches:
+        code: Any = branch.code
+        while frame := getattr(code, "cr_frame", None):
+            # Only the garbage collector shows the iterator of a loop, and the set of that iterator.
+            sets = gc.get_referents(*(each for each in gc.get_referents(code) if type(each) is _SET_ITERATOR))
+            if any(len(each) > 1 and not all(isinstance(item, int | UUID) for item in each) for each in sets):
+                raise TypeError(f"{running_place(frame)}: in a workflow, a loop over a set has another order in a replay: write sorted(…)")
+            code = code.cr_await
 
 
 def _look(frame: FrameType, event: str, called: Any) -> None:

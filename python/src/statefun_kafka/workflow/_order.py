@@ -1,8 +1,8 @@
 """Finds uses of one step function that have traded places, so that each would get the result of another.
 
-Arguments may change under a run, so a journal has no digest of them. It has a mark of the small ones, such as ids and amounts. Other marks
+Arguments may change under a run, so a replay compares only a mark of the small ones, such as ids and amounts. Other marks
 are an edit. The same marks in another order are another order. A mark that has moved to another use can be either: a use was inserted or
-removed, or the amounts 10 and 20 have become 20 and 40. So that is only a doubt.
+removed, or the amounts 10 and 20 have become 20 and 40. So that is only a doubt, until a new use would repeat the work of such a use.
 """
 
 from __future__ import annotations
@@ -10,11 +10,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from decimal import Decimal
 from enum import Enum
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 from zlib import crc32
 
 from .._app.log import is_new_failure, log
+from ._messages import Misfit
+
+if TYPE_CHECKING:
+    from ._versions import Version
 
 _LONGEST_TEXT = 200
 _MOST_FIELDS = 16
@@ -42,6 +46,14 @@ def _text(value: Any) -> str:
     return str(value) if type(value) in _NUMBERS or isinstance(value, Enum) else ""
 
 
+class Repeats(Misfit):
+    """A version has fitted the journal, and would now run a step once more whose result it has given to another use."""
+
+    def __init__(self, cause: str, version: Version) -> None:
+        super().__init__(cause)
+        self.version = version
+
+
 class Changes:
     """The uses of one step function that have another mark than they had."""
 
@@ -49,6 +61,7 @@ class Changes:
         self._surplus: dict[int, int] = {}
         self.lost: set[int] = set()
         self._gained: set[int] = set()
+        self.done: dict[str, str] = {}  # their names, by the digests of the arguments that they had
 
     def add(self, had: int, has: int) -> bool:
         """Notes such a use, and says whether a mark has moved between it and another one."""

@@ -68,7 +68,7 @@ class _Rerun(Run):
 
 def _rerun(call: Call, journal: Journal) -> _Rerun:
     call.close()
-    run = resume(call.definition, call.id, journal, _Rerun)
+    run = resume(call.definition, call.id, journal, _Rerun, unfit=call.unfit)
     assert isinstance(run, _Rerun)
     call.run, run.effects = run, call.effects
     return run

@@ -15,7 +15,7 @@ from .._serve.place import place_of
 from ._api import Workflow
 from ._journal import Journal, Packed
 from ._messages import Misfit
-from ._order import warn
+from ._order import Repeats, warn
 from ._run import Run
 from ._values import FORCE, Kinds, ValueMisfit, for_journal, kinds_of
 
@@ -129,12 +129,14 @@ def _begin(definition: Definition, id: str, journal: Journal, effects: Effects, 
     return run
 
 
-def resume(definition: Definition, id: str, journal: Journal, kind: type[Run] = Run) -> Run:
+def resume(definition: Definition, id: str, journal: Journal, kind: type[Run] = Run, *, unfit: Sequence[Repeats] = ()) -> Run:
     """The run in the first version that fits its journal. A replay has no effect, so it is safe to try.
 
-    A version with a doubt comes last: see _order.
+    A version with a doubt comes last, and those in unfit are left out: see _order.
     """
-    causes, versions = [], list(definition.versions)
+    causes = [str(each) for each in unfit]
+    versions = [version for version in definition.versions if all(each.version is not version for each in unfit)]
+    count = len(versions)
     stored = [journal.start, *(each.result for each in journal.steps if each.result)] if journal.pages or definition.versions[1:] else []
     before = [(each, each.value, each.data, each.added) for each in stored]
     for tried, version in enumerate(versions):
@@ -144,7 +146,7 @@ def resume(definition: Definition, id: str, journal: Journal, kind: type[Run] = 
         except Exception as error:
             causes.append(_cause(error, version))
         else:
-            if not run.doubt or len(versions) == 1 or tried >= len(definition.versions):
+            if not run.doubt or count == 1 or tried >= count:
                 break
             versions.append(version)
         run.tasks.close()
