@@ -111,7 +111,7 @@ class Attempts:
     async def _take_place(self, step: Declaration) -> asyncio.Semaphore:
         places = self._places.get(step.name) or self._places.setdefault(step.name, asyncio.Semaphore(step.concurrent))
         try:
-            async with asyncio.timeout(_PLACE_WAIT if places.locked() else None):
+            async with asyncio.timeout(_PLACE_WAIT) if places.locked() else contextlib.nullcontext():
                 await places.acquire()
         except TimeoutError:
             raise Busy(f"concurrent={step.concurrent} is reached in this process, where threads count also after their time-out") from None

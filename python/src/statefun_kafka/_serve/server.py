@@ -341,6 +341,7 @@ class Server:
         self._left = asyncio.Event()  # a connection has ended
         self.names: list[str] = getattr(handler, "names", list)()
         self._watch = self.loop.call_later(_IDLE, self._look)
+        _collect_seldom(handler)
 
     def connection(self) -> Connection:
         """Makes the protocol of a new connection."""
@@ -395,7 +396,6 @@ def default_drain(handler: Handler) -> float:
 async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, tokens: Tokens | None, drain: float = DRAIN) -> None:
     """Serves functions until the event, and ends when the last call has."""
     server = Server(handler, tokens=tokens)
-    _collect_seldom(handler)
     listening = await server.loop.create_server(server.connection, sock=listener)
     host, port = listener.getsockname()[:2]
     log.info("%s: served at http://%s:%d", ", ".join(server.names), f"[{host}]" if ":" in host else host, port)
