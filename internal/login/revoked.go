@@ -11,8 +11,9 @@ const (
 	revokedOften  = 3
 	revokedWithin = 10 * time.Minute
 
-	// RevokedCause and RevokedAdvice explain a log-in whose tokens are revoked again and again.
-	RevokedCause  = "the token server probably ends a client's token when it gives out the next one, so workers or programs with one clientId revoke each other's tokens"
+	// RevokedCause explains a log-in whose tokens are revoked again and again.
+	RevokedCause = "the token server probably ends a client's token when it gives out the next one, so workers or programs with one clientId revoke each other's tokens"
+	// RevokedAdvice says what to do about it.
 	RevokedAdvice = "Give each worker its own clientId, or let one program fetch the token and give it to all workers in tokenFile; " +
 		"until then calls and requests are slow, and each worker fetches up to one token a second"
 )

@@ -20,7 +20,7 @@ import (
 var typed = []string{
 	"src", "tests/typed.py", "../examples/cart-python", "../examples/order-python", "../test/chaos/function.py", "../test/bench/function/own_sdk.py",
 	"../examples/billing-python/billing", "../examples/billing-python/main.py", "../examples/billing-python/services.py", "../examples/trip-python",
-	"../examples/time-python", "../examples/agent-python", "../examples/revenue-python",
+	"../examples/time-python", "../examples/revenue-python",
 }
 
 func main() {
@@ -49,9 +49,13 @@ func lint() error {
 		}
 		return nil
 	}
+	mypy := func(paths ...string) error {
+		return run("python", append([]string{"mypy", "--strict", "--cache-dir", filepath.Join(cache, "statefun-kafka", "mypy-own")}, paths...)...)
+	}
 	return errors.Join(
 		run(".", "ruff", "check", "--no-cache"),
 		run(".", "ruff", "format", "--check", "--no-cache", "--exclude", "*.md"),
-		run("python", append([]string{"mypy", "--strict", "--cache-dir", filepath.Join(cache, "statefun-kafka", "mypy-own")}, typed...)...),
+		mypy(typed...),
+		mypy("src", "../examples/agent-python"), // One run takes no two modules that are called services.
 	)
 }
