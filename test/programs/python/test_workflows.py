@@ -13,22 +13,28 @@ import released
 import trip_released as travel
 import trip_today
 from released.testing import TestKit
-from released.workflow import Cancel, Result, Status
+from released.workflow import Cancel, Misfit, Result, Status
 
 THEN, NOW = travel.app, trip_today.app
 
 
 class Worker(TestKit):
-    """Gives each call to the next one of the applications."""
+    """Gives each call to the next one of the applications. The starter begins the run, and so chooses the format of its journal."""
 
-    def __init__(self, apps: Iterator[Any]) -> None:
+    def __init__(self, starter: Any, apps: Iterator[Any]) -> None:
         super().__init__(THEN)
-        self.apps, self.calls = apps, 0
+        self.starter, self.apps, self.calls, self.refusals = starter, apps, 0, 0
 
     def _run(self, body: bytes) -> bytes:
-        self._handler = next(self.apps)
+        begins = b"/Book" in body and b"workflow/Journal" not in body and b"workflow/Ended" not in body
+        self._handler = self.starter if begins else next(self.apps)
         self.calls += 1
         try:
+            return super()._run(body)
+        except Misfit as error:  # A worker repeats the call until a new server gets it.
+            assert "upgrade the package" in str(error)
+            self.refusals += 1
+            self._handler = NOW
             return super()._run(body)
         finally:
             self._handler = THEN
@@ -61,8 +67,7 @@ def play(kit: Worker, story: str) -> dict[str, Any]:
     }
 
 
-@pytest.mark.parametrize(("first", "second"), [(THEN, NOW), (NOW, THEN)], ids=["upgrade", "rollback"])
-@pytest.mark.parametrize(
+stories = pytest.mark.parametrize(
     ("story", "status", "paths"),
     [
         ("approval", 200, ["charges"]),
@@ -73,11 +78,32 @@ def play(kit: Worker, story: str) -> dict[str, Any]:
         ("refund", 422, ["charges", "refunds"]),
     ],
 )
+changes = pytest.mark.parametrize(("first", "second"), [(THEN, NOW), (NOW, THEN)], ids=["upgrade", "rollback"])
+
+
+def workers(starter: Any, first: Any, second: Any, calls: int) -> Iterator[Worker]:
+    """One for each call at which the package can change, and one with which it changes at every call."""
+    for before in range(calls):
+        yield Worker(starter, itertools.chain([first] * before, itertools.repeat(second)))
+    yield Worker(starter, itertools.cycle([first, second]))
+
+
+@changes
+@stories
 def test_the_package_can_change_at_each_call(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
-    alone = Worker(itertools.repeat(THEN))
-    want = play(alone, story)
+    want = play(alone := Worker(THEN, itertools.repeat(THEN)), story)
     assert [each for each, _ in want["answers"]] == [status] * 3
     assert [path for path, _ in want["requests"]] == paths
-    for calls in range(alone.calls):
-        assert play(Worker(itertools.chain([first] * calls, itertools.repeat(second))), story) == want, f"after {calls} calls"
-    assert play(Worker(itertools.cycle([first, second])), story) == want
+    for worker in workers(THEN, first, second, alone.calls):
+        assert (play(worker, story), worker.refusals) == (want, 0)
+
+
+@changes
+@stories
+def test_the_release_leaves_a_new_run_to_the_new_package(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
+    want = play(alone := Worker(NOW, itertools.repeat(NOW)), story)
+    assert want | {"requests": []} == play(Worker(THEN, itertools.repeat(THEN)), story) | {"requests": []}  # a new run has other keys
+    assert ([path for path, _ in want["requests"]], want["answers"][0][0]) == (paths, status)
+    for worker in workers(NOW, first, second, alone.calls):
+        assert play(worker, story) == want
+    assert worker.refusals

@@ -234,6 +234,7 @@ class Ended(msgspec.Struct, omit_defaults=True):
     run: str = ""
     first: str = ""  # as in Journal
     cancel: bool = False  # a Cancel has come, and has not been the cause of the end
+    failure: Packed | None = None  # the result with its exception's class and attributes, which an older SDK would show to web clients
     ends: list[End] = []  # of all runs that have ended in the call that wrote it
 
     def explained(self, reason: str) -> str:

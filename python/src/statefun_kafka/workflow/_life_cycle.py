@@ -13,7 +13,7 @@ from ._call import Call
 from ._failures import failure_of
 from ._journal import CANCEL, FORMAT, NO_JSON, End, Ended, Inbox, Journal, Packed, digest
 from ._keys import key_of
-from ._messages import Cancelled, Failed, Misfit
+from ._messages import Cancelled, Failed, Failure, Misfit
 from ._run import Run
 from ._values import pack
 from ._versions import new_run
@@ -114,6 +114,8 @@ def end(call: Call, journal: Journal, how: str, value: Any) -> None:
     ended = Ended(
         how, at, journal.asked, result, shown=call.run.shown_json() if call.run else NO_JSON, run=journal.run, first=journal.first
     )
+    if how != "done" and value.raised:
+        ended.result, ended.failure = pack(Failure(reason), call.namespace), result
     ended.cancel = how != "cancelled" and (journal.cancelled or (run is not None and run.tasks.cancelled))
     summary = End(journal.run, how, at, journal.began, journal.epoch, ended.explained(reason), run.version.name if run else "", step)
     summary.steps, summary.cancel, summary.first = len(journal.steps), ended.cancel, journal.first

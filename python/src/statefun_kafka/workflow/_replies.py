@@ -45,7 +45,7 @@ def join(call: Call, caller: Caller | None) -> None:
     """Gives the caller the result, now or at the end."""
     journal, ended = call.states.journal, call.states.ended
     if ended:
-        tell(call, caller, ended.result, 200 if ended.state == "done" else 422)
+        tell(call, caller, ended.failure or ended.result, 200 if ended.state == "done" else 422)
     elif journal is None:
         fail(call, caller, "there is no such run, or its result is no longer kept", 404)
     elif caller and not is_deadlock(call, caller):
