@@ -80,6 +80,23 @@ func TestRecordsThatCrossWaitForAFullPartition(t *testing.T) {
 	})
 }
 
+// The group chooses the partition that moves, so the test fills each of the two.
+func TestATopicStopsWaitingForAFullPartitionThatHasMoved(t *testing.T) {
+	for from := range int32(2) {
+		virtual.Subtest(t, fmt.Sprint("from partition ", from), func(t *testing.T) {
+			l := newTableLab(t, tableModule(fmt.Sprintf("  limits: {pending: %d}\n", crossingLimit)))
+			l.up()
+			c := crossing{lab: l, owner: l, from: from, id: idIn(1-from, 2, 0)}
+			l.operator(c.id, control.Change{Action: control.ActionPause})
+			c.fill("in")
+			if w2, near, _ := (&shop{lab: l}).second(); near == from {
+				c.owner = w2
+			}
+			c.resume(crossingRecords)
+		})
+	}
+}
+
 func TestOnlyTheRecordsForAFullPartitionBecomeDeadLetters(t *testing.T) {
 	withCrossing(t, "dead-letter", func(t *testing.T, c crossing) {
 		c.fill("in")

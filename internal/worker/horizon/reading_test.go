@@ -33,7 +33,8 @@ func TestAnotherWorkerReadsWhatAnOwnerTells(t *testing.T) {
 		}
 		found := positions(Question{Mailbox: "mailbox", Partitions: 1}, all, offsets)
 		for i, s := range owner.Sources() {
-			if want := (Position{Offset: s.Next(), Throttled: g.telling.throttled[s], Commit: "w/1"}); found[all[i]] != want {
+			want := Position{Offset: s.Next(), Done: offsets[all[i]].At, Throttled: g.telling.throttled[s], Commit: "w/1"}
+			if found[all[i]] != want {
 				t.Errorf("%v is at %+v, want %+v", all[i], found[all[i]], want)
 			}
 		}
