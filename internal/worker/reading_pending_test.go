@@ -80,15 +80,16 @@ func TestRecordsThatCrossWaitForAFullPartition(t *testing.T) {
 	})
 }
 
-// The group chooses the partition that moves, so the test fills each of the two.
+// The group chooses the partition that moves, so the test fills each of the two. The program routes the records, so they may be for any function.
 func TestATopicStopsWaitingForAFullPartitionThatHasMoved(t *testing.T) {
 	for from := range int32(2) {
 		virtual.Subtest(t, fmt.Sprint("from partition ", from), func(t *testing.T) {
-			l := newTableLab(t, tableModule(fmt.Sprintf("  limits: {pending: %d}\n", crossingLimit)))
+			l := newFilled(t, setting{partitions: 2}, relay)
+			l.module.Application.Limits.PendingBytes = crossingLimit
 			l.up()
 			c := crossing{lab: l, owner: l, from: from, id: idIn(1-from, 2, 0)}
 			l.operator(c.id, control.Change{Action: control.ActionPause})
-			c.fill("in")
+			c.fill(filled)
 			if w2, near, _ := (&shop{lab: l}).second(); near == from {
 				c.owner = w2
 			}
