@@ -30,6 +30,7 @@ class Attempts(NamedTuple):
 
     function: StepFunction[..., Any]
     arguments: bytes
+    given: int  # their mark
     cancels: int  # how many had come when the step began
     spared: bool  # it cleans up, or is shielded
 
@@ -53,14 +54,14 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
             arguments = function.declaration.arguments(args, dict(kwargs))  # now, because the code may change them before the next attempt
         except Exception as error:  # a later replay would not raise it, so the code must not catch it
             raise run.tasks.abort(error) from None
-        run.attempts[index] = Attempts(function, arguments, run.tasks.cancels, run.tasks.spares())
+        run.attempts[index] = Attempts(function, arguments, given, run.tasks.cancels, run.tasks.spares())
         run.argument_bytes += len(arguments)
         if not run.replaying:
             run.journal.raise_format()
             entry.arguments = digest(arguments)
-            if function.label in run.marks:
-                _compare_new(run, run.marks[function.label], entry)
             if not (run.journal.aside and run.reuses(index, step._kinds)):
+                if run.marks or run.journal.aside:
+                    _compare_new(run, function.label, entry)
                 mark = _withdrawn_with(run, index)
                 run.perform(index, lambda ctx, tag: function.declaration.request(ctx, arguments, ctx.message.id, 1, tag, mark))
         elif entry.held:  # unless a gather holds it again, because its limit may have been edited
@@ -68,18 +69,34 @@ def begin(run: Run, function: StepFunction[..., Any], args: tuple[Any, ...], kwa
     return step
 
 
-def _compare_new(run: Run, changes: Changes, entry: Entry) -> None:
-    if other := changes.done.get(entry.arguments):
+def _use_that_had(run: Run, label: str, arguments: str) -> str:
+    """The name of a changed use whose last attempt had the arguments with this digest."""
+    names = run.marks[label].names.get(arguments, ()) if label in run.marks else ()
+    entries = (run.journal.steps[run.steps[name]._index] for name in names)
+    return next((each.name for each in entries if each.arguments == arguments and not each.held), "")
+
+
+def _put_aside(run: Run, label: str, arguments: str) -> dict[str, str]:
+    """The names, by their keys, of the uses with such arguments whose results a retry keeps for other branches."""
+    aside = run.journal.aside.values() if run.journal.aside and run.version.compares_values else ()
+    return {each.key: each.name for each in aside if each.arguments == arguments and f"{each.name} #".startswith(f"run {label} #")}
+
+
+def _compare_new(run: Run, label: str, entry: Entry) -> None:
+    other = _use_that_had(run, label, entry.arguments)
+    if not other and (aside := _put_aside(run, label, entry.arguments)):
+        other = next((aside[each.key] for each in run.journal.steps if each.key in aside and each.arguments != entry.arguments), "")
+    if other:
         cause = f'"{entry.name}" would repeat "{other}", which now has other arguments, as after an inserted use or in a loop over a set'
         raise run.tasks.abort(Repeats(f"{running_place(sys._getframe())}: {cause}", run.version))
-    if not run.doubt and entry.given in changes.lost:
+    if not run.doubt and label in run.marks and entry.given in run.marks[label].lost:
         _doubt(run, entry)
         warn(run.definition.name, run.id, run.doubt)
 
 
 def _note_change(run: Run, label: str, entry: Entry, given: int) -> None:
     changes = run.marks.setdefault(label, Changes())
-    changes.done[entry.arguments] = entry.name
+    changes.names.setdefault(entry.arguments, []).append(entry.name)
     if changes.add(entry.given, given) and not run.doubt:
         _doubt(run, entry)
     if changes.is_reordered():
@@ -103,8 +120,20 @@ def request_released(run: Run) -> None:
 def request(run: Run, index: int) -> None:
     """Makes the request of the present attempt."""
     (function, arguments, *_), entry = run.attempts[index], run.journal.steps[index]
+    if (sent := digest(arguments)) != entry.arguments:
+        _change_arguments(run, index, sent)
     ctx = run.context(index)
     function.declaration.request(ctx, arguments, ctx.message.id, entry.failures + 1, run.journal.tag(index), _withdrawn_with(run, index))
+
+
+def _change_arguments(run: Run, index: int, sent: str) -> None:
+    """The result will belong to the arguments of this attempt. They must not be those of work that another use has done."""
+    entry, attempts = run.change(index), run.attempts[index]
+    label = attempts.function.label
+    if other := _use_that_had(run, label, sent) or min(_put_aside(run, label, sent).values(), default=""):
+        cause = f'"{entry.name}" would repeat "{other}", whose arguments it now has, as after an inserted or removed use'
+        raise Repeats(f"{run.version.place}: {cause}", run.version)
+    entry.given, entry.arguments = attempts.given, sent
 
 
 def _withdrawn_with(run: Run, index: int) -> str:

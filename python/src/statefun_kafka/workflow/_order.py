@@ -61,7 +61,7 @@ class Changes:
         self._surplus: dict[int, int] = {}
         self.lost: set[int] = set()
         self._gained: set[int] = set()
-        self.done: dict[str, str] = {}  # their names, by the digests of the arguments that they had
+        self.names: dict[str, list[str]] = {}  # by the digests of the arguments that they had
 
     def add(self, had: int, has: int) -> bool:
         """Notes such a use, and says whether a mark has moved between it and another one."""

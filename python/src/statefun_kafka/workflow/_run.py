@@ -47,6 +47,7 @@ _MOST_CANCELS = 1000  # code that has ignored so many ignores the next one too, 
 _MOST_WAITS = 5  # in a status
 
 _NAME, _DONE = attrgetter("name"), attrgetter("done")
+_BEGUN = attrgetter("name", "turn", "input", "arguments")
 
 
 class Run:
@@ -127,7 +128,7 @@ class Run:
             if index == len(entries):
                 entries.append(new)
                 self._recorded[new.name] = index
-            elif (old := entries[index]).done or (old.name, old.turn, old.input) != (new.name, new.turn, new.input):
+            elif (old := entries[index]).done or _BEGUN(old) != _BEGUN(new):
                 if old != new:
                     return False
                 continue
