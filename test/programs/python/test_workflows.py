@@ -32,7 +32,8 @@ class Worker(TestKit):
         try:
             return super()._run(body)
         except Misfit as error:  # A worker repeats the call until a new server gets it.
-            assert "upgrade the package" in str(error)
+            if "upgrade the package" not in str(error):
+                raise
             self.refusals += 1
             self._handler = NOW
             return super()._run(body)
