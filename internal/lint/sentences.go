@@ -30,6 +30,7 @@ var textReaders = map[string]string{
 	"statefun/internal/lenient/time.go":          "durations as Python prints them",
 
 	// These look for a name or a mark that has a space in it, whatever sentence is around it.
+	"internal/admin/adminapi/workers.go":          "the end of a key of the module",
 	"internal/cli/advice.go":                      "the names of commands",
 	"internal/cli/reference.go":                   "the mark before the generated part of a page",
 	"internal/cli/serve/devrestart.go":            "the name of a part of the module",
