@@ -131,7 +131,7 @@ func TestALostAnswerToEndTxnIsLookedUp(t *testing.T) {
 				if err == nil {
 					first.hideNextCommit()
 				} else {
-					first.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: err})
+					first.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: err, When: first.sentEndTxn})
 				}
 				first.put("in", 0, id, "r0")
 				first.expect(id, "1:r0")

@@ -258,13 +258,21 @@ func TestACleanStopCommitsWhatIsAppliedAndGivesUpAHangingFunction(t *testing.T) 
 func (l *lab) hideNextCommit() {
 	var asked atomic.Int64
 	network := l.network
-	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError, When: func(kmsg.Request) bool {
+	l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError, When: func(r kmsg.Request) bool {
+		if !l.sentEndTxn(r) {
+			return false
+		}
 		first := asked.Add(1) == 1
 		if first {
 			network.breakAll()
 		}
 		return !first
 	}})
+}
+
+// sentEndTxn reports whether an EndTxn request is this worker's. The broker's faults strike all workers, and another one may commit at any time.
+func (l *lab) sentEndTxn(r kmsg.Request) bool {
+	return strings.HasPrefix(r.(*kmsg.EndTxnRequest).TransactionalID, "app-"+l.name+"-")
 }
 
 func TestOnRedpandaTheOffsetsOfTwoTransactionsAreNeverPending(t *testing.T) {
