@@ -191,6 +191,9 @@ async def test_a_stop_waits_for_a_step_whose_worker_has_gone():
     ("answer", "waits", "final"),
     [
         *((sf.Answer(status=status), True, False) for status in (400, 401, 421, 503)),
+        (sf.Answer(status=503, text="reset reason: remote connection failure"), True, False),
+        (sf.Answer(status=503, text="reset reason: connection termination"), False, False),
+        (sf.Answer(status=408), False, False),
         *((each, False, False) for each in (sf.Answer(status=504), sf.Answer(error="connection"), sf.Answer(status=200, text="<html>"))),
         *((each, False, True) for each in (sf.Answer(status=413), sf.Answer(error="ended"), sf.Answer(status=200, error="too-large"))),
     ],

@@ -68,6 +68,21 @@ func TestAnOutageFailsNoneOfAFewRequests(t *testing.T) {
 	}
 }
 
+// Requests that make their server crash would be paid for without end.
+func TestAConnectionThatBreaksBehindAProxyCountsAsAnAttempt(t *testing.T) {
+	for reason, want := range map[string]int{"connection termination": 3, "remote reset": 3, "remote connection failure": 0, "overflow": 0} {
+		inTime(t, with(func(e *module.HTTPEgress) { e.MaxAttempts = 5 }), nil, func(w http.ResponseWriter, _ *http.Request, _ int) {
+			http.Error(w, "reset reason: "+reason, http.StatusServiceUnavailable)
+		}, func(b *server, l *loop) {
+			l.sendFromMany(3)
+			pass(10 * time.Minute)
+			if l.ended() != want || want > 0 && b.calls() != 15 {
+				t.Errorf("%s: %d requests have ended after %d calls, want %d", reason, l.ended(), b.calls(), want)
+			}
+		})
+	}
+}
+
 // It waits also with no more than one attempt, since nothing of it was sent.
 func TestARequestThatFindsNoServerWaitsForOne(t *testing.T) {
 	inTime(t, with(func(e *module.HTTPEgress) { e.MaxAttempts = 1 }), func(b *server, l *loop) {

@@ -40,9 +40,17 @@ func (o *outcome) turnedAway() bool {
 // The other numbers are Cloudflare's for a server to which it gets no connection.
 var nobodyThere = []int{http.StatusBadGateway, http.StatusServiceUnavailable, 521, 522, 523, 525, 526, 529, 530}
 
+// brokeBehindProxy finds the words of a 503 with which Envoy, and so Istio, says that the connection broke after it had passed the request on.
+var brokeBehindProxy = regexp.MustCompile(`reset reason: (connection termination|remote reset)`)
+
 // reached reports whether a failed attempt has got as far as the service's work, which may cost money each time.
 func (o *outcome) reached() bool {
-	return !o.turnedAway() && !slices.Contains(nobodyThere, o.status)
+	return !o.turnedAway() && (!slices.Contains(nobodyThere, o.status) || o.says(brokeBehindProxy))
+}
+
+// says reports whether the beginning of the body has the words.
+func (o *outcome) says(words *regexp.Regexp) bool {
+	return words.Match(o.body[:min(len(o.body), errorBytes)])
 }
 
 // inconclusive reports whether an outcome is only about its own attempt. It looks like a refusal, but does not tell what became of an earlier
@@ -59,7 +67,7 @@ var stillRuns = regexp.MustCompile(`(?i)key.in.use|in.?progress|is outstanding|b
 
 // ordinaryConflict reports whether an answer is a 409 with no sign that an earlier attempt still runs.
 func (o *outcome) ordinaryConflict() bool {
-	return o.status == http.StatusConflict && o.wait == 0 && !stillRuns.Match(o.body[:min(len(o.body), errorBytes)])
+	return o.status == http.StatusConflict && o.wait == 0 && !o.says(stillRuns)
 }
 
 // repeats reports whether another attempt is worth making. Doubt is that of the request.

@@ -47,7 +47,8 @@ _LONGEST_PAUSE = 60  # seconds between two attempts
 _NOT_RUN_PAUSE = timedelta(seconds=5)
 
 # With these statuses a server or a proxy says that it has not run the step. An SDK without steps answers 400.
-_NOT_RUN = frozenset((301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 407, 408, 421, 429, 503))
+_NOT_RUN = frozenset((301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 407, 421, 429, 503))
+_BROKE_BEHIND_PROXY = re.compile("reset reason: (connection termination|remote reset)")  # in a 503 of Envoy, after which it may have run
 _TOO_LARGE = 413
 
 _REQUEST = value_head("statefun.http/Request")
@@ -263,7 +264,8 @@ class StepFunction(Generic[P, T]):
 def _unreported(answer: Answer) -> Outcome:
     """The outcome of a request for which the server has sent no report."""
     said = answer.error or f"status {answer.status} {short(answer.text or '')}".strip()
-    if answer.status in _NOT_RUN:  # A deployment or an operator mends this, so the run waits as it would for a function.
+    if answer.status in _NOT_RUN and not _BROKE_BEHIND_PROXY.search(answer.text or ""):
+        # A deployment or an operator mends this, so the run waits as it would for a function.
         return Outcome(error=f"the server of the functions has not run it: {said}", busy=_NOT_RUN_PAUSE)
     if answer.status == _TOO_LARGE:
         return Outcome(error=f"its arguments are too large for the server of the functions, or for a proxy before it: {said}", final=True)
