@@ -48,6 +48,7 @@ type runDetails struct {
 	LastStep    string            `json:"lastStep,omitempty"`          // of a run that has ended: the step that failed, or else the last one
 	Retries     int               `json:"retries,omitempty"`
 	EarlyCancel bool              `json:"cancelWaits,omitempty"` // a Cancel is kept for the start
+	Cancel      string            `json:"cancel,omitempty"`      // tells of a Cancel that the state does not show
 	Earlier     string            `json:"earlierRun,omitempty"`  // the state of an earlier run that --history shows
 	Older       []workflow.Row    `json:"olderRuns,omitempty"`   // the failed runs of a queue that --run shows
 }
@@ -144,6 +145,7 @@ func detailsOf(run *workflow.Run, address *control.Address) *runDetails {
 	d := &runDetails{Function: address.Function, ID: address.ID, State: workflow.Running, Failure: address.Failure, Steps: run.Timeline()}
 	d.Paused, d.Inputs = address.Status == control.StatusPaused, address.WaitingInputs
 	d.Signals, d.Starts = run.Unread()
+	d.EarlyCancel, d.Cancel = run.CancelWaits(), run.CancelNote()
 	if j := run.Current(); j != nil {
 		d.Began, d.Start, d.Retries, d.Version, d.LastStep = workflow.Time(j.Began), j.Start, j.Epoch, j.End.Version, j.End.Step
 	}
@@ -161,7 +163,7 @@ func detailsOf(run *workflow.Run, address *control.Address) *runDetails {
 		d.Signals += ended.Unread
 		return d
 	case run.Journal == nil:
-		d.State, d.EarlyCancel = workflow.NotStarted, run.CancelWaits()
+		d.State = workflow.NotStarted
 		return d
 	}
 	if status := run.Status; status != nil {
@@ -175,10 +177,7 @@ func detailsOf(run *workflow.Run, address *control.Address) *runDetails {
 
 func (s *session) printRun(at protocol.Address, d *runDetails) error {
 	fmt.Fprintf(s.Out, "%s: %s\n\n", wording.AddressWord(at.String()), cli.QuoteUnprintable(d.State))
-	var failure, paused, cancel, earlier string
-	if d.EarlyCancel {
-		cancel = "it is kept, and will cancel the run at its start"
-	}
+	var failure, paused, earlier string
 	if d.Earlier != "" {
 		earlier = d.Earlier + ", see " + s.nextCommand("workflows", "show", wording.Address(at.String()), "--history")
 	}
@@ -191,7 +190,7 @@ func (s *session) printRun(at protocol.Address, d *runDetails) error {
 	for _, fact := range [][2]string{
 		{"version", d.Version}, {"began", dateAndAge(d.Began)}, {"start", d.Start.Text()}, {"waits for", strings.Join(d.Waits, ", ")},
 		{"since", dateAndAge(d.Since)}, {"shows", string(d.Shown)}, {"ended", dateAndAge(d.Ended)}, {"result", d.Result.Text()},
-		{"ended at step", d.LastStep}, {"retries", cli.BlankIfZero(d.Retries)}, {"earlier run", earlier}, {"early Cancel", cancel},
+		{"ended at step", d.LastStep}, {"retries", cli.BlankIfZero(d.Retries)}, {"earlier run", earlier}, {"Cancel", d.Cancel},
 		{"unread signals", cli.BlankIfZero(d.Signals)}, {"queued starts", cli.BlankIfZero(d.Starts)},
 		{"paused", paused}, {"messages wait", cli.BlankIfZero(d.Inputs)}, {"failing", failure},
 	} {

@@ -128,3 +128,25 @@ func testCancelSaysHowToGetPastTheMessagesOfAMisfit(t *testing.T) {
 		t.Errorf("the document is %v", found)
 	}
 }
+
+func TestShowHidesNoCancel(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		kept := []byte(`{"signals":[{"type":"statefun.workflow/Cancel","value":{}}]}`)
+		app.SetState(clitest.Cart("early"), "early", workflow.InboxType, kept)
+		app.SetState(clitest.Cart("between"), "early", workflow.InboxType, kept)
+		hasEnded(app, "between", "done", 500)
+		app.SetState(clitest.Cart("done"), "ended", workflow.EndedType, []byte(`{"state":"done","cancel":true}`))
+		app.SetState(clitest.Cart("failed"), "history", workflow.HistoryType, []byte(`{"format":2,"end":{"state":"failed","cancel":true}}`))
+		app.SetState(clitest.Cart("restarted"), "journal", workflow.JournalType, []byte(`{"format":2,"cancelled":true}`))
+		for id, want := range map[string]string{
+			"early": "at its start", "between": "the next run", "done": "has not ended", "failed": "has not ended", "restarted": "has not ended",
+		} {
+			out, _ := app.Run(clitest.ExitOK, "workflows", "show", "shop/cart", id)
+			clitest.HasInOrder(t, out, "Cancel:", want)
+			if signals := app.RunJSON(clitest.ExitOK, "workflows", "show", "shop/cart", id)["unreadSignals"]; signals != 0. {
+				t.Errorf("%s has %v unread signals", id, signals)
+			}
+		}
+	})
+}

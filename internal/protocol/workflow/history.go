@@ -78,7 +78,7 @@ func (r *Run) Outcome() *Ended {
 		return r.Ended
 	}
 	end := &r.History.End
-	ended := &Ended{Run: r.History.Run, State: end.State, At: end.At}
+	ended := &Ended{Run: r.History.Run, State: end.State, At: end.At, Cancel: end.Cancel}
 	if end.State != Done {
 		reason, _ := json.Marshal(failure{end.Reason}) // a text can always be encoded
 		ended.Result = &Message{Type: FailureType, Value: reason}

@@ -14,10 +14,7 @@ const (
 
 // StatusOfEnd makes a value of StatusType from one of EndedType, as the SDK does when it is asked for the status. It leaves out the result.
 func StatusOfEnd(value []byte) ([]byte, error) {
-	ended, err := read[struct {
-		Ended
-		Cancel bool `json:"cancel"` // a Cancel has come, and has not been the cause of the end
-	}]("end", value)
+	ended, err := read[Ended]("end", value)
 	if err != nil {
 		return nil, err
 	}

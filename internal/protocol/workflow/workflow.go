@@ -85,6 +85,8 @@ type Journal struct {
 	Pages  []int    `json:"pages"` // their sizes in bytes
 	End    End      `json:"end"`   // of a history
 	First  string   `json:"first"` // as in End
+	// Cancelled says that the code has gone on after a Cancel, and has then restarted.
+	Cancelled bool `json:"cancelled"`
 	// Older are the histories of earlier failed runs of a queue, the oldest first. They have no pages.
 	Older []*Journal `json:"earlier"`
 }
@@ -160,6 +162,7 @@ func (r *Run) Unread() (signals, starts int) {
 	for typename, left := range r.Inbox.Left {
 		counts[typename] += left - r.Inbox.Back[typename]
 	}
+	delete(counts, CancelType) // see CancelWaits
 	for typename, n := range counts {
 		if isStart[typename] {
 			starts += n
@@ -183,6 +186,19 @@ func (r *Run) CancelWaits() bool {
 	return false
 }
 
+// CancelNote tells of a Cancel that the state of the run does not show. It is empty if there is none.
+func (r *Run) CancelNote() string {
+	switch ended := r.Outcome(); {
+	case r.CancelWaits() && ended != nil:
+		return "one came after the end, and will cancel the next run if that start was written before it"
+	case r.CancelWaits():
+		return "one is kept, and will cancel the run at its start"
+	case ended != nil && ended.Cancel, r.Journal != nil && r.Journal.Cancelled:
+		return "one has come, and has not ended the run"
+	}
+	return ""
+}
+
 // Ended is how the last run of an address has ended.
 type Ended struct {
 	State  string          `json:"state"` // done, failed or cancelled
@@ -191,8 +207,9 @@ type Ended struct {
 	Result *Message        `json:"result"`
 	Unread int             `json:"unread"`
 	Shown  json.RawMessage `json:"shown"`
-	Run    string          `json:"run"`  // SDKs that write format 1 leave it out
-	Ends   []End           `json:"ends"` // of all runs that ended in the call that wrote the state
+	Run    string          `json:"run"`    // SDKs that write format 1 leave it out
+	Ends   []End           `json:"ends"`   // of all runs that ended in the call that wrote the state
+	Cancel bool            `json:"cancel"` // a Cancel has come, and has not been the cause of the end
 }
 
 // Message is a value with its type. It has Bytes if the value is no JSON.
