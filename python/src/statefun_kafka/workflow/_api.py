@@ -45,14 +45,13 @@ class Workflow:
     The attribute id is the id of the run's address: for a record, its key.
     """
 
-    __slots__ = ("_app", "_random", "_randoms", "_run", "_uuids", "id")
+    __slots__ = ("_app", "_random", "_run", "_uuids", "id")
 
     def __init__(self, run: Run) -> None:
         self.id = run.id
         self._run = run
         self._app = run.definition.app
         self._random: random.Random | None = None
-        self._randoms = 0
         self._uuids: dict[str, int] = {}  # by branch, because a retry changes the order of branches
 
     @property
@@ -70,7 +69,6 @@ class Workflow:
     def random(self) -> random.Random:
         """Random numbers that are the same in each replay. They are no secret."""
         self._random = self._random or random.Random(self._run.journal.run)
-        self._randoms = self._run.drawn["random"] = self._randoms + 1
         return self._random
 
     def uuid(self) -> UUID:
@@ -80,7 +78,7 @@ class Workflow:
         path = self._run.tasks.current.path
         count = self._uuids[path] = self._uuids.get(path, 0) + 1
         id = UUID(digest(f"{self._run.journal.run} uuid {path}{count}".encode(), 16), version=4)
-        self._run.drawn["uuid"] = id.time_low
+        self._run.drawn ^= id.time_low
         return id
 
     def show(self, value: Any) -> None:

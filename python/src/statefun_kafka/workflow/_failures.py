@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
-import sys
 from contextlib import suppress
 from typing import Any
 
@@ -12,13 +10,11 @@ import msgspec
 from .._codec.kept import Keeper
 from .._codec.round_trips import SCALARS
 from .._codec.write import Unfit
-from ._journal import FORMAT
 from ._messages import Failed, Failure
 
 _LONGEST_REASON = 10_000
 _ATTRIBUTES_BYTES = 10_000
 _DEEPEST = 8
-_PLAIN = "Failed"
 
 _keeper = Keeper(Any)
 
@@ -68,51 +64,20 @@ def _is_plain(value: Any, depth: int) -> bool:
 
 def error_of(failure: Failure, rules: int) -> Failed:
     """What is raised in a run that has waited: the nearest class that this program has. No message makes it import a module."""
-    if rules > 1 and (raised := _read(failure)):
-        for name in raised.classes:
-            if classes := _classes_named(name):
-                return _make(classes, failure.reason, raised)
-    return Failed(failure.reason)
-
-
-def lasting_name(cls: type) -> str:
-    """The name by which each process finds a class. One that a function makes has none."""
-    name = _name_of(cls)
-    return _PLAIN if cls is Failed else name if _in_module(name) else ""
-
-
-def error_as_before(failure: Failure, name: str) -> Failed | None:
-    """The exception of the class with a lasting name, unless the program has lost that class."""
-    if name == _PLAIN or not (raised := _read(failure)):
+    if rules == 1 or not failure.raised:
         return Failed(failure.reason)
-    if classes := _classes_named(name):
-        return _make(classes, failure.reason, raised)
-    is_imported = name.partition(":")[0] in sys.modules  # a step may import its module only when it runs
-    return None if is_imported else error_of(failure, FORMAT)
-
-
-def _read(failure: Failure) -> _Raised | None:
     try:
         raised = msgspec.convert(failure.raised, _Raised)
         raised.attributes = {name: _keeper.read(msgspec.json.encode(each)) for name, each in raised.attributes.items()}
-    except (msgspec.ValidationError, Unfit):  # it has no class, or a function of another program means something else by the field
-        return None
-    return raised
-
-
-def _classes_named(name: str) -> list[type[Failed]]:
-    """The name without its module is enough, because a class can move, and the module of a file that is run is __main__."""
-    namesakes = [each for each in dict.fromkeys(_subclasses(Failed)) if each.__name__ == name.replace(":", ".").rpartition(".")[2]]
-    return [each for each in namesakes if _name_of(each) == name] or _in_module(name) or namesakes
-
-
-def _in_module(name: str) -> list[type[Failed]]:
-    """The class that an imported module has under a name, which can be the old name of a renamed class."""
-    module, _, path = name.partition(":")
-    found: Any = sys.modules.get(module)
-    for part in path.split("."):
-        found = inspect.getattr_static(found, part, None)  # the __getattr__ of a module could import another one
-    return [found] if isinstance(found, type) and issubclass(found, Failed) else []
+    except (msgspec.ValidationError, Unfit):  # a function of another program means something else by the field
+        return Failed(failure.reason)
+    known = list(dict.fromkeys(_subclasses(Failed)))
+    for name in raised.classes:
+        # The name alone is enough, because a class can move, and the module of a file that is run is __main__.
+        namesakes = [each for each in known if each.__name__ == name.replace(":", ".").rpartition(".")[2]]
+        if classes := [each for each in namesakes if _name_of(each) == name] or namesakes:
+            return _make(classes, failure.reason, raised)
+    return Failed(failure.reason)
 
 
 def _subclasses(cls: type[Failed]) -> list[type[Failed]]:

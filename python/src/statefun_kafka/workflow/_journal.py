@@ -39,7 +39,7 @@ class Room(NamedTuple):
 # moves to the history in one answer, which may have 32 MiB.
 ROOM = {1: Room(384 << 10, 448 << 10, 896 << 10), 2: Room(8 << 20, 9 << 20, 18 << 20)}
 STEP_BYTES = 112  # of a step, besides its name and its result
-DRAWN_BYTES = 48  # of Entry.drawn
+DRAWN_BYTES = 20  # of Entry.drawn
 
 CALLERS_BYTES = 64 << 10
 CALLERS = 128  # each gets the result, and the worker takes an answer of 32 MiB
@@ -113,8 +113,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     arguments: str = ""  # a digest of all arguments of a step function, which no replay compares
     held: bool = False  # the limit of a gather has kept its first attempt back
     retry: str = ""  # in a history, what a retry from the failed step does with it, whatever its turn is: see _branches
-    drawn: dict[str, int] | None = None  # marks of the last wf.uuid() and wf.random() between the step before it and this one
-    raised: str = ""  # MODULE:NAME of the class as which the run got its failure
+    drawn: int = 0  # a checksum of the ids that wf.uuid has given between the step before it and this one
     aside: dict[str, Entry] | None = None  # in the line of the start, Journal.aside
 
     def kind(self) -> str:
@@ -133,7 +132,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
         """The entry as it was when the step began."""
         due = 0 if self.asks() else self.due
         return msgspec.structs.replace(
-            self, due=due, left=False, done=0, at=0, result=None, full=False, failures=0, round=0, error="", took=0, retry="", raised=""
+            self, due=due, left=False, done=0, at=0, result=None, full=False, failures=0, round=0, error="", took=0, retry=""
         )
 
 

@@ -19,7 +19,7 @@ from .._codec.invalid import short
 from .._codec.kept import Keeper
 from .._codec.write import Unfit, exact_json, to_json
 from . import _journal
-from ._failures import error_as_before, error_of, lasting_name
+from ._failures import error_of
 from ._journal import JSON, NO_JSON, Entry, Journal, Packed, Wake
 from ._keys import COUNTED, Names, key_of
 from ._messages import Done, Failed, Failure, Misfit, Status
@@ -80,7 +80,7 @@ class Run:
         self.size = journal.start.size()
         self.marks: dict[str, Changes] = {}  # by step function
         self.doubt = ""  # why this version may give a step the result of another
-        self.drawn: dict[str, int] = {}  # since the last step: see Entry.drawn
+        self.drawn = 0  # Entry.drawn of the next step
         self.raised: dict[int, Raised] = {}  # the failures of branches, by the id of the exception
         self.reused: list[tuple[int, int, Entry]] = []  # a heap of the results from before a retry: their order, the index, the old entry
         self.held: set[int] = set()  # the steps that wait for their turn in a gather
@@ -226,17 +226,16 @@ class Run:
         return step
 
     def _note_drawn(self, entry: Entry) -> None:
-        """An inserted wf.uuid() or wf.random() changes the later ones. The arguments of wf.run would not show that, as they may change."""
-        drawn, self.drawn = self.drawn, {}
-        if not self.replaying and self.rules > 1:
+        """An inserted wf.uuid() changes the later ids. The arguments of wf.run would not show that, because they may change."""
+        drawn, self.drawn = self.drawn, 0
+        if not self.replaying:
             entry.drawn = drawn
         if not entry.drawn:
             return
         self.size += _journal.DRAWN_BYTES
-        for method, mark in entry.drawn.items():
-            if drawn.get(method, mark) != mark and self.version.compares_values:
-                cause = f'the last wf.{method}() before "{entry.name}" gives another value, because one was added, removed or moved'
-                raise self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
+        if drawn and drawn != entry.drawn and self.version.compares_values:
+            cause = f'the code makes other ids before "{entry.name}", because a wf.uuid() was added, removed or moved'
+            raise self.tasks.abort(Misfit(f"{running_place(sys._getframe())}: {cause}"))
 
     def _key(self, first: str, name: str) -> str:
         """Entry.key for a new step. A run that began in format 1 keeps the keys that an older SDK would give."""
@@ -440,13 +439,13 @@ class Run:
         result = entry.result
         if step is not None and result is not None and step._kinds is not None:
             value = self._read(step._index, step._kinds, result)
+            self.size += result.size()
             if type(value) is Failure:
-                step._error = self._error(value, entry)
+                step._error = error_of(value, self.rules)
                 if step._to and self.rules > 1:
                     self.failed_calls.add(step._to)
             elif type(value) is not Done:
                 step._value = value
-            self.size += result.size()
         elif step is not None and entry.full:
             step._error = Failed(f'the journal has no room for the result of "{entry.name}"')
         if step is not None:
@@ -455,19 +454,6 @@ class Run:
         self.this_turn.clear()
         if entry.at > self.now:
             self.now = entry.at
-
-    def _error(self, failure: Failure, entry: Entry) -> Failed:
-        """The class decides which except the code takes, so a replay has to raise the class that the run got first."""
-        if entry.raised:
-            if (error := error_as_before(failure, entry.raised)) is not None:
-                return error
-            if self.version.compares_values:
-                name = entry.raised.partition(":")[2]
-                raise self._misfit(f'"{entry.name}" has raised {entry.raised}, which is gone: keep its name, as in {name} = NewName')
-        error = error_of(failure, self.rules)
-        if failure.raised and not self.replaying and self.rules > 1:
-            entry.raised = lasting_name(type(error))
-        return error
 
     def _read(self, index: int, kinds: Kinds, result: Packed) -> Any:
         return self._context.run(recall, self.readers[index], result) if result.type == JSON else self._context.run(kinds.unpack, result)
