@@ -21,7 +21,8 @@ const toPay = 5 * time.Second
 // shop is a lab whose result depends on time. The topics in and pay feed test/f, and the topic other feeds test/g.
 type shop struct {
 	*lab
-	dueAt sync.Map // when each id has got its last deadline
+	orderedAt sync.Map // when each id has set its last deadline
+	dueAt     sync.Map // when each id has got its last deadline
 }
 
 func shopModule(application string) string {
@@ -46,6 +47,7 @@ func (s *shop) serve(ctx context.Context, call *callOf, r *reply) error {
 		case "fill":
 			continue
 		case "order":
+			s.orderedAt.Store(call.target.ID, time.Now())
 			r.delay(call.target, "due", int(toPay.Milliseconds()), rest)
 		case "remind":
 			r.delay(functionAt(rest), "due", int(toPay.Milliseconds()), "")
@@ -68,13 +70,14 @@ func (s *shop) serve(ctx context.Context, call *callOf, r *reply) error {
 	return echo(ctx, call, r)
 }
 
-// order sets a deadline, and returns when it is due.
+// order sets a deadline, and returns when it is due. That counts from the call, because a worker that has just started may wait for one
+// empty fetch before it reads the record.
 func (s *shop) order(id string) time.Time {
 	s.t.Helper()
 	s.putFor(id, "order")
-	due := time.Now().Add(toPay)
 	s.expect(id, "1:order")
-	return due
+	at, _ := s.orderedAt.Load(id)
+	return at.(time.Time).Truncate(time.Millisecond).Add(toPay)
 }
 
 func (s *shop) pay(id string) { s.put("pay", router.Partition(id, 2), id, "pay") }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"testing"
@@ -191,21 +192,20 @@ func (w *world) run(c Config) (worker *Worker, stop func() error) {
 
 // topicLog is what a test has read of a topic. It goes on where it stopped, so that a test may look often.
 type topicLog struct {
-	client  *kgo.Client
+	clients map[int32]*kgo.Client
 	next    map[int32]int64
 	records []*kgo.Record
 }
 
-// follow begins to read a topic, committed records only, from its first offset.
+// follow begins to read a topic, committed records only, from its first offset. Each partition has a client of its own: the first fetch
+// of a shared one may name only an empty partition, and the test's clock would then move on by the five seconds that the fetch waits.
 func (w *world) follow(topic string, partitions []int32) *topicLog {
 	w.t.Helper()
-	start := map[int32]kgo.Offset{}
+	log := &topicLog{clients: map[int32]*kgo.Client{}, next: map[int32]int64{}}
 	for _, p := range partitions {
-		start[p] = kgo.NewOffset().At(0)
+		log.clients[p] = connect(w.t, w.brokers, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: kgo.NewOffset().At(0)}}),
+			kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	}
-	client := connect(w.t, w.brokers, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: start}),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	log := &topicLog{client: client, next: map[int32]int64{}}
 	if w.logs == nil {
 		w.logs = map[string]*topicLog{}
 	}
@@ -215,24 +215,22 @@ func (w *world) follow(topic string, partitions []int32) *topicLog {
 
 // readTo reads until the ends.
 func (l *topicLog) readTo(ctx context.Context, ends map[int32]kadm.ListedOffset) error {
-	for {
-		left := false
-		for p, end := range ends {
-			left = left || l.next[p] < end.Offset
-		}
-		if !left {
-			return nil
-		}
-		fetches := l.client.PollFetches(ctx)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			l.next[r.Partition] = r.Offset + 1
-			if !r.Attrs.IsControl() {
-				l.records = append(l.records, r)
+	for _, p := range slices.Sorted(maps.Keys(ends)) {
+		for l.next[p] < ends[p].Offset {
+			fetches := l.clients[p].PollFetches(ctx)
+			if ctx.Err() != nil {
+				return ctx.Err()
 			}
-		})
+			fetches.EachRecord(l.add)
+		}
+	}
+	return nil
+}
+
+func (l *topicLog) add(r *kgo.Record) {
+	l.next[r.Partition] = r.Offset + 1
+	if !r.Attrs.IsControl() {
+		l.records = append(l.records, r)
 	}
 }
 
