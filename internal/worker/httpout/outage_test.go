@@ -83,6 +83,20 @@ func TestAConnectionThatBreaksBehindAProxyCountsAsAnAttempt(t *testing.T) {
 	}
 }
 
+func TestTheRefusalsAfterACrashBehindAProxyDoNotHideTheBrokenConnection(t *testing.T) {
+	reason := "connection termination"
+	inTime(t, with(func(e *module.HTTPEgress) { e.MaxAttempts = 5 }), nil, func(w http.ResponseWriter, _ *http.Request, _ int) {
+		http.Error(w, "reset reason: "+reason, http.StatusServiceUnavailable)
+		reason = "remote connection failure"
+	}, func(_ *server, l *loop) {
+		l.send("ada", `{"tag":1}`)
+		pass(time.Minute)
+		if got := l.got("ada"); !strings.HasSuffix(got, faultConnection) {
+			t.Errorf("the answer is %q", got)
+		}
+	})
+}
+
 // It waits also with no more than one attempt, since nothing of it was sent.
 func TestARequestThatFindsNoServerWaitsForOne(t *testing.T) {
 	inTime(t, with(func(e *module.HTTPEgress) { e.MaxAttempts = 1 }), func(b *server, l *loop) {

@@ -23,6 +23,7 @@ type run struct {
 	alone    bool      // the last one failed while the service worked for others
 	last     outcome   // of the last one, without headers and body
 	doubt    *outcome  // of an attempt that may have acted, or inheritedDoubt; nil: there was none
+	broke    bool      // a proxy has said that the connection of such an attempt broke
 	taken    time.Time // when the worker took its partition over, if the doubt is inherited
 	began    time.Time // when the last one did
 	due      time.Time // of the next one, after a pause
@@ -123,6 +124,7 @@ func (r *run) note(o *outcome) {
 		r.doubt = nil
 	} else if o.unknown() {
 		r.doubt = new(r.last)
+		r.broke = r.broke || o.says(brokeBehindProxy)
 	}
 }
 
@@ -148,6 +150,9 @@ func (s *Service) finish(r *run, o outcome) {
 	if r.doubt != nil && o.inconclusive() {
 		why := "the outcome of an earlier attempt is unknown (" + r.doubt.why + "), and the last attempt had: " + o.why
 		o = outcome{status: r.doubt.status, fault: r.doubt.fault, why: why}
+	}
+	if r.broke && o.status == http.StatusServiceUnavailable && !o.reached() { // A server that the request has crashed refuses the next attempts.
+		o = outcome{fault: faultConnection, why: "the connection of an earlier attempt broke behind a proxy, and the last attempt had: " + o.why}
 	}
 	if o.noLogin { // Only giveUpAfter ends such a request, and the service has not carried it out.
 		o.fault = faultExpired
