@@ -17,10 +17,11 @@ const (
 	SecondRelease = "3fec4ed"
 	ThirdRelease  = "44280b3"
 	FourthRelease = "26ccb5fd"
+	FifthRelease  = "b76176f4"
 )
 
 // Releases are all released versions, the oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
 
 // ReleasesSince are the releases from one of them on, for tests of what that one has brought.
 func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }
