@@ -1,0 +1,58 @@
+"""The package answers recorded calls as the releases did, byte for byte. See journals/README.md."""
+
+import json
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+import pytest
+from journals import story
+from journals.workflows import app_of
+
+
+def replay(name: str, calls: list[tuple[story.Call, story.States]]) -> None:
+    server = app_of(name).call
+    for call, states in calls:
+        if call.release == story.REFERENCE:
+            assert story.ask(server, states, call.messages) == call.answer, f"another answer in {name}: {call.comment}"
+
+
+@pytest.mark.usefixtures("each_call_replays")
+@pytest.mark.parametrize("name", story.NAMES)
+def test_answers_without_the_cache(name: str) -> None:
+    replay(name, list(story.with_states(story.read(name))))
+
+
+@pytest.mark.parametrize("name", story.NAMES)
+def test_answers_with_the_cache_from_each_call_on(name: str) -> None:
+    calls = list(story.with_states(story.read(name)))
+    replay(name, calls)  # an aborted call leaves a run in the cache that is ahead of its journal
+    committed = [(call, states) for call, states in calls if not call.aborted]
+    for first in range(len(committed)):
+        replay(name, committed[first:])
+
+
+def stored_values() -> Iterator[tuple[str, Any]]:
+    """The JSON of the states and messages in all stories, each with the name of its class."""
+    for line in (line for name in story.NAMES for call in story.read(name) for line in call.messages + call.answer):
+        match line.words:
+            case "state", _, "statefun.workflow/Page":
+                yield from (("Entry", json.loads(each)) for each in line.text.split("%0A")[:-1] if each.startswith('{"name":'))
+            case "state" | "message" | "timer", _, type, *_ if type.startswith("statefun.workflow/"):
+                yield type.partition("/")[2].replace("History", "Journal"), json.loads(line.text)
+
+
+def test_each_stored_field_occurs_in_a_story() -> None:
+    nested = {"Journal": {"steps": "Entry", "round": "Inbox", "end": "End", "callers": "Caller"}}
+    seen, values = defaultdict(set), list(stored_values())
+    for name, value in values:
+        seen[name].update(value)
+        for key, inner in nested.get(name, {}).items():
+            found = value.get(key, [])
+            values += [(inner, each) for each in (found if isinstance(found, list) else [found])]
+    modules = [vars(module) for name, module in sys.modules.items() if name.startswith("statefun_kafka.workflow.")]
+    for name in ("Entry", "Journal", "Inbox", "Ended", "Wake", "End", "Caller"):
+        (cls,) = {each[name] for each in modules if name in each and issubclass(each[name], msgspec.Struct)}
+        assert set(cls.__struct_encode_fields__) == seen[name], f"record a story with the new fields of {name}"
