@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,10 +17,12 @@ import (
 
 const (
 	// A fetch is full when it has become fullFetchBytes, or fullFetchFactor times its size if that is more.
+	// The factor rises to what the last fetch has grown by. A fetch is full earlier if its share of the FetchBudget is less.
 	fullFetchBytes  = 64 << 20
 	fullFetchFactor = 8
 
 	// leastPartitionBytes is what each partition may bring in a full fetch, so that none waits for the backlog of another.
+	// With a share below fullFetchBytes it is less in proportion.
 	leastPartitionBytes = 1 << 20
 
 	// recordBytes is about the size of a kgo.Record.
@@ -38,14 +39,28 @@ type fetchLimit struct {
 	refuseNext atomic.Bool
 	refused    atomic.Bool // since the client last asked for a pause
 
-	mu      sync.Mutex
-	fetches map[int32]*fetchCount // by broker: each has one fetch at a time
+	budget                      *FetchBudget
+	client                      *kgo.Client
+	seeds                       []string
+	maxBytes, maxPartitionBytes int32 // as the client was opened
+
+	// The budget's mutex guards the rest.
+	fetches         map[int32]*fetchCount // by broker: each has one fetch at a time
+	presumedBrokers int                   // halves with each response, while fetches fills
+	share           int                   // bytes that one fetch may become
+	expansion       int                   // by which factor a fetch is expected to grow
+	backlog         bool
 }
 
 // fetchCount is what the latest fetch from a broker has become so far.
 type fetchCount struct {
-	number int // of fetches from the broker
-	room   int // bytes until it is full
+	usedAt    time.Time
+	number    int // of fetches from the broker
+	size      int // of the response
+	full      int // decoded bytes at which it is full
+	expansion int // by which factor the fetch before it has grown
+
+	compressed, decoded int // bytes of the batches that were read
 
 	// Of the partition whose batches are being read.
 	topic     string
@@ -55,7 +70,7 @@ type fetchCount struct {
 }
 
 func newFetchLimit() *fetchLimit {
-	return &fetchLimit{plain: kgo.DefaultDecompressor(), fetches: map[int32]*fetchCount{}}
+	return &fetchLimit{plain: kgo.DefaultDecompressor(), budget: NewFetchBudget(), share: fullFetchBytes, fetches: map[int32]*fetchCount{}}
 }
 
 // Decompress implements kgo.Decompressor.
@@ -77,28 +92,49 @@ func (l *fetchLimit) backoff(failures int) time.Duration {
 	return min(backoff.Jitter(backoff.After(failures, least, 2*most), 0.8, 1.2), most)
 }
 
+// latest returns the count of the latest fetch from a broker. The caller holds the budget's mutex.
+func (l *fetchLimit) latest(broker int32) *fetchCount {
+	f := l.fetches[broker]
+	if f == nil {
+		f = &fetchCount{usedAt: time.Now()}
+		l.fetches[broker] = f
+	}
+	return f
+}
+
+// OnBrokerWrite implements kgo.HookBrokerWrite. A broker needs its share before it answers.
+func (l *fetchLimit) OnBrokerWrite(broker kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key != kmsg.Fetch.Int16() {
+		return
+	}
+	l.budget.mu.Lock()
+	defer l.budget.mu.Unlock()
+	l.latest(broker.NodeID).usedAt = time.Now()
+}
+
 // OnBrokerRead implements kgo.HookBrokerRead. It begins the count of a fetch.
 func (l *fetchLimit) OnBrokerRead(broker kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
 	if key != kmsg.Fetch.Int16() {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	next := &fetchCount{room: max(fullFetchBytes, fullFetchFactor*bytes)}
-	if last := l.fetches[broker.NodeID]; last != nil {
-		next.number = last.number + 1
-	}
-	l.fetches[broker.NodeID] = next
+	l.budget.mu.Lock()
+	defer l.budget.mu.Unlock()
+	f := l.latest(broker.NodeID)
+	expansion := min(f.decoded/max(f.compressed, backlogBytes)+1, mostExpansion)
+	*f = fetchCount{usedAt: time.Now(), number: f.number + 1, size: bytes, expansion: expansion}
+	l.presumedBrokers /= 2
+	l.budget.divide()
+	f.full = min(max(fullFetchBytes, max(fullFetchFactor, expansion)*bytes), l.share)
 	l.refuseNext.Store(false)
 }
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
 func (l *fetchLimit) OnFetchBatchRead(broker kgo.BrokerMetadata, topic string, partition int32, batch kgo.FetchBatchMetrics) {
-	if batch.CompressionType == 0 || batch.NumRecords == 0 {
+	if batch.NumRecords == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.budget.mu.Lock()
+	defer l.budget.mu.Unlock()
 	f := l.fetches[broker.NodeID]
 	if f == nil {
 		return
@@ -107,9 +143,10 @@ func (l *fetchLimit) OnFetchBatchRead(broker kgo.BrokerMetadata, topic string, p
 		f.topic, f.partition, f.bytes, f.surplus = topic, partition, 0, 0
 	}
 	bytes := batch.UncompressedBytes + recordBytes*batch.NumRecords
-	f.room -= bytes
+	f.compressed += batch.CompressedBytes
+	f.decoded += bytes
 	f.bytes += bytes
-	if f.room > 0 || f.bytes < leastPartitionBytes {
+	if batch.CompressionType == 0 || f.decoded < f.full || f.bytes < min(f.full, fullFetchBytes)/(fullFetchBytes/leastPartitionBytes) {
 		return
 	}
 	// Every other fetch allows one batch more. Otherwise a partition that always ends with this batch would shut out the next one.

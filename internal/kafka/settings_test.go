@@ -150,7 +150,11 @@ func TestPropertiesReachTheClient(t *testing.T) {
 			t.Errorf("%s: %v", c.key, err)
 			continue
 		}
-		if got := client.OptValue(c.opt); got != c.want {
+		got := client.OptValue(c.opt)
+		if c.key == "fetch.max.bytes" { // the client asks for less if its FetchBudget has less
+			got = client.OptValue(kgo.WithDecompressor).(*fetchLimit).maxBytes
+		}
+		if got != c.want {
 			t.Errorf("%s=%s: client has %v (%T), want %v", c.key, c.value, got, got, c.want)
 		}
 		client.Close()

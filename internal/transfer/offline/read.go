@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -83,7 +84,7 @@ func (a *Application) spansNow(ctx context.Context, topic string, partitions int
 // Records gives the committed records of the spans, in the order of each partition. It ends when all of them were read, or fails: that
 // no records come says nothing, since the broker may be slow, or the client above its quota.
 func (a *Application) Records(ctx context.Context, topic string, spans map[int32]Span, take func(p int32, records []*kgo.Record) error) error {
-	r := &reading{Application: a, topic: topic, take: take, left: map[int32]Span{}, bytes: readFetchBytes}
+	r := &reading{Application: a, topic: topic, take: take, left: map[int32]Span{}, bytes: readFetchBytes, budget: kafka.NewFetchBudget()}
 	start := map[int32]kgo.Offset{}
 	for p, s := range spans {
 		if s.Last >= s.From {
@@ -97,6 +98,7 @@ func (a *Application) Records(ctx context.Context, topic string, spans map[int32
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: start}), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.FetchMaxBytes(readFetchBytes), kgo.FetchMaxPartitionBytes(readFetchBytes),
+		kgo.WithContext(kafka.WithFetchBudget(context.Background(), r.budget)),
 	)
 	if err != nil {
 		return err
@@ -117,6 +119,7 @@ type reading struct {
 	topic  string
 	take   func(p int32, records []*kgo.Record) error
 	client *kgo.Client
+	budget *kafka.FetchBudget
 
 	left  map[int32]Span // what is still to be read
 	moved time.Time      // when that last became less
@@ -223,7 +226,7 @@ func (r *reading) resize(bytes int32) {
 	bytes = min(max(bytes, leastFetchBytes), readFetchBytes)
 	if bytes != r.bytes {
 		r.bytes, r.resized = bytes, time.Now()
-		r.client.UpdateFetchMaxBytes(bytes, bytes)
+		r.budget.SetLargestFetch(bytes)
 	}
 }
 
