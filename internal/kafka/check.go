@@ -55,7 +55,7 @@ func ForModule(m *module.Module, brokers []string) (reads, writes Settings, err 
 		return reads, writes, err
 	}
 	reads.warnings = Warnings(m) // of both, so that one list tells all
-	writes.warnings = nil
+	writes.warnings, writes.dialed = nil, reads.dialed
 	return reads, writes, nil
 }
 

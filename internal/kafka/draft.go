@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 type draft struct {
 	values   map[string]module.Property // by name, the later of two
 	opts     []kgo.Opt
+	tls      *tls.Config
 	brokers  []string
 	session  time.Duration
 	login    time.Duration // longest time of one request for a token; 0: not given

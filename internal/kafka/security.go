@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // securityProperties choose whether there is a login (sasl.go) and encryption (tls.go).
@@ -49,7 +47,7 @@ func (d *draft) connect() {
 		d.problem(err.property, fmt.Sprintf("property %s: %v", err.property.Key, err.cause), "")
 		return
 	}
-	d.opts = append(d.opts, kgo.DialTLSConfig(config))
+	d.tls = config
 }
 
 // security checks the security properties without opening a file.

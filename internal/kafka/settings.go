@@ -8,24 +8,29 @@
 package kafka
 
 import (
+	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// Settings say how clients are opened. They hold secrets only inside the client's options, which do not print.
+// Settings say how clients are opened. They hold secrets, which they do not print.
 type Settings struct {
 	brokers  []string
 	opts     []kgo.Opt
 	warnings []module.Problem
 	session  time.Duration
-	login    *Login // nil: there is none
+	login    *Login        // nil: there is none
+	tls      *tls.Config   // nil: plain text
+	dialed   *dial.Brokers // shared by all clients of the cluster
 }
 
 // NewSettings turns Java properties into the settings of clients; of a name given twice the later one counts.
@@ -49,7 +54,7 @@ func NewSettings(brokers []string, props []module.Property) (Settings, error) {
 	for i, b := range brokers {
 		addresses[i] = module.BrokerAddress(b)
 	}
-	s := Settings{brokers: addresses, opts: d.opts, warnings: d.warnings, session: d.session}
+	s := Settings{brokers: addresses, opts: d.opts, warnings: d.warnings, session: d.session, tls: d.tls, dialed: dial.NewBrokers(addresses)}
 	if d.way != nil {
 		s.login = loginBy(d.way)
 	}
@@ -71,7 +76,10 @@ func (s Settings) Open(opts ...kgo.Opt) (*kgo.Client, error) {
 	if s.login != nil {
 		all = append(all, kgo.SASL(watched{s.login}))
 	}
-	client, err := kgo.NewClient(all...)
+	if s.dialed == nil {
+		s.dialed = dial.NewBrokers(s.brokers)
+	}
+	client, err := kgo.NewClient(s.dialed.Options(s.tls, all)...)
 	if err != nil {
 		return nil, fmt.Errorf("open a client of %s: %w", strings.Join(s.brokers, ","), err)
 	}
@@ -83,6 +91,9 @@ func (s Settings) With(opts ...kgo.Opt) Settings {
 	s.opts = slices.Concat(s.opts, opts)
 	return s
 }
+
+// LogSilentBrokers has the clients of the cluster log when a broker stops answering them.
+func (s Settings) LogSilentBrokers(log *slog.Logger) { s.dialed.LogTo(log) }
 
 // Brokers returns the bootstrap addresses.
 func (s Settings) Brokers() []string { return slices.Clone(s.brokers) }

@@ -28,7 +28,7 @@ var openers = []opener{
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
 		[]string{
 			"invoker", "internal/kafka", "internal/admin", "internal/admin/adminapi", "internal/admin/client", "internal/cli", "internal/doctor",
-			"internal/worker/httpout", "internal/kafka/broker",
+			"internal/worker/httpout", "internal/kafka/broker", "internal/kafka/dial",
 		},
 		"connections are opened by invoker, httpout, kafka, admin, adminapi and its client, and by the broker to itself; " +
 			"doctor and the command line only look whether they could be"},
@@ -106,7 +106,7 @@ var starts = map[string]int{
 	"internal/worker/commit":      1, // the opening of the producers, which Senders.Open waits for
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
-	"internal/kafka/cluster":      3, // the requests of CheckLayout, askEach and search, each of which waits for its own
+	"internal/kafka/cluster":      4, // the requests of CheckLayout, askEach, hedged and search, each of which waits for its own
 	"internal/worker/calls":       3, // the goroutines of calls, which Calls.Wait waits for; the timer of a bundle; the wait for functions in process
 	"statefun":                    2, // the HTTP server, which Serve waits for; the calls of a bundle, which its request waits for
 	"internal/transfer/statefile": 1, // lines that are read ahead, until their context is done
@@ -117,6 +117,8 @@ var starts = map[string]int{
 	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops. The check of markers, which
 	// Sender.Ready and Sender.Close wait for.
 	"internal/kafka/transaction": 3,
+	// The timers of a dial and of a connection, and probes with their comparison, which end with their client.
+	"internal/kafka/dial": 5,
 	// An attempt to get a schema, which Close waits for.
 	"internal/kafka/registry": 1,
 	// The calls in flight, which each step of a rehearsal waits for.

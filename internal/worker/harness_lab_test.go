@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/crashfs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -214,7 +215,7 @@ func (l *lab) start() {
 	c.SessionTimeout, c.TransactionTimeout = 4*time.Second, 4*time.Second
 	c.Logger = slog.New(slog.NewTextHandler(l.said, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	c.ClientOptions = virtual.ClientOptions(
-		kgo.Dialer(l.network.dial), kgo.WithHooks(l.network), kgo.MetadataMinAge(20*time.Millisecond),
+		dial.Over(l.network.dial), kgo.WithHooks(l.network), kgo.MetadataMinAge(20*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 	)
 	l.change(&c)

@@ -55,6 +55,7 @@ type resources struct {
 
 // open waits for the brokers, creates and checks the topics, and opens the store and the producers. The caller must call close, even after an error.
 func (r *resources) open(ctx context.Context, w *Worker) (err error) {
+	w.clients.settings.LogSilentBrokers(w.log)
 	if r.admin, err = w.clients.settings.Open(); err != nil {
 		return err
 	}

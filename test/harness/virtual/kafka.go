@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
@@ -21,7 +22,7 @@ func NewClient(options ...kgo.Opt) (*kgo.Client, error) {
 
 // ClientOptions gives what a Kafka client needs on the virtual clock, followed by more options.
 func ClientOptions(more ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{sharedCoders, kgo.Dialer(memnet.Dial)}, more...)
+	return append([]kgo.Opt{sharedCoders, dial.Over(memnet.Dial)}, more...)
 }
 
 // sharedCoders makes the coders of zstd before any test runs. A coder has a channel, and a channel that was made on one virtual clock ends the

@@ -1,0 +1,159 @@
+package dial
+
+import (
+	"encoding/binary"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// lookups are the requests that a healthy broker answers at once, and that change no data.
+var lookups = []kmsg.Key{
+	kmsg.ListOffsets, kmsg.Metadata, kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.FindCoordinator, kmsg.DescribeConfigs,
+	kmsg.DescribeCluster, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.ListGroups, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+}
+
+// mostQueued bounds the lookups on the connection of a slow broker. A broker answers in order, also
+// the requests whose callers have given up, so without a bound its answers would come ever later.
+// Further requests wait in the client, which drops them when their callers give up.
+const mostQueued = 2
+
+// sizeBytes is the length of the size with which each request and each response begins.
+const sizeBytes = 4
+
+// conn is a connection that closes itself if it waits only for lookups, and its broker is silent.
+// It relies on the client writing each request with one call, and getting a response to each.
+type conn struct {
+	net.Conn
+	dialer *dialer
+	broker *broker
+
+	// Only Read uses these two.
+	size []byte // the bytes of the next response's size that have arrived
+	left int    // the bytes of the current response that have not
+
+	mu      sync.Mutex
+	changed sync.Cond   // a response has arrived, or the connection is closed
+	pending []request   // the requests without a response, the oldest first
+	since   time.Time   // since when the oldest of them is first in line
+	overdue *time.Timer // runs while that request is a lookup
+	closed  error       // why the connection is closed
+}
+
+type request struct {
+	isLookup bool
+	sent     time.Time
+}
+
+func newConn(inner net.Conn, d *dialer, to *broker) *conn {
+	c := &conn{Conn: inner, dialer: d, broker: to}
+	c.changed.L = &c.mu
+	c.overdue = time.AfterFunc(time.Hour, c.giveUpIfSilent)
+	c.overdue.Stop()
+	return c
+}
+
+// Write sends one request.
+func (c *conn) Write(frame []byte) (int, error) {
+	isLookup := len(frame) >= sizeBytes+2 && slices.Contains(lookups, kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:])))
+	c.mu.Lock()
+	for isLookup && len(c.pending) >= mostQueued && c.awaitsOnlyLookups() && time.Since(c.pending[0].sent) > leastPatience {
+		c.changed.Wait()
+	}
+	c.pending = append(c.pending, request{isLookup, time.Now()})
+	if len(c.pending) == 1 {
+		c.watchFirst()
+	}
+	c.mu.Unlock()
+	n, err := c.Conn.Write(frame)
+	return n, c.explain(err)
+}
+
+// Read passes responses on, and notes where each of them begins.
+func (c *conn) Read(buffer []byte) (int, error) {
+	n, err := c.Conn.Read(buffer)
+	for read := buffer[:n]; len(read) > 0; {
+		if skipped := min(c.left, len(read)); skipped > 0 {
+			c.left, read = c.left-skipped, read[skipped:]
+			continue
+		}
+		c.size, read = append(c.size, read[0]), read[1:]
+		if len(c.size) == sizeBytes {
+			c.left, c.size = int(binary.BigEndian.Uint32(c.size)), c.size[:0]
+			c.answered()
+		}
+	}
+	return n, c.explain(err)
+}
+
+func (c *conn) answered() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.pending) == 0 {
+		return
+	}
+	if c.pending[0].isLookup {
+		c.broker.noteAnswer(time.Since(c.since))
+	}
+	c.pending = slices.Delete(c.pending, 0, 1)
+	c.watchFirst()
+	c.changed.Broadcast()
+}
+
+func (c *conn) watchFirst() {
+	c.since = time.Now()
+	if c.closed == nil && len(c.pending) > 0 && c.pending[0].isLookup {
+		c.overdue.Reset(c.broker.patience())
+	} else {
+		c.overdue.Stop()
+	}
+}
+
+func (c *conn) awaitsOnlyLookups() bool {
+	return c.closed == nil && len(c.pending) > 0 && !slices.ContainsFunc(c.pending, func(r request) bool { return !r.isLookup })
+}
+
+func (c *conn) giveUpIfSilent() {
+	suspected := time.Now()
+	if !c.broker.provesSilent(c.dialer) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.awaitsOnlyLookups() && c.since.Before(suspected) {
+		_ = c.close(silentError("read", c.broker.address)) // the client learns of it from Read
+	}
+}
+
+// explain replaces the error of a connection that was closed here by the reason.
+func (c *conn) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed != nil {
+		return c.closed
+	}
+	return err
+}
+
+// Close also ends a Write that waits for its turn.
+func (c *conn) Close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.close(net.ErrClosed)
+}
+
+func (c *conn) close(why error) error {
+	if c.closed != nil {
+		return nil
+	}
+	c.closed = why
+	c.overdue.Stop()
+	c.changed.Broadcast()
+	return c.Conn.Close()
+}
