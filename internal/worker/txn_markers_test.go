@@ -210,19 +210,14 @@ func TestAPartitionThatGivesNoAnswerCostsAnIDAndHoldsUpNothing(t *testing.T) {
 		l := markersLab(t, version)
 		l.settled()
 		away := l.withoutLeader("out")
-		l.cluster.ControlKey(int16(kmsg.DescribeTransactions), func(r kmsg.Request) (kmsg.Response, error, bool) { // the embedded broker says Empty after a commit
-			l.cluster.KeepControl()
-			id, answer := r.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0], r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-			answer.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: id, State: cluster.StateCompleteCommit}}
-			return answer, nil, id == "app-w1-0"
-		})
+		l.describeCommits()
 		l.kill()
 		l.up()
 		l.says("continuing under another transactional id", "app-w1-2", "topic out partition 0")
-		time.Sleep(patience)
+		l.put("in", 0, "K", "b") // from now on the worker knows that the topic is the application's
+		time.Sleep(2 * patience)
 		l.reports("could not make sure that a transaction has ended", "topic out")
 		away.Remove()
-		l.put("in", 0, "K", "b")
 		l.expect("K", "1:a", "2:b")
 		l.recovers()
 	})

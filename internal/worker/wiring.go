@@ -176,7 +176,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	w.background.run(func() { w.committer.Run(w.background.done) })
-	w.background.run(func() { w.self.Finisher.Sweep(running, w.self.Abandoned) })
+	w.background.run(func() { w.self.Finisher.Sweep(running, w.topics.Changelog, w.self.Abandoned) })
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}
@@ -198,6 +198,9 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 		w.control.Leave()
 	}
 	w.background.work.Wait()
+	if err == nil {
+		w.senders.Release(w.clients.ctx)
+	}
 	w.endEvents(err)
 	w.awaitCalls(forFunctions)
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
@@ -95,7 +96,9 @@ func (a *Admin) offsets(ctx context.Context, q query) (kadm.ListedOffsets, error
 
 // list asks until the leaders are confirmed, or its patience ends. It fails unless each partition has an answer of its leader, which may be an error.
 func (a *Admin) list(ctx context.Context, q query) (listings, error) {
-	metadata, err := a.requests.RequestCachedMetadata(ctx, metadataOf(q.topics...), 0)
+	metadata, err := hedged(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
+		return a.requests.RequestCachedMetadata(ctx, metadataOf(q.topics...), 0)
+	})
 	for began, pause := time.Now(), firstListPause; err == nil; pause = min(2*pause, longestListPause) {
 		all := q.listings(metadata)
 		askEach(ctx, a.requests, all.requests(q), all.take)

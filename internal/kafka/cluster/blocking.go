@@ -62,7 +62,7 @@ func (c *Client) nameProducers(ctx context.Context, topic string, found map[int3
 	if len(open) == 0 {
 		return
 	}
-	listed, _ := c.admin.ListTransactions(ctx, slices.Collect(maps.Keys(open)), nil)
+	listed, _ := c.listIDs(ctx, idFilter{producers: slices.Collect(maps.Keys(open))})
 	for _, t := range listed.Sorted() {
 		began, timeout := c.begun(ctx, t.TxnID)
 		for _, p := range open[t.ProducerID] {

@@ -25,6 +25,7 @@ type Client struct {
 	Requests *kgo.Client
 	admin    *Admin
 	blind    atomic.Bool // the brokers do not tell who has transactions open
+	lists    atomic.Bool // the brokers have listed a transactional id: see listComplete
 	support  atomic.Pointer[TransactionSupport]
 }
 

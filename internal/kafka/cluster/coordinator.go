@@ -66,15 +66,6 @@ func (c *Client) CoordinatorOf(ctx context.Context, id string) (kmsg.Requestor, 
 	return c.Requests.Broker(int(found.NodeID)), nil
 }
 
-// TransactionalIDs lists the transactional ids of the cluster. With an error, the list has those of the brokers that have answered.
-func (c *Client) TransactionalIDs(ctx context.Context) ([]string, error) {
-	listed, err := c.admin.ListTransactions(ctx, nil, nil)
-	if err != nil && !isDenied(err) {
-		return listed.TransactionalIDs(), fmt.Errorf("list the transactions: %w", err)
-	}
-	return listed.TransactionalIDs(), nil
-}
-
 // TransactionSupport says what the brokers offer for looking into transactions.
 type TransactionSupport struct {
 	// Described says that the brokers tell which transactions are open, and how the last one of an id has ended. Redpanda does not count: it answers
@@ -84,6 +75,7 @@ type TransactionSupport struct {
 	EndRaisesEpoch bool
 
 	takesMarkers bool // WriteTxnMarkers is offered to clients
+	filtersIDs   bool // ListTransactions takes a pattern, as from Kafka 4.1 on
 }
 
 // TransactionSupport asks one broker, once.
@@ -113,6 +105,7 @@ func (c *Client) TransactionSupport(ctx context.Context) (TransactionSupport, er
 			return f.Name == "transaction.version" && f.MaxVersionLevel >= 2
 		}),
 		takesMarkers: knows(kmsg.WriteTxnMarkers, 0),
+		filtersIDs:   knows(kmsg.ListTransactions, 2),
 	}
 	c.support.Store(&support)
 	return support, nil

@@ -48,21 +48,18 @@ func (c *Client) openOn(ctx context.Context, topic string, partitions []int32) (
 	return open, err
 }
 
+func filterOf(open []Hanging) (filter idFilter) {
+	for _, h := range open {
+		filter.producers = append(filter.producers, h.Producer)
+	}
+	return filter
+}
+
 // known are those of the open transactions whose coordinator is going to end them.
 func (c *Client) known(ctx context.Context, open []Hanging) (known []Hanging, err error) {
-	if _, err := c.listAll(ctx); err != nil { // what an incomplete list lacks may well have a coordinator
+	listed, err := c.listComplete(ctx, filterOf(open)) // what an incomplete list lacks may well have a coordinator
+	if err != nil || len(listed) == 0 {
 		return nil, err
-	}
-	var producers []int64
-	for _, h := range open {
-		producers = append(producers, h.Producer)
-	}
-	listed, err := c.admin.ListTransactions(ctx, producers, nil)
-	if err != nil {
-		return nil, fmt.Errorf("list the transactions of producers %v: %w", producers, err)
-	}
-	if len(listed) == 0 {
-		return nil, nil
 	}
 	described, err := c.admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	if err != nil {
@@ -93,9 +90,9 @@ func (c *Client) WithoutMarker(ctx context.Context, topic string) (*Hanging, err
 	}
 	open := c.OpenNow(ctx, logs)
 	if len(open.Transactions) == 0 {
-		return nil, open.Unanswered
+		return nil, open.Err()
 	}
-	listed, err := c.admin.ListTransactions(ctx, nil, nil)
+	listed, err := c.listIDs(ctx, filterOf(open.Transactions))
 	still := c.OpenNow(ctx, logs) // AFTER the list: what is open before and after it cannot have ended in the ordinary way
 	for _, t := range listed {
 		for _, h := range open.Of(t.ProducerID) {
@@ -104,7 +101,7 @@ func (c *Client) WithoutMarker(ctx context.Context, topic string) (*Hanging, err
 			}
 		}
 	}
-	return nil, errors.Join(err, open.Unanswered, still.Unanswered)
+	return nil, errors.Join(err, open.Err(), still.Err())
 }
 
 // ErrNoMarkers says that the brokers do not let this user write transaction markers.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,9 +29,17 @@ type Log struct {
 
 // Open is the result of a search for open transactions.
 type Open struct {
-	Transactions []Hanging // open on their partitions; the coordinators were not asked
-	Denied       []string  // the topics about which the brokers refuse to tell
-	Unanswered   error     // a PartitionError for the first partition that gave no answer; anything may be open there
+	Transactions []Hanging        // open on their partitions; the coordinators were not asked
+	Denied       []string         // the topics about which the brokers refuse to tell
+	Unanswered   []PartitionError // anything may be open on these partitions
+}
+
+// Err returns the error of the first partition that gave no answer, or nil.
+func (o Open) Err() error {
+	if len(o.Unanswered) == 0 {
+		return nil
+	}
+	return o.Unanswered[0]
 }
 
 // Of returns the open transactions of one producer.
@@ -104,11 +111,11 @@ func (c *Client) search(logs []Log, ask func(*search)) (all Open) {
 	leaders := map[int32]*search{}
 	for _, l := range logs {
 		if l.Leader < 0 {
-			all.Unanswered = PartitionError{l.TopicPartition, kerr.LeaderNotAvailable}
+			all.Unanswered = append(all.Unanswered, PartitionError{l.TopicPartition, kerr.LeaderNotAvailable})
 			continue
 		}
 		if leaders[l.Leader] == nil {
-			leaders[l.Leader] = &search{broker: c.Requests.Broker(int(l.Leader)), left: map[module.TopicPartition]*Log{}}
+			leaders[l.Leader] = &search{leader: l.Leader, broker: c.Requests.Broker(int(l.Leader)), left: map[module.TopicPartition]*Log{}}
 		}
 		leaders[l.Leader].left[l.TopicPartition] = &l
 	}
@@ -123,7 +130,7 @@ func (c *Client) search(logs []Log, ask func(*search)) (all Open) {
 	_ = group.Wait() // the errors are in the searches
 	for _, s := range leaders {
 		all.Transactions, all.Denied = append(all.Transactions, s.Transactions...), append(all.Denied, s.Denied...)
-		all.Unanswered = cmp.Or(all.Unanswered, s.Unanswered)
+		all.Unanswered = append(all.Unanswered, s.Unanswered...)
 	}
 	return all
 }
@@ -131,24 +138,32 @@ func (c *Client) search(logs []Log, ask func(*search)) (all Open) {
 // search is the part of a search that goes to one leader.
 type search struct {
 	Open
+	leader int32
 	broker *kgo.Broker
 	left   map[module.TopicPartition]*Log // the partitions that have no result yet
 }
 
-var errNotStable = errors.New("its last stable offset does not advance")
+// ErrNotStable is the error of a partition that shows no open transaction, while its last stable
+// offset stays too low: a marker is being replicated, or the broker is stale and lacks the records.
+var ErrNotStable = errors.New("its last stable offset does not advance")
 
-// run asks until each partition has a result. A partition that is not stable and shows no open transaction has none yet: a marker is being
-// replicated, or the broker lacks the records.
+// stablePatience is how long one leader is asked before ErrNotStable lets the caller look for a newer one.
+const stablePatience = time.Second
+
+// run asks until each partition has a result.
 func (s *search) run(ctx context.Context) {
-	for round := 1; len(s.left) > 0; round++ {
+	for round, began := 1, time.Now(); len(s.left) > 0; round++ {
 		s.listOffsets(ctx, readCommitted, func(l *Log, stable int64) {
 			if stable >= l.Below {
 				delete(s.left, l.TopicPartition)
 			}
 		})
 		s.describeProducers(ctx)
-		if len(s.left) > 0 && round > 1 && !backoff.Sleep(ctx, backoff.After(round-1, time.Millisecond, 100*time.Millisecond)) {
-			s.failAll(errNotStable)
+		if len(s.left) == 0 || round == 1 {
+			continue
+		}
+		if time.Since(began) > stablePatience || !backoff.Sleep(ctx, backoff.After(round-1, time.Millisecond, 100*time.Millisecond)) {
+			s.failAll(ErrNotStable)
 		}
 	}
 }
@@ -174,8 +189,8 @@ func (s *search) fail(at module.TopicPartition, err error) {
 	delete(s.left, at)
 	if isDenied(err) {
 		s.Denied = append(s.Denied, at.Topic)
-	} else if s.Unanswered == nil {
-		s.Unanswered = PartitionError{at, err}
+	} else {
+		s.Unanswered = append(s.Unanswered, PartitionError{at, fmt.Errorf("broker %d: %w", s.leader, err)})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -98,36 +97,4 @@ func metadataOf(topics ...string) *kmsg.MetadataRequest {
 		request.Topics[i].Topic = &topics[i]
 	}
 	return request
-}
-
-// askEach sends each broker its request, all at once, and passes the answers to take as they come. Take returns how long the next answer is waited for;
-// with 0 it is waited for until its request fails.
-func askEach(ctx context.Context, client *kgo.Client, requests map[int32]kmsg.Request, take func(broker int32, r kmsg.Response, err error) time.Duration) {
-	type answer struct {
-		broker   int32
-		response kmsg.Response
-		err      error
-	}
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	answers := make(chan answer, len(requests))
-	for broker, request := range requests {
-		asking.Go(func() {
-			response, err := client.Broker(int(broker)).Request(ctx, request)
-			answers <- answer{broker, response, err}
-		})
-	}
-	var givenUp <-chan time.Time
-	for range requests {
-		select {
-		case a := <-answers:
-			if wait := take(a.broker, a.response, a.err); wait > 0 {
-				givenUp = time.After(wait)
-			}
-		case <-givenUp:
-			return
-		}
-	}
 }

@@ -5,37 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 )
 
 // ErrHidden says that the brokers do not report open transactions, as Kafka does from 3.0 on.
 var ErrHidden = errors.New("the brokers do not report open transactions")
-
-// listAll lists all transactional ids, so that no coordinator knows an id that is missing. Where that is not certain, it is ErrHidden.
-//
-// A Redpanda broker that lacks a replica of one partition of the coordinators' topic lists nothing, and reports no error. The other
-// brokers may list their part, so no list of Redpanda is believed. An empty list is believed of no cluster: those who ask have seen a
-// transaction, and workers have ids themselves.
-func (c *Client) listAll(ctx context.Context) (kadm.ListedTransactions, error) {
-	metadata, err := c.admin.BrokerMetadata(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read the cluster's metadata: %w", err)
-	}
-	if kafka.IsRedpanda(metadata.Cluster) {
-		return nil, ErrHidden
-	}
-	listed, err := c.admin.ListTransactions(ctx, nil, nil)
-	if err != nil {
-		return nil, c.hidden(ctx, fmt.Errorf("list the transactions: %w", err))
-	}
-	if len(listed) == 0 {
-		return nil, ErrHidden
-	}
-	return listed, nil
-}
 
 // Transaction is one of a transactional id.
 type Transaction struct {
@@ -48,7 +22,7 @@ type Transaction struct {
 func (c *Client) Unfinished(ctx context.Context, wanted func(id string) bool) (open []Transaction, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	listed, err := c.listAll(ctx)
+	listed, err := c.listComplete(ctx, idFilter{states: unfinishedStates})
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +49,9 @@ func (c *Client) Unfinished(ctx context.Context, wanted func(id string) bool) (o
 	}
 	return open, nil
 }
+
+// unfinishedStates are all states for which hasEnded is false.
+var unfinishedStates = []string{StateOngoing, StatePrepareCommit, StatePrepareAbort, "PrepareEpochFence"}
 
 // hasEnded tells whether a state, as coordinators call it, is one without a transaction.
 func hasEnded(state string) bool {

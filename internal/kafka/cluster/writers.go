@@ -70,7 +70,7 @@ func (c *Client) producers(ctx context.Context, partitions []int32, topics ...st
 }
 
 // identify finds the transactional ids of producers. ListTransactions comes first, because it also knows an id that has committed
-// nothing yet. Its list may be incomplete (see listAll), so the coordinators of the candidates are asked about the rest.
+// nothing yet. Its list may be incomplete (see listComplete), so the coordinators of the candidates are asked about the rest.
 func (c *Client) identify(ctx context.Context, candidates Candidates, producers []kadm.DescribedProducer) (found []Writer, err error) {
 	open := map[int64]bool{}
 	for _, p := range producers {
@@ -80,9 +80,9 @@ func (c *Client) identify(ctx context.Context, candidates Candidates, producers 
 		return nil, nil
 	}
 	wanted := slices.Sorted(maps.Keys(open))
-	listed, err := c.admin.ListTransactions(ctx, wanted, nil)
+	listed, err := c.listIDs(ctx, idFilter{producers: wanted})
 	if err != nil {
-		return nil, c.hidden(ctx, fmt.Errorf("list the transactions of producers %v: %w", wanted, err))
+		return nil, c.hidden(ctx, err)
 	}
 	ids := map[int64]string{}
 	listed.Each(func(t kadm.ListedTransaction) { ids[t.ProducerID] = t.TxnID })

@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	brokers "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 )
 
 // The topics in which brokers keep transactions and the offsets of groups: every commit writes to them.
 const (
-	TransactionsTopic = "__transaction_state"
+	TransactionsTopic = brokers.TransactionsTopic
 	OffsetsTopic      = "__consumer_offsets"
 )
 

@@ -38,7 +38,7 @@ func (f *Finisher) Fence(ctx context.Context, id string, scope Scope) error {
 		again := isBusy(err)
 		if errors.Is(err, ErrUnfinished) {
 			unfinishedSince = cmp.Or(unfinishedSince, time.Now())
-			again = time.Since(unfinishedSince) < finishPatience
+			again = time.Since(unfinishedSince) < finishPatience && !errors.Is(err, errUnknownTopic)
 		}
 		if !again || !backoff.Sleep(ctx, backoff.After(tries, 2*time.Millisecond, 200*time.Millisecond)) {
 			return fmt.Errorf("fence %s: %w", id, err)
@@ -59,6 +59,7 @@ func (f *Finisher) tryFence(ctx context.Context, id string, scope Scope) error {
 		return err
 	case s.State == cluster.StateUnknown:
 		return nil
+	case isReleased(s):
 	case s.Ended(), isWritingMarkers(s):
 		if err := f.finish(ctx, s, f.search(ctx, scope.of(s))); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnfinished, err)

@@ -33,9 +33,10 @@ type Finisher struct {
 	group   string
 	log     *slog.Logger
 
-	inUse  sync.Map      // the transactional ids for which senders of this process are responsible
-	denied sync.Map      // by topic, when the brokers last refused to describe its producers
-	wake   chan struct{} // see SweepSoon
+	inUse   sync.Map      // by the transactional ids of this process, whether a sender is still responsible
+	written sync.Map      // the topics that producers of this process have written to
+	denied  sync.Map      // by topic, when the brokers last refused to describe its producers
+	wake    chan struct{} // see SweepSoon
 
 	claiming sync.Mutex
 	claims   map[string]*claim // by their ids; missing markers are too rare for the map to need pruning
@@ -84,7 +85,7 @@ func (f *Finisher) finish(ctx context.Context, s cluster.Status, found findings)
 		return err
 	}
 	if len(open) == 0 && !isWritingMarkers(s) && !found.mayHoldOffsets(s) {
-		return found.Unanswered
+		return found.err
 	}
 	support, err := f.cluster.TransactionSupport(ctx)
 	if err != nil {

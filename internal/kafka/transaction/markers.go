@@ -1,6 +1,7 @@
 package transaction
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +12,18 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // This file makes sure that the markers of a producer's commit are written before the producer begins again. Finisher says why.
 
 const (
-	// markersPatience is how long a producer waits for the markers of its commit before it leaves them to Finisher.
+	// markersPatience is how long a marker may be missing, or a leader may refuse to tell, before the producer suspects more than a delay.
 	markersPatience = time.Second
+	// answerPatience is how long a producer waits for a slow leader or coordinator. After that, another
+	// transactional id lets the work go on that does not need this broker.
+	answerPatience = 30 * time.Second
 	// deniedFor is how long a topic is not asked about after the brokers have refused to describe its producers. They log each refusal.
 	deniedFor = 10 * time.Second
 	// checkDelay is the time between a commit and the first look at its markers, if no transaction follows sooner.
@@ -42,6 +47,9 @@ func (l *lastRecords) put(r *kgo.Record) {
 // noteWritten moves the last records into the producer's scope. Their offsets may be read only after a flush: until then the client owns them.
 func (p *Producer) noteWritten(flushed bool) {
 	for topic, records := range p.produced {
+		if p.first {
+			p.Finisher.written.Store(topic, true)
+		}
 		for partition, r := range *records {
 			if r == nil {
 				continue
@@ -63,26 +71,22 @@ var errEpochsUsedUp = errors.New("the epochs of the producer id are used up")
 // AwaitMarkers returns nil when the producer may begin again after a commit, because the markers behind its records are written. After an
 // error, the producer must be closed, and its id opened again. AwaitMarkers asks the leaders that have acknowledged the records.
 func (p *Producer) AwaitMarkers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, markersPatience)
+	ctx, cancel := context.WithTimeout(ctx, answerPatience)
 	defer cancel()
 	if errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
 		return nil
 	}
-	logs := make([]cluster.Log, 0, len(p.scope.written))
-	for at, last := range p.scope.written {
-		if when, is := p.Finisher.denied.Load(at.Topic); !is || time.Since(when.(time.Time)) > deniedFor {
-			leader, epoch, _ := p.client.PartitionLeader(at.Topic, at.Partition) // a leader that is wrong or missing gives no answer
-			logs = append(logs, cluster.Log{TopicPartition: at, Leader: leader, LeaderEpoch: epoch, Below: last + 1})
+	for tries, began := 1, time.Now(); ; tries++ {
+		err := p.lookAtRecords(ctx)
+		overdue := time.Since(began) > markersPatience
+		if overdue && errors.Is(err, errNoMarker) {
+			err = p.Finisher.lookAtRest(ctx, p.lookAtRecords, p.ID)
 		}
-	}
-	for tries := 1; ; tries++ {
-		found := p.leaders.OpenBelow(ctx, logs)
-		p.Finisher.noteDenied(found.Denied)
-		err := p.stillOpen(found)
 		if err == nil {
 			break
 		}
-		if found.Unanswered != nil || !backoff.Sleep(ctx, backoff.After(tries, 500*time.Microsecond, 100*time.Millisecond)) {
+		pause := max(backoff.After(tries, 500*time.Microsecond, 100*time.Millisecond), time.Since(began)/16)
+		if overdue && !isDelay(err) || !backoff.Sleep(ctx, pause) {
 			return err
 		}
 	}
@@ -93,12 +97,57 @@ func (p *Producer) AwaitMarkers(ctx context.Context) error {
 	return nil
 }
 
-// stillOpen returns nil if a search proves that the producer has no open transaction.
+// errNoMarker is a leader's word that the transaction is open, unlike an error that leaves this unknown.
+var errNoMarker = errors.New("has no marker yet")
+
+// isDelay reports whether an error only says that a broker has not done its part yet. A new producer would wait for the same broker.
+func isDelay(err error) bool {
+	return dial.TimedOut(err) || isBusy(err) || errors.Is(err, cluster.ErrNotStable)
+}
+
+// lookAtRecords returns nil if the leaders say that the markers behind the producer's records are written.
+func (p *Producer) lookAtRecords(ctx context.Context) error {
+	logs := make([]cluster.Log, 0, len(p.scope.written))
+	for at, last := range p.scope.written {
+		if when, is := p.Finisher.denied.Load(at.Topic); !is || time.Since(when.(time.Time)) > deniedFor {
+			leader, epoch, _ := p.client.PartitionLeader(at.Topic, at.Partition) // a leader that is wrong or missing gives no answer
+			logs = append(logs, cluster.Log{TopicPartition: at, Leader: leader, LeaderEpoch: epoch, Below: last + 1})
+		}
+	}
+	found := p.leaders.OpenBelow(ctx, logs)
+	p.Finisher.noteDenied(found.Denied)
+	if kerr.IsRetriable(found.Err()) { // the leader has probably moved
+		p.client.ForceMetadataRefresh()
+	}
+	return cmp.Or(p.stillOpen(found), found.Err())
+}
+
+// lookAtOffsets returns nil if the marker behind the group's offsets is written, and so are all that AwaitMarkers has not confirmed.
+func (p *Producer) lookAtOffsets(ctx context.Context) error {
+	found := p.Finisher.search(ctx, p.scope)
+	if found.offsetsPending {
+		return fmt.Errorf("group %s %w", p.Group, errNoMarker)
+	}
+	return cmp.Or(p.stillOpen(found.Open), found.err)
+}
+
+// stillOpen returns errNoMarker if a search has found an open transaction of the producer.
 func (p *Producer) stillOpen(found cluster.Open) error {
 	if open := found.Of(p.scope.producer); len(open) > 0 {
-		return fmt.Errorf("topic %s partition %d has no marker yet", open[0].Topic, open[0].Partition)
+		return fmt.Errorf("topic %s partition %d %w", open[0].Topic, open[0].Partition, errNoMarker)
 	}
-	return found.Unanswered
+	return nil
+}
+
+// lookAtRest repeats a look that has missed a marker, once the coordinators have nothing more to
+// write for the ids. Until then the marker may only be late, and the error is errChanged.
+func (f *Finisher) lookAtRest(ctx context.Context, look func(context.Context) error, ids ...string) error {
+	for _, id := range ids {
+		if s, err := f.status(ctx, id); err != nil || !s.Ended() {
+			return cmp.Or(err, errChanged)
+		}
+	}
+	return look(ctx)
 }
 
 func (f *Finisher) noteDenied(topics []string) {
@@ -120,6 +169,8 @@ type markerCheck struct {
 	now              chan struct{} // takes the place of records
 	passed           chan struct{} // gets one for each look that finds all markers; closed when the goroutine has ended
 	cancel           context.CancelFunc
+	unused           context.Context    // of the look at the offsets
+	use              context.CancelFunc // ends that look, because the next transaction wants the id
 	begun            bool
 }
 
@@ -157,23 +208,32 @@ func (c *markerCheck) look(ctx context.Context, p *Producer) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-c.offsets.C:
-		return p.checkOffsetsMarker(ctx)
+		return p.checkOffsetsMarker(c.unused)
 	case <-c.records.C:
 	case <-c.now:
 	}
+	c.unused, c.use = context.WithCancel(ctx)
 	defer c.offsets.Reset(offsetsCheckDelay)
 	return p.AwaitMarkers(ctx)
 }
 
-func (p *Producer) checkOffsetsMarker(ctx context.Context) error {
-	if errors.Is(p.Finisher.checkDescribed(ctx), cluster.ErrHidden) {
+// checkOffsetsMarker asks until it has an answer, or the id is used again. It fails only if the marker is missing.
+func (p *Producer) checkOffsetsMarker(unused context.Context) error {
+	if errors.Is(p.Finisher.checkDescribed(unused), cluster.ErrHidden) {
 		return nil
 	}
-	found := p.Finisher.search(ctx, p.scope)
-	if found.offsetsPending {
-		return kerr.UnstableOffsetCommit
+	for tries := 1; ; tries++ {
+		err := p.lookAtOffsets(unused)
+		if errors.Is(err, errNoMarker) { // pending offsets can also be those of the worker's other id
+			err = p.Finisher.lookAtRest(unused, p.lookAtOffsets, p.Finisher.ownIDs(true)...)
+		}
+		if err == nil || errors.Is(err, errNoMarker) {
+			return err
+		}
+		if !backoff.Sleep(unused, backoff.After(tries, offsetsCheckDelay/2, 4*offsetsCheckDelay)) {
+			return nil
+		}
 	}
-	return p.stillOpen(found.Open)
 }
 
 // begin follows a commit.
@@ -196,7 +256,11 @@ func (c *markerCheck) await(ctx context.Context) bool {
 	}
 	c.begun = false
 	c.hurry()
-	return c.awaitLook(ctx) && (c.offsets.Stop() || c.awaitLook(ctx))
+	if !c.awaitLook(ctx) {
+		return false
+	}
+	c.use()
+	return c.offsets.Stop() || c.awaitLook(ctx)
 }
 
 func (c *markerCheck) awaitLook(ctx context.Context) (passed bool) {

@@ -11,6 +11,7 @@
 //	claim.go       lets only one InitProducerId precede that transaction
 //	markers.go     a producer looks for the markers of its commit
 //	fence.go       takes an id from another producer, without erasing the outcome of its transaction
+//	release.go     gives an id back at a clean stop
 //	scope.go       where a transaction can be open
 //	sweep.go       finishes the transactions of ids that nobody uses
 //

@@ -2,9 +2,10 @@ package transaction
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,8 @@ import (
 type Scope struct {
 	Prefix string // of the names of the topics
 
+	topics []string // if an earlier search has found nothing on all other topics
+
 	// A producer knows the partitions of its own transaction, each with the offset of its last record there, or 0.
 	written  map[module.TopicPartition]int64
 	offset   Offset // one of those that the transaction has committed; zero if that is not known
@@ -36,12 +39,11 @@ func (scope Scope) of(s cluster.Status) Scope {
 	return scope
 }
 
-// searchTimeout bounds one search, so that a silent broker does not hold up what the others have answered.
-const searchTimeout = 3 * time.Second
-
 // findings are the result of a search.
 type findings struct {
 	cluster.Open
+	// err says why the search proves nothing, or nothing for the partitions in Unanswered.
+	err error
 	// offsetsPending says that somebody's transaction holds offsets of the group. It is set only if the user may not see whose that is, and if all
 	// partitions have answered.
 	offsetsPending bool
@@ -54,19 +56,32 @@ func (found findings) mayHoldOffsets(s cluster.Status) bool {
 	return found.offsetsPending && !written
 }
 
+// errUnknownTopic marks a search that lacks answers only from topics that are not known to be the
+// application's. Nothing proves that another process has not written there, but it is no cause for alarm.
+var errUnknownTopic = errors.New("this worker does not write to that topic")
+
+// noAnswer returns the error of a partition without an answer, if possible of one of the application's.
+func (f *Finisher) noAnswer(open cluster.Open) error {
+	for _, at := range open.Unanswered {
+		if _, written := f.written.Load(at.Topic); written || at.Topic == topics.OffsetsTopic || strings.HasPrefix(at.Topic, f.group+"-") {
+			return at
+		}
+	}
+	if err := open.Err(); err != nil {
+		return fmt.Errorf("%w (%w)", err, errUnknownTopic)
+	}
+	return nil
+}
+
 // search finds the open transactions in a scope.
 func (f *Finisher) search(ctx context.Context, scope Scope) (found findings) {
 	if scope.written == nil || len(scope.written) > 0 { // a stale broker would name itself as the leader, and lack the records
-		comparing, cancel := context.WithTimeout(ctx, searchTimeout)
-		defer cancel()
-		if err := cluster.DropFenced(comparing, f.cluster.Requests); err != nil {
-			return findings{Open: cluster.Open{Unanswered: err}}
+		if err := cluster.DropFenced(ctx, f.cluster.Requests); err != nil {
+			return findings{err: err}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	var names []string
-	if scope.written != nil {
+	names := slices.Clone(scope.topics)
+	if scope.written != nil || names != nil {
 		names = append(names, topics.OffsetsTopic)
 	}
 	for at := range scope.written {
@@ -75,7 +90,7 @@ func (f *Finisher) search(ctx context.Context, scope Scope) (found findings) {
 	slices.Sort(names)
 	all, err := f.cluster.Logs(ctx, slices.Compact(names)...)
 	if err != nil {
-		return findings{Open: cluster.Open{Unanswered: err}}
+		return findings{err: err}
 	}
 	var logs, offsets []cluster.Log
 	for _, l := range all {
@@ -94,12 +109,13 @@ func (f *Finisher) search(ctx context.Context, scope Scope) (found findings) {
 		}
 	}
 	found.Open = f.cluster.OpenNow(ctx, logs)
-	if found.Unanswered == nil && (len(offsets) == 0 || slices.Contains(found.Denied, topics.OffsetsTopic)) {
+	found.err = f.noAnswer(found.Open)
+	if found.err == nil && (len(offsets) == 0 || slices.Contains(found.Denied, topics.OffsetsTopic)) {
 		var asked []kmsg.OffsetFetchRequestGroupTopic
 		if o := scope.offset; o.Topic != "" {
 			asked = append(asked, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, TopicID: o.TopicID, Partitions: []int32{o.Partition}})
 		}
-		found.offsetsPending, found.Unanswered = f.cluster.OffsetsPending(ctx, f.group, asked)
+		found.offsetsPending, found.err = f.cluster.OffsetsPending(ctx, f.group, asked)
 	}
 	return found
 }

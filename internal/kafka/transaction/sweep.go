@@ -26,13 +26,23 @@ type Abandoned func(ctx context.Context, ids []string) ([]string, error)
 
 // InUse reports whether a sender of this process is responsible for a transactional id.
 func (f *Finisher) InUse(id string) bool {
-	_, is := f.inUse.Load(id)
-	return is
+	is, _ := f.inUse.Load(id)
+	return is == true
+}
+
+// ownIDs returns the transactional ids that senders of this process use, or those that they have abandoned.
+func (f *Finisher) ownIDs(inUse bool) (ids []string) {
+	for id, is := range f.inUse.Range {
+		if is == inUse {
+			ids = append(ids, id.(string))
+		}
+	}
+	return ids
 }
 
 // abandon leaves the last transaction of an id to Sweep.
 func (f *Finisher) abandon(id string) {
-	f.inUse.Delete(id)
+	f.inUse.Store(id, false)
 	f.SweepSoon()
 }
 
@@ -46,11 +56,11 @@ func (f *Finisher) SweepSoon() {
 
 // Sweep finishes the last transactions of abandoned ids until ctx is done: those of workers that are gone, and those that senders have given up.
 // It searches the partitions only for an id that it has not seen finished in its present state.
-func (f *Finisher) Sweep(ctx context.Context, abandoned Abandoned) {
-	finished := map[string]cluster.Status{}
+func (f *Finisher) Sweep(ctx context.Context, changelog string, abandoned Abandoned) {
+	s := sweeper{Finisher: f, changelog: changelog, abandoned: abandoned, swept: map[cluster.Status][]string{}}
 	var since time.Time // since when something is left to finish
 	for backoff.Sleep(ctx, shortestSweepPause) {
-		left := f.sweepOnce(ctx, abandoned, finished)
+		left := s.sweepOnce(ctx)
 		if errors.Is(errors.Join(left...), cluster.ErrHidden) || ctx.Err() != nil {
 			return
 		}
@@ -77,7 +87,9 @@ var errNotListed = errors.New("the abandoned ids are not known")
 
 // warn logs the first reason that is more than a transaction on its way. The worker's status shows the warning if it lasts.
 func (f *Finisher) warn(left []error) {
-	first := slices.IndexFunc(left, func(err error) bool { return !isBusy(err) && !errors.Is(err, errNotListed) })
+	first := slices.IndexFunc(left, func(err error) bool {
+		return !isBusy(err) && !errors.Is(err, errNotListed) && !errors.Is(err, errUnknownTopic)
+	})
 	if first < 0 {
 		return
 	}
@@ -91,23 +103,33 @@ func (f *Finisher) warn(left []error) {
 	f.log.Warn("could not make sure that a transaction has ended on all its partitions, trying again", said...)
 }
 
-// sweepOnce returns why ids are not finished. It keeps those that are in finished.
-func (f *Finisher) sweepOnce(ctx context.Context, abandoned Abandoned, finished map[string]cluster.Status) (left []error) {
-	ids, err := f.abandonedIDs(ctx, abandoned)
+// sweeper has what Sweep remembers from one sweep to the next.
+type sweeper struct {
+	*Finisher
+	changelog string
+	abandoned Abandoned
+	// swept has the ids that a search has found nothing of, each in the state that it had then, with
+	// the topics that gave no answer. Without such topics, the id is finished.
+	swept map[cluster.Status][]string
+}
+
+// sweepOnce returns why ids are not finished.
+func (f *sweeper) sweepOnce(ctx context.Context) (left []error) {
+	ids, err := f.abandonedIDs(ctx)
 	if err != nil {
 		left = append(left, fmt.Errorf("%w: %w", errNotListed, err))
 	} else {
-		maps.DeleteFunc(finished, func(id string, _ cluster.Status) bool { return !slices.Contains(ids, id) })
+		maps.DeleteFunc(f.swept, func(s cluster.Status, _ []string) bool { return !slices.Contains(ids, s.ID) })
 	}
 	var ended []cluster.Status
 	for _, id := range ids {
-		asking, cancel := context.WithTimeout(ctx, searchTimeout)
+		asking, cancel := context.WithTimeout(ctx, cluster.Timeout)
 		s, err := f.status(asking, id)
 		cancel()
-		switch {
+		switch unanswered, swept := f.swept[s]; {
 		case err != nil:
 			left = append(left, err)
-		case s == finished[id], s.State == cluster.StateUnknown:
+		case swept && len(unanswered) == 0, s.State == cluster.StateUnknown, isReleased(s):
 		case s.Ended(), isWritingMarkers(s):
 			ended = append(ended, s)
 		default: // a take-over or the time-out aborts it
@@ -117,28 +139,51 @@ func (f *Finisher) sweepOnce(ctx context.Context, abandoned Abandoned, finished 
 	if len(ended) == 0 {
 		return left
 	}
-	found := f.search(ctx, Scope{})
+	return append(left, f.finishAll(ctx, ended)...)
+}
+
+// finishAll makes one search for the last transactions of several ids.
+func (f *sweeper) finishAll(ctx context.Context, ended []cluster.Status) (left []error) {
+	found := f.search(ctx, f.scopeOf(ended))
+	var unanswered []string
+	for _, at := range found.Unanswered {
+		unanswered = append(unanswered, at.Topic)
+	}
 	for _, s := range ended {
-		finishing, cancel := context.WithTimeout(ctx, cluster.Timeout)
-		if err := f.finish(finishing, s, found); err != nil {
-			left = append(left, fmt.Errorf("transactional id %s: %w", s.ID, err))
-		} else if found.Unanswered == nil { // an earlier version initializes an id without asking
-			finished[s.ID] = s
-		}
+		finishing, cancel := context.WithTimeout(ctx, answerPatience)
+		err := f.finish(finishing, s, found)
 		cancel()
+		if err != nil {
+			left = append(left, fmt.Errorf("transactional id %s: %w", s.ID, err))
+		}
+		if err == nil && found.err == nil || len(unanswered) > 0 && len(found.Of(s.Producer)) == 0 {
+			f.swept[s] = unanswered
+		}
 	}
 	return left
 }
 
+// scopeOf returns the topics on which one of the ids can still have a transaction open.
+func (f *sweeper) scopeOf(ended []cluster.Status) (scope Scope) {
+	for _, s := range ended {
+		unanswered, swept := f.swept[s]
+		if !swept {
+			return Scope{}
+		}
+		scope.topics = append(scope.topics, unanswered...)
+	}
+	return scope
+}
+
 // abandonedIDs may return ids together with an error, if only some brokers have answered.
-func (f *Finisher) abandonedIDs(ctx context.Context, abandoned Abandoned) ([]string, error) {
-	listing, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	if err := f.checkDescribed(listing); err != nil {
+func (f *sweeper) abandonedIDs(ctx context.Context) ([]string, error) {
+	if err := f.checkDescribed(ctx); err != nil {
 		return nil, err
 	}
-	ids, incomplete := f.cluster.TransactionalIDs(listing)
-	ids, err := abandoned(ctx, slices.DeleteFunc(ids, f.InUse))
+	ids, incomplete := f.cluster.TransactionalIDs(ctx, f.group+"-", f.changelog)
+	ids = append(ids, f.ownIDs(false)...)
+	slices.Sort(ids)
+	ids, err := f.abandoned(ctx, slices.DeleteFunc(slices.Compact(ids), f.InUse))
 	if err == nil {
 		ids, err = f.withoutOtherApplications(ctx, ids)
 	}
@@ -160,8 +205,6 @@ func (f *Finisher) withoutOtherApplications(ctx context.Context, ids []string) (
 	if len(applications) == 0 {
 		return ids, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
 	logs, err := f.cluster.Logs(ctx, slices.Collect(maps.Keys(applications))...)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file asks several brokers, so that a slow one does not hold up the answers of the others.
+
+// askEach sends each broker its request, all at once, and passes the answers to take as they come. Take returns how long the next answer is waited for;
+// with 0 it is waited for until its request fails.
+func askEach(ctx context.Context, client *kgo.Client, requests map[int32]kmsg.Request, take func(broker int32, r kmsg.Response, err error) time.Duration) {
+	type answer struct {
+		broker   int32
+		response kmsg.Response
+		err      error
+	}
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan answer, len(requests))
+	for broker, request := range requests {
+		asking.Go(func() {
+			response, err := client.Broker(int(broker)).Request(ctx, request)
+			answers <- answer{broker, response, err}
+		})
+	}
+	var givenUp <-chan time.Time
+	for range requests {
+		select {
+		case a := <-answers:
+			if wait := take(a.broker, a.response, a.err); wait > 0 {
+				givenUp = time.After(wait)
+			}
+		case <-givenUp:
+			return
+		}
+	}
+}
+
+const (
+	// hedgeAfter is how long a broker has to answer before the next one is asked too.
+	hedgeAfter = 300 * time.Millisecond
+	// mostHedges bounds the requests of one call of hedged.
+	mostHedges = 3
+)
+
+// hedged returns the first result of a request that the client sends to a random broker. While no
+// result has come, hedged sends the request again, which the client then gives to another broker.
+func hedged[T any](ctx context.Context, request func(context.Context) (T, error)) (T, error) {
+	type result struct {
+		response T
+		err      error
+	}
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result, mostHedges)
+	for range mostHedges {
+		asking.Go(func() {
+			response, err := request(ctx)
+			results <- result{response, err}
+		})
+		select {
+		case first := <-results:
+			return first.response, first.err
+		case <-time.After(hedgeAfter):
+		}
+	}
+	first := <-results
+	return first.response, first.err
+}
