@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
@@ -279,9 +280,24 @@ func (ws *Waits) endpoint(function string) *dispatch.Endpoint {
 	return ws.Dispatcher.Endpoint(name)
 }
 
-// oldestCall counts the calls in flight that match, and blames the function of the oldest one.
+// Unanswered returns the calls in flight for which a function can be blamed, the oldest first. An answer that waits for room in a
+// transaction waits for Kafka. Once such answers use up their limit, the worker reads no further ones, and cannot tell who has answered.
+func (ws *Waits) Unanswered() iter.Seq[*dispatch.Call] {
+	return func(yield func(*dispatch.Call) bool) {
+		if ws.Dispatcher.Answers.Full() && (ws.Full() || ws.FullOfBulk()) {
+			return
+		}
+		for call := range ws.Dispatcher.Calls() {
+			if !call.Answered() && !yield(call) {
+				return
+			}
+		}
+	}
+}
+
+// oldestCall counts the unanswered calls that match, and blames the function of the oldest one.
 func (ws *Waits) oldestCall(is func(*dispatch.Call) bool) (c culprit) {
-	for call := range ws.Dispatcher.Calls() {
+	for call := range ws.Unanswered() {
 		if !is(call) {
 			continue
 		}
