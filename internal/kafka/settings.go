@@ -71,7 +71,7 @@ func (s Settings) Open(opts ...kgo.Opt) (*kgo.Client, error) {
 	limit := newFetchLimit()
 	all := append([]kgo.Opt{
 		kgo.SeedBrokers(s.brokers...), kgo.MetadataMinAge(leaderLook), kgo.MetadataMaxAge(staleLook), kgo.FetchMaxWait(fetchWait),
-		kgo.WithHooks(timestamps{}, limit), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(limit.backoff),
+		kgo.WithHooks(timestamps{}, limit, &throttleWatch{}), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(limit.backoff),
 	}, s.With(opts...).opts...)
 	if s.login != nil {
 		all = append(all, kgo.SASL(watched{s.login}))

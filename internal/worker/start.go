@@ -278,6 +278,10 @@ type clients struct {
 	password  *kafka.Login // for the application's cluster; nil: there is none
 	options   []kgo.Opt    // for the clients of every cluster
 
+	// All clients find these in ctx.
+	fetches   *kafka.FetchBudget
+	throttles *kafka.Throttles
+
 	// cancel interrupts every client of the worker. Cancelling a request's context is not enough: the client ignores that context while it connects, which takes
 	// ten seconds with a silent broker.
 	cancel context.CancelFunc
@@ -285,7 +289,8 @@ type clients struct {
 }
 
 func newClients(c *Config) (k clients, err error) {
-	k.ctx, k.cancel = context.WithCancel(context.Background())
+	k.fetches, k.throttles = kafka.NewFetchBudget(), kafka.NewThrottles()
+	k.ctx, k.cancel = context.WithCancel(kafka.WithThrottles(kafka.WithFetchBudget(context.Background(), k.fetches), k.throttles))
 	k.options = append(slices.Clone(c.ClientOptions), kgo.WithContext(k.ctx))
 	reading, producing, err := kafka.ForModule(c.Module, c.Brokers)
 	if err != nil {
