@@ -173,6 +173,7 @@ func TestAPlanKeepsItsLimits(t *testing.T) {
 	for seed := range uint64(500) {
 		brokers := 1 + 2*int(seed%2)
 		p := draw(seed, catalogue, testLoad, brokers)
+		p.Faults = slices.DeleteFunc(p.Faults, plannedFault.isolated)
 		if len(p.Faults) < fewestFaults || len(p.Faults) > mostFaults || p.Workers < 1 || p.Workers > mostWorkers {
 			t.Errorf("seed %d drew %v", seed, p)
 		}
@@ -248,7 +249,7 @@ func TestTheReportCountsFaultsThatFellAndNamesBadRuns(t *testing.T) {
 
 func TestWrongUsageIsRefused(t *testing.T) {
 	for _, arguments := range [][]string{
-		{"--brokers", "2.0"}, {"--faults", "flood"}, {"--brokers", "4.1.0", "--faults", "leader-kill"}, {"--runs", "0"}, {"--output", "xml"}, {"--fleet", "ships"}, {"more"}, {"--load", "1ms"},
+		{"--brokers", "2.0"}, {"--faults", "flood"}, {"--brokers", "4.1.0", "--faults", "leader-kill"}, {"--runs", "0"}, {"--jobs", "0"}, {"--output", "xml"}, {"--fleet", "ships"}, {"more"}, {"--load", "1ms"},
 		{"--all", "--resume"}, {"--resume", "--seed", "1"}, {"--all", "--faults", "kill"}, {"--workflows"}, {"--functions", "cobol"}, {"--functions", "python", "--fleet", "embedded"},
 	} {
 		if code := chaos(arguments); code != exitUsage {

@@ -75,7 +75,9 @@ func (r *run) produce(ctx context.Context, root load.Root, done func(error)) {
 	acknowledged := func(_ *kgo.Record, err error) {
 		if err != nil {
 			done(fmt.Errorf("produce the load: %w", err))
+			return
 		}
+		r.acknowledged.Add(1)
 	}
 	if r.cut.has(record.Topic) {
 		r.cut.produce(ctx, root, record, acknowledged)

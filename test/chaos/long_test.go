@@ -30,7 +30,7 @@ func TestWorkersOutliveTheirLateRequests(t *testing.T) {
 	playLong(t, "late-requests", realkafka.Version4)
 }
 
-func TestTheWholeSuiteHasEveryLongFaultOnTheNewestKafka(t *testing.T) {
+func TestTheWholeSuiteHasEveryLongAndIsolatedFaultOnTheNewestKafka(t *testing.T) {
 	for seed := 1; seed <= 50; seed++ {
 		first, err := parseFlags([]string{"--all", "--seed", fmt.Sprint(seed)})
 		if err != nil {
@@ -44,7 +44,7 @@ func TestTheWholeSuiteHasEveryLongFaultOnTheNewestKafka(t *testing.T) {
 		for _, o := range all {
 			plans = append(plans, plansOn(realkafka.Version4, o)...)
 		}
-		for _, f := range longFaults {
+		for _, f := range slices.Concat(longFaults, isolatedFaults) {
 			if !slices.ContainsFunc(plans, func(p plan) bool { return p.has(f.name) }) {
 				t.Errorf("the suite from seed %d lacks %s", seed, f.name)
 			}

@@ -32,7 +32,7 @@ import (
 type options struct {
 	Seed                uint64
 	Fleet, Functions    string
-	Runs, Rate          int
+	Runs, Rate, Jobs    int
 	Load                time.Duration
 	Faults, Brokers     string
 	Worker, Dir, Output string
@@ -62,6 +62,8 @@ that was sent again after a 503. Where the log of an ingress was cut off, every 
 Each run has deadlines and windows, whose timers must not overtake a record that Kafka had acknowledged more than 250 ms before they were due.
 With workflows, that each run of a saga ended with one result, that each ticket was charged once, and that no seat is held without one.
 Also that each step kept its key and acted only on committed results, and that the topic of runs has each run once.
+While work stands still, status --check must fail, and in the end it must pass. Some runs end with a slow or a silent broker under a light
+load, where commits and timers must keep up with a plain producer.
 
   go run ./test/chaos                                        30 runs on all brokers
   go run ./test/chaos --all                                  all that make chaos runs
@@ -82,8 +84,8 @@ Flags:
 
 func (o *options) check() error {
 	switch {
-	case o.Runs < 1 || o.Rate < 1 || o.Load < time.Second:
-		return errors.New("--runs and --rate must be at least 1, --load at least 1s")
+	case o.Runs < 1 || o.Rate < 1 || o.Jobs < 1 || o.Load < time.Second:
+		return errors.New("--runs, --rate and --jobs must be at least 1, --load at least 1s")
 	case !slices.Contains([]string{fleetCommand, fleetEmbedded, fleetBoth}, o.Fleet):
 		return fmt.Errorf("--fleet is %q, want %s, %s or %s", o.Fleet, fleetCommand, fleetEmbedded, fleetBoth)
 	case o.Resume && (!o.All || o.Seed == 0):
@@ -112,6 +114,7 @@ func parseFlags(arguments []string) (o options, err error) {
 	}
 	flags.Uint64Var(&o.Seed, "seed", 0, "seed of the first run, the next ones have the next numbers; 0 takes one from the clock")
 	flags.IntVar(&o.Runs, "runs", 30, "how many runs, spread over the brokers")
+	flags.IntVar(&o.Jobs, "jobs", 1, "how many kinds of brokers have their runs at once")
 	flags.IntVar(&o.Rate, "rate", 100, "ingress records a second; each leads to some three inputs")
 	flags.DurationVar(&o.Load, "load", 18*time.Second, "how long the load of a run lasts")
 	flags.StringVar(&o.Faults, "faults", "", "only these kinds of faults, as a list with commas")
@@ -254,10 +257,9 @@ func play(ctx context.Context, o options, faults []fault) (r report, err error) 
 		r, err = s.playAll(ctx)
 	} else {
 		var runs []outcome
-		runs, err = s.play(ctx)
+		runs, err = s.play(ctx, o)
 		r = newReport(o, runs)
 	}
-	s.closeCluster(o.Keep)
 	if err == nil && r.good() && !o.Keep {
 		err = os.RemoveAll(dir)
 	}

@@ -27,7 +27,7 @@ func parts(first options) ([]options, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.Keep, o.LogLevel, o.noBox = first.Keep, first.LogLevel, first.noBox
+		o.Jobs, o.Keep, o.LogLevel, o.noBox = first.Jobs, first.Keep, first.LogLevel, first.noBox
 		all, seed = append(all, o), seed+uint64(o.Runs)
 	}
 	return all, nil
@@ -50,13 +50,8 @@ func (s *suite) playAll(ctx context.Context) (r report, err error) {
 	defer s.results.file.Close()
 	resume := fmt.Sprintf("make chaos SEED=%d RUNS=%d RESUME=1", first.Seed, first.Runs)
 	fmt.Fprintf(s.progress, "testing %s; after an interruption, go on with: %s\n", version, resume)
-	var runs, simulations []outcome
-	for i := 0; i < len(all) && err == nil; i++ {
-		s.options = all[i]
-		var some []outcome
-		some, err = s.play(ctx)
-		runs = append(runs, some...)
-	}
+	var simulations []outcome
+	runs, err := s.play(ctx, all...)
 	if err == nil {
 		simulations, err = s.simulate(ctx)
 	}
@@ -90,7 +85,6 @@ const simulationSeeds, simulationBatch = 200, 20
 
 // simulate runs the engine's simulation, whose workers and brokers are in one process. The last batch is on the real clock, where work takes time.
 func (s *suite) simulate(ctx context.Context) (all []outcome, err error) {
-	s.closeCluster(s.options.Keep)
 	var batches []string
 	for first := 1; first <= simulationSeeds; first += simulationBatch {
 		batches = append(batches, fmt.Sprintf("-sim.first %d -sim.runs %d", first, simulationBatch))

@@ -58,6 +58,11 @@ type plannedFault struct {
 
 func (f plannedFault) after() time.Duration { return time.Duration(f.AfterMs) * time.Millisecond }
 
+func (f plannedFault) isolated() bool { return includes(isolatedFaults, f.Kind) }
+
+// afterLoad reports whether the fault falls when the load is done, whatever its time.
+func (f plannedFault) afterLoad() bool { return f.Kind == kindDeleted || f.isolated() }
+
 const fewestFaults, mostFaults = 2, 4
 
 // transfersOneIn is in how many runs one moves all states: that takes longer than the load.
@@ -74,15 +79,43 @@ func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 	both := rand.New(rand.NewPCG(seed, 0x724)) // by which the short runs of the tests have all four combinations
 	p.Service, p.Web = both.IntN(2) == 0, both.IntN(2) == 0
 	p.NoMarkers = (seed+seed/8)%2 == 1 // not by the seed's parity, or each of the eight long faults would always have the same
+	named := len(kinds) < len(catalogue)
 	kinds = fitting(kinds, brokers)
-	if short := slices.DeleteFunc(slices.Clone(kinds), fault.long); len(short) > 0 {
+	if short := among(kinds, shortFaults); len(short) > 0 {
 		p.drawFaults(random, short, load, brokers)
 	}
-	if long := slices.DeleteFunc(kinds, func(f fault) bool { return !f.long() }); len(long) > 0 {
+	if long := among(kinds, longFaults); len(long) > 0 {
 		p.drawLong(random, needing(long, brokers), load, brokers)
+	}
+	if isolated := among(kinds, isolatedFaults); len(isolated) > 0 {
+		p.drawIsolated(random, isolated, load, brokers, named)
 	}
 	slices.SortFunc(p.Faults, byTime)
 	return p
+}
+
+// among returns the kinds that belong to a group.
+func among(kinds, group []fault) []fault {
+	return slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return !includes(group, f.name) })
+}
+
+func includes(group []fault, name string) bool {
+	return slices.ContainsFunc(group, func(f fault) bool { return f.name == name })
+}
+
+// drawIsolated adds an isolated fault. Neighbouring seeds take the kinds in turn: each kind falls on every
+// fourth run on several brokers, and on every twelfth on one. The runs with transfers are long already,
+// and get none. If the kinds were named by --faults, every run gets one.
+func (p *plan) drawIsolated(random *rand.Rand, kinds []fault, load time.Duration, brokers int, named bool) {
+	period := uint64(transfersOneIn)
+	if named {
+		period = uint64(len(kinds))
+	} else if brokers == 1 {
+		period *= 3
+	}
+	if turn := (p.Seed - 1) % period; turn < uint64(len(kinds)) {
+		p.Faults = append(p.Faults, plannedFault{Kind: kinds[turn].name, AfterMs: load.Milliseconds(), Draw: random.Uint64()})
+	}
 }
 
 // needing are the kinds that need so many brokers, or all if none does.
@@ -145,7 +178,7 @@ func (p plan) String() string {
 	var parts []string
 	for _, f := range p.Faults {
 		when := fmt.Sprintf("%.1fs", f.after().Seconds())
-		if f.Kind == kindDeleted {
+		if f.afterLoad() {
 			when = "end"
 		}
 		parts = append(parts, f.Kind+"@"+when)
@@ -184,10 +217,14 @@ type fault struct {
 }
 
 // catalogue are all kinds of faults.
-var catalogue = slices.Concat(shortFaults, longFaults)
+var catalogue = slices.Concat(shortFaults, longFaults, isolatedFaults)
 
-func (f fault) long() bool {
-	return slices.ContainsFunc(longFaults, func(long fault) bool { return long.name == f.name })
+// isolatedFaults fall under a light load when the other faults are over, so that nothing else can explain
+// a wait or a problem in status. A run has at most one of them.
+var isolatedFaults = []fault{
+	{"broker-silent", "a broker that leads nothing stays in the cluster and answers no client; commits and timers must go on", 1, silentBroker, 3},
+	{"broker-slow", "a leader takes up to 1.2 s longer for each request; commits and timers may slow down only in proportion", 1, slowBroker, 0},
+	{"leader-silent", "a leader or coordinator stays in the cluster and answers no client; status --check must fail", 1, silentLeader, 0},
 }
 
 // longFaults have several steps, and take up to a minute. A run has at most one of them.

@@ -11,6 +11,7 @@ import (
 )
 
 // brokerProxies are the proxies through which one client reaches the brokers, in the order of the brokers' ids.
+// A fault may also gather those of several clients.
 type brokerProxies []*proxy.Proxy
 
 // startProxies starts a proxy for each broker, and adds a listener for that proxy to the broker's options. So it must be called before the

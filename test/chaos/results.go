@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 )
 
@@ -25,6 +26,8 @@ type results struct {
 	file    *os.File
 	version string
 	earlier map[string]result // by command
+
+	mu sync.Mutex // jobs share the results
 	// foreign counts the results of another version that were used.
 	foreign int
 }
@@ -73,6 +76,8 @@ func (all *results) find(command string) (outcome, bool) {
 	if all == nil {
 		return outcome{}, false
 	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	r, known := all.earlier[command]
 	if known && r.Version != all.version {
 		if !r.Outcome.good() {
@@ -87,6 +92,8 @@ func (all *results) add(command string, o outcome) error {
 	if all == nil {
 		return nil
 	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	if err := errors.Join(json.NewEncoder(all.file).Encode(result{command, all.version, o}), all.file.Sync()); err != nil {
 		return fmt.Errorf("keep the result of a run: %w", err)
 	}

@@ -56,6 +56,11 @@ type run struct {
 	balancer   *balancer    // before the function processes, where there are workflows
 	processes  atomic.Int64 // numbers the log files
 
+	acknowledged    atomic.Int64 // records of the load that Kafka has taken
+	probes          []probe      // that were judged
+	standstills     []standstill // while the faults fell
+	healthy, alarms int          // checks of status that had to pass or to fail, and did
+
 	cancel   context.CancelCauseFunc
 	progress func() // tells the suite that the run does not hang
 
@@ -346,13 +351,14 @@ func (r *run) play(ctx context.Context) error {
 	busy.Go(func() { r.operator.work(feeding, ctx) })
 	busy.Go(func() { r.trouble(ctx, r.service, r.plan.Seed) })
 	busy.Go(func() { r.deadlines.work(feeding, falling, ctx) })
+	busy.Go(func() { r.standstills = r.watchStatus(falling) })
 	busy.Go(func() { r.trips.work(feeding, ctx) })
 	for _, c := range r.web {
 		busy.Go(func() { c.work(feeding) })
 	}
 	for _, f := range r.plan.Faults {
 		faults.Go(func() {
-			if f.Kind != kindDeleted && process.Pause(ctx, f.after()) {
+			if !f.afterLoad() && process.Pause(ctx, f.after()) {
 				r.inject(ctx, f)
 			}
 		})

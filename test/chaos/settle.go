@@ -81,6 +81,9 @@ type figures struct {
 	TooLate    int `json:"deadlinesUndecided"`
 	Unpaid     int `json:"deadlinesUnpaid"`
 	Punctual   int `json:"approvalsInTime"`
+	Probes     int `json:"probes"`
+	Alarms     int `json:"statusChecksFailed"`
+	Healthy    int `json:"statusChecksPassed"`
 }
 
 // short is for a line of progress.
@@ -97,6 +100,9 @@ func (f *figures) short() string {
 	}
 	if f.Commits+f.Aborts > 0 {
 		text += fmt.Sprintf(", %d commit and %d abort markers left out", f.Commits, f.Aborts)
+	}
+	if f.Probes > 0 {
+		text += fmt.Sprintf(", %d probes of progress", f.Probes)
 	}
 	if f.Trips > 0 {
 		text += fmt.Sprintf(", %d runs of a workflow with %d steps", f.Trips, f.Steps)
@@ -157,6 +163,9 @@ func (f *figures) add(o figures) {
 	f.TooLate += o.TooLate
 	f.Unpaid += o.Unpaid
 	f.Punctual += o.Punctual
+	f.Probes += o.Probes
+	f.Alarms += o.Alarms
+	f.Healthy += o.Healthy
 }
 
 // settle waits until every input is done and nothing more can come, asks every address once more what it remembers,
@@ -172,7 +181,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	r.note("%d records of the load were cut off", gone)
-	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.deadlines.finish(ctx)
+	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.injectIsolated(ctx) && r.deadlines.finish(ctx)
 	if complete {
 		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected(), r.began.Add(r.options.Load/2)).Add(lateSlack)))
 		for _, f := range r.plan.Faults {
@@ -182,6 +191,9 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		}
 		r.askAll(ctx)
 		complete = r.awaitAll(ctx, "the questions") && r.awaitSink(ctx) && r.awaitAnswers(ctx)
+	}
+	if complete {
+		r.expectHealthy(ctx)
 	}
 	process.Pause(ctx, silence)
 	if err := context.Cause(ctx); err != nil {
@@ -194,7 +206,8 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	f := r.checkHistory(list)
-	f.CutOff = gone
+	f.CutOff, f.Probes = gone, len(r.probes)
+	r.checkStandstills(list, &f)
 	if f.Removed, f.Mistaken, err = r.fleet.removals(); err != nil {
 		return f, err
 	}
@@ -216,6 +229,21 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return f, err
 	}
 	return f, r.checkNoneOpen(ctx)
+}
+
+// injectIsolated lets the plan's isolated fault fall on workers that have done the load. It reports
+// whether all work is done afterwards.
+func (r *run) injectIsolated(ctx context.Context) bool {
+	at := slices.IndexFunc(r.plan.Faults, plannedFault.isolated)
+	if at < 0 {
+		return true
+	}
+	if !r.awaitSink(ctx) || !r.awaitAnswers(ctx) {
+		return false
+	}
+	r.expectHealthy(ctx)
+	r.inject(ctx, r.plan.Faults[at])
+	return r.awaitAll(ctx, "the light load")
 }
 
 // askAll asks every address what it remembers. The questions lead to no messages.

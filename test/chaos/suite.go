@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
@@ -38,28 +39,23 @@ type outcome struct {
 
 func (o *outcome) good() bool { return len(o.Violations) == 0 && o.Error == "" }
 
-// play makes the runs: those on one broker one after the other, then the next broker.
-func (s *suite) play(ctx context.Context) (all []outcome, err error) {
+// play makes the runs of some parts of the suite.
+func (s *suite) play(ctx context.Context, parts ...options) (_ []outcome, err error) {
 	if s.worker == "" {
 		s.worker = filepath.Join(s.dir, "statefun-kafka")
 		if err := process.Build(ctx, s.worker); err != nil {
 			return nil, err
 		}
 	}
-	if s.options.Functions == functionsPython {
-		if s.options.python, err = findPython(ctx); err != nil {
+	for i := range parts {
+		if parts[i].Functions != functionsPython {
+			continue
+		}
+		if parts[i].python, err = findPython(ctx); err != nil {
 			return nil, err
 		}
 	}
-	for i, k := range s.options.kinds {
-		from, to := s.options.runsOn(i)
-		some, err := s.playOn(ctx, k, from, to)
-		all = append(all, some...)
-		if err != nil {
-			return all, err
-		}
-	}
-	return all, nil
+	return s.playBatches(ctx, batches(parts...))
 }
 
 // runsOn is which runs the i-th kind of brokers has, by the weights of the kinds.
@@ -99,6 +95,8 @@ func (s *suite) plan(n int, k kind) plan {
 	p := draw(s.options.Seed+uint64(n), s.faults, s.options.Load, k.brokers)
 	if s.options.Fleet != fleetBoth {
 		p.Fleet = s.options.Fleet
+	} else if s.options.Worker != "" {
+		p.Fleet = fleetCommand // an embedded program would test this checkout instead
 	}
 	if s.options.Workflows {
 		p.addWorkflows(s.options.Load)
@@ -108,6 +106,8 @@ func (s *suite) plan(n int, k kind) plan {
 	}
 	if s.options.Earlier != "" {
 		p.Service, p.Web = false, false // its module knows neither
+		// An earlier version does not keep the promises that these faults test.
+		p.Faults = slices.DeleteFunc(p.Faults, plannedFault.isolated)
 	}
 	return p
 }
@@ -124,7 +124,11 @@ func (s *suite) once(ctx context.Context, title, command string, play func() (ou
 		return o, err
 	}
 	o.Repeat = command
-	fmt.Fprintln(s.progress, " ", o.line())
+	if s.options.Jobs > 1 && o.Broker != "" { // the titles of other runs have been printed since
+		fmt.Fprintf(s.progress, "  seed %d: %s\n", o.Plan.Seed, o.line())
+	} else {
+		fmt.Fprintln(s.progress, " ", o.line())
+	}
 	return o, s.results.add(command, o)
 }
 
