@@ -36,6 +36,11 @@ func Wheels(ctx context.Context) (folder string, err error) {
 	})
 }
 
+// UV is python3 with the module uv, which builds and installs packages.
+func UV(ctx context.Context) (interpreter string, err error) {
+	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter([]string{"uv==0.14.0"}) })
+}
+
 // Schemathesis is python3 with the module schemathesis, which tries out an API by its OpenAPI document.
 func Schemathesis(ctx context.Context) (interpreter string, err error) {
 	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter([]string{"schemathesis==4.32.5"}) })
