@@ -9,7 +9,7 @@ import (
 )
 
 // chartVersions are the two lines of Chart.yaml that a release sets.
-var chartVersions = regexp.MustCompile(`(?m)^(version|appVersion):.*$`)
+var chartVersions = regexp.MustCompile(`(?m)^version:.*\nappVersion:.*$`)
 
 // writeChart packs the Helm chart as helm package does, with the version of the release for the chart and for its image.
 func (s *source) writeChart(out string) error {
@@ -21,7 +21,7 @@ func (s *source) writeChart(out string) error {
 		}
 		text, err := fs.ReadFile(folder, path)
 		if path == "Chart.yaml" {
-			text = chartVersions.ReplaceAll(text, []byte(`$1: "`+s.number()+`"`))
+			text = chartVersions.ReplaceAll(text, fmt.Appendf(nil, "version: %q\nappVersion: %q", s.number(), s.imageTag()))
 		}
 		files = append(files, file{path: "statefun-kafka/" + path, body: text})
 		return err

@@ -47,7 +47,8 @@ func (s *source) compileOne(ctx context.Context, folder, system, arch string) (b
 	}
 	// Settings of the machine that would change the program: they are the defaults for everybody.
 	env := []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch, "GOFLAGS=", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOWORK=off"}
-	_, err = command(ctx, s.root, env, "go", "build", "-trimpath", "-buildvcs=true", "-ldflags", "-s -w -X main.version="+s.version,
+	// With -buildvcs, Go would record a version from git tags, and a tag would change the checksums.
+	_, err = command(ctx, s.root, env, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+s.version,
 		"-o", path, "./cmd/statefun-kafka")
 	return binary{system, arch, path}, err
 }

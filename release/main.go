@@ -31,7 +31,7 @@ const platforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd
 type order struct {
 	root      string // of the repository
 	out       string
-	version   string // of the tag, like v1.2.3; empty: from git
+	version   string // like v1.2.3; empty: from python/VERSION
 	platforms []string
 	key       string // file with a private OpenPGP key; empty: nothing is signed
 	password  string // of the key
@@ -41,7 +41,7 @@ func main() {
 	var o order
 	flag.StringVar(&o.root, "root", "..", "folder of the repository")
 	flag.StringVar(&o.out, "out", "../dist", "folder for the release; what it has is deleted")
-	flag.StringVar(&o.version, "version", "", "version like v1.2.3; default: from the git tag")
+	flag.StringVar(&o.version, "version", "", "version like v1.2.3; default: from python/VERSION")
 	list := flag.String("platforms", platforms, "what to build for, OS/ARCH,…")
 	flag.StringVar(&o.key, "key", os.Getenv("SIGNING_KEY"), "file with a private OpenPGP key to sign the checksums with; default: SIGNING_KEY")
 	flag.Parse()

@@ -25,13 +25,13 @@ func (s *source) writeNotes(out string) error {
 	if err != nil {
 		return fmt.Errorf("read the changelog: %w", err)
 	}
-	notes := section(string(text), s.version)
+	notes := section(string(text), s.number())
 	if notes == "" {
-		say("CHANGELOG.md has no section %q, so the notes are those of \"Unreleased\"", s.version)
+		say("CHANGELOG.md has no section %q, so the notes are those of \"Unreleased\"", s.number())
 		notes = section(string(text), "Unreleased")
 	}
 	if notes == "" {
-		return fmt.Errorf("CHANGELOG.md has neither a section %q nor one \"Unreleased\"", s.version)
+		return fmt.Errorf("CHANGELOG.md has neither a section %q nor one \"Unreleased\"", s.number())
 	}
 	return write(out, notesFile, []byte(notes+"\n"))
 }

@@ -361,20 +361,18 @@ func TestASignatureIsCheckedWithThePublicKey(t *testing.T) {
 }
 
 func TestVersions(t *testing.T) {
-	for _, c := range []struct {
-		described          string
-		changed            bool
-		version, inPackage string
-	}{
-		{"v1.2.3-0-g1234567", false, "v1.2.3", "1.2.3"},
-		{"v1.2.3-rc.1-0-g1234567", false, "v1.2.3-rc.1", "1.2.3~rc.1"},
-		{"v1.2.3-5-g1234567", false, "v1.2.3+5.g1234567", "1.2.3+5.g1234567"},
-		{"v1.2.3-0-g1234567", true, "v1.2.3+0.g1234567.changed", "1.2.3+0.g1234567.changed"},
+	for version, inPackage := range map[string]string{
+		"v1.2.3":      "1.2.3",
+		"v1.2.3-rc.1": "1.2.3~rc.1",
+		"v1.2.3-dev.20261230224500+1.g1234567.changed": "1.2.3~dev.20261230224500+1.g1234567.changed",
 	} {
-		s := source{version: versionOf(c.described, c.changed)}
-		if s.version != c.version || s.packageVersion() != c.inPackage || !semantic.MatchString(s.version) {
-			t.Errorf("%s: %s, in a package %s", c.described, s.version, s.packageVersion())
+		if s := (source{version: version}); s.packageVersion() != inPackage || !semantic.MatchString(version) {
+			t.Errorf("%s is %s in a package", version, s.packageVersion())
 		}
+	}
+	number := strings.Fields(read(t, "../python/VERSION"))[0]
+	if s, err := readSource(t.Context(), "..", ""); err != nil || !strings.HasPrefix(s.number(), number) {
+		t.Errorf("the sources are %+v, want the version %s: %v", s, number, err)
 	}
 	if _, err := readSource(t.Context(), "..", "1.2"); err == nil || !strings.Contains(err.Error(), "want one like v1.2.3") {
 		t.Errorf("a version that is none: %v", err)
@@ -382,8 +380,8 @@ func TestVersions(t *testing.T) {
 }
 
 func TestNotesAreThePartOfTheVersion(t *testing.T) {
-	const text = "# Changelog\n\n## Unreleased\n\nnew\n\n## v1.2.3 · 2026-12-21\n\n### Fixed\n\n- a\n\n## v1.2.2\n\nold\n"
-	for name, want := range map[string]string{"Unreleased": "new", "v1.2.3": "### Fixed\n\n- a", "v1.2.2": "old", "v1.2": ""} {
+	const text = "# Changelog\n\n## Unreleased\n\nnew\n\n## 1.2.3 · 2026-12-21\n\n### Fixed\n\n- a\n\n## 1.2.2\n\nold\n"
+	for name, want := range map[string]string{"Unreleased": "new", "1.2.3": "### Fixed\n\n- a", "1.2.2": "old", "1.2": ""} {
 		if got := section(text, name); got != want {
 			t.Errorf("%s: %q", name, got)
 		}

@@ -23,7 +23,7 @@ type source struct {
 // semantic is a version as Go modules and packages of all kinds understand it.
 var semantic = regexp.MustCompile(`^v(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
 
-// readSource asks git what the work tree is. A version that is given wins over the tag.
+// readSource asks git what the work tree is. A version that is given wins over that of the sources.
 func readSource(ctx context.Context, root, version string) (*source, error) {
 	s := &source{root: root, version: version}
 	git := func(args ...string) (string, error) { return command(ctx, root, nil, "git", args...) }
@@ -43,33 +43,14 @@ func readSource(ctx context.Context, root, version string) (*source, error) {
 	}
 	s.changed = changes != ""
 	if s.version == "" {
-		described, err := git("describe", "--tags", "--long", "--match", "v[0-9]*")
-		if err != nil {
-			described = "v0.0.0-1-g" + commit[:7] // there is no tag yet
+		if s.version, err = command(ctx, root, nil, "python3", "python/version.py"); err != nil {
+			return nil, fmt.Errorf("read the version of the sources: %w", err)
 		}
-		s.version = versionOf(described, s.changed)
 	}
 	if !semantic.MatchString(s.version) {
 		return nil, fmt.Errorf("version %q: want one like v1.2.3 or v1.2.3-rc.1", s.version)
 	}
 	return s, nil
-}
-
-// versionOf makes a version of what git describe says, TAG-COMMITS-gHASH. Between two tags it is a later one than the tag:
-// v1.2.3+5.g1234567.
-func versionOf(described string, changed bool) string {
-	parts := strings.Split(described, "-")
-	if len(parts) < 3 {
-		return described
-	}
-	tag, commits, hash := strings.Join(parts[:len(parts)-2], "-"), parts[len(parts)-2], parts[len(parts)-1]
-	switch {
-	case changed:
-		return tag + "+" + commits + "." + hash + ".changed"
-	case commits != "0":
-		return tag + "+" + commits + "." + hash
-	}
-	return tag
 }
 
 // number is the version without the v, as people write it in names of files and images.

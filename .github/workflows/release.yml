@@ -33,6 +33,8 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: '3.13'
+      - name: Check that the tag names the version in python/VERSION
+        run: test "$TAG" = "$(python3 python/version.py)"
       - name: Build
         env:
           KEY: ${{ secrets.SIGNING_KEY }}
@@ -42,12 +44,12 @@ jobs:
             printf '%s\n' "$KEY" > "$RUNNER_TEMP/key.asc"
             export SIGNING_KEY="$RUNNER_TEMP/key.asc"
           fi
-          make release VERSION="$TAG"
+          make release
           rm -f "$RUNNER_TEMP/key.asc"
       - name: Build again elsewhere, and compare
         run: |
           git clone --quiet . "$RUNNER_TEMP/again"
-          make -C "$RUNNER_TEMP/again" release VERSION="$TAG"
+          make -C "$RUNNER_TEMP/again" release
           diff dist/SHA256SUMS "$RUNNER_TEMP/again/dist/SHA256SUMS"
       - name: Find out whether this is the highest version
         run: |

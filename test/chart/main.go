@@ -1,5 +1,5 @@
 // Command chart writes the files that are made from the Helm chart: the table of values in its README, plain manifests,
-// and copies of the alerts and dashboards.
+// and copies of the version, the alerts and the dashboards.
 // Its tests check the chart against the types of Kubernetes and the Prometheus operator, and against KEDA's schemas: KEDA's types need all
 // of KEDA.
 //
@@ -71,8 +71,22 @@ func generated() (map[string]string, error) {
 	if !found {
 		return nil, fmt.Errorf("%s/README.md has no table of values", chartFolder)
 	}
-	files := map[string]string{chartFolder + "/README.md": text + table, manifests: greeter}
+	chart, err := versioned()
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{chartFolder + "/Chart.yaml": chart, chartFolder + "/README.md": text + table, manifests: greeter}
 	return files, copied(files)
+}
+
+// versioned is Chart.yaml with the number of python/VERSION.
+func versioned() (string, error) {
+	file, err := os.ReadFile(filepath.Join(root, "python", "VERSION"))
+	if err != nil {
+		return "", err
+	}
+	chart, err := os.ReadFile(filepath.Join(root, chartFolder, "Chart.yaml"))
+	return regexp.MustCompile(`(?m)^version:.*$`).ReplaceAllString(string(chart), "version: "+strings.Fields(string(file))[0]), err
 }
 
 // copied adds the alerts and dashboards. A chart can only have files of its own folder, and links are lost on the way to some clusters.
