@@ -31,4 +31,4 @@ jobs:
           python-version: | # the last is python3
             3.15
             3.11
-      - run: make ${{ matrix.target }}
+      - run: make history ${{ matrix.target }} # history fails where make test would leave out the released versions

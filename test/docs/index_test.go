@@ -50,6 +50,7 @@ func TestNoPageLinksToAPointer(t *testing.T) {
 // printedByTheRelease are the pages and sections that the messages, alerts, dashboards and chart values of a release name.
 func printedByTheRelease(t *testing.T, release string) (names []string) {
 	t.Helper()
+	process.NeedHistory(t)
 	cmd := exec.CommandContext(t.Context(), "git", "grep", "-h", "docs/", release, "--", "*.go", "*.yaml", "*.json", ":!*_test.go", ":!test/")
 	cmd.Dir = root
 	out, err := cmd.Output()

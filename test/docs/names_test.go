@@ -3,31 +3,11 @@ package docs
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
-
-// tracked are the files of the repository that match one of the patterns.
-func tracked(t *testing.T, patterns ...string) []string {
-	t.Helper()
-	cmd := exec.Command("git", append([]string{"ls-files", "--cached", "--others", "--exclude-standard", "--"}, patterns...)...)
-	cmd.Dir = root
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("list the files of the repository: %v", err)
-	}
-	var files []string
-	for file := range strings.Lines(string(out)) {
-		file = strings.TrimSpace(file)
-		if _, err := os.Stat(filepath.Join(root, file)); err == nil { // a file may be deleted and not committed
-			files = append(files, file)
-		}
-	}
-	return files
-}
 
 var (
 	// goFile is a Go file, or several, in code font. Files without a folder are those of a reader.

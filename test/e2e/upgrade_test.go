@@ -15,6 +15,7 @@ import (
 // needRelease is the program of a released commit.
 func needRelease(t *testing.T, commit string) string {
 	t.Helper()
+	process.NeedHistory(t)
 	program, err := process.BuildReleased(t.Context(), filepath.Join("..", ".."), commit)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 const (
@@ -29,6 +31,7 @@ var history = map[string]files{}
 // filesOf gives the Go, Python and Markdown files of a release.
 func filesOf(t *testing.T, release string) files {
 	t.Helper()
+	process.NeedHistory(t)
 	if known, is := history[release]; is {
 		return known
 	}

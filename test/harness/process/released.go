@@ -9,15 +9,16 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"testing"
 )
 
 // The versions that users run: their workers go on beside later ones, and later ones read all that they have stored.
 const (
-	FirstRelease  = "093cce5"
-	SecondRelease = "3fec4ed"
-	ThirdRelease  = "44280b3"
-	FourthRelease = "26ccb5fd"
-	FifthRelease  = "b76176f4"
+	FirstRelease  = "093cce5"  // 0.1.0
+	SecondRelease = "3fec4ed"  // 0.2.0
+	ThirdRelease  = "44280b3"  // 0.3.0
+	FourthRelease = "26ccb5fd" // 0.4.0
+	FifthRelease  = "b76176f4" // 0.5.0
 )
 
 // Releases are all released versions, the oldest first.
@@ -25,6 +26,16 @@ var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease
 
 // ReleasesSince are the releases from one of them on, for tests of what that one has brought.
 func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }
+
+// NeedHistory is called by each test that takes something from the git history. It leaves the test
+// out when make test runs in a source archive, and make then says so. In any other case, missing
+// history fails the test.
+func NeedHistory(t *testing.T) {
+	t.Helper()
+	if os.Getenv("STATEFUN_TEST_ARCHIVE") != "" {
+		t.Skip("a source archive has no git history")
+	}
+}
 
 // BuildReleased gives the program of a released commit, from the history of the repository at root. It never changes, so it is built once for
 // each version of Go and stays in the user's cache folder. The build downloads the modules of the release, so make runs the command
