@@ -16,6 +16,7 @@ from released.testing import TestKit
 from released.workflow import Cancel, Misfit, Result, Status
 
 THEN, NOW = travel.app, trip_today.app
+READS_ONLY_FORMAT_1 = not hasattr(THEN, "step")  # Steps and the second format came in one release.
 
 
 class Worker(TestKit):
@@ -101,10 +102,10 @@ def test_the_package_can_change_at_each_call(first: Any, second: Any, story: str
 
 @changes
 @stories
-def test_the_release_leaves_a_new_run_to_the_new_package(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
+def test_the_release_goes_on_with_a_new_run_if_it_can(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
     want = play(alone := Worker(NOW, itertools.repeat(NOW)), story)
     assert want | {"requests": []} == play(Worker(THEN, itertools.repeat(THEN)), story) | {"requests": []}  # a new run has other keys
     assert ([path for path, _ in want["requests"]], want["answers"][0][0]) == (paths, status)
     for worker in workers(NOW, first, second, alone.calls):
         assert play(worker, story) == want
-    assert worker.refusals
+    assert bool(worker.refusals) == READS_ONLY_FORMAT_1
