@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -34,8 +35,10 @@ import (
 // on one state folder, in a mixed group, back to the release, and with nothing but the changelog.
 // The Python package changes too. The runs that the released package has begun end on the current one. While both serve side by side, the
 // released package refuses the journals of a newer format, and their messages wait.
+// If the release has wf.run, each run has one finished and one unfinished step at the change.
 func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 	t.Parallel()
+	process.NeedHistory(t)
 	c := needBroker(t, embedded)
 	for _, commit := range process.ReleasesSince(process.FourthRelease) {
 		t.Run(commit, func(t *testing.T) {
@@ -57,8 +60,8 @@ func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 					return upgraded.running() == 1 && old.running() == 1 && old.metric("statefun_schedule_ticks_total") > 0
 				})
 			})
-			if commit == process.FourthRelease && o.functions.refusals.Load() == 0 {
-				t.Error("the released package has refused no journal, although it reads only the first format")
+			if refusals := o.functions.refusals.Load(); (refusals > 0) != (commit == process.FourthRelease) {
+				t.Errorf("%d journals were refused, want some by the release that reads only the first format, and none by others", refusals)
 			}
 			o.across(func() {
 				upgraded.Kill()
@@ -89,6 +92,7 @@ type office struct {
 	released, current officeVersion
 	functions         *functionServers
 	folders, zones    string
+	steps             string // the folder in which steps note their keys; empty for a release without wf.run
 	schedules         []string
 	seen              *reader.Reader
 	runs              int
@@ -145,6 +149,9 @@ func (f *functionServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func newOffice(t *testing.T, c *cluster, commit string) *office {
 	a := newApp(t, c)
 	o := &office{t: t, app: a, folders: t.TempDir(), zones: writeRestlessZone(t)}
+	if commit != process.FourthRelease {
+		o.steps = t.TempDir()
+	}
 	for _, topic := range []string{"applications", "approvals", "questions", "decisions", "ticks", "alarms"} {
 		c.createTopic(t, a.topic(topic), officePartitions)
 	}
@@ -179,7 +186,7 @@ func (o *office) python(sources, command string, flags ...string) *exec.Cmd {
 		o.t.Fatal(err)
 	}
 	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, "testdata/office.py"}, flags...)...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+o.app.topic(""))
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+o.app.topic(""), "STEPS_FOLDER="+o.steps)
 	return cmd
 }
 
@@ -224,7 +231,15 @@ func (o *office) across(change func()) {
 		wait.Until(o.t, fmt.Sprintf("the %s of %d runs", effects, o.runs), func() bool { return len(o.seen.Keys(o.app.topic(effects))) >= o.runs })
 	}
 	step("applications", "", "{}", "questions")
+	o.eachStep(first, func(file string) {
+		wait.Until(o.t, "an attempt of a step", func() bool { return len(stepKeys(file)) > 0 })
+	})
 	change()
+	o.eachStep(first, func(file string) {
+		if err := os.WriteFile(file+".allowed", nil, 0o644); err != nil {
+			o.t.Fatal(err)
+		}
+	})
 	step("approvals", "of-", `{"by":"Ada"}`, "decisions")
 	o.awaitTicks()
 	for run := range o.runs {
@@ -233,6 +248,25 @@ func (o *office) across(change func()) {
 			o.t.Fatalf("run %d has asked %q and decided %q, want one of each with the same number", run, questions, decisions)
 		}
 	}
+	o.eachStep(0, func(file string) {
+		if keys := stepKeys(file); len(keys) < 2 || len(slices.Compact(keys)) != 1 {
+			o.t.Fatalf("the step of run %s had the keys %q, want the same before and after the change", filepath.Base(file), stepKeys(file))
+		}
+	})
+}
+
+// eachStep calls do for the step register of each run from first on, with the path of the step's
+// files without their extension.
+func (o *office) eachStep(first int, do func(file string)) {
+	for run := first; run < o.runs && o.steps != ""; run++ {
+		do(filepath.Join(o.steps, strconv.Itoa(run)))
+	}
+}
+
+// stepKeys are the idempotency keys of the attempts so far.
+func stepKeys(file string) []string {
+	text, _ := os.ReadFile(file + ".keys") // the first attempt makes the file
+	return strings.Fields(string(text))
 }
 
 // awaitTicks waits until the workers that run now have sent a tick of each schedule, and so have written its position and a timer.

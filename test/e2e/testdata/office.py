@@ -2,13 +2,16 @@
 
 import os
 import time
+import uuid
 from dataclasses import dataclass
 from datetime import timedelta
+from pathlib import Path
 
 import statefun_kafka as sf
 from statefun_kafka.workflow import Workflow
 
 PREFIX = os.environ["TOPIC_PREFIX"]
+STEPS = os.environ["STEPS_FOLDER"]  # empty for a release without wf.run
 
 app = sf.App("office")
 
@@ -23,10 +26,31 @@ class Approve:
     by: str
 
 
+if STEPS:
+
+    @app.step
+    def draw() -> str:
+        """A second execution would give another number."""
+        return str(uuid.uuid4())
+
+    @app.step
+    def register(run: str) -> None:
+        """Notes the key of each attempt, and succeeds only after the test has changed the version."""
+        allowed = Path(STEPS, f"{run}.allowed").exists()
+        with Path(STEPS, f"{run}.keys").open("a") as keys:
+            keys.write(f"{sf.step_key()}\n")
+        if not allowed:
+            raise sf.Busy(after=timedelta(milliseconds=300))
+
+
 @app.workflow(topic=PREFIX + "applications")
 async def application(wf: Workflow, apply: Apply) -> None:
-    number = wf.uuid()
-    by = await wf.call(approval, f"of-{wf.id}", str(number), str)
+    number = str(wf.uuid())
+    if STEPS:
+        number += await wf.run(draw)
+        by, _ = await wf.gather(wf.call(approval, f"of-{wf.id}", number, str), wf.run(register, wf.id))
+    else:
+        by = await wf.call(approval, f"of-{wf.id}", number, str)
     await wf.sleep(wf.now() + timedelta(milliseconds=100))
     wf.publish(PREFIX + "decisions", f"{number} approved by {by}")
 
