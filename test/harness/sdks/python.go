@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Python is python3 with the official Python SDK and aiohttp.
@@ -92,7 +93,7 @@ func (i *installer) python3Version() (string, error) {
 	if err := need("python3", "runs this project's Python SDK ("+oldestPython+" or later, with venv)"); err != nil {
 		return "", err
 	}
-	out, err := exec.CommandContext(i.ctx, "python3", "-c", "import sys; print('%d.%d' % sys.version_info[:2], end='')").Output()
+	out, err := askPython3()
 	if err != nil {
 		return "", fmt.Errorf("ask python3 for its version: %w", err)
 	}
@@ -102,6 +103,11 @@ func (i *installer) python3Version() (string, error) {
 	}
 	return version, nil
 }
+
+// askPython3 asks once, because dozens of tests want an interpreter, and each holds the lock meanwhile.
+var askPython3 = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("python3", "-c", "import sys; print('%d.%d' % sys.version_info[:2], end='')").Output()
+})
 
 // pip runs a command of pip, such as install.
 func (i *installer) pip(interpreter string, arguments ...string) error {
