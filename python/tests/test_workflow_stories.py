@@ -1,37 +1,66 @@
 """The package answers recorded calls as the releases did, byte for byte. See journals/README.md."""
 
 import json
+import re
+import shutil
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
-from journals import story
+from journals import remote, story
+from journals.retries import retries
 from journals.workflows import app_of
 
+TESTS = Path(__file__).parent
 
-def replay(name: str, calls: list[tuple[story.Call, story.States]]) -> None:
-    server = app_of(name).call
+
+def replay(server: story.Server, calls: list[tuple[story.Call, story.States]]) -> None:
     for call, states in calls:
         if call.release == story.REFERENCE:
-            assert story.ask(server, states, call.messages) == call.answer, f"another answer in {name}: {call.comment}"
+            assert story.ask(server, states, call.messages) == call.answer, f"another answer to: {call.comment}"
 
 
 @pytest.mark.usefixtures("each_call_replays")
 @pytest.mark.parametrize("name", story.NAMES)
 def test_answers_without_the_cache(name: str) -> None:
-    replay(name, list(story.with_states(story.read(name))))
+    replay(app_of(name).call, list(story.with_states(story.read(name))))
 
 
 @pytest.mark.parametrize("name", story.NAMES)
 def test_answers_with_the_cache_from_each_call_on(name: str) -> None:
     calls = list(story.with_states(story.read(name)))
-    replay(name, calls)  # an aborted call leaves a run in the cache that is ahead of its journal
+    replay(app_of(name).call, calls)  # an aborted call leaves a run in the cache that is ahead of its journal
     committed = [(call, states) for call, states in calls if not call.aborted]
     for first in range(len(committed)):
-        replay(name, committed[first:])
+        replay(app_of(name).call, committed[first:])
+
+
+@pytest.mark.parametrize(
+    ("name", "pattern", "planted"),
+    [
+        ("compensation", r'"finally( ?)"', r'"except\1"'),
+        ("full-format-1", r"\bSTEP_BYTES = 112", "STEP_BYTES = 113"),
+        ("attempts", r'crc32\(" "\.join', 'crc32(",".join'),
+    ],
+    ids=["a word in a key", "the size of a step", "the checksum of arguments"],
+)
+def test_a_planted_change_of_the_format_fails_a_story(name: str, pattern: str, planted: str, tmp_path: Path) -> None:
+    package = shutil.copytree(TESTS.parent / "src", tmp_path / "src")
+    places = [each for each in (package / "statefun_kafka/workflow").rglob("*.py") if re.search(pattern, each.read_text())]
+    assert places, "the code has changed: give the test another pattern"
+    for place in places:
+        place.write_text(re.sub(pattern, planted, place.read_text()))
+    with remote.serve("journals.workflows:app_of", package, TESTS) as call, pytest.raises(AssertionError, match="another answer"):
+        replay(partial(call, name), list(story.with_states(story.read(name))))
+
+
+def test_a_retry_from_each_step_repeats_the_recorded_effects() -> None:
+    assert list(retries()) == [json.loads(each) for each in (TESTS / "journals/retries.jsonl").read_text().splitlines()]
 
 
 def stored_values() -> Iterator[tuple[str, Any]]:

@@ -17,7 +17,8 @@ type Retry struct {
 // A Plan says what a Retry does outside the run. It follows the rules of the SDKs, which carry it out. Its lists have the names of steps.
 type Plan struct {
 	From string `json:"from,omitempty"` // empty: from the start
-	// Again are the steps that begin again at once. Later are those that the run forgets, and that repeat if the code comes to them again.
+	// Again are the steps that begin again at once, or as soon as the limit of their gather allows.
+	// Later are those that the run forgets, and that repeat if the code comes to them again.
 	Again []string `json:"again,omitempty"`
 	Later []string `json:"later,omitempty"`
 	// Undone are those of Later that may have undone steps whose results stay. A Retry needs Force then.

@@ -122,7 +122,8 @@ def write(name: str, calls: list[Call]) -> None:
             rows.append(f"{shlex.join(words)} | {first}" if first else shlex.join(words))
             old, previous[words] = previous.get(words, {}), dict(enumerate(steps))
             for is_same, group in groupby([(old.get(at) == step, step) for at, step in enumerate(steps)], lambda each: each[0]):
-                rows += [f"    {len(list(group))} unchanged"] if is_same else [f"    {step}" for _, step in group]
+                indented = [f"    {step}" for _, step in group]
+                rows += [f"    {len(indented)} unchanged"] if is_same else indented
     (FOLDER / f"{name}.txt").write_text("\n".join(rows[1:]) + "\n")
 
 
