@@ -22,16 +22,31 @@ import (
 // exclusiveFlags maps a flag to its alternative. Either flag on the command line overrides the variables of both.
 var exclusiveFlags = map[string]string{"token": "token-file", "token-file": "token"}
 
+// otherName is the annotation by which a flag and its alias name each other.
+const otherName = "other-name"
+
+// AddAlias gives a flag a second name. Either name on the command line overrides the variables of both.
+func AddAlias(flags *pflag.FlagSet, name, alias string) {
+	flag := flags.Lookup(name)
+	flags.VarPF(flag.Value, alias, "", "the same as --"+name).Annotations = map[string][]string{otherName: {name}}
+	_ = flags.SetAnnotation(name, otherName, []string{alias}) // the flag exists
+}
+
 // readEnvironment fills every flag that was not given from its STATEFUN_ variable. Several values of a flag that may be
 // repeated are separated by commas.
 func readEnvironment(flags *pflag.FlagSet, lookup func(string) (string, bool)) error {
 	var errs []error
 	given := map[string]bool{}
-	flags.Visit(func(f *pflag.Flag) { given[f.Name] = true })
+	flags.Visit(func(f *pflag.Flag) {
+		given[f.Name] = true
+		for _, name := range f.Annotations[otherName] {
+			given[name] = true
+		}
+	})
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := EnvName(f.Name)
 		value, ok := lookup(name)
-		if !ok || value == "" || f.Changed || given[exclusiveFlags[f.Name]] || f.Name == "help" { // an empty variable counts as unset
+		if !ok || value == "" || given[f.Name] || given[exclusiveFlags[f.Name]] || f.Name == "help" { // an empty variable counts as unset
 			return
 		}
 		values := []string{value}

@@ -26,7 +26,7 @@ func TestAWorkflowRunsAsWritten(t *testing.T) {
 func TestAFailedRunIsFoundAndRetriedAsWritten(t *testing.T) {
 	p, r := readerOf(t, failedRunsPage)
 	r.enterAll(p, "## A run that fails")
-	r.awaitAnswer("statefun-kafka workflows list --state failed --from 12h", "r-1.*the step deliver failed in attempt 1: FileNotFoundError")
+	r.awaitAnswer("statefun-kafka workflows list --state failed --since 12h", "r-1.*the step deliver failed in attempt 1: FileNotFoundError")
 	r.awaitAnswer("statefun-kafka workflows show shop/report/r-1", "r-1: failed")
 	r.follow(p, section(t, p, "## Find it"))
 	r.expect("statefun-kafka workflows retry --function shop/report --since 12h --from 'run render' --new-key --dry-run", 0, `r-1 from the step "run render"`)

@@ -26,8 +26,10 @@ func (f *runFilterFlags) add(cmd *cobra.Command, p *cli.Program, admin *sessionF
 	flags.StringVar(&f.prefix, "prefix", "", "only those whose id begins with this")
 	flags.StringVar(&f.state, "state", "", "only those in this state: running, done, failed or cancelled")
 	flags.StringVar(&f.reason, "reason", "", "only those whose reason contains this")
-	flags.Var(&f.from, "from", "only those that ended, or began to wait, since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
-	flags.Var(&f.to, "to", "only those that did so before then")
+	flags.Var(&f.from, "since", "only those that ended, or began to wait, since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
+	flags.Var(&f.to, "until", "only those that did so before then")
+	cli.AddAlias(flags, "since", "from")
+	cli.AddAlias(flags, "until", "to")
 	completeFlag(cmd, "function", func() []string { return admin.CompleteFunctions(cmd, p, "") })
 	completeFlag(cmd, "state", func() []string { return []string{workflow.Running, workflow.Done, workflow.Failed, workflow.Cancelled} })
 }
@@ -42,9 +44,9 @@ func (f *runFilterFlags) check() error {
 	case f.state != "" && f.state != workflow.Running && !workflow.HasEnded(f.state):
 		return cli.Usagef("--state %s: want running, done, failed or cancelled", wording.ShellWord(f.state))
 	case f.from.Time.After(time.Now()):
-		return cli.Usagef(cli.FromInFutureFormat, f.from.Time.Format(time.RFC3339))
+		return cli.Usagef("--since %s is in the future: a time without a date is one of today", f.from.Time.Format(time.RFC3339))
 	case !f.to.Time.IsZero() && !f.from.Time.Before(f.to.Time):
-		return cli.Usagef("--from has to be before --to, as in --from 2h --to 1h")
+		return cli.Usagef("--since has to be before --until, as in --since 2h --until 1h")
 	}
 	return nil
 }
@@ -61,8 +63,8 @@ func NewWorkflowsList(p *cli.Program) *cobra.Command {
 
 Runs that have ended come from the topic APPLICATION-runs, which keeps them for two weeks, and from the states of their addresses. If the
 topic may lack runs of the selected time, the command lists what it has found, says what is missing, and exits with 7.`,
-		Example: `  statefun-kafka workflows list --state failed --from 12h
-  statefun-kafka workflows list --state running --function shop/order --to 1h
+		Example: `  statefun-kafka workflows list --state failed --since 12h
+  statefun-kafka workflows list --state running --function shop/order --until 1h
   statefun-kafka workflows list --reason declined --limit 0 --output json`,
 		Args: cli.NoArgs,
 	}
@@ -136,7 +138,7 @@ func (s *session) printRunList(found *client.Runs, filter *runFilterFlags) error
 		fmt.Fprintln(s.Out, "it is not known whether a run matches")
 	}
 	if found.More {
-		fmt.Fprintln(s.Out, "\nThere are more: --limit 0 lists all, --state, --function and --from select.")
+		fmt.Fprintln(s.Out, "\nThere are more: --limit 0 lists all, --state, --function and --since select.")
 	} else if complete && filter.from.Time.Before(found.Begins) {
 		fmt.Fprintf(s.Out, "\nThe history begins at %s.\n", found.Begins.Local().Format(time.DateTime))
 	}

@@ -68,6 +68,7 @@ func TestWorkflowsListSelectsRuns(t *testing.T) {
 		clitest.Has(t, a.expect(0, "--state running", "e"), "sleep")
 		clitest.Has(t, a.expect(0, "--limit 2", "d e"), "There are more")
 		a.expect(0, "--to 7h", "b a")
+		a.expect(0, "--since 12h --until 7h", "b")
 		a.expect(0, "--prefix c --reason bank", "c")
 		a.expect(0, "--function shop/other", "")
 		a.expect(cli.ExitUsage, "--state fail", "")

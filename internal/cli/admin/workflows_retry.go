@@ -74,7 +74,7 @@ need not do it twice. Records that are published again are new records.
 A run that has taken steps while it handled an exception may have undone work whose results stay. It is retried only with --force, and so
 is a failed run that has also got a Cancel.
 
-Name addresses, or select failed runs as with workflows list; the flags for the times are --since and --until here.
+Name addresses, or select failed runs as with workflows list.
 
 The command succeeds when it has seen each run begin again. It does not wait for their ends, and a run may fail again. It exits with 7 if a
 run was not seen to begin within --timeout, or if some of several runs are refused.`,

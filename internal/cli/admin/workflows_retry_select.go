@@ -12,7 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
-// retryFilters are the flags by which workflows retry selects runs. The times have other names than in workflows list, because --from is a step.
+// retryFilters are the flags by which workflows retry selects runs.
 var retryFilters = []string{"function", "prefix", "state", "reason", "since", "until"}
 
 func (r *retrying) addFilters(cmd *cobra.Command, p *cli.Program, admin *sessionFlags) {
@@ -45,8 +45,9 @@ func (r *retrying) run(ctx context.Context, args []string, isFiltered bool) erro
 		return cli.Usagef("name an address, or select runs with --function, --prefix, --state, --reason, --since or --until")
 	case f.state != workflow.Failed && f.state != workflow.Cancelled:
 		return cli.Usagef("--state %s: want failed or cancelled", wording.ShellWord(f.state))
-	case f.check() != nil:
-		return cli.Usagef("--since has to be in the past and before --until, as in --since 2h --until 1h")
+	}
+	if err := r.selected.check(); err != nil {
+		return err
 	}
 	return r.retrySelected(ctx)
 }

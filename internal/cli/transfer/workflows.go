@@ -65,7 +65,7 @@ cannot be read, and with 7 if a worker does not answer.`,
 		Example: `  statefun-kafka workflows --module module.yaml
   statefun-kafka workflows states.jsonl --function shop/order
   statefun-kafka workflows --admin http://worker-0:9090 --function shop/order
-  statefun-kafka workflows list --state failed --from 12h
+  statefun-kafka workflows list --state failed --since 12h
   statefun-kafka workflows show shop/order/17
   statefun-kafka workflows retry shop/order/17
   statefun-kafka workflows cancel shop/order/17`,
