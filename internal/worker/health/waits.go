@@ -295,15 +295,21 @@ func (ws *Waits) Unanswered() iter.Seq[*dispatch.Call] {
 	}
 }
 
-// oldestCall counts the unanswered calls that match, and blames the function of the oldest one.
+// oldestCall counts the calls in flight that match, and blames the function of the oldest one. Only an unanswered call can be slow.
 func (ws *Waits) oldestCall(is func(*dispatch.Call) bool) (c culprit) {
-	for call := range ws.Unanswered() {
+	for call := range ws.Dispatcher.Calls() {
 		if !is(call) {
 			continue
 		}
 		c.calls++
 		if c.calls == 1 {
+			c.function = call.Target.Type.String()
+		}
+	}
+	for call := range ws.Unanswered() {
+		if is(call) {
 			c.function, c.oldest = call.Target.Type.String(), call.Started
+			break
 		}
 	}
 	return c
