@@ -46,20 +46,17 @@ func startDemo(t *testing.T) *demo {
 	if err := process.Build(t.Context(), d.program); err != nil {
 		t.Fatal(err)
 	}
-	filter := proxy.Redpanda()
-	filter.Change[kmsg.TxnOffsetCommit] = func(kmsg.Response) {
-		if w := d.victim.Swap(nil); w != nil {
-			w.Kill()
+	redpanda := proxy.ListenRedpanda(t, startBroker(t), func(f *proxy.Filter) {
+		f.Change[kmsg.TxnOffsetCommit] = func(kmsg.Response) {
+			if w := d.victim.Swap(nil); w != nil {
+				w.Kill()
+			}
 		}
-	}
-	redpanda, err := proxy.ListenKafka(startBroker(t), filter)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(redpanda.Close)
+	})
 	d.environment = append(os.Environ(), "XDG_CACHE_HOME="+t.TempDir(), "KAFKA_BROKERS="+redpanda.Addr(), "GREETER_URL=http://"+d.startGreeter()+"/statefun")
 
 	send := d.command("", "send", "--module=/module.yaml")
+	var err error
 	if d.names, err = send.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}

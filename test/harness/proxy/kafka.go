@@ -1,16 +1,20 @@
 package proxy
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
 
 // Filter makes the brokers behind a proxy look like those of another Kafka service.
@@ -22,6 +26,11 @@ type Filter struct {
 	Refuse func(kmsg.Request) (refusals func(kmsg.Response))
 	// Change rewrites the answers to requests of a key.
 	Change map[kmsg.Key]func(kmsg.Response)
+	// Exchange gets the requests of a key before the broker does, and may change or delay them. It returns
+	// what rewrites the answer, or nil.
+	Exchange map[kmsg.Key]func(kmsg.Request) func(kmsg.Response)
+	// InMemory puts the proxy on the network of package memnet, for tests on the virtual clock.
+	InMemory bool
 	// Alone is for a broker that is the only one of its cluster: clients get the proxy's address as its own, and stay behind it.
 	Alone bool
 }
@@ -29,6 +38,22 @@ type Filter struct {
 // ListenKafka starts a proxy to a Kafka broker on a free port of this machine, with a filter for what passes.
 func ListenKafka(target string, f Filter) (*Proxy, error) {
 	return listen("127.0.0.1:0", target, &f, false)
+}
+
+// listen listens on the filter's network. The filter may be nil.
+func (f *Filter) listen(addr string) (net.Listener, error) {
+	if f != nil && f.InMemory {
+		return memnet.Listen("tcp", addr)
+	}
+	return net.Listen("tcp", addr)
+}
+
+// dial connects on the filter's network. The filter may be nil.
+func (f *Filter) dial(addr string) (net.Conn, error) {
+	if f != nil && f.InMemory {
+		return memnet.Dial(context.Background(), "tcp", addr)
+	}
+	return net.Dial("tcp", addr)
 }
 
 // conversation is one connection through a filter. An answer has neither its key nor its version, so they are kept from the
@@ -90,7 +115,11 @@ func (c *conversation) request(frame []byte) ([]byte, Delivery, error) {
 	r := kbin.Reader{Src: content}
 	q := question{key: kmsg.Key(r.Int16()), version: r.Int16()}
 	id := r.Int32()
-	if c.filter.Refuse == nil || q.key != kmsg.CreateTopics && q.key != kmsg.IncrementalAlterConfigs {
+	exchange := c.filter.Exchange[q.key]
+	if exchange == nil && (q.key == kmsg.CreateTopics || q.key == kmsg.IncrementalAlterConfigs) {
+		exchange = c.filter.Refuse
+	}
+	if exchange == nil {
 		c.keep(id, q)
 		return frame, Delivery{}, nil
 	}
@@ -104,7 +133,7 @@ func (c *conversation) request(frame []byte) ([]byte, Delivery, error) {
 	if err := errors.Join(r.Complete(), req.ReadFrom(r.Src)); err != nil {
 		return nil, Delivery{}, fmt.Errorf("read a %s request: %w", q.key.Name(), err)
 	}
-	q.refusals = c.filter.Refuse(req)
+	q.refusals = exchange(req)
 	c.keep(id, q)
 	return framed(header, req.AppendTo(nil)), Delivery{}, nil
 }

@@ -64,7 +64,7 @@ func Listen(target string) (*Proxy, error) { return listen("127.0.0.1:0", target
 func ListenAsHost(addr, target string) (*Proxy, error) { return listen(addr, target, nil, true) }
 
 func listen(addr, target string, f *Filter, asHost bool) (*Proxy, error) {
-	listener, err := net.Listen("tcp", addr)
+	listener, err := f.listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for clients of %s: %w", target, err)
 	}
@@ -102,7 +102,7 @@ func (p *Proxy) Accept() error {
 	if p.closed || p.listener != nil {
 		return nil
 	}
-	listener, err := net.Listen("tcp", p.addr)
+	listener, err := p.filter.listen(p.addr)
 	if err != nil {
 		return fmt.Errorf("listen again for clients of %s: %w", p.target, err)
 	}
@@ -133,10 +133,17 @@ func (p *Proxy) Break() {
 // breakAll is called with mu held.
 func (p *Proxy) breakAll() {
 	for c := range p.conns {
-		_ = c.(*net.TCPConn).SetLinger(0) // a reset, as from a machine that went away
-		c.Close()
+		reset(c) // as from a machine that went away
 	}
 	clear(p.conns)
+}
+
+// reset closes a connection without an orderly end.
+func reset(c net.Conn) {
+	if tcp, is := c.(*net.TCPConn); is {
+		_ = tcp.SetLinger(0)
+	}
+	c.Close()
 }
 
 // Close ends the proxy and its connections.
@@ -188,10 +195,10 @@ func (p *Proxy) serve(client net.Conn) {
 	if !p.await(client, toBegin) {
 		return
 	}
-	server, err := net.Dial("tcp", p.target)
+	server, err := p.filter.dial(p.target)
 	if err != nil {
 		p.follow(err)
-		_ = client.(*net.TCPConn).SetLinger(0) // a reset is the nearest to a refusal; an orderly end is what a wrong listener does
+		reset(client) // a reset is the nearest to a refusal; an orderly end is what a wrong listener does
 		return
 	}
 	if !p.keep(server) {

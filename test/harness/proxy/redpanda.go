@@ -2,7 +2,10 @@ package proxy
 
 import (
 	"maps"
+	"sync"
 	"sync/atomic"
+	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +32,82 @@ var redpandaVersions = map[kmsg.Key]int16{
 // of a Redpanda broker that lacks a partition of the coordinators' topic.
 //
 // The broker has to speak Kafka 3.9. A newer one may check the cluster id that its clients send (KIP-1242), which is not its own here.
-func Redpanda() Filter {
+type Redpanda struct {
+	*Proxy
+	// ForgetsEpochs makes each past leader epoch end at the start of the log, as one without a segment does.
+	ForgetsEpochs atomic.Bool
+
+	t         testing.TB
+	listening chan struct{} // closed when Proxy is set
+
+	state        sync.Mutex
+	transactions map[string]*transaction // the running ones, by their transactional ids
+	countdown    int                     // see AbortBefore
+	abortedAt    string
+	rebalancing  bool
+	markerAt     time.Time // when the group gets the marker of the last commit
+	fenced       map[partition]bool
+	compacted    map[partition]int64
+	leaderless   map[partition]bool
+	topics       map[[16]byte]string
+}
+
+type partition struct {
+	topic string
+	id    int32
+}
+
+// ListenRedpanda starts the emulation until the test ends. Adjust may change its filter.
+func ListenRedpanda(t testing.TB, target string, adjust func(*Filter)) *Redpanda {
+	t.Helper()
+	r := &Redpanda{
+		t: t, listening: make(chan struct{}), transactions: map[string]*transaction{}, topics: map[[16]byte]string{},
+		fenced: map[partition]bool{}, compacted: map[partition]int64{}, leaderless: map[partition]bool{},
+	}
+	f := r.answers()
+	f.Exchange = map[kmsg.Key]func(kmsg.Request) func(kmsg.Response){
+		kmsg.InitProducerID: r.initProducer, kmsg.AddPartitionsToTxn: r.addPartitions, kmsg.AddOffsetsToTxn: r.addOffsets, kmsg.Produce: r.produce,
+		kmsg.TxnOffsetCommit: r.commitOffsets, kmsg.EndTxn: r.end, kmsg.JoinGroup: r.rebalance, kmsg.SyncGroup: r.rebalance, kmsg.OffsetFetch: r.fetchOffsets,
+		kmsg.OffsetForLeaderEpoch: r.epochEnd,
+	}
+	f.Change[kmsg.ListOffsets], f.Change[kmsg.Fetch] = r.skipFences, r.compact
+	adjust(&f)
+	var err error
+	if r.Proxy, err = ListenKafka(target, f); err != nil {
+		t.Fatal(err)
+	}
+	close(r.listening)
+	t.Cleanup(r.Close)
+	return r
+}
+
+// ask sends the broker a request of the emulation's own, in a version without tags. The answer of a
+// broker that is gone is empty.
+func (r *Redpanda) ask(request kmsg.Request) kmsg.Response {
+	<-r.listening
+	response := request.ResponseKind()
+	conn, err := r.filter.dial(r.target)
+	if err != nil {
+		return response
+	}
+	defer conn.Close()
+	_, _ = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, 0)) // after an error, the read fails too
+	if frame, err := readFrame(conn, nil); err == nil && response.ReadFrom(frame[lengthSize+answerSize:]) != nil {
+		r.t.Errorf("the answer to %s cannot be read", kmsg.NameForKey(request.Key()))
+	}
+	return response
+}
+
+// locked runs f with the lock of the state. Nobody waits with that lock, which would stop a virtual clock.
+func (r *Redpanda) locked(f func()) {
+	r.state.Lock()
+	defer r.state.Unlock()
+	f()
+}
+
+// answers returns the differences that do not depend on what was asked.
+func (r *Redpanda) answers() Filter {
+	describe := r.describe
 	highest := map[kmsg.Key]int16{}
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		highest[key] = -1
@@ -43,6 +121,7 @@ func Redpanda() Filter {
 		},
 		kmsg.Metadata: func(r kmsg.Response) {
 			r.(*kmsg.MetadataResponse).ClusterID = kmsg.StringPtr("redpanda.5f0c1e52-7d34-4b7e-9a41-0c6d2f8b3a17")
+			describe(r.(*kmsg.MetadataResponse))
 		},
 		// The coordinators' topics, and that of producer ids, are created when they are first needed.
 		kmsg.FindCoordinator: func(r kmsg.Response) {
