@@ -25,3 +25,7 @@ func (s Settings) ForCluster(clusterID string) Settings {
 	}
 	return s
 }
+
+// IsMarker reports whether a record ends a transaction. Redpanda also begins each transaction with a
+// control record, the fence, whose key is longer than a marker's version and type.
+func IsMarker(r *kgo.Record) bool { return r.Attrs.IsControl() && len(r.Key) == 4 }

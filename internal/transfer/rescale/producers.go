@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 )
 
 // producers tell whose transactions a copy has something of. Each transaction has an epoch of its producer for itself, if the producer
@@ -44,7 +46,7 @@ func (k *producers) judge(r *kgo.Record) {
 // isCommit tells the marker of a commit from that of an abort, which may have another epoch for other reasons. Its key has a version and
 // the kind, of two bytes each.
 func isCommit(marker *kgo.Record) bool {
-	return len(marker.Key) >= 4 && binary.BigEndian.Uint16(marker.Key[2:]) == 1
+	return kafka.IsMarker(marker) && binary.BigEndian.Uint16(marker.Key[2:]) == 1
 }
 
 // distinct tells whether the transactions of all records can be told apart.
