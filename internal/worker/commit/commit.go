@@ -118,6 +118,7 @@ func (c *Committer) commitToKafka(ctx context.Context, s *transaction.Sender, tx
 	try, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if err := c.phase("produce", func() error { return c.produce(try, s, tx) }); err != nil {
+		err = c.blameEgress(ctx, tx, err)
 		if errors.Is(err, context.DeadlineExceeded) {
 			return c.timedOut(ctx, tx, err)
 		}
