@@ -51,17 +51,26 @@ func (c *Client) read(ctx context.Context, topic string, partition int32, offset
 func (c *Client) fetch(ctx context.Context, topic string, partition int32, offset int64, bytes int32) (
 	answer *kmsg.FetchResponseTopicPartition, topicID [16]byte, err error,
 ) {
-	known, err := c.admin.ListTopics(ctx, topic)
+	l, err := c.leaderOf(ctx, topic, partition)
 	if err != nil {
 		return nil, topicID, err
+	}
+	answer, err = c.fetchFrom(ctx, l, topicPartition{topic, partition}, offset, bytes, readCommitted)
+	return answer, l.topicID, err
+}
+
+// leaderOf returns the leader of a partition, perhaps from the client's cache.
+func (c *Client) leaderOf(ctx context.Context, topic string, partition int32) (leader, error) {
+	known, err := c.admin.ListTopics(ctx, topic)
+	if err != nil {
+		return leader{}, err
 	}
 	found := known[topic]
 	at, is := found.Partitions[partition]
 	if err := cmp.Or(found.Err, at.Err); !is || err != nil {
-		return nil, topicID, orMissing(err)
+		return leader{}, orMissing(err)
 	}
-	answer, err = c.fetchFrom(ctx, leader{topicID: found.ID, broker: at.Leader, current: -1}, topicPartition{topic, partition}, offset, bytes, readCommitted)
-	return answer, found.ID, err
+	return leader{topicID: found.ID, broker: at.Leader, current: -1}, nil
 }
 
 // These are the isolation levels of Fetch and ListOffsets.

@@ -91,22 +91,10 @@ func TestAPartitionWithoutALeaderMayHaveWriters(t *testing.T) {
 
 func TestTheEpochOfARecordIsFoundWhenTheBrokerGivesTheCurrentOne(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		var record kmsg.ListOffsetsResponseTopicPartition
-		brokers, client := answering(t, "redpanda.1", kmsg.ListOffsets, func(r *kmsg.ListOffsetsResponse) {
-			r.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "log", Partitions: []kmsg.ListOffsetsResponseTopicPartition{record}}}
-		})
-		brokers.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) { // each epoch has ten records
-			brokers.KeepControl()
-			epoch := r.(*kmsg.OffsetForLeaderEpochRequest).Topics[0].Partitions[0].LeaderEpoch
-			response := r.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-			response.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{
-				{Topic: "log", Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{LeaderEpoch: epoch, EndOffset: 10 * int64(epoch+1)}}},
-			}
-			return response, nil, true
-		})
-		for offset, want := range map[int64]int64{3: 0, 10: 10, 19: 10, 35: 30} {
-			record = kmsg.ListOffsetsResponseTopicPartition{Offset: offset, LeaderEpoch: 3}
-			if got, _, err := client.EpochStart(t.Context(), "log", 0, time.Now()); got != want || err != nil {
+		brokers, client := threeEpochs(t)
+		for offset, want := range map[int64]int64{3: 0, 10: 10, 19: 10, 25: 20} {
+			misanswerSearch(brokers, offset)
+			if got, _, err := client.EpochStart(t.Context(), "log", 0, time.Now().Add(-time.Hour)); got != want || err != nil {
 				t.Errorf("the epoch of offset %d begins at %d (%v), want %d", offset, got, err, want)
 			}
 		}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -51,21 +52,55 @@ func (c *Client) Truncations(ctx context.Context, topic string, positions map[in
 		return nil, err
 	}
 	for partition, at := range positions {
-		end := ends[topicPartition{topic, partition}]
-		t := Truncation{TopicID: end.leader.topicID, End: end.Offset, NewFrom: -1}
-		switch {
-		case !state.SameTopic(at.TopicID, t.TopicID):
-		case at.Covers && at.Epoch >= 0 && end.leader.epoch > at.Epoch:
-			if t.NewFrom, err = c.epochEnd(ctx, end, at.Epoch); err != nil {
-				return nil, err
-			}
-			t.Cut = t.NewFrom < at.Offset
-		default:
-			t.Cut = t.End < at.Offset
+		if all[partition], err = c.truncation(ctx, ends[topicPartition{topic, partition}], at); err != nil {
+			return nil, fmt.Errorf("compare offset %d with the log of topic %s partition %d: %w", at.Offset, topic, partition, err)
 		}
-		all[partition] = t
 	}
 	return all, nil
+}
+
+// truncation compares one position with its log. ListOffsets and OffsetForLeaderEpoch can only raise
+// the suspicion of a cut. Fetches have to prove it, because records behind a cut are processed as new.
+// Redpanda, for one, says that an epoch of which it has no segment ends at the start of the log.
+func (c *Client) truncation(ctx context.Context, end *listing, at Position) (t Truncation, err error) {
+	t = Truncation{TopicID: end.leader.topicID, End: end.Offset, NewFrom: -1}
+	if !state.SameTopic(at.TopicID, t.TopicID) {
+		return t, nil
+	}
+	elected := at.Covers && at.Epoch >= 0 && end.leader.epoch > at.Epoch
+	if elected {
+		if told, err := c.askEpochEnd(ctx, end, at.Epoch); err != nil || told >= at.Offset {
+			return t, err
+		}
+	}
+	if t.End < at.Offset {
+		if t.End, err = c.fetchEnd(ctx, end, at.Offset); err != nil {
+			return t, err
+		}
+	}
+	kept := min(t.End, at.Offset)
+	if elected {
+		kept, err = c.searchEpochEnd(ctx, end, at.Epoch, kept)
+		t.NewFrom = kept
+	}
+	t.Cut = kept < at.Offset
+	return t, err
+}
+
+// fetchEnd returns the high watermark of a log that was listed as ending below a position. The result
+// is below the position only if the leader also refuses to read from the position.
+func (c *Client) fetchEnd(ctx context.Context, end *listing, position int64) (int64, error) {
+	answer, err := c.fetchBatch(ctx, end, position)
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		answer, err = c.fetchBatch(ctx, end, end.Offset)
+	case err == nil && answer.HighWatermark < position:
+		err = fmt.Errorf("its leader has that offset, but the high watermark is still %d", answer.HighWatermark)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return max(end.Offset, answer.HighWatermark), nil
 }
 
 // confirmedEnds returns the end and the leader of each partition that has a position.
@@ -86,7 +121,7 @@ func (c *Client) confirmedEnds(ctx context.Context, topic string, positions map[
 }
 
 // InRange reports whether a consumer can go on at a position, although a broker has answered OFFSET_OUT_OF_RANGE or its client has reported a loss. Then
-// that broker was stale, and InRange makes the consumer look for the leader again.
+// that broker was stale or wrong, and InRange makes the consumer look for the leader again.
 func InRange(ctx context.Context, consumer *kgo.Client, topic string, partition int32, at Position) (bool, error) {
 	c := New(consumer)
 	found, err := c.Truncations(ctx, topic, map[int32]Position{partition: at})
@@ -99,18 +134,6 @@ func InRange(ctx context.Context, consumer *kgo.Client, topic string, partition 
 	}
 	consumer.ForceMetadataRefresh()
 	return true, nil
-}
-
-// epochEnd returns the offset at which the records of newer leader epochs begin. It asks the leader that has given the end.
-func (c *Client) epochEnd(ctx context.Context, end *listing, epoch int32) (int64, error) {
-	offset, err := c.askEpochEnd(ctx, end, epoch)
-	if err == nil && offset < 0 {
-		offset, err = c.searchEpochEnd(ctx, end, epoch)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("find where leader epoch %d of topic %s partition %d ends: %w", epoch, end.Topic, end.Partition, err)
-	}
-	return offset, nil
 }
 
 // askEpochEnd returns -1 if the leader does not know the epoch.
@@ -133,22 +156,22 @@ func (c *Client) askEpochEnd(ctx context.Context, end *listing, epoch int32) (in
 	return answer.EndOffset, kerr.ErrorForCode(answer.ErrorCode)
 }
 
-// searchEpochEnd finds the end of an epoch by a binary search of the log, where each batch has the epoch of its leader. To ask again would not help,
-// because only the leader answers, and it never learns an epoch of the past.
-func (c *Client) searchEpochEnd(ctx context.Context, end *listing, epoch int32) (int64, error) {
+// searchEpochEnd returns the offset at which the records of newer leader epochs begin, or limit if
+// there are none below it. It is a binary search of the log, where each batch has the epoch of its
+// leader. The search begins with the last batch, which alone decides for a log that is whole.
+func (c *Client) searchEpochEnd(ctx context.Context, end *listing, epoch int32, limit int64) (int64, error) {
 	low, err := c.Start(ctx, end.Topic, end.Partition)
 	if err != nil {
 		return 0, err
 	}
-	found := end.Offset
-	for high := end.Offset; low < high; {
-		middle := low + (high-low)/2
+	found := limit
+	for high, middle := limit, limit-1; low < high; middle = low + (high-low)/2 {
 		batch, err := c.batchAt(ctx, end, middle)
 		if err != nil {
 			return 0, err
 		}
 		if batch.PartitionLeaderEpoch > epoch {
-			found, high = batch.FirstOffset, min(middle, batch.FirstOffset) // compaction may have left a gap before the batch
+			found, high = min(found, batch.FirstOffset), min(middle, batch.FirstOffset) // compaction may have left a gap before the batch
 		} else {
 			low = max(middle, batch.FirstOffset+int64(batch.LastOffsetDelta)) + 1
 		}
@@ -156,16 +179,25 @@ func (c *Client) searchEpochEnd(ctx context.Context, end *listing, epoch int32) 
 	return found, nil
 }
 
-// batchAt returns the first batch that ends at or behind an offset.
-func (c *Client) batchAt(ctx context.Context, end *listing, offset int64) (batch kmsg.RecordBatch, err error) {
+// fetchBatch asks the leader that has listed the end for one batch.
+func (c *Client) fetchBatch(ctx context.Context, end *listing, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	answer, err := c.fetchFrom(ctx, end.leader, topicPartition{end.Topic, end.Partition}, offset, 1, readUncommitted)
+	if err != nil {
+		return nil, err
+	}
+	return answer, kerr.ErrorForCode(answer.ErrorCode)
+}
+
+// batchAt returns the first batch that ends at or behind an offset.
+func (c *Client) batchAt(ctx context.Context, end *listing, offset int64) (batch kmsg.RecordBatch, err error) {
+	answer, err := c.fetchBatch(ctx, end, offset)
 	if err == nil {
-		err = cmp.Or(kerr.ErrorForCode(answer.ErrorCode), batch.ReadFrom(answer.RecordBatches))
+		err = batch.ReadFrom(answer.RecordBatches)
 	}
 	if err != nil {
-		return batch, fmt.Errorf("read the batch at offset %d: %w", offset, err)
+		return batch, fmt.Errorf("read the batch of topic %s partition %d at offset %d: %w", end.Topic, end.Partition, offset, err)
 	}
 	return batch, nil
 }
@@ -173,7 +205,8 @@ func (c *Client) batchAt(ctx context.Context, end *listing, offset int64) (batch
 // EpochStart returns the first offset of the leader epoch in which the record of Since was written. Younger says that the epoch begins with this record,
 // so that the whole epoch was written after the given time. A timestamp in the future does not count for that, because it is no time of writing.
 //
-// Kafka gives that epoch with the offset. Redpanda gives the current epoch, so epochs that begin behind the record are passed over.
+// The record's batch has to confirm the time. The batch also gives the epoch, because Redpanda lists
+// every offset with the current one.
 func (c *Client) EpochStart(ctx context.Context, topic string, partition int32, at time.Time) (start int64, younger bool, err error) {
 	record, err := c.offset(ctx, topic, partition, at.UnixMilli())
 	if err != nil {
@@ -183,15 +216,18 @@ func (c *Client) EpochStart(ctx context.Context, topic string, partition int32, 
 	if err != nil {
 		return 0, false, err
 	}
-	for epoch := record.LeaderEpoch; epoch > 0; epoch-- {
-		offset, err := c.epochEnd(ctx, ends[topicPartition{topic, partition}], epoch-1)
+	end := ends[topicPartition{topic, partition}]
+	epoch := end.leader.epoch
+	if record.Offset < end.Offset {
+		batch, err := c.batchAt(ctx, end, record.Offset)
 		if err != nil {
 			return 0, false, err
 		}
-		if offset <= record.Offset {
-			start = offset
-			break
+		if batch.MaxTimestamp < at.UnixMilli() {
+			return 0, false, fmt.Errorf("a search by time in topic %s partition %d has given offset %d, whose record is older", topic, partition, record.Offset)
 		}
+		epoch = batch.PartitionLeaderEpoch
 	}
-	return start, start == record.Offset && record.Timestamp <= time.Now().UnixMilli(), nil
+	start, err = c.searchEpochEnd(ctx, end, epoch-1, record.Offset)
+	return start, start == record.Offset && record.Timestamp <= time.Now().UnixMilli(), err
 }
