@@ -115,11 +115,20 @@ func (h *History) begins(ctx context.Context, first *kgo.Record, start int64) ti
 }
 
 // unlessYounger returns since, or zero if the application is no older than that.
+//
+// Redpanda begins each transaction with a control record, which a search by time passes over. Offset 1
+// needs no look at the log, which compaction may have changed: no transaction can have ended before it.
 func (h *History) unlessYounger(ctx context.Context, since time.Time) time.Time {
-	if offset, err := h.Cluster.Since(ctx, h.Changelog, 0, since); err == nil && offset == 0 && h.FirstGeneration {
-		return time.Time{}
+	offset, err := h.Cluster.Since(ctx, h.Changelog, 0, since)
+	if err != nil || !h.FirstGeneration {
+		return since
 	}
-	return since
+	if offset > 1 {
+		if only, err := h.Cluster.OnlyControlRecords(ctx, h.Changelog, 0, offset); err != nil || !only {
+			return since
+		}
+	}
+	return time.Time{}
 }
 
 // quietAt returns a time at which the application had no trace of an end, or zero. It looks only where that could move the beginning of the history.
