@@ -34,12 +34,19 @@ type replicas struct {
 
 func newReplicas(t *testing.T, partitions int32, f script, options ...kfake.Opt) *replicas {
 	t.Helper()
+	return newReplicasOn(t, 2, partitions, f, options...)
+}
+
+func newReplicasOn(t *testing.T, brokers int, partitions int32, f script, options ...kfake.Opt) *replicas {
+	t.Helper()
 	r := &replicas{folder: t.TempDir(), ends: epochEnds{}}
 	r.options = append(options,
 		kfake.DataDir(r.folder), kfake.GroupMinSessionTimeout(100*time.Millisecond), kfake.SeedTopics(partitions, "in", "out"),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "315360000000", "group.initial.rebalance.delay.ms": "0"}),
 	)
-	r.ports = []int{memnet.FreePort(), memnet.FreePort()} // an election closes them for a moment
+	for range brokers {
+		r.ports = append(r.ports, memnet.FreePort()) // an election closes them for a moment
+	}
 	cluster, err := virtual.NewCluster(append(r.options, kfake.Ports(r.ports...))...)
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +96,7 @@ func (r *replicas) elect(topic string, partition int32, replica string) {
 	r.ends.note(cluster, topic, partition)
 	r.ends.tell(cluster)
 	r.leaders++
-	if err := cluster.MoveTopicPartition(topic, partition, r.leaders%2); err != nil {
+	if err := cluster.MoveTopicPartition(topic, partition, r.leaders%int32(len(r.ports))); err != nil {
 		r.t.Fatal(err)
 	}
 	r.reconnect()

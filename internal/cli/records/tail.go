@@ -119,7 +119,7 @@ func runTail(ctx context.Context, p *cli.Program, flags tailFlags) error {
 	case bounded.Err() != nil && flags.max > 0 && t.count < flags.max:
 		return fmt.Errorf("topic %s: only %d of %d records arrived within %s", from.topic, t.count, flags.max, flags.timeout)
 	case bounded.Err() != nil:
-		if !t.started || len(t.unread) > 0 {
+		if !t.started || t.hasUnread(ctx) {
 			p.Log.Warn("the time is over before all records were read that the topic had at the start", "topic", from.topic, "timeout",
 				flags.timeout.String(), "records", t.count)
 		}
@@ -180,10 +180,29 @@ type tailer struct {
 	metadataErr error
 	// started is set once the start offsets are known.
 	started bool
-	// unread has the end offsets from the start of the command, for the partitions that --from-start has not read that far yet.
-	unread map[int32]int64
+	// unread has what --from-start has left of the offsets that each partition had at the start of the command.
+	unread map[int32]offsetRange
 	wait   time.Duration // limits the wait for the topic
 	print  func(*kgo.Record) error
+}
+
+// offsetRange has the offsets from next on that are below end.
+type offsetRange struct{ next, end int64 }
+
+// lastLookTimeout bounds hasUnread, which runs when the user's time is over.
+const lastLookTimeout = 2 * time.Second
+
+// hasUnread reports whether records may be left. Compaction can have removed the last ones of a log.
+func (t *tailer) hasUnread(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, lastLookTimeout)
+	defer cancel()
+	t.cl.PauseFetchTopics(t.topic) // or each look would wait behind a long poll
+	for partition, left := range t.unread {
+		if empty, err := cluster.New(t.cl).Empty(ctx, t.topic, partition, left.next, left.end-1); err != nil || !empty {
+			return true
+		}
+	}
+	return false
 }
 
 // errNoTopic means that the topic was not created in time.
@@ -207,8 +226,8 @@ func (t *tailer) run(ctx context.Context, p *cli.Program, fromStart bool) error 
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			r := it.Next()
-			if end, is := t.unread[r.Partition]; is && r.Offset+1 >= end {
-				delete(t.unread, r.Partition)
+			if left, is := t.unread[r.Partition]; is {
+				t.unread[r.Partition] = offsetRange{r.Offset + 1, left.end}
 			}
 			if r.Attrs.IsControl() {
 				continue
@@ -293,12 +312,12 @@ func (t *tailer) listStartOffsets(ctx context.Context, count int, fromStart bool
 	if err != nil {
 		return nil, fmt.Errorf("look up the start of topic %s: %w", t.topic, err)
 	}
-	t.unread = map[int32]int64{}
+	t.unread = map[int32]offsetRange{}
 	for p := range int32(count) {
 		offsets[p] = kgo.NewOffset().AtStart()
 		start, _ := starts.Lookup(t.topic, p)
 		if end, is := ends.Lookup(t.topic, p); is && end.Offset > start.Offset {
-			t.unread[p] = end.Offset
+			t.unread[p] = offsetRange{start.Offset, end.Offset}
 		}
 	}
 	return offsets, nil

@@ -34,6 +34,8 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 		}
 	}
 	f.next = b.End
+	f.end.next.Store(b.End)
+	r.noteShort(f, b.End < b.Readable)
 	return b
 }
 

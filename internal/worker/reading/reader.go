@@ -55,6 +55,11 @@ type reader struct {
 	feeds   map[module.TopicPartition]*Feed
 	closed  bool // the client is, or will be in a moment
 
+	// See emptyend.go. The last two are guarded by mu.
+	becameShort chan struct{}
+	emptyEnds   []emptyEnd
+	endPoll     context.CancelFunc
+
 	followsTables bool                      // its records wait for the earlier rows of tables
 	loadBegan     atomic.Pointer[time.Time] // nil, unless they do so now
 
@@ -91,6 +96,7 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 		return nil
 	}
 	r := &reader{readers: rs, kind: k, cluster: c, feeds: feeds, valve: rs.Budget.Valve(), followsTables: len(rs.tables) > 0 && k != ofMailbox && !c.ofTables}
+	r.becameShort = make(chan struct{}, 1)
 	start := r.offsets(func(f *Feed) kgo.Offset {
 		f.reader = r
 		return f.begin()
@@ -105,6 +111,9 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 		// A topic that transactions write to ends with a marker. Without it the group's lag would never be 0, and a path would
 		// never turn local: the mailbox has to be read to its end for that.
 		kgo.KeepControlRecords(),
+	}
+	if k != ofMailbox { // which is never compacted
+		options = append(options, kgo.WithHooks(r))
 	}
 	client, err := c.Settings.Open(options...)
 	if err != nil {
@@ -186,9 +195,15 @@ func (r *reader) mixed() bool {
 }
 
 func (r *reader) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	polling := r.passEmptyEnds(ctx)
+	if r.kind != ofMailbox {
+		r.readers.Spawn(func() { r.watchEnds(ctx) })
+	}
 	for ctx.Err() == nil {
 		r.valve.Wait(ctx)
-		fetches := r.client.PollRecords(ctx, r.atOnce())
+		fetches := r.client.PollRecords(polling, r.atOnce())
 		if ctx.Err() != nil {
 			return
 		}
@@ -199,6 +214,9 @@ func (r *reader) run(ctx context.Context) {
 			return
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) { r.deliver(ctx, p) })
+		if polling.Err() != nil && ctx.Err() == nil {
+			polling = r.passEmptyEnds(ctx)
+		}
 		if ctx.Err() != nil || r.changed || r.failed { // in this order: a route that was left behind may still set the last
 			return
 		}
@@ -224,11 +242,19 @@ func (r *reader) deliver(ctx context.Context, p kgo.FetchTopicPartition) {
 		r.polled += b.weight()
 		r.decoded += int64(len(b.Records))
 		p.Records = b.unread(p.Records)
-		select {
-		case r.readers.batches <- b:
-		case <-ctx.Done():
+		if !r.hand(ctx, b) {
 			return
 		}
+	}
+}
+
+// hand gives a batch to the loop. It reports false if the reader ends first.
+func (r *reader) hand(ctx context.Context, b *Batch) bool {
+	select {
+	case r.readers.batches <- b:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -251,7 +277,9 @@ func (r *reader) setBack(topic string, partition int32) {
 	if r.rewinds == nil {
 		r.rewinds = map[string][]int32{}
 	}
-	r.rewinds[topic] = append(r.rewinds[topic], partition)
+	if !r.stopped(topic, partition) {
+		r.rewinds[topic] = append(r.rewinds[topic], partition)
+	}
 }
 
 // share is the weight at which a batch is full.
@@ -277,6 +305,9 @@ func (r *reader) learnSize() {
 
 // fault tells errors that pass from those that do not. Where the log is not what it was, a take-over finds out why.
 func (r *reader) fault(ctx context.Context, topic string, partition int32, err error) {
+	if topic == "" && errors.Is(err, context.Canceled) { // by endPoll
+		return
+	}
 	rs, name := r.readers, r.cluster.SourceName(topic)
 	var loss *kgo.ErrDataLoss
 	if errors.As(err, &loss) || errors.Is(err, kerr.OffsetOutOfRange) {

@@ -100,10 +100,36 @@ func (l *setBackLab) setBackDuringElection(t *testing.T, epochEnd int64) (next i
 	return next
 }
 
+// showNewEpochFrom lets the fetches that check a cut find batches of leader epoch 1 from an offset on.
+func (l *setBackLab) showNewEpochFrom(offset int64) {
+	l.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		l.cluster.KeepControl()
+		asked := r.(*kmsg.FetchRequest)
+		if asked.IsolationLevel != 0 || len(asked.Topics) == 0 || asked.Topics[0].Partitions[0].FetchOffset < offset {
+			return nil, nil, false
+		}
+		batch := kmsg.RecordBatch{FirstOffset: asked.Topics[0].Partitions[0].FetchOffset, Length: 49, PartitionLeaderEpoch: 1, Magic: 2}
+		response := r.ResponseKind().(*kmsg.FetchResponse)
+		response.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: batch.AppendTo(nil)}}}}
+		return response, nil, true
+	})
+}
+
+func TestASourceGoesOnIfTheLogContradictsTheEndOfAnEpoch(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newSetBackLab(t)
+		next := l.setBackDuringElection(t, 1)
+		if got := wait.Receive(t, "a batch", l.batches).Records[0].Offset; got != next {
+			t.Errorf("the reader went on at offset %d, want %d", got, next)
+		}
+	})
+}
+
 // The log was cut off at offset 1 and has grown past the position again, so only the end of the leader epoch shows the cut.
 func TestASourceThatIsSetBackDuringAnElectionNoticesACut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newSetBackLab(t)
+		l.showNewEpochFrom(1)
 		l.setBackDuringElection(t, 1)
 		select {
 		case <-l.loop.retaken:

@@ -232,11 +232,13 @@ type Feed struct {
 	brought int                 // bytes since the last look at the limits
 	tryAt   time.Time           // when it may be read although all its functions refuse every call
 	skips   skips
+	end     endWatch
 
 	// The reader's goroutine's, from the first batch on.
 	next    int64         // offset behind what was read
 	cleared int64         // the records below this offset need not wait for tables
 	epoch   int32         // leader epoch that the source knows of
+	checked bool          // the log has just proven to reach next, although the client says otherwise
 	schemas *schemaFinder // nil: its topic has no registry
 }
 
@@ -260,6 +262,7 @@ func (f *Feed) Waits() Reason {
 // begin before the reader's goroutine knows the feed.
 func (f *Feed) begin() kgo.Offset {
 	f.next, f.epoch = f.Source.Next(), f.Source.Epoch()
+	f.end.next.Store(f.next)
 	return kgo.NewOffset().At(f.next).WithEpoch(f.epoch)
 }
 

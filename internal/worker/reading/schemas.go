@@ -91,7 +91,7 @@ func (r *reader) rewind() {
 		starts[topic] = map[int32]kgo.Offset{}
 		for _, partition := range partitions {
 			f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(topic), Partition: partition})
-			starts[topic][partition] = kgo.NewOffset().At(f.next).WithEpoch(f.epoch)
+			starts[topic][partition] = f.resume()
 		}
 	}
 	r.client.RemoveConsumePartitions(r.rewinds)

@@ -14,8 +14,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// The client's own comparison of a position with the log is wrong in two cases. It takes the shorter log of a stale broker for one that was cut off, and it
-// reads on when the leader does not know the position's epoch. So the reader lets package cluster decide.
+// The client's own comparison of a position with the log is wrong in three cases. It takes the shorter log of a stale broker for one that was cut off, it believes
+// any end that a leader tells for an epoch, and it reads on when the leader does not know the position's epoch.
+// So the reader lets package cluster decide.
 
 const (
 	logChanged  = "the log of a topic partition was cut off, or its records were deleted before they were read: all partitions are taken over again"
@@ -26,6 +27,17 @@ const (
 // position is how far the reader has read the source.
 func (f *Feed) position() cluster.Position {
 	return cluster.Position{TopicID: f.Source.TopicID, Offset: f.next, Epoch: f.epoch, Covers: true}
+}
+
+// resume returns where the client goes on after a rewind. A position that was just checked goes without
+// its epoch, or the client would get the same wrong answer for ever. The first record of a newer epoch
+// is still checked by continues.
+func (f *Feed) resume() kgo.Offset {
+	if f.checked {
+		f.checked = false
+		return kgo.NewOffset().At(f.next)
+	}
+	return kgo.NewOffset().At(f.next).WithEpoch(f.epoch)
 }
 
 // checkTopicIDs ends the reader if a poll is of another topic than the positions. A client keeps the topic id that it saw first, so a client that was opened
@@ -56,7 +68,8 @@ func (r *reader) checkRange(ctx context.Context, f *Feed, fault error) {
 		r.retake(ctx, f, logChanged, fault)
 	default:
 		r.readers.Retries.Report(retried.Failure{Job: "fetch from a broker that is up to date", Topic: f.Source.Topic, Err: fault, Independent: true})
-		r.readers.Log.Warn("a stale broker has answered a fetch, trying again", "topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
+		r.readers.Log.Warn("a stale or mistaken broker has denied a position that the log has, trying again", "topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
+		f.checked = true
 		r.setBack(topic, f.Source.Partition)
 		backoff.Sleep(ctx, fetchRetry)
 	}
