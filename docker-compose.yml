@@ -59,6 +59,8 @@ x-client: &client
   stop_grace_period: 2s
 
 services:
+  # One broker in development mode, without fsync. A crash of the machine can lose records. Workers whose folders are then ahead of
+  # the broker refuse to start, until `docker compose down -v`. Use your own cluster in production.
   redpanda:
     <<: *redpanda
     command:

@@ -52,12 +52,19 @@ func (p *Producer) CommitOffsets(ctx context.Context, member func() (Member, err
 	if len(offsets) > 0 {
 		p.scope.offset = offsets[0]
 	}
+	err := whileGroupIsBusy(ctx, member, func(m Member) error { return p.sendOffsets(ctx, m, transaction, offsets) })
+	p.group.hasOffsets = err == nil && len(offsets) > 0
+	return err
+}
+
+// whileGroupIsBusy repeats a request that the group refuses for the moment.
+func whileGroupIsBusy(ctx context.Context, member func() (Member, error), send func(Member) error) error {
 	for {
 		m, err := member()
 		if err != nil {
 			return err
 		}
-		err = p.sendOffsets(ctx, m, transaction, offsets)
+		err = send(m)
 		switch {
 		case err == nil:
 			return nil
@@ -80,10 +87,8 @@ func (p *Producer) sendOffsets(ctx context.Context, m Member, transaction string
 	if err != nil {
 		return fmt.Errorf("producer id: %w", err)
 	}
-	if p.Version < 2 {
-		if err := addOffsets(ctx, p.client, cluster.Status{ID: p.ID, Producer: id, Epoch: epoch}, p.Group); err != nil {
-			return err
-		}
+	if err := p.addGroup(ctx); err != nil {
+		return err
 	}
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = p.ID, p.Group, id, epoch
@@ -134,6 +139,21 @@ func (p *Producer) offsetTopics(transaction string, offsets []Offset) (topics []
 		topics[at].Partitions = append(topics[at].Partitions, q)
 	}
 	return topics
+}
+
+// addGroup adds the group to the transaction, once. On Redpanda, a second request would begin a new
+// transaction after an abort, and would fail once offsets are stored.
+func (p *Producer) addGroup(ctx context.Context) error {
+	if p.Version >= 2 || p.group.added {
+		return nil
+	}
+	id, epoch, err := p.client.ProducerID(ctx)
+	if err != nil {
+		return fmt.Errorf("producer id: %w", err)
+	}
+	err = addOffsets(ctx, p.client, cluster.Status{ID: p.ID, Producer: id, Epoch: epoch}, p.Group)
+	p.group.added = err == nil
+	return err
 }
 
 // addOffsets tells the first protocol that offsets follow; the second needs no word.

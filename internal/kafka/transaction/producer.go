@@ -4,6 +4,7 @@
 //	sender.go      a producer for records of any size, which is replaced where it failed
 //	results.go     what became of the records
 //	offsets.go     the group's offsets, committed with a transaction
+//	whole.go       keeps the second half of an aborted transaction from being committed
 //	metadata.go    what stands beside a committed offset: it proves which transaction wrote it
 //	committers.go  the transactional ids of workers, and who has committed last
 //	finish.go      why an id waits for its last transaction, and how a marker is written that Kafka has left out
@@ -77,6 +78,7 @@ type Producer struct {
 	ofLast   *lastRecords            // produced[last]
 	first    bool                    // a topic was produced to for the first time, and the client may not know its partitions yet
 	scope    Scope                   // where the producer may have a transaction open
+	group    groupState
 }
 
 // Open takes the transactional id as Finisher.Fence does, and opens a client. Scope is that of the id's last transaction.
@@ -163,6 +165,9 @@ func (p *Producer) Flush(ctx context.Context) error {
 // before the next Begin.
 func (p *Producer) End(ctx context.Context) error {
 	if err := p.awaitTopics(ctx); err != nil {
+		return err
+	}
+	if err := p.checkWhole(ctx); err != nil {
 		return err
 	}
 	if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {

@@ -125,8 +125,7 @@ func (c *Committer) commitToKafka(ctx context.Context, s *transaction.Sender, tx
 		return err
 	}
 	c.all[c.nextSlot()].Prepare()
-	member := func() (transaction.Member, error) { return c.Member(tx.Token) }
-	if err := c.phase("offsets", func() error { return s.CommitOffsets(try, member, tx.ID, c.offsets(tx)) }); err != nil {
+	if err := c.phase("offsets", func() error { return s.CommitOffsets(try, c.memberOf(tx), tx.ID, c.offsets(tx)) }); err != nil {
 		return err
 	}
 	err := c.phase("end", func() error { return s.End(try) })
@@ -149,6 +148,11 @@ func (c *Committer) commitToKafka(ctx context.Context, s *transaction.Sender, tx
 		return nil
 	}
 	return fmt.Errorf("the transaction was not committed: %w", err)
+}
+
+// memberOf returns Config.Member for the token of tx.
+func (c *Committer) memberOf(tx *Transaction) func() (transaction.Member, error) {
+	return func() (transaction.Member, error) { return c.Member(tx.Token) }
 }
 
 // timedOut notes that the brokers did not acknowledge the records of tx in time, and returns why tx is aborted.
