@@ -82,18 +82,24 @@ func (r *reader) installAsWritten(p *page) {
 	r.environment = append(r.environment, "PATH="+r.scripts) // so the runtime can only be that of the package
 }
 
+// pythonHelp has the help of each command of the Python package that was asked for.
+var pythonHelp = map[string]string{}
+
 // wrongForPython says why a command of the Python package would not understand its flags; empty if it would.
 func wrongForPython(t *testing.T, name string, arguments []string) string {
 	t.Helper()
-	interpreter, variable := pythonOfCheckout(t)
-	cmd := exec.CommandContext(t.Context(), interpreter, "-m", "statefun_kafka", name, "--help")
-	cmd.Env = append(os.Environ(), variable)
-	help, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Sprintf("%v: %s", err, help)
+	if pythonHelp[name] == "" {
+		interpreter, variable := pythonOfCheckout(t)
+		cmd := exec.CommandContext(t.Context(), interpreter, "-m", "statefun_kafka", name, "--help")
+		cmd.Env = append(os.Environ(), variable)
+		help, err := cmd.CombinedOutput()
+		if err != nil {
+			return fmt.Sprintf("%v: %s", err, help)
+		}
+		pythonHelp[name] = string(help)
 	}
 	for _, argument := range arguments {
-		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(string(help), "["+flag+" ") {
+		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(pythonHelp[name], "["+flag+" ") {
 			return "unknown flag " + argument
 		}
 	}
