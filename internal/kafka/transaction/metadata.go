@@ -17,7 +17,7 @@ type Metadata struct {
 	// the producer's word, which no version takes apart for anything else.
 	Admin string
 	// Recording is the run in which the calls of the partition's last transaction were recorded (package recording); empty: they were not.
-	// It stands in the producer's word too, before Admin, which version 3fec4ed reads to the end of the word.
+	// It stands in the producer's word too, before Admin, which version 0.2.0 reads to the end of the word.
 	Recording string
 	// Reading says how far the owner has read beyond the offset (package horizon). It stands in the producer's word too, first. It has no space and no
 	// semicolon, and no hyphen, at which released versions split that word.
