@@ -22,6 +22,7 @@ type Canary struct {
 func (e *Endpoint) CanaryEndpoint() *Endpoint {
 	c := *e
 	c.URLPathTemplate, c.inPath, c.MaxAttempts, c.Canary = e.Canary.URLPathTemplate, e.Canary.inPath, 1, nil
+	c.Wiring = "" // A canary is meant to be other code, and none of its failures is final.
 	t := &c.Transport
 	t.Call = e.Canary.Call
 	t.Connect, t.Read, t.Write = min(t.Connect, t.Call), min(t.Read, t.Call), min(t.Write, t.Call)

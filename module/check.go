@@ -33,6 +33,7 @@ func (r *reader) check() {
 	r.checkLogins()
 	r.bindEgresses()
 	r.drainForEgresses()
+	r.keepDeployed()
 	if len(r.module.Endpoints) > 0 && !r.lostEndpoints { // else a target may be that of one that is wrong
 		r.checkTargets()
 	}
@@ -54,7 +55,7 @@ func (r *reader) whole() Position {
 	return Position{File: r.loaded[0]}
 }
 
-// identify settles the application id: the option, the document, or the groups of the ingresses.
+// identify settles the application id: the option, the document, the groups of the ingresses, or an egress.
 func (r *reader) identify() {
 	a := &r.module.Application
 	if !r.explicit {
@@ -68,6 +69,9 @@ func (r *reader) identify() {
 	}
 	if a.ID == "" {
 		r.nameByGroups()
+	}
+	if a.ID == "" && len(r.egressNames) == 1 { // Among several names, the order of the files must not choose.
+		a.ID = idOfGroup(r.egressNames[0])
 	}
 	if a.ID == "" && (r.parts || r.withoutKafkaIngress()) && len(r.problems) == 0 { // of a file each Kafka ingress must have a group
 		hint := "give it one in the program"

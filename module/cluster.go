@@ -15,9 +15,11 @@ import (
 //	--brokers                        where it is reached, whatever the module says
 //	brokers of the application       its address in the module
 //	the address of all ingresses     when they share one
+//	the address of an egress         without a Kafka ingress; beside --brokers only if it has the key application
 //
 // An ingress or egress without an address, or with that of the application's cluster, belongs there; any other address is
-// another cluster. Addresses are compared as sets of host:port, without a look at the network.
+// another cluster. Addresses are compared as sets of host:port, without a look at the network. A worker finds out at its
+// start whether the address of an egress is only another name of its own cluster.
 //
 // --brokers that name an address of the module mean that cluster and no other. Brokers that the module names nowhere are
 // the application's cluster under the addresses of where the worker runs: they stand in place of its address in the
@@ -172,7 +174,10 @@ func (r *reader) sharedAddress(given bool) (shared []string, differ string) {
 	if differ != "" && given {
 		return nil, ""
 	}
-	for i := 0; shared == nil && !given && i < len(r.module.Egresses); i++ {
+	if shared == nil && given {
+		return r.egressBrokers, ""
+	}
+	for i := 0; shared == nil && i < len(r.module.Egresses); i++ {
 		shared = brokerList(r.module.Egresses[i].Address)
 	}
 	return shared, differ

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -14,6 +15,7 @@ func (r *reader) egress(o *object) {
 	o.require("id")
 	e := Egress{ID: o.typename("id"), Properties: o.properties(), Position: o.at}
 	e.Address = r.address(o, e.Properties)
+	r.applicationOfEgress(o, e.Address)
 	e.Semantic, e.TransactionTimeout = r.semantic(o.child("deliverySemantic"))
 	e.Format.Key = KeyFormat(o.format("keyFormat", "", egressKeyFormats))
 	o.javaFormats()
@@ -26,6 +28,21 @@ func (r *reader) egress(o *object) {
 	e.Position = o.where("id")
 	r.addressAt[e.Position] = o.where("address")
 	r.declareEgress(e)
+}
+
+// applicationOfEgress reads the key by which a generated module names its application and its
+// cluster. A document of the kind application would clash with that of the user.
+func (r *reader) applicationOfEgress(o *object, address string) {
+	name := o.text("application", "")
+	if name == "" {
+		return
+	}
+	if !slices.Contains(r.egressNames, name) {
+		r.egressNames = append(r.egressNames, name)
+	}
+	if r.egressBrokers == nil && !o.isOverridden("address") { // Who overrides the address may mean another cluster.
+		r.egressBrokers = brokerList(address)
+	}
 }
 
 // schemaOf reads how records are written with a schema registry.

@@ -36,6 +36,7 @@ func (r *reader) httpEgress(o *object) {
 		return
 	}
 	e.Position = o.where("id")
+	r.noteDeployed(partHTTPEgress+e.ID.String(), o)
 	if r.isNewEgress(e.ID, e.Position) {
 		r.module.HTTPEgresses = append(r.module.HTTPEgresses, e)
 	}

@@ -19,6 +19,7 @@ func (r *reader) httpIngress(o *object) {
 	in := HTTPIngress{Listen: o.checked("listen", "", CheckListen), Position: o.where("listen")}
 	in.TLSCert, in.TLSKey, in.Tokens = o.file("tls_cert"), o.file("tls_key"), o.file("tokens")
 	in.Origins, in.Functions = webOrigins(o), r.httpFunctions(o)
+	r.noteDeployed(partWebIngress, o)
 	in.Wait = o.duration("wait", 30*time.Second)
 	in.KeepAnswers = o.timeout("keepAnswers", 24*time.Hour)
 	in.MaxBodyBytes = o.memory("maxBody", 1<<20)
@@ -82,6 +83,7 @@ func (r *reader) httpFunctions(o *object) []HTTPFunction {
 		f.Headers, f.Query = webNames(one, "headers", webnames.CheckHeader), webNames(one, "query", webnames.CheckParameter)
 		f.Types, f.Read = clientTypes(one, &f), readableStates(one, &f)
 		one.done()
+		r.noteDeployed(partWeb+f.Function.String(), one)
 		if first, twice := before[f.Function]; twice && f.Function != (protocol.TypeName{}) {
 			one.blame("function", fmt.Sprintf("function %s is given twice, first on line %d", f.Function, first.Line), "keep one of them")
 			continue

@@ -216,6 +216,7 @@ func (r *reader) ingressTopic(o *object, common IngressTopic) IngressTopic {
 	if n, ok := o.lookup(valueType); ok && (n.kind() == "a number" || n.kind() == "true or false") {
 		n.report("must be text, found "+n.kind(), "put it in quotes")
 	}
+	r.noteDeployed(partTopic+t.Topic, o)
 	targets := o.children("targets")
 	for _, n := range targets {
 		text, ok := n.text()

@@ -126,7 +126,10 @@ type reader struct {
 		schedules                  map[protocol.TypeName]Position
 		logins                     map[string]Position // by each name in for
 	}
-	fillings fillings // of placeholders
+	fillings fillings  // of placeholders
+	deployed []partKey // see noteDeployed
+	// egressNames and egressBrokers are what the egresses with the key application say of the application.
+	egressNames, egressBrokers []string
 	// filled and unfilled are of the text that was read last: what placeholders gave to it, and the text with them in its place.
 	filled   []filling
 	unfilled string

@@ -45,6 +45,7 @@ type Module struct {
 	notes    []Problem // see Notes
 	secrets  []filling // see Hide
 	filled   []filling // see WithPlaceholders
+	deployed []partKey // see Differences
 	// Reader is who reads what others say about the module.
 	Reader Reader
 }
@@ -154,6 +155,8 @@ type Endpoint struct {
 	Generation Generation
 	// States are those of the one function of a 2.x endpoint; a 3.x function tells its own.
 	States []StateSpec
+	// Wiring is the digest of the code that the module was generated from; empty: no code is compared.
+	Wiring string
 	// Canary is nil if the endpoint has none.
 	Canary *Canary
 	inPath []filling // of the URL's path, see Shown

@@ -165,6 +165,12 @@ func (o *object) override(with node) {
 	}
 }
 
+// isOverridden reports whether an override gives, changes or removes the value of a key.
+func (o *object) isOverridden(key string) bool {
+	f, given := o.fields[key]
+	return given && (f.source.overrides || len(f.overrides) > 0)
+}
+
 // overridden returns the elements of a list with those of its overrides. An element with a new name is added.
 func (n node) overridden(elements []node) []node {
 	if len(n.overrides) == 0 {

@@ -204,6 +204,7 @@ type printedEndpoint struct {
 	MaxNumBatchRequests int     `json:"maxNumBatchRequests"`
 	MaxAttempts         int     `json:"maxAttempts"`
 	OnFailure           printed `json:"onFailure"`
+	Wiring              printed `json:"wiring,omitempty"`
 	Transport           any     `json:"transport"`
 	Canary              any     `json:"canary,omitempty"`
 }
@@ -236,7 +237,7 @@ type printedAsync struct {
 func (e *Endpoint) print() Document {
 	t := &e.Transport
 	spec := printedEndpoint{
-		Functions: printed(e.Functions.String()), URLPathTemplate: printed(e.Shown()),
+		Functions: printed(e.Functions.String()), URLPathTemplate: printed(e.Shown()), Wiring: printed(e.Wiring),
 		MaxNumBatchRequests: e.MaxNumBatchRequests, MaxAttempts: e.MaxAttempts, OnFailure: printed(e.OnFailure), Canary: e.printCanary(),
 	}
 	if t.Kind == TransportOkHTTP {

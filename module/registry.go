@@ -61,6 +61,7 @@ func (r *reader) schemaRegistry(o *object) {
 	s := Registry{ID: o.checked("id", DefaultRegistry, checkRegistryID), Position: o.at}
 	s.URLs = read(o, "url", nil, parseRegistryURLs)
 	s.Properties = o.properties()
+	r.noteDeployed(partRegistry+s.ID, o)
 	if names := o.oneOf("unionNames", "needed", []string{"needed", "always", "never"}); names != "needed" {
 		s.UnionNames = names
 	}

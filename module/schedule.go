@@ -60,6 +60,7 @@ func (r *reader) schedule(o *object) {
 		return
 	}
 	r.declared.schedules[s.ID] = s.Position
+	r.noteDeployed(partSchedule+s.ID.String(), o)
 	if len(r.module.Schedules) == mostSchedules {
 		r.report(s.Position, fmt.Sprintf("the module has more than %d schedules", mostSchedules),
 			"for the dates of single customers, let their functions send themselves messages for a date")
