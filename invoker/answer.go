@@ -31,6 +31,7 @@ type answer struct {
 	contentType []byte // several headers joined by commas
 	location    []byte
 	retryAfter  []byte
+	wiring      []byte
 	encoding    encoding
 	length      int64 // as the header says; -1: not said
 	chunked     bool
@@ -67,7 +68,10 @@ func (a *answer) readStatus(r *bufio.Reader) error {
 	if err != nil {
 		return cmp.Or(foreign(line), err)
 	}
-	*a = answer{contentType: a.contentType[:0], location: a.location[:0], retryAfter: a.retryAfter[:0], value: a.value[:0], length: -1, budget: a.budget, body: a.body}
+	*a = answer{
+		contentType: a.contentType[:0], location: a.location[:0], retryAfter: a.retryAfter[:0], wiring: a.wiring[:0], value: a.value[:0],
+		length: -1, budget: a.budget, body: a.body,
+	}
 	const form = "HTTP/1.x NNN"
 	if len(line) < len(form) || string(line[:7]) != "HTTP/1." || line[7] < '0' || line[7] > '9' || line[8] != ' ' || (len(line) > len(form) && line[12] != ' ') {
 		if other := foreign(line); other != nil {
@@ -172,6 +176,8 @@ func (a *answer) setter(name []byte) func(*answer, []byte) error {
 		return (*answer).setRetryAfter
 	case equalFold(name, "statefun-calls"):
 		return (*answer).setBundles
+	case equalFold(name, "statefun-wiring"):
+		return (*answer).setWiring
 	default:
 		return nil
 	}
@@ -254,6 +260,11 @@ func (a *answer) setLocation(value []byte) error {
 
 func (a *answer) setRetryAfter(value []byte) error {
 	a.retryAfter = append(a.retryAfter[:0], value...)
+	return nil
+}
+
+func (a *answer) setWiring(value []byte) error {
+	a.wiring = append(a.wiring[:0], value...)
 	return nil
 }
 

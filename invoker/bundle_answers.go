@@ -46,7 +46,7 @@ func (b *Bundle) readAnswers(cn *conn, silence time.Time) error {
 			return err
 		}
 		cn.deadline = b.deadline
-		if err := b.readAnswer(r, head); err != nil {
+		if err := b.readAnswer(cn, r, head); err != nil {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (b *Bundle) readAnswers(cn *conn, silence time.Time) error {
 const answerHead = 12
 
 // readAnswer reads one answer, whose head is the next thing in r, and settles its call.
-func (b *Bundle) readAnswer(r *bufio.Reader, head []byte) error {
+func (b *Bundle) readAnswer(cn *conn, r *bufio.Reader, head []byte) error {
 	number, length := binary.BigEndian.Uint32(head), int64(binary.BigEndian.Uint32(head[8:]))
 	after, status := time.Duration(binary.BigEndian.Uint16(head[4:]))*time.Second, int(binary.BigEndian.Uint16(head[6:]))
 	if _, err := r.Discard(answerHead); err != nil {
@@ -86,6 +86,7 @@ func (b *Bundle) readAnswer(r *bufio.Reader, head []byte) error {
 		if status == http.StatusRequestEntityTooLarge {
 			failure = &Error{Kind: KindRequestTooLarge, Status: status, Err: ErrTooLarge}
 		}
+		c.noteWiring(cn, failure)
 		b.fail(at, failure)
 		return skip(r, length-int64(len(text)))
 	case length > c.rules.answerBytes:

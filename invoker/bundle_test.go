@@ -110,7 +110,9 @@ func togetherIn(ctx context.Context, t *testing.T, c *Caller, ended func(request
 			all.Go(func() {
 				body, err := o.Body, error(nil)
 				if !o.Answered {
-					body, err = c.Resume(ctx, anybody, []byte(requests[o.Number]), nil, o.First)
+					var reply Reply
+					reply, err = c.Resume(ctx, anybody, []byte(requests[o.Number]), nil, o.First)
+					body = reply.Body
 				}
 				results[o.Number].body = string(body)
 				errors.As(err, &results[o.Number].err)

@@ -61,6 +61,8 @@ type Error struct {
 	RetryAfter time.Duration
 	// Down says that the circuit of the endpoint is open: the failure is everybody's, not this address'.
 	Down bool
+	// OtherWiring says that other code than the module's has failed. The call was not tried again.
+	OtherWiring bool
 	// Reach says which of the attempts have found a server.
 	Reach    Reach
 	function string // that was called

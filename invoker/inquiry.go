@@ -18,21 +18,21 @@ type Inquiry interface {
 const inquiryTime = 5 * time.Second
 
 // inquire sends an inquiry once, and returns the answer if it explains the failure.
-func (c *Caller) inquire(ctx context.Context, t *target, q Inquiry, deadline time.Time) (answer []byte, explains bool) {
+func (c *Caller) inquire(ctx context.Context, t *target, q Inquiry, deadline time.Time) (answer Reply, explains bool) {
 	if q == nil {
-		return nil, false
+		return Reply{}, false
 	}
 	request, now := q.Inquiry(), time.Now()
 	if request == nil {
-		return nil, false
+		return Reply{}, false
 	}
 	answer, failure := c.attempt(ctx, t, request, now, earlier(now.Add(inquiryTime), deadline))
 	if failure != nil {
-		return nil, false
+		return Reply{}, false
 	}
-	explains = q.Explains(answer)
+	explains = q.Explains(answer.Body)
 	if !explains {
-		c.bodies.dropped(answer)
+		c.bodies.dropped(answer.Body)
 	}
 	return answer, explains
 }

@@ -21,29 +21,29 @@ var (
 )
 
 // attempt sends a request with the present token of the endpoint's log-in, if there is one.
-func (c *Caller) attempt(ctx context.Context, t *target, request []byte, now, deadline time.Time) ([]byte, *Error) {
+func (c *Caller) attempt(ctx context.Context, t *target, request []byte, now, deadline time.Time) (Reply, *Error) {
 	l := c.login.Login()
 	if l == nil {
-		body, failure := c.follow(ctx, t, nil, request, now, deadline)
+		reply, failure := c.follow(ctx, t, nil, request, now, deadline)
 		if failure != nil && failure.Status == http.StatusUnauthorized {
 			failure.Err = fmt.Errorf("%w: %w", failure.Err, errNeedsLogin)
 		}
-		return body, failure
+		return reply, failure
 	}
-	return c.loggedIn(ctx, l, func(token *login.Token, waited time.Duration) ([]byte, *Error) {
+	return c.loggedIn(ctx, l, func(token *login.Token, waited time.Duration) (Reply, *Error) {
 		return c.follow(ctx, t, token, request, time.Now(), deadline.Add(waited))
 	})
 }
 
 // loggedIn sends with a token, and once more if the server refuses it. The wait for a token does not count for the time-outs of a call, or a slow
 // token server would make messages fail.
-func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.Token, time.Duration) ([]byte, *Error)) (body []byte, failure *Error) {
+func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.Token, time.Duration) (Reply, *Error)) (reply Reply, failure *Error) {
 	err := l.Do(ctx, func(token *login.Token, waited time.Duration) (refused bool) {
 		inDoubt := token.InDoubt()
-		body, failure = send(token, waited)
-		if failure == nil && token.In(body) {
-			c.bodies.dropped(body)
-			body, failure = nil, &Error{Kind: KindMalformed, Err: errHasToken}
+		reply, failure = send(token, waited)
+		if failure == nil && token.In(reply.Body) {
+			c.bodies.dropped(reply.Body)
+			reply, failure = Reply{}, &Error{Kind: KindMalformed, Err: errHasToken}
 		}
 		if failure == nil {
 			return false
@@ -55,11 +55,11 @@ func (c *Caller) loggedIn(ctx context.Context, l *login.Login, send func(*login.
 	})
 	switch {
 	case errors.Is(err, login.ErrRefused):
-		return nil, &Error{Kind: KindLogin, Status: failure.Status, URL: failure.URL, Err: fmt.Errorf("%w (%w)", err, failure.Err)}
+		return Reply{}, &Error{Kind: KindLogin, Status: failure.Status, URL: failure.URL, Err: fmt.Errorf("%w (%w)", err, failure.Err)}
 	case err != nil:
-		return nil, &Error{Kind: KindLogin, Err: err}
+		return Reply{}, &Error{Kind: KindLogin, Err: err}
 	}
-	return body, failure
+	return reply, failure
 }
 
 // hide takes a token out of a failure, because a server may repeat what it was sent.

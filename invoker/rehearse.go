@@ -24,20 +24,20 @@ func (c *Caller) Rehearse(ctx context.Context, fn protocol.TypeName, request []b
 	marked, second := *t, bytes.IndexByte(t.head, '\n')+1
 	marked.rehearsal = true
 	marked.head = slices.Concat(t.head[:second], []byte(rehearsalHeader), t.head[second:])
-	send := func(token *login.Token, _ time.Duration) ([]byte, *Error) {
+	send := func(token *login.Token, _ time.Duration) (Reply, *Error) {
 		now := time.Now()
-		body, failure, _ := c.send(ctx, &marked, token, request, now, now.Add(c.rules.call))
-		return body, failure
+		reply, failure, _ := c.send(ctx, &marked, token, request, now, now.Add(c.rules.call))
+		return reply, failure
 	}
-	var body []byte
+	var reply Reply
 	var failure *Error
 	if l := c.login.Login(); l != nil {
-		body, failure = c.loggedIn(ctx, l, send)
+		reply, failure = c.loggedIn(ctx, l, send)
 	} else {
-		body, failure = send(nil, 0)
+		reply, failure = send(nil, 0)
 	}
 	if failure != nil {
 		return nil, c.give(t, failure, 1)
 	}
-	return body, nil
+	return reply.Body, nil
 }

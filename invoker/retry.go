@@ -134,6 +134,9 @@ func (c *calls) sleep(ctx context.Context, d time.Duration) (down bool) {
 // retryable says whether another attempt may help, by the rules of the transport: async tries everything
 // again, okhttp what went wrong on the wire and the statuses that stand for a passing state.
 func (r *rules) retryable(e *Error) bool {
+	if e.OtherWiring { // The worker retries, so that other code uses up neither the attempts nor the time of a call.
+		return false
+	}
 	switch e.Kind {
 	case KindRequestTooLarge, KindAnswerTooLarge: // the same request would fail again
 		return false

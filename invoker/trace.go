@@ -39,17 +39,17 @@ func traced(ctx context.Context) *traces.Call {
 }
 
 // try makes an attempt, which is a part of the call's trace if it has one.
-func (c *Caller) try(ctx context.Context, t *target, request []byte, attempt int, begin, deadline time.Time) (body []byte, failure *Error) {
+func (c *Caller) try(ctx context.Context, t *target, request []byte, attempt int, begin, deadline time.Time) (reply Reply, failure *Error) {
 	trace := traced(ctx)
 	if trace == nil {
 		return c.attempt(ctx, t, request, begin, deadline)
 	}
 	trace.Attempt(t.public, attempt, begin)
-	body, failure = c.attempt(ctx, t, request, begin, deadline)
+	reply, failure = c.attempt(ctx, t, request, begin, deadline)
 	if failure != nil {
 		trace.Attempted(time.Now(), failure.Status, &traces.Failure{Kind: failure.Kind, Cause: failure.Err})
 	} else {
 		trace.Attempted(time.Now(), http.StatusOK, nil)
 	}
-	return body, failure
+	return reply, failure
 }

@@ -87,5 +87,6 @@ var checks = []check{
 	{id: "web.types", area: "web", promise: silent, can: adviceOnly, rule: webTypes},
 	{id: "logins.token", area: "logins", promise: hostage, can: noWarning, rule: loginsGetTokens},
 	{id: "services.reachable", area: "services", promise: hostage, can: noBroken, rule: servicesReachable},
+	{id: "code.declarations", area: "code", promise: silent, can: noWarning, rule: moduleFitsCode},
 	{id: endpointsCheck, area: "endpoints", promise: hostage, can: noBroken, rule: endpointsReachable, withoutCluster: true},
 }

@@ -58,6 +58,7 @@ func (g *gathering) elsewhere(ctx context.Context) {
 			add("egress "+e.ID.String(), e.OtherCluster, nil, settings, err)
 		}
 	}
+	g.facts.OutputOnlyElsewhere = len(m.Ingresses) == 0 && len(steps) > 0 && len(steps) == len(m.Egresses)
 	together(steps...)
 }
 
@@ -109,9 +110,16 @@ func otherClusters(f *Facts) []verdict {
 		case len(e.Missing) > 0:
 			list = append(list, warning("create them there; until then only this ingress or egress waits", "topics are missing on %s: %s",
 				at, strings.Join(e.Missing, ", ")).of(e.Name))
+		case e.ClusterID != "" && e.ClusterID == f.ClusterID && strings.HasPrefix(e.Name, "egress"):
+			list = append(list, warning("give it the same address as the brokers of the application",
+				"%s has the id of the application's cluster; a worker writes there exactly once only if it finds its own topics there at its start, "+
+					"with the same log-in", at).of(e.Name))
 		case e.ClusterID != "" && e.ClusterID == f.ClusterID:
 			list = append(list, warning("give it the same address as the brokers of the application",
 				"%s is the cluster of the application under another address, and is treated as another cluster", at).of(e.Name))
+		case f.OutputOnlyElsewhere:
+			list = append(list, warning("if the output belongs on the application's cluster, generate the module again, or remove the address of the egress",
+				"all output goes to another cluster, %s, at least once: the application's brokers do not replace this address", at).of(e.Name))
 		case strings.HasPrefix(e.Name, "egress"):
 			list = append(list, ok("%s answers; records are written there at least once", at).of(e.Name))
 		default:

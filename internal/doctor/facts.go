@@ -56,6 +56,8 @@ type Facts struct {
 	IngressesError string
 	// OtherCluster is what the module has on other clusters.
 	OtherCluster []OtherCluster
+	// OutputOnlyElsewhere is set if the module has no Kafka ingress, and all its egresses are on other clusters.
+	OutputOnlyElsewhere bool
 
 	Registries []Registry
 
@@ -66,6 +68,7 @@ type Facts struct {
 	Endpoints []Endpoint
 	Services  []Service
 	Logins    []Login
+	Code      []Code
 	// AnyType are the functions to which web clients may send messages of any type.
 	AnyType []string
 	// StandbyReplicas is that of the module.

@@ -60,6 +60,7 @@ func Gather(ctx context.Context, clients kafka.Settings, s Settings) (*Facts, er
 		func() { g.elsewhere(ctx) },
 		func() { g.facts.Services = probeServices(ctx, s) },
 		func() { g.facts.Logins = fetchTokens(ctx, s) },
+		func() { g.facts.Code = compareCode(ctx, s) },
 		func() { g.facts.Registries = registries(ctx, s) },
 		func() {
 			if s.Endpoints {

@@ -251,6 +251,12 @@ var judgements = []judgement{
 	{"web.types", "a function takes any type", func(f *Facts) { f.AnyType = []string{"a/f"} }, Warning, "a/f: web clients can send it messages of any type"},
 	{"logins.token", "one gets no token", func(f *Facts) { f.Logins = []Login{{For: "a/*", Error: "invalid_client"}} }, Broken, "a/*: invalid_client"},
 	{"logins.token", "none was fetched", func(f *Facts) { f.Logins = []Login{{Skipped: "--endpoints=false"}} }, Unknown, "--endpoints=false"},
+	{"clusters.elsewhere", "all output is elsewhere", func(f *Facts) {
+		f.OtherCluster, f.OutputOnlyElsewhere = []OtherCluster{{Name: "egress a/out", Brokers: []string{"staging:1"}}}, true
+	}, Warning, "generate the module again"},
+	{"code.declarations", "they agree", func(f *Facts) { f.Code = []Code{{Functions: "a/*"}} }, OK, ""},
+	{"code.declarations", "they differ", func(f *Facts) { f.Code = []Code{{Differences: []string{"the module lacks topic t"}}} }, Broken, "lacks topic t"},
+	{"code.declarations", "the server is away", func(f *Facts) { f.Code = []Code{{Error: "refused"}} }, Unknown, "refused"},
 	{"services.reachable", "one is paused", func(f *Facts) { f.Services = []Service{{Egress: "a/bank", Paused: true}} }, Warning, "a/bank: is paused"},
 	{"services.reachable", "one is away", func(f *Facts) { f.Services = []Service{{Error: "refused"}} }, Warning, "refused"},
 	{"services.reachable", "one was not tried", func(f *Facts) { f.Services = []Service{{Skipped: "a proxy"}} }, Unknown, "a proxy"},

@@ -88,6 +88,9 @@ func (w *runningWorker) invalidMessage(c *calls.Call, err *invoker.Error) {
 	if c.Halve() { // The answer does not say which message is invalid.
 		return
 	}
+	if w.failures.AwaitDeployment(c, err, w.now) {
+		return
+	}
 	if origin := c.Origin(0); origin.Topic != "" {
 		w.invalidRecord(c, origin, err)
 		return

@@ -36,6 +36,7 @@ type Result struct {
 	Mismatches []Mismatch     // for the dead-letter topic, in the transaction
 	Ends       []workflow.End // the runs of a workflow that the answer has ended
 
+	OtherWiring  bool // the module was not generated from the code that has answered
 	Bulky        bool // the function writes much while others write little, see Inbox
 	BeginsChains bool // it answers records with messages for other functions, see Inbox
 

@@ -39,7 +39,7 @@ type Address struct {
 	Attempts  int       // that failed in a row
 	Last      Attempt
 
-	heldBy *budget // see Book.Hold
+	heldBy *Held // see Book.Hold and Book.awaitDeployment
 }
 
 // Default limits of a Book.
@@ -71,6 +71,7 @@ type Book struct {
 	functions map[protocol.TypeName]Attempt        // the last one of each
 	texts     map[string]string                    // of errors: most addresses fail alike, and share one
 	budgets   map[Stream]*budget                   // that are not full
+	deploying map[Stream]*Held                     // whose messages wait because module and code differ
 }
 
 // NewBook returns an empty book. It remembers at most so many addresses; 0: MostAddresses.
@@ -83,6 +84,7 @@ func NewBook(most int) *Book {
 func (b *Book) clear() {
 	b.of, b.sorted = map[protocol.Address]*Address{}, btreemap.New[string, *Address](32, strings.Compare)
 	b.count.Store(0)
+	b.deploying = map[Stream]*Held{}
 	for _, g := range b.budgets {
 		g.Addresses = 0
 	}

@@ -57,6 +57,9 @@ type Loop interface {
 	Mismatch(c *calls.Call, m calls.Mismatch)
 	// Send sends messages from a partition in the next transaction.
 	Send(partition int32, messages []protocol.Envelope)
+	// Undeclared reports whether a call has a record, or a message of a web client, that the module
+	// does not declare for the function. The topic is that of the record.
+	Undeclared(c *calls.Call) (topic string, found bool)
 	// Fail ends the worker, because its disk cannot be read.
 	Fail(err error)
 }
@@ -84,7 +87,7 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 		c.Return()
 		return
 	}
-	if h.YieldToCancel(c, err, now) {
+	if h.YieldToCancel(c, err, now) || h.AwaitDeployment(c, err, now) {
 		return
 	}
 	policy := Policy(c)

@@ -25,7 +25,7 @@ type Stream struct {
 	Topic    string // empty for all messages that were no record: those of functions, timers, services and web clients
 }
 
-// Held tells of a stream whose invalid messages wait, because its budget is used up.
+// Held tells of a stream whose messages wait, because its budget is used up or because module and code differ.
 type Held struct {
 	Stream
 	Addresses int
@@ -95,13 +95,17 @@ func (b *Book) Hold(a protocol.Address, s Stream) (begins bool) {
 	if t == nil || g == nil {
 		return false
 	}
-	t.release()
-	if g.Addresses == 0 || t.First.Before(g.Since) {
-		g.Since = t.First
-	}
-	g.Addresses++
-	t.heldBy = g
+	t.holdIn(&g.Held)
 	return g.Addresses == 1 && t.Attempts == 1
+}
+
+func (t *Address) holdIn(held *Held) {
+	t.release()
+	if held.Addresses == 0 || t.First.Before(held.Since) {
+		held.Since = t.First
+	}
+	held.Addresses++
+	t.heldBy = held
 }
 
 func (t *Address) release() {
@@ -120,6 +124,10 @@ func (b *Book) Held() (list []Held) {
 			list = append(list, g.Held)
 		}
 	}
+	return sortHeld(list)
+}
+
+func sortHeld(list []Held) []Held {
 	slices.SortFunc(list, func(a, b Held) int {
 		return cmp.Or(cmp.Compare(a.Function.String(), b.Function.String()), cmp.Compare(a.Topic, b.Topic))
 	})

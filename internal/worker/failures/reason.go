@@ -87,10 +87,10 @@ func isDown(err error) bool {
 // isTooLarge reports whether the function refused a request because of its size.
 func isTooLarge(err error) bool { return errors.Is(err, invoker.ErrTooLarge) }
 
-// isFixable reports whether an egress refused a record that it may accept later.
+// isFixable reports whether an egress refused a record that it may accept later, or a deployment is under way.
 func isFixable(err error) bool {
 	var why *egress.Refusal
-	return errors.As(err, &why) && why.Fixable()
+	return errors.As(err, &why) && why.Fixable() || errors.As(err, new(awaitsDeployment))
 }
 
 // isAnswerTooLarge reports whether an answer exceeded the endpoint's size limit.

@@ -1,0 +1,152 @@
+package worker
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// wiredLab is a worker whose module has the wiring w2, and gives up whatever fails.
+type wiredLab struct {
+	invalidLab
+	wiring atomic.Value // of the server; empty: its SDK knows neither the header nor the listing
+}
+
+// newWiredLab starts a server that answers messages with "bad" by fail, until it is fixed.
+func newWiredLab(t *testing.T, wiring string, fail func(http.ResponseWriter), changes ...string) *wiredLab {
+	l := &wiredLab{}
+	l.wiring.Store(wiring)
+	function := newRelease(t, "v", func(out http.ResponseWriter, _ *http.Request, call *callOf) bool {
+		fails := !l.fixed.Load() && call.knows("count") && slices.ContainsFunc(call.arguments, saysBad)
+		if fails {
+			fail(out)
+		}
+		return fails
+	})
+	server := memnet.NewServer(http.HandlerFunc(func(out http.ResponseWriter, in *http.Request) {
+		body, _ := io.ReadAll(in.Body)
+		if wiring := l.wiring.Load().(string); wiring != "" {
+			out.Header().Set("Statefun-Wiring", wiring)
+			if string(body) == `{"declarations":1}` {
+				out.Header().Set("Content-Type", "application/octet-stream")
+				fmt.Fprintf(out, `{"wiring": %q}`, wiring)
+				return
+			}
+		}
+		in.Body = io.NopCloser(bytes.NewReader(body))
+		function.Config.Handler.ServeHTTP(out, in)
+	}))
+	t.Cleanup(server.Close)
+	changes = append(changes, "http://localhost:1/", server.URL+"\n  wiring: w2\n  onFailure: dead-letter\n  maxAttempts: 2")
+	text := strings.NewReplacer(changes...).Replace(webModule)
+	l.lab = newLab(t, setting{module: text, change: func(c *Config) { c.Functions = nil }}, nil)
+	l.file = newModuleFile(l.lab, text)
+	l.up()
+	return l
+}
+
+// reports checks what the status says of module and code. An empty text demands that it says nothing.
+func (l *wiredLab) reports(want string) {
+	l.t.Helper()
+	all, err := l.worker.Control().Hindrances(l.t.Context())
+	all = slices.DeleteFunc(all, func(h control.Hindrance) bool { return h.Kind != control.HindranceRetrying })
+	if err != nil || !strings.Contains(fmt.Sprint(all), want) || want == "" && len(all) > 0 {
+		l.t.Fatalf("the status says %v (%v), want %q", all, err, want)
+	}
+}
+
+func failWith(status int) func(http.ResponseWriter) {
+	return func(out http.ResponseWriter) { http.Error(out, "unknown here", status) }
+}
+
+var failuresOfOtherCode = map[string]func(http.ResponseWriter){
+	"an unknown type":     failWith(http.StatusUnprocessableEntity),
+	"an unknown function": failWith(http.StatusInternalServerError),
+	"an unknown egress": func(out http.ResponseWriter) {
+		var r reply
+		r.egress("test/new", "out", "k", "v")
+		out.Write(r.bytes())
+	},
+}
+
+func TestFailedMessagesWaitInOrderWhileModuleAndCodeDiffer(t *testing.T) {
+	for name, fail := range failuresOfOtherCode {
+		for wiring, policy := range map[string]string{"w1": "skip", "": "fail"} {
+			t.Run(name+" of wiring "+wiring, func(t *testing.T) {
+				virtual.Test(t, func(t *testing.T) {
+					l := newWiredLab(t, wiring, fail, handling(policy)...)
+					l.sendTo("k", 2, "a", "bad", "b")
+					l.has(2, 0, 2)
+					l.reports("module and code differ, so failed messages of test/f wait")
+					l.fixed.Store(true)
+					l.wiring.Store("w2")
+					time.Sleep(10 * time.Second)
+					l.reports("")
+					l.expect("k0", "1:a@v", "2:bad@v", "3:b@v")
+				})
+			})
+		}
+	}
+}
+
+func TestFailuresAreFinalOnceModuleAndCodeAgree(t *testing.T) {
+	for name, fail := range failuresOfOtherCode {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				l := newWiredLab(t, "w3", fail)
+				l.sendTo("k", 1, "bad", "a")
+				l.has(0, 0, 1)
+				l.file.change("wiring: w2", "wiring: w3")
+				l.has(1, 1, 0)
+				l.reports("")
+			})
+		})
+	}
+}
+
+func TestARecordOfAnotherModuleWaitsAfterARollback(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newWiredLab(t, "w1", failWith(http.StatusUnprocessableEntity))
+		l.sendTo("k", 1, "bad")
+		l.has(0, 0, 1)
+		l.file.change("valueType: test/command", "valueType: test/earlier")
+		l.file.change("wiring: w2", "wiring: w1")
+		l.has(0, 0, 1)
+		l.reports("records of topic in wait for test/f")
+		l.fixed.Store(true)
+		l.expect("k0", "1:bad@v")
+	})
+}
+
+func TestAWebClientIsRefusedOnlyByTheCodeOfTheModule(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newWiredLab(t, "w2", failWith(http.StatusUnprocessableEntity))
+		l.gets(l.asks("POST", "/test/f/K", `"bad"`), 400, "")
+		l.wiring.Store("w1")
+		l.gets(l.asks("POST", "/test/f/K", `"bad"`, "Prefer", "respond-async"), 202, "")
+		l.has(0, 0, 1)
+	})
+}
+
+func TestOtherCodeIsReportedThoughNoCallFails(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newWiredLab(t, "w2", nil)
+		l.reports("")
+		l.wiring.Store("w3")
+		time.Sleep(compareEvery + 2*compareSoon)
+		l.reports("module and code differ for test/*")
+		l.wiring.Store("w2")
+		time.Sleep(2 * compareSoon)
+		l.reports("")
+	})
+}

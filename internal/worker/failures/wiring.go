@@ -1,0 +1,83 @@
+package failures
+
+import (
+	"errors"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
+)
+
+// Workers and function servers are replaced in any order. Meanwhile a valid message can reach code
+// that does not know it, and a valid answer can reach a worker whose module lacks its egress. So no
+// failure is final unless the message, the module and the code are of the same release.
+
+// AwaitDeployment parks the address of a failed call if module and code differ, whatever onFailure
+// and invalidRecordHandling say. It reports whether it has settled the call.
+func (h *Handler) AwaitDeployment(c *calls.Call, err error, now time.Time) bool {
+	stream, differs := h.differs(c, err)
+	if !differs {
+		return false
+	}
+	if err := (awaitsDeployment{err}); Reason(err) == invoker.KindInvalidMessage {
+		h.ParkUnreported(c, err, now)
+	} else {
+		h.park(c, err, now)
+	}
+	h.Book.awaitDeployment(c.Target, stream)
+	return true
+}
+
+// differs reports whether a deployment may be the cause of a failure. The stream has a topic if
+// the module does not declare a record of the call.
+func (h *Handler) differs(c *calls.Call, err error) (s Stream, differs bool) {
+	s.Function = c.Target.Type
+	call, isOfCall := errors.AsType[*invoker.Error](err)
+	switch {
+	case c.Spec.Wiring == "":
+		return s, false
+	case !isOfCall:
+		return s, c.OtherWiring
+	case call.OtherWiring:
+		return s, true
+	case call.BlamesMessage():
+		// Equal digests are not enough: a worker with another module may have read the message.
+		s.Topic, differs = h.Loop.Undeclared(c)
+	}
+	return s, differs
+}
+
+// awaitsDeployment marks a failure that may end at any moment, so that its backoff stays short.
+type awaitsDeployment struct{ error }
+
+// Unwrap returns the failure.
+func (e awaitsDeployment) Unwrap() error { return e.error }
+
+// awaitDeployment counts a failing address as waiting until its next attempt has ended.
+func (b *Book) awaitDeployment(a protocol.Address, s Stream) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := b.of[a]
+	if t == nil || b.deploying[s] == nil && len(b.deploying) >= mostFunctions {
+		return
+	}
+	if b.deploying[s] == nil {
+		b.deploying[s] = &Held{Stream: s}
+	}
+	t.holdIn(b.deploying[s])
+}
+
+// AwaitingDeployment lists the streams whose messages wait because module and code differ.
+func (b *Book) AwaitingDeployment() (list []Held) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for s, held := range b.deploying {
+		if held.Addresses == 0 {
+			delete(b.deploying, s)
+		} else {
+			list = append(list, *held)
+		}
+	}
+	return sortHeld(list)
+}
