@@ -476,15 +476,13 @@ def test_serve_demands_a_token(folder, processes):
         command.stop()
 
 
-@pytest.mark.parametrize(
-    ("flags", "rest"),
-    [((), " --application-id shop"), (("--module=own.yaml",), " --module=own.yaml"), (("-m", "own.yaml"), " -m own.yaml")],
-)
-def test_dev_names_an_application_without_topics_unless_the_user_may_have(folder, flags, rest):
+@pytest.mark.parametrize("flags", [(), ("--module=own.yaml",), ("-m", "own.yaml")])
+def test_dev_names_an_application_without_topics_in_the_module_so_that_an_id_of_the_user_wins(folder, flags):
     (folder / "cart.py").write_text(FUNCTIONS.replace('(topic="items")', ""))
     command = Command("dev", "cart.py", *flags)
     try:
-        assert command.wait_for(r"runtime dev --module \S+(.*)\n")[1] == rest
+        assert command.wait_for(r"runtime dev --module \S+(.*)\n")[1].split() == list(flags)
+        command.wait_for("application: shop\n")
     finally:
         command.stop()
 

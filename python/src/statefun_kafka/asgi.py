@@ -4,24 +4,36 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
+from functools import cached_property
 from typing import Any
 
-from ._serve.calls import Handler, ManyCalls, begin
+from ._app.log import log
+from ._serve.calls import Handler, ManyCalls, begin, common_headers
 from ._serve.server import MAX_REQUEST
 from ._serve.tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 from ._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 
+Headers = list[tuple[bytes, bytes]]
 Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
 Send = Callable[[MutableMapping[str, Any]], Awaitable[None]]
 
 
-def asgi(handler: Handler, *, token_file: TokenFile | None = None) -> Callable[[Scope, Receive, Send], Awaitable[None]]:
-    """An ASGI application with the functions of an App: ``application = asgi(app)``.
+def asgi(handler: Handler, *, token_file: TokenFile | None = None, open: bool = False) -> Callable[[Scope, Receive, Send], Awaitable[None]]:
+    """An ASGI application with the functions of an App: ``application = asgi(app, token_file="tokens")``.
 
-    In FastAPI or Starlette: ``api.add_route("/statefun", asgi(app))``. Their ``mount`` serves only the path with a slash at its end.
-    With a token file, a call needs one of its tokens, which stand one on each line.
+    A call needs one of the tokens in the file, which stand one on each line. Without a token file, whoever reaches the application can
+    run functions and steps, so it warns unless open says that this is meant.
+
+    In FastAPI or Starlette, give it to ``api.add_route("/statefun", …)``. Their ``mount`` serves only the path with a slash at its end.
     """
+    if token_file is not None and open:
+        raise ValueError("open=True lets everybody call, and token_file only those with a token: give one of them")
+    if token_file is None and not open:
+        log.warning(
+            "whoever reaches the route of sf.asgi can run functions and steps, and the dependencies of FastAPI do not apply to it: "
+            "give it token_file=FILE, or open=True if only workers can reach it"
+        )
     return _Application(handler, None if token_file is None else Tokens(token_file))
 
 
@@ -32,6 +44,11 @@ class _Application:
         self._handler = handler
         self._tokens = tokens
 
+    @cached_property
+    def _headers(self) -> Headers:
+        """They wait for the first request, because functions may be declared after the route."""
+        return [(name.lower(), value) for name, value in common_headers(self._handler)]
+
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
             await _live(receive, send)
@@ -39,7 +56,7 @@ class _Application:
         if scope["type"] != "http":
             raise ValueError(f"functions are called over HTTP, not by {scope['type']}")
         if self._tokens is not None and not self._tokens.allow(_header(scope, b"authorization")):
-            await _respond(send, (401, REFUSAL.encode(), 0))
+            await _respond(send, self._headers, (401, REFUSAL.encode(), 0))
             return
         many = _header(scope, b"content-type").partition(";")[0].strip().lower() == CONTENT_TYPE
         body = bytearray()
@@ -51,15 +68,15 @@ class _Application:
             body += part.get("body", b"")
             more = part.get("more_body", False)
             if len(body) > (limit := MAX_BYTES if many else MAX_REQUEST):
-                await _respond(send, (413, b"the request has more than the %d bytes that are allowed" % limit, 0))
+                await _respond(send, self._headers, (413, b"the request has more than the %d bytes that are allowed" % limit, 0))
                 return
         if scope["method"] != "POST":
-            await _respond(send, (405, b"the worker calls functions with POST", 0))
+            await _respond(send, self._headers, (405, b"the worker calls functions with POST", 0))
         elif many:
-            await _many(self._handler, bytes(body), send)
+            await _many(self._handler, bytes(body), send, self._headers)
         else:
             done: asyncio.Queue[Outcome] = asyncio.Queue()  # A future would refuse the outcome after the server has cancelled the request.
-            await _respond(send, begin(self._handler, bytes(body), done.put_nowait) or await done.get())
+            await _respond(send, self._headers, begin(self._handler, bytes(body), done.put_nowait) or await done.get())
 
 
 def _header(scope: Scope, name: bytes) -> str:
@@ -76,10 +93,10 @@ async def _live(receive: Receive, send: Send) -> None:
             return
 
 
-async def _respond(send: Send, outcome: Outcome) -> None:
+async def _respond(send: Send, common: Headers, outcome: Outcome) -> None:
     status, content, seconds = outcome
     kind = b"application/octet-stream" if status == 200 else b"text/plain; charset=utf-8"
-    headers = [(b"content-type", kind), (b"content-length", b"%d" % len(content)), (b"statefun-calls", b"1")]
+    headers = [(b"content-type", kind), (b"content-length", b"%d" % len(content)), *common]
     if status == 401:
         headers.append((b"www-authenticate", CHALLENGE.encode()))
     if status == 421:  # A new connection may reach a replica that has the step.
@@ -90,14 +107,14 @@ async def _respond(send: Send, outcome: Outcome) -> None:
     await send({"type": "http.response.body", "body": content})
 
 
-async def _many(handler: Handler, body: bytes, send: Send) -> None:
+async def _many(handler: Handler, body: bytes, send: Send, common: Headers) -> None:
     try:
         calls = read_calls(body)
     except ValueError as error:
-        await _respond(send, (400, str(error).encode(), 0))
+        await _respond(send, common, (400, str(error).encode(), 0))
         return
     parts: asyncio.Queue[tuple[bytes, bool]] = asyncio.Queue()
-    headers = [(b"content-type", CONTENT_TYPE.encode()), (b"statefun-calls", b"1"), (b"x-accel-buffering", b"no")]
+    headers = [(b"content-type", CONTENT_TYPE.encode()), *common, (b"x-accel-buffering", b"no")]
     await send({"type": "http.response.start", "status": 200, "headers": headers})
     ManyCalls(handler, calls, lambda part, last: parts.put_nowait((part, last)))
     last = False

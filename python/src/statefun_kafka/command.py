@@ -232,15 +232,13 @@ async def _develop(target: str, port: int | None, web: str, flags: list[str]) ->
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="statefun-kafka-"))
         module = Path(folder) / "module.yaml"
         files: dict[str, int] = {}
-        about: dict[str, Any] = {}
 
         def started(worker: Worker) -> None:
             # The times from before the process started stay: a file may have been saved again after it was read.
             saved = {name: files.get(name) or _saved(name) for name in worker.about["files"]}
             files.clear()
             files.update(saved)
-            about.update(worker.about)
-            text = about["module"]
+            text = worker.about["module"]
             if text and (not module.exists() or module.read_text() != text):
                 module.write_text(text)  # the runtime applies it while it runs
 
@@ -252,8 +250,6 @@ async def _develop(target: str, port: int | None, web: str, flags: list[str]) ->
             listener = stack.enter_context(listen("127.0.0.1", _PORT))
         stack.callback(asyncio.create_task(pool.accept(listener)).cancel)
         modules = ["--module", str(module)] if module.exists() else []
-        if about["id"] and not _may_name_the_application(flags):
-            modules += ["--application-id", about["id"]]
         # In a group of its own, it does not get the interrupt of the terminal beside the word of this process to end.
         runtime = await asyncio.create_subprocess_exec(
             binary, "dev", *modules, *flags, process_group=0, stdin=subprocess.PIPE, env={**os.environ, _STOP_WITH_INPUT: "1"}
@@ -269,11 +265,6 @@ async def _develop(target: str, port: int | None, web: str, flags: list[str]) ->
         if hurry.is_set():
             stack.callback(pool.kill)
         return await ending
-
-
-def _may_name_the_application(flags: list[str]) -> bool:
-    """Whether the user has given an id, or a module of their own, which may have one."""
-    return "STATEFUN_APPLICATION_ID" in os.environ or any(flag.startswith(("-m", "--module", "--application-id")) for flag in flags)
 
 
 async def _reload(pool: Pool, files: dict[str, int]) -> None:

@@ -7,6 +7,7 @@ import re
 from typing import Any, NamedTuple
 
 from .app import App, Bound
+from .declarations import wiring
 from .service import duration
 from .steps import MARGIN, Declaration, drain_for
 from .topics import ingress_topics
@@ -32,7 +33,9 @@ def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
     functions = app.functions()
     namespaces = sorted({bound.name.rpartition("/")[0] for bound in functions})
     documents = [
-        _document("io.statefun.endpoints.v2/http", {"functions": f"{each}/*", "urlPathTemplate": addresses.functions})
+        _document(
+            "io.statefun.endpoints.v2/http", {"functions": f"{each}/*", "urlPathTemplate": addresses.functions, "wiring": wiring(app)}
+        )
         for each in namespaces
     ]
     documents += _kafka(app, addresses.brokers)
@@ -75,7 +78,7 @@ def _kafka(app: App, brokers: str) -> list[str]:
             "topics": topics,
         }
         documents.append(_document("io.statefun.kafka.v1/ingress", ingress) + (guard if app.registry else ""))
-    egress = _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, **formats})
+    egress = _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, "application": app.namespace, **formats})
     return [*documents, egress + ("" if app.registry else guard)]
 
 

@@ -10,6 +10,8 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Protocol
 
+from .._app.app import App
+from .._app.declarations import REQUEST, listing, wiring
 from .._app.log import failures as failures
 from .._app.log import is_new_failure, log, shortened
 from .._app.messages import Busy
@@ -35,6 +37,12 @@ class Handler(Protocol):
         """Answers a ToFunction with a FromFunction. An exception says why the call failed."""
 
 
+def common_headers(handler: Handler) -> list[tuple[bytes, bytes]]:
+    """The headers of every answer. A worker learns from them that it may send many calls in a request, and which code has answered."""
+    offer = [(b"Statefun-Calls", b"1")]
+    return [*offer, (b"Statefun-Wiring", wiring(handler).encode())] if isinstance(handler, App) else offer
+
+
 def begin(handler: Handler, body: bytes, done: Callable[[Outcome], None]) -> Outcome | None:
     """Starts a call. If its function waits for something, there is no outcome yet, and done gets it later."""
     started = _start(handler, body, None)
@@ -49,7 +57,7 @@ def begin(handler: Handler, body: bytes, done: Callable[[Outcome], None]) -> Out
 def _start(handler: Handler, body: bytes, loop: asyncio.AbstractEventLoop | None) -> Outcome | asyncio.Task[bytes]:
     """Each call of an async function has a task of its own, because timeouts, context variables and many libraries go by the task."""
     try:
-        result = handler.call(body)
+        result = listing(handler) if body == REQUEST and isinstance(handler, App) else handler.call(body)
         if isinstance(result, bytes):
             return 200, result, 0
         loop = loop or asyncio.get_running_loop()
@@ -95,6 +103,8 @@ def _failed(error: BaseException, body: bytes) -> Outcome:
         seconds = 0 if cause.after is None else max(0, math.ceil(cause.after.total_seconds()))
         return 429, text.encode(errors="replace"), seconds
     if isinstance(cause, RequestError):
+        return 400, text.encode(errors="replace"), 0
+    if body == REQUEST:  # The handler is no App, or no module can be generated from it.
         return 400, text.encode(errors="replace"), 0
     if body.startswith(PREFIX):  # The failure of an attempt is no exception here, so this is another version or a server that ends.
         return 421 if isinstance(cause, Misdirected) else 500, text.encode(errors="replace"), 0

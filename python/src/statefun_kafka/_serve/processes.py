@@ -188,9 +188,7 @@ def about(job: Job) -> tuple[Any, dict[str, Any]]:
     if job.addresses and isinstance(handler, App):  # only dev has them
         handler.names_mistakes = True
     module = write(handler, Addresses(*job.addresses), with_places=True) if job.addresses and isinstance(handler, App) else None
-    # Without a topic there is no consumer group, after which the application would be named.
-    id = handler.namespace if isinstance(handler, App) and not any(bound.topics for bound in handler.functions()) else None
-    return handler, {"files": own, "module": module, "id": id, "drain": default_drain(handler) if job.drain is None else job.drain}
+    return handler, {"files": own, "module": module, "drain": default_drain(handler) if job.drain is None else job.drain}
 
 
 async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, drain: float) -> None:

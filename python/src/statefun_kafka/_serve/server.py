@@ -19,7 +19,7 @@ from .._app.log import log
 from .._app.messages import Busy
 from .._app.steps import drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
-from .calls import Handler, ManyCalls, begin
+from .calls import Handler, ManyCalls, begin, common_headers
 from .stop import stop_on_signal
 from .tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
@@ -36,8 +36,6 @@ _LAST = 1.0  # seconds that a connection stays open for what may be on its way, 
 
 _PLAIN = b"Content-Type: application/octet-stream\r\n"
 _TEXT = b"Content-Type: text/plain; charset=utf-8\r\n"
-# The header of every answer, by which the worker learns that it may send many calls in a request.
-_OFFER = b"Statefun-Calls: 1\r\n"
 # nginx would hold quick answers back behind a slow one.
 _MANY = b"Content-Type: " + CONTENT_TYPE.encode() + b"\r\nX-Accel-Buffering: no\r\n"
 
@@ -276,7 +274,7 @@ class Connection(asyncio.Protocol):
 
     def _common(self) -> bytes:
         self._told = self._closing
-        return _OFFER + b"Connection: close\r\n" if self._closing else _OFFER
+        return self._server.headers + b"Connection: close\r\n" if self._closing else self._server.headers
 
     def _write(self, data: bytes) -> None:
         if not self._transport.is_closing():
@@ -340,6 +338,7 @@ class Server:
         self.connections: set[Connection] = set()
         self._left = asyncio.Event()  # a connection has ended
         self.names: list[str] = getattr(handler, "names", list)()
+        self.headers = b"".join(b"%b: %b\r\n" % header for header in common_headers(handler))
         self._watch = self.loop.call_later(_IDLE, self._look)
         _collect_seldom(handler)
 
