@@ -21,8 +21,7 @@
 //
 //  5. While a replay runs. Each batch of a replay moves the position with its rows, so the next replay goes on where
 //     the store stands, by 3. Until the barrier is reached nobody is served from the store, so it does not matter
-//     that, for example, a pending row is there whose tombstone is still to be read. CaughtUpAt is not moved on by an
-//     unfinished replay: what is missing are tombstones from after the old CaughtUpAt, and they vanish by the old age.
+//     that, for example, a pending row is there whose tombstone is still to be read.
 //
 //  6. After the barrier row was written, before its replay ends. The changelog ends in a barrier and nothing else of
 //     this owner. The next owner writes its own and reads past this one.
@@ -31,8 +30,21 @@
 //
 // So there is no state in which the store is ahead of its changelog or holds a part of a transaction, and no crash
 // after which it must be thrown away. What does make it useless is told by Log.Stale: a changelog created anew or cut
-// short, and an absence so long that tombstones were compacted away. In the first two cases the store may be the last
-// copy of the state, so it is set aside and not wiped.
+// short. The store may then be the last copy of the state, so it is set aside and not wiped.
+//
+// # Whole copies
+//
+// Kafka removes records in two ways, under settings that anybody may have changed and changed back. So
+// the log itself has to show that a copy is whole:
+//
+//   - Compaction removes tombstones, and a copy that misses one keeps a deleted row. A copy is therefore
+//     continued only while the log has every offset behind its position (CheckTail).
+//   - A read from the start has to pass compacted ranges. It misses a tombstone only if Kafka removes a
+//     row that was read, and then that row's tombstone, during the read (CheckFill).
+//   - Retention and DeleteRecords remove the start of the log (LacksStart).
+//
+// A checksum of the live keys would let a copy pass a compacted range. But each written row would need a
+// look-up, and released versions would not keep the checksum up to date.
 //
 // We assume: a Pebble batch is atomic and batches survive in their order (tested in package state); Kafka keeps the
 // latest record of a key, and its tombstone for delete.retention.ms at least; records of one partition are applied in

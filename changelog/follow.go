@@ -15,34 +15,22 @@ type Follow struct {
 	store     *state.Store
 	partition int32
 	topicID   [16]byte
-	retention time.Duration // of tombstones; 0: not compared
-	now       func() time.Time
 
-	next       int64
-	epoch      int32     // the leader epoch of the last record
-	caughtUpAt time.Time // as the store has it; zero: the store had nothing
-	end        int64     // the log's end that was seen last
-	rows       []state.Row
+	next  int64
+	epoch int32 // the leader epoch of the last record
+	end   int64 // the log's end that was seen last
+	rows  []state.Row
 }
 
 // NewFollow returns a follower of a changelog partition from the offset next on, which is the store's position or, for
-// a store that has nothing of the partition, the start of the log. retention is how long the changelog keeps
-// tombstones.
-func NewFollow(store *state.Store, partition int32, topicID [16]byte, next int64, retention time.Duration) (*Follow, error) {
-	f := &Follow{store: store, partition: partition, topicID: topicID, retention: retention, now: time.Now, next: next, end: -1}
-	pos, known, err := store.Position(partition)
-	if err != nil {
-		return nil, f.wrap(err)
-	}
-	if known {
-		f.caughtUpAt = pos.CaughtUpAt
-	}
-	return f, nil
+// a store that has nothing of the partition, the start of the log.
+func NewFollow(store *state.Store, partition int32, topicID [16]byte, next int64) *Follow {
+	return &Follow{store: store, partition: partition, topicID: topicID, next: next, end: -1}
 }
 
 // Records applies fetched records, control records included, in the order of their offsets. stable is the end of what
 // is committed, and asked the time before the fetch was asked for: with all of it applied the partition has caught up as of
-// then. It returns ErrTooOld like Replay does.
+// then.
 func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) error {
 	f.end = max(f.end, stable)
 	var bytes int64
@@ -78,20 +66,21 @@ func (f *Follow) Records(recs []*kgo.Record, stable int64, asked time.Time) erro
 
 // apply writes the batch. CaughtUpAt moves only when nothing committed is left unread.
 func (f *Follow) apply(next int64, caughtUp bool, asked time.Time) error {
-	pos := state.Position{Offset: next, TopicID: f.topicID, CaughtUpAt: f.caughtUpAt, LeaderEpoch: f.epoch}
-	if f.caughtUpAt.IsZero() {
-		pos.CaughtUpAt = asked // of a store that had nothing, when it began: no tombstone before the log's start matters to it
+	pos, known, err := f.store.Position(f.partition)
+	if err != nil {
+		return f.wrap(err)
 	}
-	if caughtUp {
-		if f.retention > 0 && !f.caughtUpAt.IsZero() && f.now().Sub(f.caughtUpAt) >= f.retention {
-			return f.wrap(ErrTooOld)
-		}
+	if !known {
+		pos.Fill.Began = asked
+	}
+	if !known || caughtUp {
 		pos.CaughtUpAt = asked
 	}
+	pos.Offset, pos.TopicID, pos.LeaderEpoch, pos.Fill = next, f.topicID, f.epoch, counted(pos.Fill, f.rows)
 	if err := f.store.Apply([]state.Change{{Partition: f.partition, Rows: f.rows, Position: pos}}); err != nil {
 		return f.wrap(err)
 	}
-	f.next, f.caughtUpAt = next, pos.CaughtUpAt
+	f.next = next
 	clear(f.rows) // they share the fetch's buffers
 	f.rows = f.rows[:0]
 	return nil

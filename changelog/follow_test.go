@@ -1,7 +1,6 @@
 package changelog
 
 import (
-	"errors"
 	"maps"
 	"testing"
 	"time"
@@ -36,10 +35,7 @@ func TestFollow(t *testing.T) {
 	} {
 		t.Run(fact, func(t *testing.T) {
 			s := holding(t, 10)
-			f, err := NewFollow(s, partition, topicID, 10, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			f := NewFollow(s, partition, topicID, 10)
 			for _, fetch := range c.fetches {
 				if err := f.Records(fetch.records, fetch.stable, noon); err != nil {
 					t.Fatal(err)
@@ -62,22 +58,4 @@ func TestFollow(t *testing.T) {
 type fetch struct {
 	records []*kgo.Record
 	stable  int64
-}
-
-func TestAFollowerWhoseTombstonesMayBeGoneIsTooOld(t *testing.T) {
-	s := holding(t, 10)
-	f, err := NewFollow(s, partition, topicID, 10, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.now = func() time.Time { return earlier.Add(time.Hour) }
-	if err := f.Records([]*kgo.Record{record(10, "a", "1")}, 20, noon); err != nil {
-		t.Errorf("on the way: %v", err)
-	}
-	if err := f.Records([]*kgo.Record{record(19, "a", "2")}, 20, noon); !errors.Is(err, ErrTooOld) {
-		t.Errorf("at the end: %v", err)
-	}
-	if pos, _, _ := s.Position(partition); !pos.CaughtUpAt.Equal(earlier) {
-		t.Errorf("the level is %v", pos.CaughtUpAt)
-	}
 }

@@ -30,10 +30,10 @@ func TestAStoreIsNotOlderThanTheBarrierThatItHas(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := Log{TopicID: id, Generation: 1, End: 2, Began: produced}
-	if why := log.Stale(at, produced); why != "" {
+	if why := log.Stale(at); why != "" {
 		t.Error(why)
 	}
-	if why := (Log{TopicID: id, Generation: 2, End: 2, Began: cut}).Stale(at, produced); why == "" {
+	if why := (Log{TopicID: id, Generation: 2, End: 2, Began: cut}).Stale(at); why == "" {
 		t.Error("the store is taken for one of the changelog after a rescale")
 	}
 }

@@ -9,11 +9,10 @@ import (
 
 // Log is what Kafka says of one changelog partition.
 type Log struct {
-	TopicID            [16]byte      // the topic's own, or state.GenerationID where the cluster tells none
-	Generation         int           // of the application's topics
-	Start, End         int64         // the first offset there is; the one that the next record gets
-	Began              time.Time     // of the first record there is; zero: not known. It is compared where no id is
-	TombstoneRetention time.Duration // the topic's delete.retention.ms; 0: not compared
+	TopicID    [16]byte  // the topic's own, or state.GenerationID where the cluster tells none
+	Generation int       // of the application's topics
+	Start, End int64     // the first offset there is; the one that the next record gets
+	Began      time.Time // of the first record there is; zero: not known. It is compared where no id is
 }
 
 // createdAfter tells by the time of the first record that the log is another one than the position is of. It is asked where no
@@ -25,7 +24,7 @@ func (l Log) createdAfter(p state.Position) bool {
 
 // Stale returns why a store with that position must be wiped and restored from the log's start, empty when replay can
 // begin at the position.
-func (l Log) Stale(p state.Position, now time.Time) string {
+func (l Log) Stale(p state.Position) string {
 	generation, told := state.GenerationOf(p.TopicID)
 	switch {
 	case told && generation != l.Generation:
@@ -39,9 +38,6 @@ func (l Log) Stale(p state.Position, now time.Time) string {
 		return fmt.Sprintf("the changelog begins at offset %d, the state on disk ends before %d", l.Start, p.Offset)
 	case p.Offset > l.End:
 		return fmt.Sprintf("the changelog ends before offset %d, the state on disk goes up to %d", l.End, p.Offset)
-	case l.TombstoneRetention > 0 && now.Sub(p.CaughtUpAt) >= l.TombstoneRetention:
-		return fmt.Sprintf("the state on disk was level with the changelog at %s, longer ago than the %v that tombstones are kept",
-			p.CaughtUpAt.Format(time.RFC3339), l.TombstoneRetention)
 	}
 	return ""
 }

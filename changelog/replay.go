@@ -1,7 +1,6 @@
 package changelog
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -18,10 +17,6 @@ const (
 	batchBytes = 4 << 20
 )
 
-// ErrTooOld is returned at the end of a replay during which tombstones may have been compacted away unseen. The
-// partition must be wiped and restored from the start of its changelog.
-var ErrTooOld = errors.New("the state on disk is older than the changelog keeps tombstones")
-
 // Replay brings the store of one partition up to its barrier. Records is called by one goroutine; Report by any.
 type Replay struct {
 	store     *state.Store
@@ -29,14 +24,13 @@ type Replay struct {
 	topicID   [16]byte
 	barrier   int64
 	from      int64
-	retention time.Duration // of tombstones; 0: not compared
 	now       func() time.Time
 
-	caughtUpAt  time.Time // when the store had last caught up before the replay; for a store that had nothing, when the replay began
-	hadPosition bool
-	rows        []state.Row // of the batch being filled; kept for its capacity
-	bytes       int64       // of them
-	epoch       int32       // the leader epoch of the last record
+	caughtUpAt time.Time // when the store had last caught up before the replay; for a store that had nothing, when the replay began
+	fill       state.Fill
+	rows       []state.Row // of the batch being filled; kept for its capacity
+	bytes      int64       // of them
+	epoch      int32       // the leader epoch of the last record
 
 	mu     sync.Mutex
 	began  time.Time // zero until the first records come
@@ -51,9 +45,6 @@ func NewReplay(store *state.Store, partition int32, topicID [16]byte, from, barr
 	return r
 }
 
-// KeepsTombstones tells the replay how long the changelog keeps tombstones, so that it can tell ErrTooOld.
-func (r *Replay) KeepsTombstones(retention time.Duration) { r.retention = retention }
-
 // Records applies fetched records, in the order of their offsets, and says whether the barrier is reached; records
 // behind it are left alone. barrierTime becomes the partition's CaughtUpAt when the replay reaches the barrier.
 func (r *Replay) Records(recs []*kgo.Record, barrierTime time.Time) (done bool, err error) {
@@ -67,6 +58,10 @@ func (r *Replay) Records(recs []*kgo.Record, barrierTime time.Time) (done bool, 
 			break
 		}
 		if rec.Offset < next {
+			continue
+		}
+		if rec.Attrs.IsControl() {
+			next = min(rec.Offset+1, r.barrier) // only a row ends the replay
 			continue
 		}
 		row, err := Decode(rec)
@@ -89,7 +84,7 @@ func (r *Replay) Records(recs []*kgo.Record, barrierTime time.Time) (done bool, 
 			}
 		}
 	}
-	if len(r.rows) > 0 {
+	if applied, _ := r.reached(); next > applied {
 		if err := r.apply(next, done, barrierTime); err != nil {
 			return false, r.wrap(err)
 		}
@@ -112,9 +107,9 @@ func (r *Replay) begin(barrierTime time.Time) error {
 		return fmt.Errorf("the store stands at offset %d and the records begin at %d: wipe the partition, or begin at its position",
 			pos.Offset, r.from)
 	}
-	r.caughtUpAt = barrierTime
+	r.caughtUpAt, r.fill = barrierTime, state.Fill{Began: barrierTime}
 	if known {
-		r.caughtUpAt, r.hadPosition, r.report.Next = pos.CaughtUpAt, true, pos.Offset
+		r.caughtUpAt, r.fill, r.report.Next = pos.CaughtUpAt, pos.Fill, pos.Offset
 	}
 	r.report.From = r.report.Next
 	r.report.Done = r.report.Next > r.barrier
@@ -130,10 +125,8 @@ func (r *Replay) reached() (next int64, done bool) {
 
 // apply writes the batch. Only the batch that reaches the barrier moves the partition's CaughtUpAt.
 func (r *Replay) apply(next int64, done bool, barrierTime time.Time) error {
-	if done && r.tooOld() {
-		return ErrTooOld
-	}
-	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.caughtUpAt, LeaderEpoch: r.epoch}
+	r.fill = counted(r.fill, r.rows)
+	pos := state.Position{Offset: next, TopicID: r.topicID, CaughtUpAt: r.caughtUpAt, LeaderEpoch: r.epoch, Fill: r.fill}
 	if done {
 		pos.CaughtUpAt = barrierTime
 	}
@@ -151,10 +144,14 @@ func (r *Replay) apply(next int64, done bool, barrierTime time.Time) error {
 	return nil
 }
 
-func (r *Replay) tooOld() bool {
-	return r.retention > 0 && r.hadPosition && r.now().Sub(r.caughtUpAt) >= r.retention
-}
-
 func (r *Replay) wrap(err error) error {
 	return fmt.Errorf("replay the changelog of partition %d: %w", r.partition, err)
+}
+
+// counted adds rows to a fill, if one is under way.
+func counted(fill state.Fill, rows []state.Row) state.Fill {
+	if !fill.Began.IsZero() {
+		fill.Rows += int64(len(rows))
+	}
+	return fill
 }

@@ -133,33 +133,14 @@ func TestReplay(t *testing.T) {
 func TestARestoreFromNothingIsLevelFromItsBeginning(t *testing.T) {
 	s := open(t, vfs.NewMem(), "state")
 	r := NewReplay(s, partition, topicID, 0, 100)
-	r.KeepsTombstones(time.Nanosecond)
-	for _, rec := range []*kgo.Record{record(0, "a", "1"), record(100, "b", "2")} {
+	for i, rec := range []*kgo.Record{record(0, "a", "1"), record(100, "b", "2")} {
 		if _, err := r.Records([]*kgo.Record{rec}, earlier); err != nil {
 			t.Fatal(err)
 		}
-		want := state.Position{Offset: rec.Offset + 1, TopicID: topicID, CaughtUpAt: earlier}
+		want := state.Position{Offset: rec.Offset + 1, TopicID: topicID, CaughtUpAt: earlier, Fill: state.Fill{Began: earlier, Rows: int64(i + 1)}}
 		if pos, _, err := s.Position(partition); err != nil || pos != want {
 			t.Errorf("position %+v, %v", pos, err)
 		}
-	}
-}
-
-func TestAReplayThatOutlastsTheTombstonesIsNotBelieved(t *testing.T) {
-	s := holding(t, 10)
-	r := NewReplay(s, partition, topicID, 10, 11)
-	r.KeepsTombstones(2 * time.Hour)
-	r.now = func() time.Time { return noon }
-	if _, err := r.Records([]*kgo.Record{record(10, "a", "1")}, noon); err != nil {
-		t.Fatal(err)
-	}
-	r.now = func() time.Time { return noon.Add(time.Hour) }
-	done, err := r.Records([]*kgo.Record{record(11, "b", "2")}, noon)
-	if done || !errors.Is(err, ErrTooOld) {
-		t.Errorf("%v, %v", done, err)
-	}
-	if pos, _, err := s.Position(partition); err != nil || pos.Offset != 11 || pos.CaughtUpAt != earlier {
-		t.Errorf("it stands at %+v, %v", pos, err)
 	}
 }
 
@@ -289,29 +270,24 @@ func TestReport(t *testing.T) {
 }
 
 func TestALogTellsWhatIsStale(t *testing.T) {
-	log := Log{TopicID: topicID, Start: 10, End: 20, TombstoneRetention: time.Hour}
+	log := Log{TopicID: topicID, Start: 10, End: 20}
 	for fact, c := range map[string]struct {
 		pos  state.Position
 		want string
 	}{
-		"within the log":             {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: noon}, ""},
-		"at its start":               {state.Position{Offset: 10, TopicID: topicID, CaughtUpAt: noon}, ""},
-		"at its end":                 {state.Position{Offset: 20, TopicID: topicID, CaughtUpAt: noon}, ""},
-		"level just long enough ago": {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier.Add(time.Millisecond)}, ""},
-		"of another topic":           {state.Position{Offset: 15, TopicID: [16]byte{2}, CaughtUpAt: noon}, "created anew"},
-		"below the start":            {state.Position{Offset: 9, TopicID: topicID, CaughtUpAt: noon}, "begins at offset 10"},
-		"above the end":              {state.Position{Offset: 21, TopicID: topicID, CaughtUpAt: noon}, "ends before offset 20"},
-		"level longer ago":           {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier}, "tombstones"},
-		"never level":                {state.Position{Offset: 15, TopicID: topicID}, "tombstones"},
+		"within the log":   {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"at its start":     {state.Position{Offset: 10, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"at its end":       {state.Position{Offset: 20, TopicID: topicID, CaughtUpAt: noon}, ""},
+		"of another topic": {state.Position{Offset: 15, TopicID: [16]byte{2}, CaughtUpAt: noon}, "created anew"},
+		"below the start":  {state.Position{Offset: 9, TopicID: topicID, CaughtUpAt: noon}, "begins at offset 10"},
+		"above the end":    {state.Position{Offset: 21, TopicID: topicID, CaughtUpAt: noon}, "ends before offset 20"},
+		"level longer ago": {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier}, ""},
+		"never level":      {state.Position{Offset: 15, TopicID: topicID}, "tombstones"},
 	} {
-		got := log.Stale(c.pos, noon)
+		got := log.Stale(c.pos)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q", fact, got)
 		}
-	}
-	log.TombstoneRetention = 0
-	if got := log.Stale(state.Position{Offset: 15, TopicID: topicID}, noon); got != "" {
-		t.Errorf("with an unknown retention: %q", got)
 	}
 }
 

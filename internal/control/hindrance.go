@@ -20,11 +20,12 @@ const (
 	HindranceTimersOvertake  = "timers-overtake"  // delayed messages no longer wait for some records
 	HindranceLargeState      = "large-state"      // a state is near the size at which its address fails
 	HindranceTableLoads      = "table-loads"      // other topics wait for a topic with first: true
+	HindranceTopicChanged    = "topic-changed"    // Kafka may delete state or messages, or has deleted state
 )
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,topic-changed"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

@@ -16,7 +16,7 @@ import (
 // worthFixing is a clock difference that is no longer an ordinary one between machines that keep their time.
 const worthFixing = 2 * time.Second
 
-// clockDifference: delayed messages fire by the workers' clocks, a local copy is too old to use after half of the time that
+// clockDifference: delayed messages fire by the workers' clocks, an unused copy is removed after half of the time that
 // tombstones are kept, and brokers refuse records from too far in the future.
 func clockDifference(f *Facts) []verdict {
 	const advice = "synchronize the clocks of this machine and of the brokers with NTP or chrony"
@@ -29,9 +29,9 @@ func clockDifference(f *Facts) []verdict {
 	if limit, topic := f.future(); c.Ahead-c.Margin > limit {
 		return []verdict{broken(advice, "%s: topic %s refuses records that are more than %s in the future", shown, topic, limit)}
 	}
-	if f.Plan != nil && off-c.Margin > f.Plan.TombstoneRetention/2 {
+	if f.Plan != nil && off-c.Margin > f.Plan.TombstoneRetention/2 && off-c.Margin > worthFixing {
 		return []verdict{broken(advice,
-			"%s. That is more than half of the %s for which the changelog keeps deletions: a worker could use old state as if it were current",
+			"%s. That is more than half of the %s for which the changelog keeps deletions: a worker misjudges the age of its copies when the clock is corrected",
 			shown, f.Plan.TombstoneRetention)}
 	}
 	if off-c.Margin > worthFixing {

@@ -68,7 +68,7 @@ func (f *Facts) neverCommitted() bool {
 	return f.Group.Error == "" && (!f.Group.Asked || f.Group.State == "Dead")
 }
 
-// shortTombstones makes worker copies useless after a pause that happens every day.
+// shortTombstones is a time that the restore or the backup of a large state can outlast.
 const shortTombstones = 4 * time.Hour
 
 func tombstones(f *Facts) []verdict {
@@ -77,9 +77,9 @@ func tombstones(f *Facts) []verdict {
 	}
 	if kept := f.Plan.TombstoneRetention; kept < shortTombstones {
 		return []verdict{warning(f.alter(f.Changelog, "delete.retention.ms", strconv.FormatInt((24*time.Hour).Milliseconds(), 10)),
-			"delete.retention.ms is %s: a worker that was stopped for more than half of this time restores all its state from Kafka", kept).of(f.Changelog)}
+			"delete.retention.ms is %s: a restore that takes more than half of this time reads the changelog twice", kept).of(f.Changelog)}
 	}
-	return []verdict{ok("the changelog keeps deletions for %s; a worker that was stopped for more than half of this time restores all its state from Kafka",
+	return []verdict{ok("the changelog keeps deletions for %s; a restore that takes more than half of this time reads the changelog twice",
 		f.Plan.TombstoneRetention)}
 }
 

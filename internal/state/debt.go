@@ -10,8 +10,9 @@ import (
 const (
 	replayRowsLimit  = 150_000
 	replayBytesLimit = 64 << 20
-	// replayAgeLimit keeps the position on disk, with its CaughtUpAt, recent even if few rows are written.
-	replayAgeLimit = 5 * time.Minute
+	// replayAgeLimit keeps the position on disk recent even if few rows are written. After a crash the
+	// copy is useless if Kafka has compacted the changelog beyond that position.
+	replayAgeLimit = 30 * time.Second
 )
 
 // replayDebt counts what a crash would make the next start replay. Pebble calls it with its locks held; it calls

@@ -78,17 +78,37 @@ func TestAFolderOnAFullDiskIsRefused(t *testing.T) {
 }
 
 func TestADamagedStoreIsRefusedWithTheWayOut(t *testing.T) {
-	o := written(t)
-	names, err := o.FS.List("state/db")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		if strings.HasPrefix(name, "MANIFEST") {
-			writeText(t, o, "db/"+name, "not a manifest")
+	const removed = "removed"
+	for _, c := range []struct{ file, text string }{
+		{"MANIFEST", "not a manifest"}, {"MANIFEST", ""}, {"MANIFEST", removed}, {".sst", "cut"}, {".sst", removed}, {"OPTIONS", "no options"},
+	} {
+		o := written(t)
+		names, err := o.FS.List("state/db")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if _, err := Open(o); err == nil || !strings.Contains(err.Error(), "state folder state") || !strings.Contains(err.Error(), "remove the folder") {
-		t.Errorf("%v", err)
+		for _, name := range names {
+			switch {
+			case !strings.Contains(name, c.file) || strings.HasPrefix(name, "marker"):
+			case c.text == removed:
+				o.FS.Remove("state/db/" + name)
+			default:
+				writeText(t, o, "db/"+name, c.text)
+			}
+		}
+		if _, err := Open(o); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "state folder state") {
+			t.Errorf("%v: %v", c, err)
+			continue
+		}
+		if _, err := SetDamagedAside(o); err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(o)
+		if err != nil || len(s.Positions()) > 0 || s.Close() != nil {
+			t.Fatalf("%v: no empty store: %v", c, err)
+		}
+		if _, err := SetDamagedAside(o); err == nil || !strings.Contains(err.Error(), "remove the folder state/damaged") {
+			t.Errorf("%v: a second time: %v", c, err)
+		}
 	}
 }

@@ -160,6 +160,13 @@ func BarrierKey() []byte { return []byte{KindBarrier} }
 // kind, which every version reads past and no backup or rescale carries over.
 func OriginKey() []byte { return []byte{KindBarrier, 'o'} }
 
+// FirstKey returns the key of the row that precedes all state in a partition of the changelog. Like
+// the origin, it is of the barrier's kind.
+func FirstKey() []byte { return []byte{KindBarrier, 'f'} }
+
+// StartKey returns the key of the row that says where the state begins in a partition of the changelog.
+func StartKey() []byte { return []byte{KindBarrier, 's'} }
+
 // IngressKey returns the key of the row that says since when a topic is read.
 func IngressKey(topic string) []byte { return appendString([]byte{KindIngress}, topic) }
 

@@ -18,7 +18,19 @@ type Position struct {
 	// LeaderEpoch is an epoch that the changelog partition had reached at this position, or 0 if none is known. A leader with a lower epoch is stale.
 	// The last row may have another epoch, because Kafka does not tell a producer in which epoch it has written.
 	LeaderEpoch int32
+	// Fill is set from the first row that an empty partition reads from the changelog, until the
+	// copy is proven to be whole.
+	Fill Fill
 }
+
+// Fill describes a read of the changelog from its start.
+type Fill struct {
+	Began time.Time // stored to the millisecond
+	Rows  int64     // read so far, tombstones included
+}
+
+// Filling reports whether the partition is being read from the start of the changelog.
+func (p Position) Filling() bool { return !p.Fill.Began.IsZero() }
 
 // The row of a position. It is in Pebble only, behind the number that is no partition:
 //
@@ -29,11 +41,12 @@ type Position struct {
 // those versions never read and which they wipe with the partition. It repeats the position, and is ignored once such a version has moved the position.
 //
 //	key      partition:2
-//	value    position leader-epoch:4
+//	value    position leader-epoch:4 [fill-began:8 fill-rows:8]
 const (
 	positionKeyBytes = 4
 	positionRowBytes = 1 + 8 + 16 + 8
 	epochRowBytes    = positionRowBytes + 4
+	fillRowBytes     = epochRowBytes + 8 + 8
 )
 
 func positionKey(p int32) []byte {
@@ -60,16 +73,21 @@ func parsePosition(row []byte) (Position, error) {
 	return p, r.end()
 }
 
-// setPosition adds the rows of a position to a batch.
-func setPosition(b *pebble.Batch, p int32, at Position) error {
+// setPosition adds the rows of a position to a batch. The end of a fill must replace the second
+// row, because the position itself does not move then.
+func setPosition(b *pebble.Batch, p int32, at Position, wasFilling bool) error {
 	row := appendPosition(make([]byte, 0, epochRowBytes), at)
-	if err := b.Set(positionKey(p), row, nil); err != nil || at.LeaderEpoch <= 0 {
+	if err := b.Set(positionKey(p), row, nil); err != nil || at.LeaderEpoch <= 0 && !at.Filling() && !wasFilling {
 		return err
 	}
-	return b.Set(rowKey(nil, p, nil), binary.BigEndian.AppendUint32(row, uint32(at.LeaderEpoch)), nil)
+	row = binary.BigEndian.AppendUint32(row, uint32(max(at.LeaderEpoch, 0)))
+	if at.Filling() {
+		row = binary.BigEndian.AppendUint64(appendTime(row, at.Fill.Began), uint64(at.Fill.Rows))
+	}
+	return b.Set(rowKey(nil, p, nil), row, nil)
 }
 
-// loadPosition parses the row of a position, and adds the leader epoch that was stored with exactly this row.
+// loadPosition parses the row of a position, and adds the leader epoch and the fill that were stored with exactly this row.
 func (s *Store) loadPosition(p int32, row []byte) (Position, error) {
 	at, err := parsePosition(row)
 	if err != nil {
@@ -82,8 +100,12 @@ func (s *Store) loadPosition(p int32, row []byte) (Position, error) {
 	if err != nil {
 		return at, err
 	}
-	if epoch, same := bytes.CutPrefix(value, row); same && len(value) == epochRowBytes {
-		at.LeaderEpoch = int32(binary.BigEndian.Uint32(epoch))
+	if rest, same := bytes.CutPrefix(value, row); same {
+		r := rowReader{reader: reader{rest: rest}}
+		at.LeaderEpoch = int32(r.uint32())
+		if len(value) == fillRowBytes {
+			at.Fill = Fill{Began: r.time(), Rows: int64(r.uint64())}
+		}
 	}
 	return at, closer.Close()
 }
@@ -91,5 +113,6 @@ func (s *Store) loadPosition(p int32, row []byte) (Position, error) {
 // toMillisecond returns the position as it would be read back.
 func (p Position) toMillisecond() Position {
 	p.CaughtUpAt = time.UnixMilli(p.CaughtUpAt.UnixMilli()).UTC()
+	p.Fill.Began = p.Fill.Began.Truncate(time.Millisecond).UTC()
 	return p
 }

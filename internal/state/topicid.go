@@ -63,7 +63,7 @@ func (s *Store) AdoptTopicID(p int32, id [16]byte) error {
 	}
 	at.TopicID = id
 	b := dbOf(s).NewBatch()
-	if err := setPosition(b, p, at); err != nil {
+	if err := setPosition(b, p, at, false); err != nil {
 		return errors.Join(fmt.Errorf("store the changelog's topic id for partition %d: %w", p, err), b.Close())
 	}
 	s.debt.add(1, int64(b.Len()))

@@ -73,7 +73,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
-	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.Hindrances(w.self.Name, w.now))
+	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.Hindrances(w.self.Name, w.now), w.takeovers.watch.Hindrances())
 	if w.loginFailure != "" { // The worker stays ready, or the outage of a token server would take all workers out of a load balancer.
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceRetrying, What: "a log-in of worker " + w.self.Name + " has no token", Why: w.loginFailure,

@@ -30,8 +30,8 @@ const (
 	longestWait = time.Minute
 	// forgetLettersEvery is how often the worker removes the marks of dead letters that retention has deleted.
 	forgetLettersEvery = 10 * time.Minute
-	// touchShare is how often an idle partition is committed within the retention of tombstones, so that its state on disk does not grow too old to
-	// be used.
+	// touchShare is how often an idle partition is committed within the retention of tombstones, so that its state on disk does not count as old.
+	// Released versions would not use it.
 	touchShare = 8
 )
 
@@ -58,7 +58,7 @@ type housekeeping struct {
 func (w *runningWorker) newHousekeeping() housekeeping {
 	return housekeeping{
 		partitions: w.partitions, readers: w.readers, dispatcher: w.dispatcher, nextTxn: &w.next,
-		touchAfter: w.plan.TombstoneRetention / touchShare, measure: w.measure,
+		touchAfter: max(w.plan.TombstoneRetention/touchShare, time.Second), measure: w.measure,
 		reading: w.watchReading, logins: w.watchLogins, letters: w.forgetLetters, leave: w.leaveSources, forgotAt: time.Now(),
 		module: &w.module, schedules: schedule.New(schedule.Config{
 			Partitions: w.plan.Partitions, Task: w.partitions.runningTask, Tasks: w.partitions.runningTasks(), Messages: w.messages, Full: w.next.fullForDue,

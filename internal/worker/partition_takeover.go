@@ -39,7 +39,8 @@ type takeovers struct {
 	failed     func(*takeover.Takeover, error) // called on the loop after a take-over has failed
 	restored   func(*takeover.Takeover)        // called on the loop after a take-over has succeeded
 
-	now []*takeover.Takeover
+	now   []*takeover.Takeover
+	watch takeover.Watch // runs on a goroutine of its own
 }
 
 // of returns the take-over that includes a partition, or nil.

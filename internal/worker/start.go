@@ -71,11 +71,11 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 		return err
 	}
 	w.startWaits("starting")
-	plan, clusterID := r.plan, r.clusterID
+	plan := r.plan
 	for _, c := range plan.Concessions {
 		w.log.Warn("the cluster rejects a topic setting", "topic", c.Topic, "setting", c.Setting, "found", c.Found, "wanted", c.Wanted, "effect", c.Effect)
 	}
-	if r.store, err = r.config.openStore(clusterID, w.log); err != nil {
+	if r.store, err = r.openOrReplaceStore(ctx, w.log); err != nil {
 		return err
 	}
 	r.topics = commit.TopicsOf(plan)

@@ -177,6 +177,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	w.background.run(func() { w.committer.Run(w.background.done) })
 	w.background.run(func() { w.self.Finisher.Sweep(running, w.topics.Changelog, w.self.Abandoned) })
+	w.watchChangelog(running)
 	if w.control.Connect() != nil {
 		w.background.run(func() { w.watch.Run(running) })
 	}

@@ -52,14 +52,24 @@ func (e Errors) Error() string {
 // the segment sizes, are the operator's.
 func (p *Plan) check(want Topic, f found) Errors {
 	var problems Errors
-	configs := func(setting, wanted, value string) {
-		problems = append(problems, Problem{Topic: want.Name, Setting: setting, Found: cmp.Or(f.configs[setting], "not set"), Wanted: wanted,
-			Fix: p.alter(want.Name, setting, value)})
-	}
 	if want.Role == RoleMailbox || want.Role == RoleChangelog {
 		if f.partitions != want.Partitions {
 			problems = append(problems, p.partitionProblem(want, f.partitions))
 		}
+	}
+	problems = append(problems, p.checkCleanup(want, f)...)
+	// A topic of the program's own may take less: whoever appends is told.
+	if want.Role != RoleOwn {
+		problems = append(problems, p.checkSize(want, f)...)
+	}
+	return problems
+}
+
+// checkCleanup checks the settings under which Kafka removes records.
+func (p *Plan) checkCleanup(want Topic, f found) (problems Errors) {
+	configs := func(setting, wanted, value string) {
+		problems = append(problems, Problem{Topic: want.Name, Setting: setting, Found: cmp.Or(f.configs[setting], "not set"), Wanted: wanted,
+			Fix: p.alter(want.Name, setting, value)})
 	}
 	if want.Role != RoleDeadLetter {
 		// What retention deletes here is lost state or a lost message.
@@ -72,10 +82,6 @@ func (p *Plan) check(want Topic, f found) Errors {
 	policies := strings.Split(strings.ReplaceAll(f.configs[cleanupPolicy], " ", ""), ",")
 	if f.tells(cleanupPolicy) && !slices.Equal(policies, []string{want.Configs[cleanupPolicy]}) {
 		configs(cleanupPolicy, want.Configs[cleanupPolicy], want.Configs[cleanupPolicy])
-	}
-	// A topic of the program's own may take less: whoever appends is told.
-	if want.Role != RoleOwn {
-		problems = append(problems, p.checkSize(want, f)...)
 	}
 	return problems
 }

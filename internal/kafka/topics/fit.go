@@ -309,7 +309,7 @@ func effectOf(setting string) string {
 	case retentionMs, retentionBytes:
 		return "an application that is stopped for longer loses messages"
 	case deleteRetentionMs:
-		return "a worker that was stopped for more than half of this time restores all its state from Kafka"
+		return "a restore that takes more than half of this time reads the changelog twice"
 	case segmentMs, segmentBytes, minDirtyRatio:
 		return "restoring the state to an empty disk takes longer"
 	}

@@ -68,7 +68,10 @@ func (p *Plan) lay(c *cluster) error {
 	p.Topics = append(p.Topics, ingresses...)
 	problems = append(problems, p.layOwn(c, p.largestRecord(c, ingresses))...)
 	p.layEgresses(c)
-	p.TombstoneRetention = p.changelogTombstones()
+	planned, _ := p.Topic(RoleChangelog)
+	p.Tombstones = &TombstoneHistory{}
+	p.Tombstones.Note(planned.Configs)
+	p.TombstoneRetention = p.Tombstones.Latest()
 	p.Warnings = p.warnings(c)
 	if len(problems) == 0 {
 		return nil
@@ -230,14 +233,6 @@ func (p *Plan) ordinary(name, role string, partitions int32) Topic {
 		retentionMs:     milliseconds(createdRetention),
 		maxMessageBytes: strconv.Itoa(kafkaMaxMessageBytes),
 	}}
-}
-
-func (p *Plan) changelogTombstones() time.Duration {
-	t, _ := p.Topic(RoleChangelog)
-	if ms := number(t.Configs[deleteRetentionMs]); ms > 0 {
-		return time.Duration(ms) * time.Millisecond
-	}
-	return tombstoneRetention
 }
 
 func (p *Plan) warnings(c *cluster) []string {

@@ -1,7 +1,7 @@
 // Package topics plans, creates and checks the Kafka topics of an application.
 //
 // An application has three topics of its own. Their settings are part of the exactly-once promise, so they are given when
-// the topic is created and checked each time a worker starts:
+// the topic is created and checked when a worker starts and while it runs:
 //
 //	<app>-mailbox      N partitions, messages between workers. Its owner deletes what is done; retention never may, or a
 //	                   message that waits out a long stop is gone.
@@ -120,9 +120,10 @@ type Plan struct {
 	// TransactionVersion is the cluster's level of the transaction protocol: 2 and above from Kafka 4.0 on, 1 for every
 	// cluster that has no such level.
 	TransactionVersion int
-	// TombstoneRetention is how long the changelog keeps a tombstone: a local copy that was level with the changelog
-	// longer ago than this may hold rows whose deletion it can no longer learn.
+	// TombstoneRetention is how long the changelog kept a tombstone when the plan was made.
 	TombstoneRetention time.Duration
+	// Tombstones has the values of that setting since then.
+	Tombstones *TombstoneHistory
 	// Concessions are settings that the cluster does not give as wanted; the application runs with them, at a price.
 	// Warnings has them too.
 	Concessions []Concession

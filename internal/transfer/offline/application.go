@@ -21,6 +21,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -57,6 +58,8 @@ type Application struct {
 	workDir            string
 	patience           time.Duration // of a read that does not get any further
 	log                *slog.Logger
+
+	tombstones topics.TombstoneHistory // of the changelog that is read
 
 	lock   *lock
 	dir    string

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -43,6 +44,7 @@ func (a *Application) WorkerOffsets(ctx context.Context, generation int, partiti
 
 // Witnesses are the WorkerOffsets for CheckWhole. The user who makes a backup or an export needs no right to the group.
 func (a *Application) Witnesses(ctx context.Context, generation int, partitions int32) (map[int32][]kadm.OffsetResponse, error) {
+	a.NoteRetention(ctx, topics.ChangelogOf(a.id, generation))
 	offsets, err := a.WorkerOffsets(ctx, generation, partitions)
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
 		a.log.Warn("without the right to describe the group, a changelog that was deleted and created again is not noticed", "group", a.id)
@@ -51,7 +53,7 @@ func (a *Application) Witnesses(ctx context.Context, generation int, partitions 
 	return offsets, err
 }
 
-// CheckWhole refuses a changelog, read into store, that lacks its beginning. The offsets must have been fetched before it was read.
+// CheckWhole refuses a changelog, read into store, that lacks its beginning or fails CheckDeletions. The offsets must have been fetched before it was read.
 func (a *Application) CheckWhole(ctx context.Context, store *state.Store, generation int, partitions int32, offsets map[int32][]kadm.OffsetResponse) error {
 	topic, mailbox := topics.ChangelogOf(a.id, generation), topics.MailboxOf(a.id, generation)
 	spans, err := a.Spans(ctx, topic, partitions, nil)
@@ -69,6 +71,39 @@ func (a *Application) CheckWhole(ctx context.Context, store *state.Store, genera
 		if lacks {
 			return a.refuse("%w", topics.LostChangelog("changelog %s partition %d lacks the application's first rows: "+
 				"its records were deleted, or the topic was created again", topic, p))
+		}
+	}
+	return a.CheckDeletions(ctx, store, topic)
+}
+
+// NoteRetention must be called before a changelog is read for CheckDeletions. Witnesses calls it.
+func (a *Application) NoteRetention(ctx context.Context, topic string) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+	settings, err := cluster.New(a.Admin).LeaderSettings(ctx, []string{topic}, 0, topics.CleanupSettings())
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed): // backups have never needed that right
+		if a.tombstones.Latest() == 0 {
+			a.log.Warn("without the right DescribeConfigs, the changelog is taken to keep deletions for a day", "topic", topic)
+		}
+		a.tombstones.Note(nil)
+	case err != nil:
+		a.tombstones.Missed()
+	default:
+		a.tombstones.Note(settings[topic])
+	}
+}
+
+// CheckDeletions refuses a store that may have missed tombstones while the changelog was read into it.
+func (a *Application) CheckDeletions(ctx context.Context, store *state.Store, topic string) error {
+	a.NoteRetention(ctx, topic)
+	for p, at := range store.Positions() {
+		err := changelog.CheckFill(ctx, cluster.New(a.Admin), topic, p, at, a.tombstones.LowestSince(at.Fill.Began))
+		if errors.Is(err, changelog.ErrOutdated) {
+			return a.refuse("run the command again: %w", err)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

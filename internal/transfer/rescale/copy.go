@@ -64,10 +64,12 @@ func (j *job) write(ctx context.Context) error {
 	if err := j.Writer.Begin(); err != nil {
 		return err
 	}
+	first := changelog.First(time.Now())
 	if j.replaces() {
-		for p := range j.to.partitions {
-			j.Writer.Put(ctx, changelog.Encode(j.to.changelog, p, changelog.Origin(string(j.work), time.Now())))
-		}
+		first = changelog.Origin(string(j.work), time.Now())
+	}
+	for p := range j.to.partitions {
+		j.Writer.Put(ctx, changelog.Encode(j.to.changelog, p, first))
 	}
 	m := newMover(j.to.partitions, f.put)
 	_, err := j.source.each(func(_ int32, c *carried) error {
@@ -98,6 +100,7 @@ func (j *job) write(ctx context.Context) error {
 		done := state.Progress{TopicID: j.existing[j.to.mailbox].ID, Transaction: j.TransactionalID(), Time: time.Now()}
 		row := state.Row{Key: state.ProgressKey(j.to.mailbox, p), Value: state.AppendProgress(nil, done)}
 		j.Writer.Put(ctx, changelog.Encode(j.to.changelog, p, row))
+		j.Writer.Put(ctx, changelog.Encode(j.to.changelog, p, changelog.Start(changelog.AtFirstRow, time.Now())))
 	}
 	return f.end()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -31,7 +32,11 @@ func (r *recovery) readChangelog(ctx context.Context) (err error) {
 	if r.spans, err = r.Spans(ctx, r.from.changelog, r.from.partitions, nil); err != nil {
 		return err
 	}
-	return r.Replay(ctx, r.logged, r.from.changelog, "read "+r.from.changelog, r.spans)
+	r.NoteRetention(ctx, r.from.changelog)
+	if err := r.Replay(ctx, r.logged, r.from.changelog, "read "+r.from.changelog, r.spans); err != nil {
+		return err
+	}
+	return r.CheckDeletions(ctx, r.logged, r.from.changelog)
 }
 
 // layOutLost finds out whether the mailbox is left, and how many partitions the application has, and plans the new topics.
@@ -116,7 +121,7 @@ func (r *recovery) load(ctx context.Context) error {
 	for p := range r.Partitions {
 		c, err := r.loadPartition(ctx, store, p, offsets[p])
 		if err == nil && c.State != CopyMissing {
-			err = errors.Join(r.judge(store, &c, offsets[p]), r.judgeStart(store, &c))
+			err = errors.Join(r.judge(store, &c, offsets[p]), r.judgeFolder(ctx, &c))
 		}
 		if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
@@ -142,7 +147,13 @@ func (r *recovery) loadPartition(ctx context.Context, store *state.Store, p int3
 	if err != nil {
 		return Copy{}, err
 	}
-	if r.sameChangelog && !lacks && (f == nil || span.From == 0 && f.positions[p].Offset <= span.Last+1 && !r.isAhead(f, p)) {
+	whole := span.From == 0
+	if f != nil && !whole {
+		if whole, err = sameFirstRow(f.store, r.logged, p); err != nil {
+			return Copy{}, err
+		}
+	}
+	if r.sameChangelog && !lacks && (f == nil || whole && f.positions[p].Offset <= span.Last+1 && !r.isAhead(f, p)) {
 		return Copy{Partition: p, From: r.from.changelog, State: CopyCurrent}, copyRows(ctx, r.logged, store, p, 0)
 	}
 	if f == nil {
@@ -158,6 +169,16 @@ func (r *recovery) loadPartition(ctx context.Context, store *state.Store, p int3
 		return c, nil
 	}
 	return c, r.Replay(ctx, store, r.from.changelog, "read "+r.from.changelog, map[int32]offline.Span{p: {From: at.Offset, Last: span.Last}})
+}
+
+// sameFirstRow reports whether two copies begin with the same row, so that no loss was accepted in between.
+func sameFirstRow(a, b *state.Store, p int32) (bool, error) {
+	first, err := a.Get(p, state.FirstKey())
+	if first == nil {
+		return false, err
+	}
+	other, err := b.Get(p, state.FirstKey())
+	return bytes.Equal(first, other), err
 }
 
 // isAhead reports whether a folder has later work than the changelog, whose log barriers and aborted rows may have made as long again after a cut.
@@ -216,13 +237,28 @@ func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetRespo
 	return nil
 }
 
-// judgeStart finds a copy that may have been filled from the changelog after its first records were deleted.
-func (r *recovery) judgeStart(store *state.Store, c *Copy) error {
-	has, err := changelog.HasStart(store, c.Partition)
-	if start := r.spans[c.Partition].From; err == nil && !has && r.sameChangelog && start > 0 {
+// judgeFolder finds a folder's copy that the rest of the changelog does not make whole. The copy may have
+// been filled after the first records were deleted, or compaction may have removed tombstones behind it.
+func (r *recovery) judgeFolder(ctx context.Context, c *Copy) error {
+	p := c.Partition
+	f, span := r.copies[p], r.spans[p]
+	if c.AsOf == nil || !r.sameChangelog || span.From == 0 {
+		return nil
+	}
+	if !f.hasStart[p] {
 		c.State = CopyUnknown
 		r.lose("partition %d in %s may lack what the changelog had before offset %d: only a folder that was filled before these records were "+
-			"deleted has that, such as a folder kept-N inside a state folder", c.Partition, c.From, start)
+			"deleted has that, such as a folder kept-N inside a state folder", p, c.From, span.From)
+	}
+	from := f.positions[p].Offset
+	if from < span.From { // nothing was replayed on top of the copy
+		return nil
+	}
+	intact, err := cluster.New(r.Admin).Intact(ctx, r.from.changelog, p, from, r.logged.Positions()[p].Offset)
+	if err == nil && !intact {
+		c.State = CopyUnknown
+		r.lose("partition %d in %s ends before offset %d, and Kafka has compacted the changelog behind that: deleted states and delayed messages "+
+			"may come back, unless you give the folder of the partition's last owner", p, c.From, from)
 	}
 	return err
 }

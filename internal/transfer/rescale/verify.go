@@ -45,12 +45,17 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 	read := j.Meter.Now.Done
 	s := &source{layout: j.to, store: store, tally: newTally(j.to.partitions, j.to.partitions), paused: map[protocol.TypeName]bool{}}
 	s.tally.readBack = true
+	rows := int64(0)
 	for p := range j.to.partitions {
-		if err := j.checkMailbox(store, p); err != nil {
+		from, to := state.KindRange(state.KindBarrier) // the rows that mark the start, of which released versions write fewer
+		err := store.Scan(p, from, to, 0, func(_, _ []byte) error {
+			rows++
+			return nil
+		})
+		if err := errors.Join(err, j.checkMailbox(store, p)); err != nil {
 			return nil, err
 		}
 	}
-	rows := int64(0)
 	s.tally.leftOut, err = s.each(func(p int32, c *carried) error {
 		rows++
 		return s.tally.take(p, c)
@@ -60,9 +65,6 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 	}
 	s.tally.countPauses(s.paused)
 	own := 1 + len(s.paused) // of each partition: the progress of its mailbox, and a pause for each function
-	if j.replaces() {
-		own++
-	}
 	rows += int64(j.to.partitions)*int64(own) + s.tally.leftOut
 	if rows != read {
 		return nil, fmt.Errorf("topic %s has %d records for %d rows: something was written twice", j.to.changelog, read, rows)

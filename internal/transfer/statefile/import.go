@@ -145,7 +145,7 @@ func (i *importer) checkLayout(ctx context.Context) error {
 	return i.CheckLayout(ctx, i.report.Changelog, i.partitions)
 }
 
-// openChangelog opens the producer, and looks where the changelog ends. It marks a changelog that takes the place of a deleted one.
+// openChangelog opens the producer, and looks where the changelog ends. It gives a new changelog its first rows.
 func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	if err := i.OpenWriter(ctx); err != nil {
 		return err
@@ -156,12 +156,16 @@ func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	for p, s := range spans {
 		i.replaces, i.next[p] = i.replaces || s.Last >= s.From, max(s.Last+1, 1) // 0 would be no number
 	}
-	if err != nil || !i.anew {
+	if err != nil || !i.anew && i.replaces {
 		return err
+	}
+	first := changelog.First(time.Now())
+	if i.anew {
+		first = changelog.Origin("import", time.Now())
 	}
 	return i.Writer.Transact(ctx, func() error {
 		for p := range i.partitions {
-			i.Writer.Put(ctx, changelog.Encode(i.report.Changelog, p, changelog.Origin("import", time.Now())))
+			i.Writer.Put(ctx, changelog.Encode(i.report.Changelog, p, first))
 		}
 		return nil
 	})

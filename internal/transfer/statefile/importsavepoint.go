@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -162,7 +163,7 @@ func (m *move) checkNew() error {
 	found, by := false, "" // other rows than states, and the first transaction that one of them names
 	err = m.Records(m.ctx, m.report.Changelog, spans, func(_ int32, records []*kgo.Record) (err error) {
 		for _, r := range records {
-			if len(r.Key) == 0 || r.Key[0] == state.KindValue || r.Key[0] == state.KindExpiry || string(r.Key) == string(state.OriginKey()) {
+			if len(r.Key) == 0 || r.Key[0] == state.KindValue || r.Key[0] == state.KindExpiry || changelog.IsFirst(r.Key) {
 				continue
 			}
 			found = true

@@ -3,7 +3,6 @@ package takeover
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
@@ -61,9 +60,7 @@ func (e *Env) positionsIn(ctx context.Context, logs cluster.Bounds, partitions [
 // positionIn is the changelog offset at which reading a partition begins, and where its log ends. What the folder has
 // is dropped when reading cannot begin there, but for rows that the changelog has lost: the folder may have the last copy.
 func (e *Env) positionIn(logs cluster.Bounds, id int32) (from, end int64, err error) {
-	log := changelog.Log{
-		TopicID: e.ChangelogID, Generation: e.Plan.Generation(), Began: logs.Began(id), TombstoneRetention: e.Plan.TombstoneRetention / 2,
-	}
+	log := changelog.Log{TopicID: e.ChangelogID, Generation: e.Plan.Generation(), Began: logs.Began(id)}
 	log.Start, log.End, err = logs.Of(id)
 	if err != nil {
 		return 0, 0, err
@@ -75,7 +72,7 @@ func (e *Env) positionIn(logs cluster.Bounds, id int32) (from, end int64, err er
 	if !known {
 		return log.Start, log.End, nil
 	}
-	why := log.Stale(at, time.Now())
+	why := log.Stale(at)
 	if why == "" {
 		if err := e.Store.AdoptTopicID(id, log.TopicID); err != nil {
 			return 0, 0, final(err)
@@ -89,19 +86,15 @@ func (e *Env) positionIn(logs cluster.Bounds, id int32) (from, end int64, err er
 		return 0, 0, final(topics.LostChangelog("records of changelog %s partition %d were deleted, as by retention: it begins at offset %d, "+
 			"and the state in folder %s ends before %d", e.changelog(), id, log.Start, e.StateFolder, at.Offset))
 	}
-	return log.Start, log.End, e.drop(id, log, at, why)
+	return log.Start, log.End, e.drop(id, at, why)
 }
 
 // drop removes a partition from the folder. It keeps a copy, unless a changelog has all that the partition has.
-func (e *Env) drop(id int32, log changelog.Log, at state.Position, why string) error {
-	byID := e.changelogByID().IsOther(at) // checkFolder leaves only those that a rescale has carried over
-	if !byID && (log.IsOther(at) || log.HasLost(at) || log.Start > 0) {
-		return e.setAside(id, why)
+func (e *Env) drop(id int32, at state.Position, why string) error {
+	if e.changelogByID().IsOther(at) { // checkFolder leaves only those that a rescale has carried over
+		return final(e.Store.Wipe(id))
 	}
-	if !byID { // a rescale is no surprise, and logged once for all partitions
-		e.Log.Warn("the state of a partition on disk is dropped and restored", "partition", id, "why", why)
-	}
-	return final(e.Store.Wipe(id))
+	return e.setAside(id, why)
 }
 
 // setAside removes a partition that may be the last copy of its state from the store, and keeps it in another folder.

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/statefun-kafka/statefun-kafka/changelog"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -66,30 +66,6 @@ func (f *startFinder) committedIn(id int32, barriers bool) (read []string) {
 		}
 	}
 	return read
-}
-
-// checkRestored refuses a restored partition that lacks the beginning of its changelog.
-func (t *Takeover) checkRestored(logs cluster.Bounds) error {
-	for _, id := range t.partitions {
-		start, _, err := logs.Of(id)
-		if err != nil {
-			return err
-		}
-		lacks, err := changelog.LacksStart(t.Store, id, t.mailbox(), start, t.committedIn(id, false))
-		switch {
-		case err != nil:
-			return err
-		case lacks && !t.acceptsLoss():
-			return topics.LostChangelog("changelog %s partition %d begins at offset %d and lacks the application's first rows: "+
-				"its records were deleted, or the topic was created again", t.changelog(), id, start)
-		case lacks:
-			t.Log.Warn("the changelog has lost state; continuing without that state", "changelog", t.changelog(), "partition", id)
-		case start > 0:
-			t.Log.Warn("the changelog does not begin at offset 0: if its records were deleted, the state folders have their last copy, "+
-				"which statefun-kafka recover writes back", "changelog", t.changelog(), "partition", id, "begins", start)
-		}
-	}
-	return nil
 }
 
 // checkFolder handles the partitions in the folder that are of another changelog. It refuses them unless a command has written the new changelog,
@@ -152,14 +128,25 @@ func (e *Env) explainChangelog(ctx context.Context, generation int, topicID [16]
 
 // firstKey returns the key of the first committed row in partition 0 of the changelog, or nil.
 func (e *Env) firstKey(ctx context.Context) ([]byte, error) {
-	at, err := e.Cluster.Start(ctx, e.changelog(), 0)
+	first, err := e.firstRow(ctx, 0, func([]byte) bool { return true })
+	if first == nil {
+		return nil, err
+	}
+	return first.Key, nil
+}
+
+// firstRow returns the first committed row with a wanted key in a partition of the changelog, or nil.
+func (e *Env) firstRow(ctx context.Context, id int32, wanted func(key []byte) bool) (*kgo.Record, error) {
+	at, err := e.Cluster.Start(ctx, e.changelog(), id)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		part, err := e.Cluster.Read(ctx, e.changelog(), 0, at, firstRowBytes)
-		if len(part.Records) > 0 {
-			return part.Records[0].Key, nil
+		part, err := e.Cluster.Read(ctx, e.changelog(), id, at, firstRowBytes)
+		for _, r := range part.Records {
+			if wanted(r.Key) {
+				return r, nil
+			}
 		}
 		if err != nil || part.Next <= at {
 			return nil, err

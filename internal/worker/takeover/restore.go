@@ -41,12 +41,12 @@ type restore struct {
 	read        int // rows so far
 }
 
-// restore replays the changelog into the store up to the barriers. It begins again when what is on disk turns out to be too old, or to end
+// restore replays the changelog into the store up to the barriers. It begins again when what is on disk turns out to be outdated, or to end
 // below the log's start.
 func (t *Takeover) restore(b *Barrier) error {
 	for {
 		err := t.replay(b)
-		if !errors.Is(err, changelog.ErrTooOld) && !errors.Is(err, kerr.OffsetOutOfRange) {
+		if !startsOver(err) {
 			return err
 		}
 	}
@@ -72,11 +72,10 @@ func (t *Takeover) replay(b *Barrier) error {
 		}
 		start[id] = kgo.NewOffset().At(from)
 		r.replays[id] = changelog.NewReplay(t.Store, id, t.ChangelogID, from, b.ends[id])
-		r.replays[id].KeepsTombstones(t.Plan.TombstoneRetention)
 	}
 	given := map[string]map[int32]kgo.Offset{t.changelog(): start}
 	client, err := t.Settings.Open(
-		kgo.ConsumePartitions(given), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumePartitions(given), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxBytes(restoreFetchBytes), kgo.FetchMaxPartitionBytes(restoreFetchBytes/2),
 	)
 	if err != nil {
@@ -139,9 +138,13 @@ func (r *restore) poll() error {
 		if replay == nil || len(p.Records) == 0 || err != nil {
 			return
 		}
-		rows += len(p.Records)
+		if err = r.prove(func() error { return r.checkTail(r.ctx, p.Partition, p.Records) }); err != nil {
+			return
+		}
+		before := replay.Report().Rows
 		var done bool
 		done, err = replay.Records(p.Records, r.barrierTime)
+		rows += int(replay.Report().Rows - before)
 		if done {
 			delete(r.replays, p.Partition)
 			r.client.PauseFetchPartitions(map[string][]int32{r.changelog(): {p.Partition}})

@@ -51,7 +51,10 @@ func (t *Takeover) rename() error {
 	if len(t.findings) == 0 {
 		return nil
 	}
-	return t.markOwners()
+	if err := t.markOwners(); err != nil {
+		return err
+	}
+	return t.markBeginnings()
 }
 
 // find compares whose the plain position is with whose it is to be.

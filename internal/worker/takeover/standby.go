@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -29,6 +30,7 @@ type Standby struct {
 	partitions []int32
 	lag        func(partition int32, rows int64)
 	follows    map[int32]*changelog.Follow
+	logs       cluster.Bounds // when the session began
 	client     *kgo.Client
 }
 
@@ -69,10 +71,7 @@ func (s *Standby) session(ctx context.Context) error {
 	}
 	for id, from := range positions {
 		start[id] = kgo.NewOffset().At(from)
-		follow, err := changelog.NewFollow(e.Store, id, e.ChangelogID, from, e.Plan.TombstoneRetention)
-		if err != nil {
-			return err
-		}
+		follow := changelog.NewFollow(e.Store, id, e.ChangelogID, from)
 		follow.Seen(ends[id])
 		s.follows[id] = follow
 	}
@@ -86,7 +85,7 @@ func (s *Standby) session(ctx context.Context) error {
 		return err
 	}
 	defer e.Spawn(func() { kafka.CloseReader(client, given) }) // a take-over waits for the end of the session, and not for the client's leave of the brokers
-	s.client = client
+	s.client, s.logs = client, logs
 	for ctx.Err() == nil {
 		if err := s.poll(ctx); err != nil {
 			return err
@@ -118,11 +117,25 @@ func (s *Standby) poll(ctx context.Context) error {
 		if follow == nil || len(p.Records) == 0 || len(faults) > 0 {
 			return
 		}
-		if err := follow.Records(p.Records, p.LastStableOffset, asked); err != nil {
+		if err := s.apply(ctx, follow, &p.FetchPartition, asked); err != nil {
 			faults = append(faults, err)
 		}
 	})
 	return errors.Join(faults...)
+}
+
+// apply stores the fetched records of one partition.
+func (s *Standby) apply(ctx context.Context, follow *changelog.Follow, p *kgo.FetchPartition, asked time.Time) error {
+	if err := s.env.checkTail(ctx, p.Partition, p.Records); err != nil {
+		return err
+	}
+	if err := follow.Records(p.Records, p.LastStableOffset, asked); err != nil {
+		return err
+	}
+	if lag, _ := follow.Lag(); lag > 0 {
+		return nil
+	}
+	return s.checkFilled(ctx, p.Partition)
 }
 
 // reportLag tells how far behind the partitions are, where that is known.

@@ -34,6 +34,7 @@ type startFinder struct {
 	bounds     map[string]cluster.Bounds                // of topics, asked for once
 	groups     map[*module.Ingress]map[module.TopicPartition]int64
 	refusals   refusals
+	logStarts  map[int32]logStart  // of the partitions that were restored
 	findings   map[int32]*findings // what is to be committed; of a partition without anything: none
 }
 
@@ -43,6 +44,8 @@ type findings struct {
 	starts  []start
 	rows    []state.Row // that say whose positions there are
 	offsets []Offset    // that go with rows
+
+	first, last []state.Row // go before and behind the ingress rows; see markBeginnings
 }
 
 // start is a source with the offset from which it is read.
@@ -65,7 +68,10 @@ func (f *startFinder) find() error {
 	if err := f.verify(); err != nil {
 		return err
 	}
-	return f.resolve(missing)
+	if err := f.resolve(missing); err != nil {
+		return err
+	}
+	return f.markBeginnings()
 }
 
 // missing are the sources without a progress row.
@@ -326,12 +332,12 @@ func (f *startFinder) ingressRows(id int32) (rows []state.Row) {
 	if f.findings[id] == nil {
 		return nil
 	}
-	rows = append(rows, f.findings[id].rows...)
+	rows = slices.Concat(f.findings[id].first, f.findings[id].rows)
 	for _, topic := range f.findings[id].topics {
 		ingress := state.Ingress{TopicID: f.Sources.TopicID(topic), Since: time.Now()}
 		rows = append(rows, state.Row{Key: state.IngressKey(topic), Value: state.AppendIngress(nil, ingress)})
 	}
-	return rows
+	return append(rows, f.findings[id].last...)
 }
 
 // startOffsets go with the rows: the group may have offsets of another life, which would look like a reset.

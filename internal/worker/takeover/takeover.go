@@ -107,7 +107,10 @@ func (e *Env) New(ctx context.Context, partitions []int32) *Takeover {
 	if e.laidOut == nil {
 		e.laidOut, e.unverified = new(atomic.Bool), new(sync.Map)
 	}
-	return &Takeover{startFinder: startFinder{Env: e, ctx: ctx, partitions: partitions}, cancel: cancel, Began: time.Now(), Ended: make(chan struct{})}
+	return &Takeover{
+		startFinder: startFinder{Env: e, ctx: ctx, partitions: partitions, logStarts: map[int32]logStart{}},
+		cancel:      cancel, Began: time.Now(), Ended: make(chan struct{}),
+	}
 }
 
 // Partitions are those that are taken over.

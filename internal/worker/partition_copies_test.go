@@ -1,0 +1,252 @@
+package worker
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func (l *lab) alterTopic(topic, setting, value string) {
+	l.t.Helper()
+	if _, err := l.admin.AlterTopicConfigs(l.t.Context(), []kadm.AlterConfig{{Name: setting, Value: &value}}, topic); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// tableFiles returns the sizes of the store's tables by their paths.
+func (l *lab) tableFiles() (sizes map[string]int64, total int64) {
+	sizes = map[string]int64{}
+	names, _ := l.disk.List("/state/db")
+	for _, name := range names {
+		if info, err := l.disk.Stat("/state/db/" + name); err == nil && strings.HasSuffix(name, ".sst") {
+			sizes["/state/db/"+name], total = info.Size(), total+info.Size()
+		}
+	}
+	return sizes, total
+}
+
+// paying answers "owe" with a delayed message.
+func paying(ctx context.Context, call *callOf, r *reply) error {
+	if string(call.arguments[0]) == "owe" {
+		r.delay(call.target, "pay", 3000, "")
+	}
+	return echo(ctx, call, r)
+}
+
+// bulky is echo for the key K, and gives other keys a state that does not compress.
+func bulky(ctx context.Context, call *callOf, r *reply) error {
+	if call.target.ID == "K" {
+		return echo(ctx, call, r)
+	}
+	noise := make([]byte, 100<<10)
+	rand.Read(noise)
+	r.set("count", string(noise))
+	r.egress("test/out", "out", call.target.ID, "stored")
+	return nil
+}
+
+func TestAnOldCopyDoesNotFireATimerAgain(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		during, after string // delete.retention.ms while nobody runs
+		standby       bool
+	}{
+		"raised": {"1", "604800000", false}, "zero": {"0", "0", false}, "changed back": {"1", "86400000", false},
+		"as a standby": {"1", "86400000", true},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1, change: func(c *Config) { c.Module.Application.StandbyReplicas = 1 }}, paying)
+			l.up()
+			l.put("in", 0, "K", "owe")
+			l.expect("K", "1:owe")
+			l.stop()
+			other := l.beside("w2")
+			other.up()
+			other.expect("K", "1:owe", "2:pay")
+			other.stop()
+			l.alterTopic("app-changelog", "delete.retention.ms", c.during)
+			time.Sleep(10 * time.Millisecond)
+			l.cluster.Compact()
+			l.alterTopic("app-changelog", "delete.retention.ms", c.after)
+			if c.standby {
+				other.up()
+				end := other.running().store.Positions()[0].Offset
+				l.up()
+				l.until("the standby has caught up", func() bool { return l.running().store.Positions()[0].Offset >= end })
+				other.stop()
+			} else {
+				l.up()
+			}
+			l.until("the partition is back", func() bool { return l.owns(0) })
+			l.put("in", 0, "K", "owe")
+			l.expect("K", "1:owe", "2:pay", "3:owe", "4:pay")
+			if list := l.hindrances(); len(list) > 0 || l.said.has("kept_in") {
+				t.Errorf("a compacted changelog is taken for a lost one: %v", list)
+			}
+		})
+	}
+}
+
+func TestACopyGoesOnBehindAnAbortedTransaction(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, version string) {
+		l := newLab(t, setting{partitions: 1, version: version}, echo)
+		l.served(1)
+		l.alterTopic("app-changelog", "delete.retention.ms", "0")
+		writer := manualProducer(t, l.brokers, kgo.TransactionalID("aborts"))
+		writer.BeginTransaction()
+		if err := writer.ProduceSync(t.Context(), &kgo.Record{Topic: "app-changelog", Key: []byte("b")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		writer.EndTransaction(t.Context(), kgo.TryAbort)
+		l.up()
+		if l.said.has("dropped and restored") {
+			t.Error("the copy was dropped")
+		}
+	})
+}
+
+func TestARunningWorkerReportsChangedTopics(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, echo)
+		l.up()
+		for _, c := range [][4]string{
+			{"app-changelog", "cleanup.policy", "delete", "compact"}, {"app-mailbox", "cleanup.policy", "compact", "delete"},
+			{"app-mailbox", "retention.ms", "604800000", "-1"},
+		} {
+			l.alterTopic(c[0], c[1], c[2])
+			l.reports(c[0], c[1]+"="+c[2])
+			l.alterTopic(c[0], c[1], c[3])
+			l.recovers()
+		}
+		l.put("in", 0, "K", "r")
+		l.expect("K", "1:r")
+		l.settled()
+		l.lose("records")
+		l.reports("records of changelog app-changelog were deleted")
+		l.kill()
+		l.keeps("/state")
+	})
+}
+
+func TestALaterTopicDoesNotVouchForTheChangelog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1, topics: []string{"more"}}, echo)
+		l.served(1)
+		ends, _ := l.admin.ListEndOffsets(t.Context(), "app-changelog")
+		l.change = func(c *Config) {
+			c.Module = loadModule(t, replaced("topic: in", "topic: more"))
+			c.Module.Application.StandbyReplicas = 1
+		}
+		l.up()
+		l.admin.DeleteRecords(t.Context(), ends.Offsets())
+		empty := l.beside("w2")
+		empty.refused("lacks the application's first rows") // as a standby
+		l.stop()
+		for range 2 {
+			empty.refused("lacks the application's first rows")
+		}
+	})
+}
+
+func TestAnOldCopyLeavesTheDiskUnlessItIsTheLast(t *testing.T) {
+	t.Parallel()
+	for _, danger := range []string{"none", "records", "policy", "young"} {
+		virtual.Subtest(t, danger, func(t *testing.T) {
+			l := newLab(t, setting{}, bulky)
+			l.up()
+			for p := range int32(2) {
+				l.put("in", p, idIn(p, 2, 0), "r")
+				l.expect(idIn(p, 2, 0), "stored")
+			}
+			l.stop()
+			_, before := l.tableFiles()
+			l.up()
+			ends, _ := l.admin.ListEndOffsets(t.Context(), "app-changelog")
+			other := l.beside("w2")
+			other.up()
+			l.until("a partition has moved", func() bool { return other.owns(0) || other.owns(1) })
+			switch danger {
+			case "records":
+				below := kadm.Offsets{}
+				ends.Each(func(o kadm.ListedOffset) { below.AddOffset(o.Topic, o.Partition, o.Offset-2, -1) })
+				l.admin.DeleteRecords(t.Context(), below)
+			case "policy":
+				l.alterTopic("app-changelog", "cleanup.policy", "delete")
+			}
+			if danger != "young" {
+				l.alterTopic("app-changelog", "delete.retention.ms", "1000")
+			}
+			time.Sleep(11 * time.Second) // two looks
+			_, now := l.tableFiles()
+			copies := len(l.running().store.Positions())
+			if danger == "none" && (copies != 1 || now > before*6/10) || danger != "none" && copies != 2 {
+				t.Errorf("%d partitions take %d bytes, and two took %d", copies, now, before)
+			}
+		})
+	}
+}
+
+// damageBlock stores a large state, damages it on disk, and runs the worker until it has read that.
+func (l *lab) damageBlock(id string) {
+	l.t.Helper()
+	for _, id := range []string{strings.ToUpper(id), id} { // opening the store reads the block of the first one
+		l.put("in", 0, id, "r")
+		l.expect(id, "stored")
+	}
+	l.stop()
+	sizes, _ := l.tableFiles()
+	for path, size := range sizes {
+		if size > 100<<10 {
+			file, err := l.disk.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+			if err != nil {
+				l.t.Fatal(err)
+			}
+			file.WriteAt([]byte("damage"), size-50<<10)
+			file.Sync()
+			file.Close()
+		}
+	}
+	l.put("in", 0, id, "r")
+	l.refused("/state")
+}
+
+func TestADamagedStoreIsRestoredOnce(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, bulky)
+		l.served(1)
+		l.up()
+		l.damageBlock("first")
+		l.up()
+		l.says("damaged store is set aside", "/state/damaged")
+		l.put("in", 0, "K", "again")
+		l.expect("K", "1:r0", "2:again")
+		l.expect("first", "stored", "stored")
+		l.damageBlock("second")
+		l.refused("second damage", "/state/damaged")
+	})
+}
+
+func TestADamagedStoreStaysIfTheChangelogIsNotWhole(t *testing.T) {
+	t.Parallel()
+	for _, lost := range []string{"records", "changelog +changelog"} {
+		virtual.Subtest(t, lost, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1}, bulky)
+			l.up()
+			l.damageBlock("first")
+			l.lose(lost)
+			l.refused("damaged", "last copy")
+			if names, _ := l.disk.List("/state"); slices.Contains(names, "damaged") {
+				t.Error("the store was set aside")
+			}
+		})
+	}
+}
