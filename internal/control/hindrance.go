@@ -5,6 +5,7 @@ import "time"
 // The kinds of hindrance.
 const (
 	HindranceNotReady        = "not-ready"        // the worker cannot join, take over or commit
+	HindranceThrottled       = "throttled"        // Kafka holds the worker's requests back because of a quota
 	HindranceStopped         = "stopped"          // a partition, an ingress or a standby waits for a person
 	HindranceOpenTransaction = "open-transaction" // a producer keeps records of a topic from everybody
 	HindranceRecording       = "recording"        // calls are not recorded, although the module asks for it
@@ -25,7 +26,7 @@ const (
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,topic-changed"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

@@ -67,6 +67,7 @@ func (w *runningWorker) updateReadiness() {
 
 // hindrances collects, for operators, everything that keeps the worker from its work.
 func (w *runningWorker) hindrances() (list []control.Hindrance) {
+	list = w.quotas.Hindrances(w.self.Name)
 	if why, since := w.notReadyReason(); why != "" && !w.shutdown.stopping() {
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceNotReady, What: "worker " + w.self.Name + " is not ready", Why: why, Since: health.TimeOrNil(since),
@@ -109,7 +110,7 @@ var defaultCallTimeout = module.DefaultTransport(module.TransportAsync).Call
 // slowCalls returns a hindrance for each function that has left a call unanswered for half of its time-out, or has stopped answering.
 func (w *runningWorker) slowCalls() (list []control.Hindrance) {
 	told := map[protocol.TypeName]bool{}
-	for call := range w.dispatcher.Calls() { // the oldest first
+	for call := range w.waits.Unanswered() { // the oldest first
 		fn, started, timeout := call.Target.Type, call.Started, call.Endpoint().Spec().Transport.Call
 		late := w.now.Sub(started) >= max(control.LongWait, timeout/2)
 		silent := timeout <= defaultCallTimeout && w.progress.IsSilent(fn, started, w.now)
@@ -176,7 +177,9 @@ func (w *runningWorker) watchCommits() {
 		if len(reasons) == 0 && refused != "" {
 			reasons = []string{refused}
 		}
-		w.background.post(func() { w.stall.Found(reasons, err, w.committing == nil && !w.next.any()) })
+		w.background.post(func() {
+			w.stall.Found(append(reasons, w.quotas.StallReasons(waits)...), err, w.committing == nil && !w.next.any())
+		})
 	})
 }
 
@@ -225,9 +228,11 @@ func (w *runningWorker) diagnose(ctx context.Context, waits bool) string {
 	return ""
 }
 
-// watchReading updates readiness when the worker begins or ceases to wait for the right to read a topic, or for a schema registry that is down.
+// watchReading updates readiness when the worker begins or ceases to wait for the right to read a topic, for a schema registry that is down, or
+// for a quota.
 func (w *runningWorker) watchReading() {
-	if why := cmp.Or(w.readers.Denied(w.now), w.awaitedSchema()); why != w.readWaitReason {
+	w.quotas.Look(w.now, w.clients.throttles.Totals())
+	if why := cmp.Or(w.readers.Denied(w.now), w.awaitedSchema(), w.quotas.Starved(w.readProgress)); why != w.readWaitReason {
 		w.readWaitReason = why
 		w.updateReadiness()
 	}
