@@ -67,6 +67,21 @@ func (s *spread) reader(topic string, opts ...kgo.Opt) *kgo.Client {
 	return s.open(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: start}), kgo.FetchMaxBytes(16<<20), kgo.FetchMaxPartitionBytes(8<<20))...)
 }
 
+// take polls what a client holds, and checks it against the next offset of each partition.
+func (s *spread) take(client *kgo.Client, next []int64) int {
+	if client.BufferedFetchRecords() == 0 {
+		return 0
+	}
+	records := client.PollFetches(s.t.Context()).Records()
+	for _, r := range records {
+		if r.Offset != next[r.Partition] {
+			s.t.Fatalf("partition %d has offset %d instead of %d", r.Partition, r.Offset, next[r.Partition])
+		}
+		next[r.Partition]++
+	}
+	return len(records)
+}
+
 func TestFetchedRecordsDoNotGrowWithBrokersAndReaders(t *testing.T) {
 	const budget, size, records = 4 << 20, 30_000, 960
 	for _, c := range []struct {
@@ -92,16 +107,7 @@ func TestFetchedRecordsDoNotGrowWithBrokersAndReaders(t *testing.T) {
 					t.Fatalf("the clients hold %d bytes, and a budget of %d counts %d", held, budget, used)
 				}
 				for client, offsets := range next {
-					if client.BufferedFetchRecords() == 0 {
-						continue
-					}
-					for _, r := range client.PollFetches(t.Context()).Records() {
-						if r.Offset != offsets[r.Partition] {
-							t.Fatalf("partition %d has offset %d instead of %d", r.Partition, r.Offset, offsets[r.Partition])
-						}
-						offsets[r.Partition]++
-						left--
-					}
+					left -= s.take(client, offsets)
 				}
 			}
 		})
