@@ -3,7 +3,7 @@ import zoneinfo
 import pytest
 
 from statefun_kafka._app.log import failures
-from statefun_kafka.workflow import _cache
+from statefun_kafka.workflow._address import cache
 
 
 @pytest.fixture(autouse=True)
@@ -14,7 +14,7 @@ def _no_earlier_failures(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def each_call_replays(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_cache, "runs", _cache.Cache(0))
+    monkeypatch.setattr(cache, "runs", cache.Cache(0))
 
 
 # Some builds of Python look for time zones in their own folder alone, and come without any.

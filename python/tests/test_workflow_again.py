@@ -10,7 +10,8 @@ from test_workflow_ends import DAY, Bank
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Failed, Status, Workflow, _journal
+from statefun_kafka.workflow import Cancel, Failed, Status, Workflow
+from statefun_kafka.workflow._format import limits
 
 
 def fan_out(count, limit):
@@ -180,7 +181,7 @@ def flooded(monkeypatch, received):
             texts.append((await wf.receive(Note)).text)
         return "".join(texts)
 
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 150)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 150)
     bank = Bank(code, down=[1], keep=10 * MINUTE)
     bank.kit.send_all("t/w", "x", *map(Note, "abcdefghijkl"))
     bank.kit.advance(MINUTE)
@@ -201,7 +202,7 @@ def test_a_retry_gets_the_signals_that_went_round_in_their_order(monkeypatch, ca
 
 
 def test_signals_go_round_only_while_the_history_is_kept(monkeypatch):
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 150)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 150)
     bank = Bank(lambda wf, pay: wf.run(pay, 1), down=[1], keep=MINUTE, keep_failed=10 * MINUTE)
     bank.kit.send_all("t/w", "x", *map(Note, "abcdef"))
     bank.kit.advance(9 * MINUTE)

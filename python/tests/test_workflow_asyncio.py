@@ -10,7 +10,8 @@ from test_workflow import MINUTE, Go, Note, build, kit_of, out
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Timeout, Workflow, _tasks
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Timeout, Workflow
+from statefun_kafka.workflow._replay.cancellation import Expired
 
 
 @pytest.mark.parametrize("branch", [False, True])
@@ -30,7 +31,7 @@ def test_a_time_out_is_raised_once():
     async def code(wf: Workflow, go: Go) -> None:
         with wf.timeout(MINUTE):
             for _ in range(5):
-                with suppress(_tasks.Expired):  # as a bare except does
+                with suppress(Expired):  # as a bare except does
                     await wf.request("bank", sf.Request())
 
     kit = kit_of(code)

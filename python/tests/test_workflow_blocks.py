@@ -9,7 +9,7 @@ from types import CodeType
 import pytest
 from test_workflow_like_asyncio import Program
 
-from statefun_kafka.workflow._blocks import Blocks
+from statefun_kafka.workflow._cpython.blocks import Blocks
 
 ODD = """
 async def odd(first, second):

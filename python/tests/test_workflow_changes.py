@@ -14,9 +14,8 @@ from test_workflow_values import kit_of
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Misfit, Workflow
+from statefun_kafka.workflow import Cancel, Misfit, Workflow, same_steps
 from statefun_kafka.workflow._check import check
-from statefun_kafka.workflow._versions import same_steps
 
 MINUTE = timedelta(minutes=1)
 KINDS = ["dataclass", "struct", "model"]

@@ -7,8 +7,9 @@ from test_workflow import MINUTE, Go, Note, build, deploy, kit_of, out
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Status, Workflow, _life_cycle
-from statefun_kafka.workflow._journal import Retry, Wake
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Retry, Status, Workflow
+from statefun_kafka.workflow._address import life_cycle
+from statefun_kafka.workflow._format.journal import Wake
 
 DAY = timedelta(days=1)
 
@@ -51,7 +52,7 @@ async def three(wf, pay):
 @pytest.mark.parametrize("format", [1, 2])
 @pytest.mark.parametrize("new_key", [False, True])
 def test_a_retry_begins_at_the_failed_step_also_after_its_result_has_expired(monkeypatch, new_key, format):
-    monkeypatch.setattr(_life_cycle, "FORMAT", format)
+    monkeypatch.setattr(life_cycle, "FORMAT", format)
     bank = Bank(three, refused=[2])
     (end,) = bank.state().ended.ends
     assert (end.state, end.reason, end.step, end.version, end.steps) == ("failed", "refused", "run pay #2", "workflow", 2)

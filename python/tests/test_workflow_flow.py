@@ -18,20 +18,22 @@ from test_workflow import MINUTE, Go, Note, build, deploy, kit_of, out
 import statefun_kafka as sf
 from statefun_kafka._codec.write import to_json
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Status, Timeout, Workflow, _life_cycle
-from statefun_kafka.workflow._failures import error_of, failure_of
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Status, Timeout, Workflow
+from statefun_kafka.workflow._address import life_cycle
+from statefun_kafka.workflow._format.failures import error_of, failure_of
+from statefun_kafka.workflow._format.rules import RULES
 
 
 @pytest.fixture
 def format_1(monkeypatch):
     """New runs have the rules of those that began in format 1."""
-    new_run = _life_cycle.new_run
+    new_run = life_cycle.new_run
 
     def with_first_rules(definition, id, journal, *more):
-        journal.rules = 1
+        journal.first_format = 1
         return new_run(definition, id, journal, *more)
 
-    monkeypatch.setattr(_life_cycle, "new_run", with_first_rules)
+    monkeypatch.setattr(life_cycle, "new_run", with_first_rules)
 
 
 def started(body, child=None, **options):
@@ -434,12 +436,12 @@ def test_a_run_of_format_1_gets_a_plain_failed():
 
 def test_a_failure_is_raised_as_the_nearest_class_that_the_program_has():
     def raised(*classes):
-        return error_of(Failure("why", raised={"classes": classes}), 2)
+        return error_of(Failure("why", raised={"classes": classes}), RULES[2])
 
     twins = [type("Twin", (Failed,), {"__module__": module}) for module in "aab"]
     assert [isinstance(raised("a:Twin"), each) for each in twins] == [True, True, False]
     assert isinstance(raised("other:Unknown", "__main__:NoTea"), NoTea)
-    assert type(raised("builtins:SystemExit")) is type(error_of(Failure("why", raised=5), 2)) is Failed
+    assert type(raised("builtins:SystemExit")) is type(error_of(Failure("why", raised=5), RULES[2])) is Failed
 
 
 def test_a_failure_keeps_its_text_and_its_plain_attributes():
@@ -448,7 +450,7 @@ def test_a_failure_keeps_its_text_and_its_plain_attributes():
         left: int
 
     for error in Timeout("late"), Frozen(2), NoTea(left={"green": 1.5}):
-        again = error_of(failure_of(error_of(failure_of(error), 2)), 2)
+        again = error_of(failure_of(error_of(failure_of(error), RULES[2])), RULES[2])
         assert (isinstance(again, type(error)), str(again), vars(again).get("left")) == (True, str(error), vars(error).get("left"))
     with pytest.raises(AttributeError, match="plain JSON"):
         _ = again.price

@@ -7,7 +7,7 @@ from test_workflow import MINUTE, out
 from test_workflow_ends import Bank
 
 from statefun_kafka.workflow import Cancel, Cancelled, Failed
-from statefun_kafka.workflow._journal import Wake
+from statefun_kafka.workflow._format.journal import Wake
 
 
 @pytest.mark.parametrize("edited", [2, 1, 4, None])

@@ -10,12 +10,13 @@ from statefun_kafka._app.messages import SENT
 from statefun_kafka._wire.protobuf import address, function_head, header
 from statefun_kafka.testing import TestKit
 from statefun_kafka.testing._answer import write_call
-from statefun_kafka.workflow import Failed, Result, Status, Workflow, _journal
+from statefun_kafka.workflow import Failed, Result, Status, Workflow
 from statefun_kafka.workflow._check import check
+from statefun_kafka.workflow._format import limits
 
 
 def test_queued_starts_do_not_expire_between_two_runs(monkeypatch):
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 100)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 100)
 
     async def code(wf: Workflow, go: Go) -> None:
         await wf.sleep(timedelta(milliseconds=100))
@@ -46,7 +47,7 @@ def test_the_reason_of_a_failure_always_fits():
 
 
 def test_those_who_wait_for_a_result_are_counted(monkeypatch):
-    monkeypatch.setattr(_journal, "CALLERS", 3)
+    monkeypatch.setattr(limits, "CALLERS", 3)
 
     async def code(wf: Workflow, go: Go) -> str:
         return (await wf.receive(Note)).text
@@ -69,7 +70,7 @@ def test_what_cannot_be_shown_holds_up_no_run(value, text):
 
 
 def test_many_classes_of_signals_do_not_overfill_the_inbox(monkeypatch):
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 100)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 100)
     classes = [make_dataclass(f"Noise{n}", [("text", str)]) for n in range(12)]
 
     async def code(wf: Workflow, go: Go) -> None:
@@ -83,8 +84,8 @@ def test_many_classes_of_signals_do_not_overfill_the_inbox(monkeypatch):
 
 
 def test_signals_that_go_round_are_limited_until_they_are_received(monkeypatch):
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 10)
-    monkeypatch.setattr(_journal, "AWAY_BYTES", 60)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 10)
+    monkeypatch.setattr(limits, "OVERFLOW_BYTES", 60)
 
     async def code(wf: Workflow, go: Go) -> None:
         await wf.sleep(MINUTE)

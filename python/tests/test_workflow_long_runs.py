@@ -3,12 +3,16 @@
 from itertools import cycle
 
 import pytest
+from msgspec.structs import replace
 from test_workflow import MINUTE, Go, Note, build, out
 from test_workflow_random import TARGET, Address
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Failed, Misfit, Status, Workflow, _cache, _journal, _pages
+from statefun_kafka.workflow import Cancel, Failed, Misfit, Status, Workflow
+from statefun_kafka.workflow._address import cache
+from statefun_kafka.workflow._format import paging
+from statefun_kafka.workflow._format.rules import RULES
 
 
 def listener(passes):
@@ -36,7 +40,7 @@ def test_a_step_of_a_long_run_replays_and_writes_no_more_than_one_of_a_short_run
 
 
 def test_the_cache_stays_within_its_limit_and_a_dropped_run_goes_on(monkeypatch):
-    monkeypatch.setattr(_cache, "runs", _cache.Cache(100 << 10))
+    monkeypatch.setattr(cache, "runs", cache.Cache(100 << 10))
 
     async def code(wf: Workflow, go: Go) -> None:
         try:
@@ -49,14 +53,14 @@ def test_the_cache_stays_within_its_limit_and_a_dropped_run_goes_on(monkeypatch)
     for message in (Go(), Note("a")):
         for id in "abcdefgh":
             kit.send("t/w", id, message)
-        assert (0 < _cache.runs.size <= 100 << 10) if message == Go() else _cache.runs.size == 0
+        assert (0 < cache.runs.size <= 100 << 10) if message == Go() else cache.runs.size == 0
     assert out(kit) == list("abcdefgh")
 
 
 @pytest.mark.parametrize(("idle", "replayed"), [(3600, "fgh"), (-1, "abc")])
 def test_in_a_burst_a_short_run_pushes_out_only_idle_ones(monkeypatch, idle, replayed):
-    monkeypatch.setattr(_cache, "runs", _cache.Cache(100 << 10))
-    monkeypatch.setattr(_cache, "_IDLE_SECONDS", idle)
+    monkeypatch.setattr(cache, "runs", cache.Cache(100 << 10))
+    monkeypatch.setattr(cache, "_IDLE_SECONDS", idle)
     begun = []
 
     async def code(wf: Workflow, go: Go) -> None:
@@ -101,7 +105,7 @@ def test_a_conversation_of_several_mib_fits_is_kept_and_can_be_retried():
 
     kit = TestKit(app)
     kit.send(code, "x", Note("s" * 100_000))
-    assert max(map(len, stored(kit).values())) == _pages.PAGE_BYTES
+    assert max(map(len, stored(kit).values())) == paging.PAGE_BYTES
     assert not any(name.startswith("journal") for name in stored(kit))
     broken.clear()
     kit.retry(code, "x")
@@ -110,8 +114,8 @@ def test_a_conversation_of_several_mib_fits_is_kept_and_can_be_retried():
 
 
 def test_steps_that_are_busy_for_long_do_not_let_the_pages_grow(monkeypatch):
-    monkeypatch.setattr(_pages, "HEAD_BYTES", 400)
-    monkeypatch.setattr(_pages, "_SPARE_LINES", 10)
+    monkeypatch.setattr(paging, "HEAD_BYTES", 400)
+    monkeypatch.setattr(paging, "_SPARE_LINES", 10)
     app = sf.App("t")
 
     @app.step
@@ -133,7 +137,7 @@ def test_steps_that_are_busy_for_long_do_not_let_the_pages_grow(monkeypatch):
 
 @pytest.mark.parametrize("width", [10, 100])
 def test_a_fan_out_is_made_whole_or_not_at_all(monkeypatch, width):
-    monkeypatch.setitem(_journal.ROOM, 2, _journal.ROOM[2]._replace(steps=5000))
+    monkeypatch.setitem(RULES, 2, replace(RULES[2], room=replace(RULES[2].room, steps=5000)))
 
     async def code(wf: Workflow, go: Go) -> None:
         try:

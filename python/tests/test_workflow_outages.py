@@ -10,7 +10,8 @@ from test_workflow import MINUTE, Go, Note, kit_of, out
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Timeout, Workflow, _journal
+from statefun_kafka.workflow import Cancel, Timeout, Workflow
+from statefun_kafka.workflow._format import limits
 
 SEEDS = range(10)
 TINY = timedelta(milliseconds=1)
@@ -200,8 +201,8 @@ def test_one_probe_serves_a_backlog_of_signals_under_durations(monkeypatch):
 
 
 def test_waiting_for_a_probe_makes_no_signal_a_dead_letter(monkeypatch, caplog):
-    monkeypatch.setattr(_journal, "INBOX_BYTES", 200)
-    monkeypatch.setattr(_journal, "AWAY_BYTES", 200)
+    monkeypatch.setattr(limits, "INBOX_BYTES", 200)
+    monkeypatch.setattr(limits, "OVERFLOW_BYTES", 200)
     collect_backlog(30)
     assert "the times of signals" in caplog.text
 

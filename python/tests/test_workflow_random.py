@@ -13,9 +13,11 @@ import statefun_kafka as sf
 from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
 from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
 from statefun_kafka.testing._answer import read_answer, read_value, write_call
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow, _cache, _pages
-from statefun_kafka.workflow._journal import Retry, Wake
-from statefun_kafka.workflow._states import read_journal
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Retry, Workflow
+from statefun_kafka.workflow._address import cache
+from statefun_kafka.workflow._format import paging
+from statefun_kafka.workflow._format.journal import Wake
+from statefun_kafka.workflow._format.paging import read_journal
 
 TARGET = address(function_head("t/w"), "x")
 HOUR = timedelta(hours=1)
@@ -150,7 +152,7 @@ def what_can_follow(chance, app, answer):
 @pytest.mark.parametrize("seed", range(150))
 def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch):
     for name, size in (("HEAD_BYTES", 700), ("TAIL_BYTES", 1200), ("PAGE_BYTES", 3000)):
-        monkeypatch.setattr(_pages, name, size)
+        monkeypatch.setattr(paging, name, size)
     chance = random.Random(seed)
     tree = program(chance, 5)
     app, *_ = replicas = [replica(tree) for _ in range(3)]
@@ -171,7 +173,7 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         else:
             message = possible.pop(chance.randrange(len(possible)))()
         messages.append(stamped(*message))
-        _cache.runs.clear()
+        cache.runs.clear()
         possible += what_can_follow(chance, app, single.call(app, messages[-1:]))
     assert single.end()[b"history"].epoch == 2 - retries
 
@@ -182,7 +184,7 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         if chance.random() < 0.3:  # an answer whose transaction is aborted
             cut.ask(chance.choice(replicas), others[:1])
         if chance.random() < 0.1:
-            _cache.runs.clear()
+            cache.runs.clear()
         cut.call(chance.choice(replicas), messages[:size])
         del messages[:size], others[:size]
     assert single.effects == straight.effects == cut.effects

@@ -102,7 +102,7 @@ func TestTheCommandsReadWhatWorkflowsHaveStored(t *testing.T) {
 	r.awaitAnswer("bin/statefun-kafka timers shop/order/two", `wf-\w+`) // the run sets it again
 
 	// Released SDKs ignore the notice of a lost timer.
-	r.reload(r.background[0], "orders.py", "app = ", "import statefun_kafka.workflow._retry as retry\nretry.recover = lambda *_: None\napp = ")
+	r.reload(r.background[0], "orders.py", "app = ", "import statefun_kafka.workflow._address.retries as retry\nretry.recover = lambda *_: None\napp = ")
 	r.enter(deleteTimer)
 	r.awaitAnswer(command+"show shop/order/two", `timeout #2 +waiting .* no timer found\n`)
 }

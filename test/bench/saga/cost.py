@@ -17,8 +17,8 @@ from sagas import Charge, Charged, Place, as_workflow, by_hand, card
 from statefun_kafka._wire.protobuf import read_call
 from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
-from statefun_kafka.workflow._states import read_journal
-from statefun_kafka.workflow._versions import resume
+from statefun_kafka.workflow._format.paging import read_journal
+from statefun_kafka.workflow._replay.resume import resume
 
 STEPS = 100
 ROUNDS = int(sys.argv[1]) if len(sys.argv) > 1 else 1000
@@ -68,7 +68,7 @@ assert sum(1 for step in read_journal(head, pages).steps if step.done) == STEPS
 (definition,) = (each for each in as_workflow.functions() if each.name == chain.name)
 
 costs = {
-    "replay": micros(lambda: resume(definition, "o-1", read_journal(head, pages)).tasks.close()),
+    "replay": micros(lambda: resume(definition, "o-1", read_journal(head, pages)).scheduler.close()),
     "call": micros(lambda: answer(as_workflow, [late])),
     "orderByHand": micros(lambda: answer(by_hand, hand)),
     "orderAsWorkflow": micros(lambda: answer(as_workflow, workflow)),

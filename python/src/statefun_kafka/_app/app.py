@@ -182,11 +182,12 @@ class App:
         The steps of a failed or cancelled run stay for keep_failed, and with keep_steps also those of a run that is done. With cron, each
         Tick starts a run, whose id is its time in UTC. With queue too, these runs have one id, and so never overlap.
         """
-        from ..workflow._definition import Definition, Options  # which imports this module
+        from ..workflow._address.routing import WorkflowFunction  # which imports this module
+        from ..workflow._definition import Options
 
         inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
         options = Options(several(signals), topics_in(signal_topics or ()), tuple(earlier), queue, keep, keep_failed, keep_steps)
-        return self._declare(name, lambda name, code, scope: Definition(self, name, code, inputs, scope, options))
+        return self._declare(name, lambda name, code, scope: WorkflowFunction(self, name, code, inputs, scope, options))
 
     def _declare(self, name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:
         """The decorator for a function or a workflow, or its result if name is the Python function."""
@@ -227,7 +228,7 @@ class App:
         An attempt fails by an exception or by the time-out. Failed ends the attempts at once, and Busy counts as none. Concurrent limits
         the attempts under way, in all runs together. A def runs in a thread. Without a name, the step has that of the Python function.
         """
-        from ..workflow._failures import failure_of  # which imports this module
+        from ..workflow._format.failures import failure_of  # which imports this module
         from ..workflow._messages import Failed
 
         frame = sys._getframe(1)

@@ -21,9 +21,9 @@ from .._app.types import Value
 from .._codec.invalid import InvalidMessage
 from .._codec.write import exact_json
 from .._wire.protobuf import address, function_head, read_address
+from ..workflow._address.states import status_of_end
 from ..workflow._definition import Definition
-from ..workflow._journal import Ended
-from ..workflow._states import status_of_end
+from ..workflow._format.journal import Ended
 from . import _records, _web
 from ._answer import read_value
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest

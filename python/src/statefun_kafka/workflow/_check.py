@@ -1,10 +1,8 @@
 """Checks the journals, waiting signals and queued starts of a state export against the code of an application, without any effect."""
 
-from __future__ import annotations
-
-import re
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -13,23 +11,23 @@ import msgspec
 from .._app.app import App
 from .._app.log import log
 from .._codec.invalid import short
-from ._definition import Definition
-from ._inbox import going_round
-from ._journal import CANCEL, FORMAT, Inbox, Packed
+from ._address.inboxes import overflowing
+from ._cpython.mistakes import watch
+from ._definition import ADVICE, Definition, version_for, without_advice
+from ._format.journal import CANCEL, Inbox, Packed
+from ._format.names import without_ids
+from ._format.paging import read_head, read_journal
+from ._format.rules import FORMAT, RULES, Rules
+from ._format.values import Kinds, for_journal
 from ._messages import Misfit
-from ._pages import read_head
-from ._states import read_journal
-from ._values import Kinds, for_journal
-from ._versions import ADVICE, resume, version_for, without_advice
+from ._replay.resume import resume
+from ._replay.run import Step
 
 _JOURNAL, _PAGE, _INBOX = (f"statefun.workflow/{each}" for each in ("Journal", "Page", "Inbox"))
 _NO_WORKFLOW = "the application has no such workflow"
 
 # Further groups of one workflow and version are counted together.
 _MOST_GROUPS = 1000
-
-# The id in the name of a call, and the number of a repeat, would make a group of each run.
-_PARTICULAR = re.compile(r'(?:(?<=call )|(?<=send ))([^/ ]+/[^/ ]+)/[^"]*?(?= \w+(?: #\d+)?(?:"|$))| #\d+')
 
 
 class _Line(msgspec.Struct):
@@ -58,7 +56,7 @@ class _Place(NamedTuple):
     version: str | None
     detail: str
     receives: tuple[Kinds, ...] = ()
-    rules: int = FORMAT
+    rules: Rules = RULES[FORMAT]
 
 
 _Address = tuple[str, str]
@@ -162,13 +160,13 @@ def _place(workflow: Definition | None, id: str, head: bytes, pages: list[bytes]
     if workflow is None:
         return _Place(None, _NO_WORKFLOW)
     try:
-        with workflow.watched():
+        with watch(Step) if workflow.app.names_mistakes else nullcontext():
             run = resume(workflow, id, read_journal(head, pages))
     except (Misfit, msgspec.DecodeError) as error:
-        return _Place(None, _PARTICULAR.sub(r"\1", without_advice(error)))
-    waits = dict.fromkeys(_PARTICULAR.sub(r"\1", name) for name in run.awaited())
-    receives = tuple(step._kinds for step in run.receivers().values() if step._kinds)
-    run.tasks.close()
+        return _Place(None, without_ids(without_advice(error)))
+    waits = dict.fromkeys(without_ids(name) for name in run.awaited())
+    receives = tuple(step.kinds for step in run.receivers().values() if step.kinds)
+    run.scheduler.close()
     return _Place(run.version.name, ", ".join(list(waits)[:3]), receives, run.rules)
 
 
@@ -181,7 +179,7 @@ def _waiting(workflow: Definition | None, id: str, data: bytes, run: _Place) -> 
     except msgspec.DecodeError as error:
         return [], f"the inbox cannot be read: {error}"
     causes = [_unfit_signal(workflow, each, run) for each in inbox.signals if not each.run and each.type != CANCEL]
-    for typename in sorted(going_round(inbox) - {CANCEL}):
+    for typename in sorted(overflowing(inbox) - {CANCEL}):
         if typename in workflow.signals or (workflow.queue and typename in workflow.starts):
             log.warning("%s/%r has more of %s as delayed messages: only their type was checked", workflow.name, id, typename)
         else:
@@ -193,7 +191,7 @@ def _queued(workflow: Definition, start: Packed) -> _Place:
     if not workflow.queue:
         return _Place(None, "a start waits for its turn: keep queue=True")
     try:
-        return _Place(version_for(workflow, start).name, "its turn")
+        return _Place(version_for(workflow.versions, start).name, "its turn")
     except Misfit as error:
         return _Place(None, f"a start waits for its turn: {without_advice(error)}")
 
@@ -210,7 +208,6 @@ def _unfit_signal(workflow: Definition, signal: Packed, run: _Place) -> str:
 
 
 def table(groups: list[Group]) -> str:
-    """The groups for a person."""
     rows = [("FUNCTION", "VERSION", "RUNS", "EXAMPLE", "WAITS FOR, OR CAUSE")]
     rows += [(each.function, each.version or "NONE", str(each.runs), short(each.example, 40), short(each.detail, 1000)) for each in groups]
     widths = [max(len(row[column]) for row in rows) for column in range(4)]

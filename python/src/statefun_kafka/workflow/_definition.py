@@ -1,30 +1,98 @@
-"""A workflow as a function of the application: its messages, its states and the versions of its code."""
+"""A workflow as a function of the application: the versions of its code, its messages and its states."""
 
-from __future__ import annotations
-
-import re
-import sys
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+import inspect
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import timedelta
 from types import NoneType
 from typing import Any, NamedTuple
 
-from .._app.app import App, Bound
+from .._app.app import App, Bound, hints_in
 from .._app.context import Context, Effects
 from .._app.inputs import Inputs
 from .._app.messages import Answer, MessageInfo
 from .._app.state import Layout
 from .._app.topics import Subscription, Topic, classes_in, skipped_classes, subscriptions
-from .._wire.protobuf import Message, Stored
-from ._call import Call
-from ._journal import Retry, Wake, digest, states_class
-from ._messages import Cancel, Result, Status
-from ._mistakes import watch
-from ._order import Repeats
-from ._routing import answer_call
-from ._values import kinds_of, name_of
-from ._versions import Code, start_classes, versions_of
+from .._app.types import members
+from .._serve.place import place_of
+from ._cpython.frames import defining_place
+from ._format.journal import Packed, Wake, digest, states_class
+from ._format.names import StepName
+from ._format.values import FORCE, Kinds, ValueMisfit, kinds_of, name_of
+from ._messages import Cancel, Misfit, Result, Retry, Status
+
+Code = Callable[..., Coroutine[Any, Any, Any]]
+
+_NO_VERSION = "the run fits no version of the code: "
+ADVICE = (
+    "Keep the code and the classes that began this run, as earlier=[…]. If only values differ, as after a change of a setting or of "
+    f"Python, accept them with earlier=[same_steps(…)]. Or {FORCE}"
+)
+
+
+def no_version(causes: list[str]) -> Misfit:
+    return Misfit(f"{_NO_VERSION}{'; '.join(dict.fromkeys(causes))}. {ADVICE}")
+
+
+def without_advice(error: Exception) -> str:
+    return error.cause if isinstance(error, ValueMisfit) else str(error).removeprefix(_NO_VERSION).removesuffix(f". {ADVICE}")
+
+
+@dataclass(frozen=True)
+class SameSteps:
+    code: Code | None
+
+    def __call__(self, wf: object, start: Any) -> Awaitable[object]:
+        raise TypeError("same_steps(…) belongs into earlier=[…]: call the code itself")
+
+
+class Version:
+    def __init__(self, code: Code, namespace: str, scope: Mapping[str, Any], *, compares_values: bool = True) -> None:
+        inner = inspect.unwrap(code)
+        parameters = list(inspect.signature(code).parameters)
+        if not inspect.iscoroutinefunction(inner) or len(parameters) != 2:
+            raise TypeError("it must be written as: async def NAME(wf: Workflow, start: …)")
+        hints = hints_in(code, scope)
+        if parameters[1] not in hints:
+            raise TypeError(f"{parameters[1]} needs an annotation with the class that starts a run")
+        if hints.get("return", Any) is not Any:
+            kinds_of(hints["return"], namespace)  # refuses a result that cannot be a message now, and not at the end of a run
+        self.code = code
+        self.compares_values = compares_values  # whether a step fits only if it sends what the run has sent
+        self.name: str = code.__name__ if compares_values else f"same_steps({code.__name__})"
+        self.place = defining_place(inner)
+        self.classes = members(hints[parameters[1]])
+        self.start: Kinds = kinds_of(hints[parameters[1]], namespace)
+
+
+def _start_classes(versions: list[Version], signals: Iterable[Any], namespace: str) -> list[Any]:
+    """The classes that start a run, also those that only an earlier version takes. The first is that of a topic's records."""
+    classes = list(versions[0].classes)
+    taken = {name for each in (*classes, *signals) for name in kinds_of(each, namespace).names}
+    for each in (each for version in versions[1:] for each in version.classes):
+        if new := set(kinds_of(each, namespace).names) - taken:
+            classes.append(each)
+            taken |= new
+    return classes
+
+
+def version_for(versions: list[Version], start: Packed) -> Version:
+    """The first version that takes a start."""
+    causes = []
+    for version in versions:
+        try:
+            version.start.unpack(start)
+        except Exception as error:  # also of the program's validators
+            causes.append(cause_of(error, version))
+        else:
+            return version
+    raise no_version(causes)
+
+
+def cause_of(error: Exception, version: Version) -> str:
+    if isinstance(error, ValueMisfit):
+        return f"{version.place}: {error.cause}"
+    return str(error) if isinstance(error, Misfit) else f"{place_of(error) or version.place}: {error!r}"
 
 
 class Options(NamedTuple):
@@ -42,30 +110,31 @@ class Options(NamedTuple):
 class _StepInfo(MessageInfo):
     """Stands for the message of which the effects of a step come. It has only an id and a time, so it needs no headers."""
 
-    __slots__ = ("_now",)
+    __slots__ = ("_now", "id")
+    id: str  # replaces the property, which searches the headers
 
     def __init__(self, function: str, key: str, now: int) -> None:
-        self._function, self._headers, self._id, self._sent, self._now = function, [], key, 0, now
+        self._function, self._headers, self._id, self.id, self._sent, self._now = function, [], key, key, 0, now
 
     def _microseconds(self) -> int:
         return self._now * 1000
 
 
 class Definition(Bound):
-    """A workflow."""
-
-    takes_batches = True
+    """What @app.workflow has declared. WorkflowFunction adds the answering of calls."""
 
     def __init__(self, app: App, name: str, code: Code, inputs: Inputs, scope: Mapping[str, Any], options: Options) -> None:
         namespace = app.namespace
-        self.versions = versions_of(code, options.earlier, namespace, scope)
+        exact = [Version(each, namespace, scope) for each in (code, *options.earlier) if not isinstance(each, SameSteps)]
+        loose = [each.code or code for each in options.earlier if isinstance(each, SameSteps)]
+        self.versions = exact + [Version(each, namespace, scope, compares_values=False) for each in loose]  # a run tries them in this order
         self.queue, self.keep_failed, self.keep_steps = options.queue, options.keep_failed, options.keep_steps
         self._signal_topics = options.signal_topics
         if untyped := [each.name for each in options.signal_topics if not classes_in(each)]:
             raise TypeError(f'the topic {untyped[0]} of signal_topics needs a class: write sf.Topic("{untyped[0]}", CLASS)')
         of_topics = [cls for each in options.signal_topics for cls in classes_in(each)]
         signals = [each for each in dict.fromkeys([*options.signals, *of_topics]) if each is not Cancel]
-        self.start_classes = start_classes(self.versions, signals, namespace)
+        self.start_classes = _start_classes(self.versions, signals, namespace)
         self.starts = {name for each in self.start_classes for name in kinds_of(each, namespace).names}
         self.signal_kinds = {name: kinds_of(each, namespace) for each in signals for name in kinds_of(each, namespace).names}
         self.signals = set(self.signal_kinds)
@@ -95,23 +164,6 @@ class Definition(Bound):
                 )
         return found
 
-    def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
-        """Answers a call. Its journal is replayed once for all of its messages."""
-        unfit: list[Repeats] = []
-        while True:  # When no version is left, resume raises a plain Misfit.
-            try:
-                if not self.app.names_mistakes:
-                    return answer_call(Call(self, id, states, unfit), messages)
-                with self.watched():
-                    return answer_call(Call(self, id, states, unfit), messages)
-            except Repeats as error:
-                unfit.append(error)
-
-    def watched(self) -> AbstractContextManager[None]:
-        """Within it, code that would not replay is an error, if the application asks for that."""
-        # A profiler that is running has the hook already.
-        return watch() if self.app.names_mistakes and sys.getprofile() is None else nullcontext()
-
     def address(self, id: str) -> str:
         """A short name of an address, by which a circle of calls is found."""
         return digest(f"{self.name}/{id}".encode())
@@ -121,7 +173,7 @@ class Definition(Bound):
         child = next((each for each in self.app.functions() if each.name == function), None)
         if not isinstance(child, Definition) or child.queue:
             return False
-        return re.sub(r" #\d+$", "", call).rpartition(" ")[2] in map(name_of, child.start_classes)
+        return StepName.parse(call).detail in map(name_of, child.start_classes)
 
     def context(self, id: str, effects: Effects, key: str, now: int) -> Context[Any]:
         """A context whose messages have ids that come of the key."""

@@ -1,7 +1,8 @@
-"""The messages that every workflow takes or gives, and the exceptions of workflows."""
+"""The messages that every workflow takes or gives, and the exceptions of workflows. Stored failures name this module."""
 
 from __future__ import annotations
 
+import sys
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
@@ -37,6 +38,26 @@ class Cancel:
     """Raises Cancelled in the run. With force, the run ends at once and none of its code runs, so nothing is undone."""
 
     force: bool = False
+
+
+@typename("statefun.workflow/Retry")
+@dataclass
+class Retry:
+    """Lets a failed or cancelled run go on from a step, by default from the one that has failed. The steps keep their keys."""
+
+    step: str = ""
+    new_key: bool = False
+    """Gives that step another key, for a service that remembers its refusal."""
+    force: bool = False
+    """Also if the run has undone steps, is done, or has got a Cancel that did not end it."""
+    run: str = ""
+    """With epoch, it names the history that is meant, so that the same message again does nothing."""
+    epoch: int = 0
+
+
+# Pickles name the module of a class, and each version has to read them.
+Retry.__module__ = f"{__package__}._journal"
+sys.modules[Retry.__module__] = sys.modules[__name__]
 
 
 @typename("statefun.workflow/Result")

@@ -1,0 +1,61 @@
+"""Replies to those who have sent a message to a workflow, or wait for its result."""
+
+from typing import Any
+
+import msgspec
+
+from ..._app.messages import REPLY_TO, Answer
+from ..._app.types import Value
+from ..._codec.invalid import InvalidMessage
+from ..._codec.write import to_json
+from .._format import limits
+from .._format.journal import FAILURE, Caller, Packed
+from .._format.values import pack, wire
+from .._messages import Done, Failure
+from .call import WEB, Call
+
+
+def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200) -> None:
+    """Replies. The status is for web clients."""
+    if caller is None:
+        return
+    reply: Any = Done() if result is None else Value(result.type, wire(result))
+    if caller.function.startswith(WEB) and (result is None or result.type == FAILURE):
+        reply = Answer(status=status, json={"reason": msgspec.json.decode(wire(result))["reason"]}) if result else Answer(status=204)
+    call.context(caller.message).send(caller.function, caller.id, reply, headers={REPLY_TO: caller.call} if caller.call else None)
+
+
+def fail(call: Call, caller: Caller | None, reason: str, status: int) -> None:
+    tell(call, caller, pack(Failure(reason), call.namespace), status)
+
+
+def refuse(call: Call, reason: str, status: int) -> None:
+    """A record becomes a dead letter. A message of a function would hold up the run if it was called invalid."""
+    if call.caller is None:
+        raise InvalidMessage(reason)
+    if call.asker() is None:
+        call.warn(f"a message of {call.caller.function}: {reason}")
+    fail(call, call.asker(), reason, status)
+
+
+def join(call: Call, caller: Caller | None) -> None:
+    """Gives the caller the result, now or at the end."""
+    journal, ended = call.states.journal, call.states.ended
+    if ended:
+        tell(call, caller, ended.failure or ended.result, 200 if ended.state == "done" else 422)
+    elif journal is None:
+        fail(call, caller, "there is no such run, or its result is no longer kept", 404)
+    elif caller and not is_deadlock(call, caller):
+        journal.callers.append(caller)
+        while (count := len(journal.callers)) > limits.CALLERS or (count > 1 and len(to_json(journal.callers)) > limits.CALLERS_BYTES):
+            # A web client that has asked long ago has most likely gone.
+            oldest = next((at for at, each in enumerate(journal.callers) if at and each.function.startswith(WEB)), -1)
+            fail(call, journal.callers.pop(oldest), "too many wait for the result: ask again later", 429)
+
+
+def is_deadlock(call: Call, caller: Caller | None) -> bool:
+    """Whether the caller would wait for itself. If so, it is told."""
+    found = caller is not None and call.definition.address(call.id) in caller.waiting
+    if found:
+        fail(call, caller, f"deadlock: {call.definition.name}/{call.id} would wait for itself", 409)
+    return found

@@ -1,0 +1,194 @@
+"""Begins steps again: those of a failed run after Retry, and those whose timers, requests or replies may be lost.
+
+'workflows retry' tells beforehand what will repeat, so internal/protocol/workflow has the rule of _cut too.
+"""
+
+from datetime import timedelta
+
+from msgspec.structs import replace
+
+from ..._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer
+from .._definition import version_for
+from .._format.journal import FAILURE, KEEP, REPEAT, Caller, Ended, Entry, Journal, Packed, Wake
+from .._format.names import StepName
+from .._format.values import pack
+from .._messages import Failure, Misfit, Result, Retry
+from .._replay.records import StepRecord
+from .._replay.resume import resume
+from .._replay.run import Run
+from . import histories, inboxes, life_cycle, replies, signals
+from .call import WEB, Call
+
+
+class _Refused(Exception):
+    """Why a run is not retried."""
+
+
+def _rerun(call: Call, journal: Journal) -> Run:
+    """Replays a journal so that its open steps can be sent again."""
+    call.close()
+    call.run = resume(call.definition, call.id, journal, resends=True, unfit=call.unfit)
+    call.run.recorder.attach(call.effects)
+    return call.run
+
+
+def _resend(run: Run, index: int) -> None:
+    if index in run.attempts.open:
+        run.attempts.request(index)
+    else:
+        run.recorder.resend(run.open[index])
+
+
+def retry(call: Call, message: Retry, asker: Caller | None) -> None:
+    """Lets the run of the history go on from a step. A refusal must not fail the call, behind which all other messages would wait."""
+    by_web = message.force and asker and asker.function.startswith(WEB)
+    if refusal := "a web client cannot force it" if by_web else _retry(call, message):
+        call.warn(f"a Retry: {refusal}")
+        replies.fail(call, asker, f"the run is not retried: {refusal}", 409)
+    else:
+        replies.tell(call, asker, None)
+
+
+def rejoin(call: Call, start: Packed) -> bool:
+    """Whether a retried caller repeats the start of a run that is known here. If so, it gets that run, which goes on if it has failed.
+
+    A new run would take all steps again under their old keys, also those that were undone.
+    """
+    states = call.states
+    is_latest = _began_with(states.journal or states.ended, start)
+    end = next((each.end for each in histories.heads(call) if _began_with(each, start)), None)
+    if end and end.state != "done":
+        refusal = _retry(call, Retry(run=end.run, epoch=end.epoch)) if end.state == "failed" else "it was cancelled"
+        if refusal:
+            call.warn(f"the Retry of its caller: {refusal}")
+        if refusal and not is_latest:
+            reason = f"{end.reason} ({call.definition.name}/{call.id} is not retried with its caller: {refusal})"
+            replies.fail(call, start.caller, reason, 409)
+            return True
+    elif not is_latest:
+        return inboxes.redirect(states.inbox, start)
+    replies.join(call, start.caller)
+    return True
+
+
+def _began_with(run: Journal | Ended | None, start: Packed) -> bool:
+    return run is not None and (run.first or run.run) == start.run
+
+
+def _retry(call: Call, message: Retry) -> str:
+    """Retries the run, or says why not."""
+    try:
+        history = _history(call, message)
+        journal, results, received = _cut(history, message)
+        run = _rerun(call, journal) if journal.steps else None
+        if run is None:
+            version_for(call.definition.versions, journal.start)
+    except (_Refused, Misfit) as refusal:
+        return str(refusal)
+    histories.remove(call, history.run)
+    if run is None:
+        life_cycle.begin_or_fail(call, journal)
+    else:
+        call.states.begin(journal)
+        _begin_again(call, run, results)
+    signals.restore(call, history, received)
+    return ""
+
+
+def _history(call: Call, message: Retry) -> Journal:
+    states = call.states
+    if states.journal is not None:
+        raise _Refused("a run is under way")
+    history = histories.find(call, message.run)
+    if history is None or history.end is None:
+        raise _Refused("no failed run is kept at this address")
+    is_outdated = states.ended and states.ended.at != history.end.at and not call.definition.queue  # an older SDK leaves the history
+    if is_outdated or (message.run and (message.run, message.epoch) != (history.run, history.epoch)):
+        raise _Refused("another run has ended since")
+    if history.end.state == "done" and not message.force:
+        raise _Refused("it is done, so it takes force")
+    if history.end.cancel and not message.force:
+        raise _Refused("a Cancel has come for it, so it takes force")
+    return history
+
+
+def _cut(history: Journal, message: Retry) -> tuple[Journal, list[Entry], list[Packed]]:
+    """The journal as it was before the result of the step, the later results that stay, and the signals that were received since."""
+    name = message.step or (history.end.step if history.end else "")
+    step = next((each for each in history.steps if each.name == name), None)
+    if name and step is None:
+        raise _Refused(f'it has no step "{name}"')
+    cut = 0 if step is None else step.done or step.turn + (step.kind() not in ("send", "publish"))  # the first turn to go
+    cut = min([cut, *history.cancels()])  # a retried run knows of no Cancel
+    kept = [each for each in history.steps if each.turn < cut and each.kind() != "cancel"]
+    undone = next((each for each in history.steps[len(kept) :] if each.compensates and (each.asks() or each.kind() == "send")), None)
+    if undone and not message.force:
+        raise _Refused(f'"{undone.name}" may have undone an earlier step, so it takes force')
+    later = sorted((each for each in history.steps if each.done >= cut and each.result), key=lambda each: each.done)
+    from_failure = history.end is not None and name == history.end.step
+    answered = (each for each in later if each.turn < cut and each.asks() and each.result and each.result.type != FAILURE)
+    results = [each for each in answered if each is not step and not (from_failure and each.retry == REPEAT)]
+    received = [each.result for each in later if each.kind() == "receive" and each.result]
+    steps = [replace(each, retry="") if 0 < each.done < cut else each.reopened() for each in kept]
+    renewed = history.renewed | ({step.key or name: history.epoch + 1} if step and message.new_key else {})
+    aside = (history.aside or {}) | {each.key: each for each in history.steps[len(kept) :] if each.retry == KEEP}
+    return replace(history.reopened(), steps=steps, renewed=renewed, aside=aside if from_failure and aside else None), results, received
+
+
+def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
+    entries, answered = run.recorder.journal.steps, {each.index for each in results}
+    for index, entry in enumerate(entries):
+        if index not in run.open:
+            entry.left = not entry.done and (entry.asks() or entry.kind() in ("sleep", "timeout"))
+        elif index in run.timers.open:
+            time = run.timers.open[index]
+            if isinstance(time, timedelta):
+                time = max(time, timedelta())
+                entry.due = call.at + time // MILLISECOND
+            run.timers.schedule(index, time, call.at)
+        elif index not in answered:
+            entry.held = index in run.attempts.held
+            if not entry.held:
+                _resend(run, index)
+    for old in results:
+        entries[old.index].failures, entries[old.index].took = old.failures, old.took
+        if not run.has_ended():
+            run.finish(run.open[old.index], old.at, old.result)
+
+
+def recover(call: Call, notice: Wake) -> None:
+    """Lets the step with a tag, or with * each open step, go on without what it has waited for."""
+    journal, lost = call.states.journal, notice.lost
+    if lost == "*":
+        signals.forget_overflow(call)
+    if journal is None or notice.run not in ("", journal.run) or (lost != "*" and call.open_step(lost) is None):
+        return
+    call.resumed(journal)
+    run = _rerun(call, journal)
+    journal.reverted |= lost == "*"
+    unknown: list[tuple[StepRecord, Failure | Answer]] = []
+    for index, step in list(run.open.items()):
+        entry = journal.steps[index]
+        if entry.held or lost not in ("*", journal.tag(index)) or (notice.steps is not None and index >= notice.steps):
+            continue
+        if entry.due:
+            run.timers.cancel(index)
+            run.timers.schedule(index, EPOCH + entry.due * MILLISECOND, call.at)
+        elif _has_one_attempt(call, entry):
+            unknown.append((step, Answer(error="ended")))
+        elif step.callee is None:
+            _resend(run, index)
+        elif call.definition.is_start_of_single_run(step.callee[0], entry.name):
+            headers = {CALL: journal.tag(index), WAITING: f"{journal.waiting} {call.definition.address(call.id)}"}
+            run.recorder.context(index).send(*step.callee, Result(), headers=headers)
+        else:  # a function would act twice on the same message
+            unknown.append((step, Failure(f'the outcome of "{entry.name}" is unknown, because the call or its reply may be lost')))
+    for step, failure in unknown:
+        if not run.has_ended():
+            run.finish(step, call.at, pack(failure, call.namespace))
+
+
+def _has_one_attempt(call: Call, entry: Entry) -> bool:
+    """Whether it is a request to a service that must not be asked twice."""
+    service = call.definition.app.services.get(StepName.parse(entry.name).target) if entry.kind() == "request" else None
+    return service is not None and service.keys.get("maxAttempts") == 1

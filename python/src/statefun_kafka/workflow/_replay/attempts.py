@@ -1,0 +1,162 @@
+"""The attempts of wf.run. Each is a request, which the worker makes only after its commit.
+
+All attempts of a step share one entry of the journal, and the workflow sees only the last one.
+"""
+
+from datetime import timedelta
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from ..._app.context import Context
+from ..._app.messages import MILLISECOND, Answer
+from ..._app.steps import StepFunction
+from .._format.checksums import argument_checksum
+from .._format.failures import failure_of
+from .._format.journal import FAILURE, JSON, Packed, digest
+from .._format.values import json_or_bytes, pack
+from .._messages import Failed
+from .cancellation import Cancellation
+from .determinism import Determinism
+from .recorder import Recorder
+from .records import StepRecord
+from .reuse import Reuse
+from .scheduler import Scheduler
+from .timers import Timers
+
+_LONGEST_ERROR = 300  # in the entry of a step that is tried again
+
+
+class _Work(msgspec.Struct):
+    """What the next attempt of a step needs. The journal has no arguments: a replay makes them again."""
+
+    function: StepFunction[..., Any]
+    arguments: bytes
+    argument_checksum: int
+    cancels: int  # how many had come when the step began
+    defers_cancel: bool
+
+
+class Attempts(msgspec.Struct, eq=False):
+    """The open steps of wf.run, by index."""
+
+    _recorder: Recorder
+    _scheduler: Scheduler
+    _cancellation: Cancellation
+    _determinism: Determinism
+    _timers: Timers
+    _reuse: Reuse
+    open: dict[int, _Work] = {}
+    argument_bytes: int = 0  # of all open steps, for the cache
+    held: set[int] = set()  # the steps beyond the limit of a gather. Entry.held stays set until the request is made.
+    released: dict[int, None] = {}  # the steps that are held no longer, until request_released
+
+    def start(self, step: StepRecord, function: StepFunction[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """Makes the first attempt of a step that has just begun. A replay only prepares the next attempt."""
+        recorder, index, step.reader = self._recorder, step.index, function.declaration.result
+        entry, checksum = recorder.journal.steps[index], argument_checksum((*args, *kwargs.values()))
+        if recorder.replaying and entry.argument_checksum != checksum:
+            self._determinism.check_changed_use(function.label, index, checksum)
+        if not entry.is_open():
+            return
+        try:
+            arguments = function.declaration.arguments(args, kwargs)  # now, because the code may change them before the next attempt
+        except Exception as error:  # a later replay would not raise it, so the code must not catch it
+            raise self._scheduler.abort(error) from None
+        # The key of a new step has told where the code stands, which saves a second walk over the stack.
+        deferred = self._cancellation.is_deferred() if recorder.replaying else self._scheduler.current.defers_cancel or step.block != ""
+        self.open[index] = _Work(function, arguments, checksum, self._cancellation.count, deferred)
+        self.argument_bytes += len(arguments)
+        if not recorder.replaying:
+            recorder.journal.raise_format()
+            entry.argument_checksum, entry.arguments = checksum, digest(arguments)
+            if not (recorder.journal.aside and self._reuse.takes(step)):
+                self._determinism.check_new_use(function.label, entry)
+                recorder.perform(step, partial(self._send, index))
+        elif entry.held:  # the limit may have been edited, so the step is released unless a gather holds it again
+            self.released[index] = None
+
+    def close(self, step: StepRecord) -> None:
+        step.reader = None
+        if work := self.open.pop(step.index, None):
+            self.argument_bytes -= len(work.arguments)
+
+    def hold(self, step: StepRecord) -> None:
+        """Postpones the first attempt, whose request has not left this call yet."""
+        self.held.add(step.index)
+        self.released.pop(step.index, None)
+        if self._recorder.take_back(step):
+            self._recorder.change(step.index).held = True
+
+    def end_hold(self, step: StepRecord, *, release: bool) -> None:
+        self.held.discard(step.index)
+        if release:
+            self.released[step.index] = None
+
+    def request_released(self) -> None:
+        """Makes the first attempts of the steps whose turn in a gather has come."""
+        for index in self.released:
+            if index in self.open and self._recorder.journal.steps[index].held:
+                self._recorder.change(index).held = False
+                self.request(index)
+        self.released.clear()
+
+    def request(self, index: int) -> None:
+        """Makes the present attempt. The result will belong to its arguments, so the entry gets their checksums."""
+        work, recorder = self.open[index], self._recorder
+        if (arguments := digest(work.arguments)) != recorder.journal.steps[index].arguments:
+            entry = recorder.change(index)
+            self._determinism.check_changed_attempt(work.function.label, entry, arguments)
+            entry.argument_checksum, entry.arguments = work.argument_checksum, arguments
+        self._send(index, recorder.context(index), recorder.journal.tag(index))
+
+    def _send(self, index: int, ctx: Context[Any], tag: str) -> None:
+        """If a request names its run, the worker withdraws it when that run fails or is cancelled before the attempt begins."""
+        work, journal = self.open[index], self._recorder.journal
+        run = "" if work.defers_cancel else f"{journal.run}.{journal.epoch}"
+        work.function.declaration.request(ctx, work.arguments, ctx.message.id, journal.steps[index].failures + 1, tag, run)
+
+    def take_answer(self, index: int, answer: Answer, at: int) -> Packed | None:
+        """Returns the result of the step if the attempt was its last one, and else begins a backoff."""
+        function, entry = self.open[index].function, self._recorder.change(index)
+        if entry.due:
+            return None
+        outcome = function.declaration.outcome(answer)
+        entry.took = outcome.took
+        if outcome.value is not None:
+            return json_or_bytes(JSON, outcome.value)
+        if outcome.busy is None:
+            entry.failures += 1
+        if outcome.failure is not None:
+            return Packed(FAILURE, msgspec.Raw(outcome.failure))
+        if outcome.final or (outcome.busy is None and entry.failures >= function.attempts) or self._is_cancelled(index):
+            return self._failure(index, outcome.error)
+        backoff = function.declaration.pause(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
+        entry.error, entry.round, entry.due = outcome.error[:_LONGEST_ERROR], entry.round + 1, at + backoff // MILLISECOND
+        self._timers.schedule(index, backoff, at)
+        return None
+
+    def end_backoff(self, index: int) -> Packed | None:
+        """Begins the next attempt, or returns the result of a step whose run was cancelled meanwhile."""
+        entry = self._recorder.change(index)
+        if not entry.due:  # a timer that was set again has come twice
+            return None
+        entry.due = 0
+        if self._is_cancelled(index):
+            return self._failure(index, entry.error)
+        self.request(index)
+        return None
+
+    def cancelled_backoffs(self) -> list[int]:
+        """The steps that wait for an attempt which a Cancel has ruled out."""
+        return [index for index in self.open if self._recorder.journal.steps[index].due and self._is_cancelled(index)]
+
+    def _is_cancelled(self, index: int) -> bool:
+        return self._cancellation.count > self.open[index].cancels and not self.open[index].defers_cancel
+
+    def _failure(self, index: int, error: str) -> Packed:
+        entry = self._recorder.change(index)
+        entry.error = ""  # the result has it
+        reason = f"the step {self.open[index].function.label} failed in attempt {max(1, entry.failures)}: {error}"
+        return pack(failure_of(Failed(reason)), self._recorder.definition.app.namespace)
