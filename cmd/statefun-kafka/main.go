@@ -10,7 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/headroom"
 )
 
-// version is set by the build: -ldflags "-X main.version=1.2.3".
+// version may be set by the build: -ldflags "-X main.version=v1.2.3". Otherwise it comes from package internal/version.
 var version string
 
 func main() {

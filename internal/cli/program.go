@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/version"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -43,7 +45,7 @@ type Network struct {
 // Execute runs one command line below root, prints its error, and returns the exit code.
 func (p *Program) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	out := &checkedOutput{Writer: p.Out}
-	p.Out, p.Version = out, versionText(p.Version)
+	p.Out, p.Version = out, cmp.Or(p.Version, version.Current())
 	usageValid := false // an error is the command's own once this is set
 	p.prepareRoot(root, &usageValid)
 	root.SetArgs(args)

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 )
@@ -42,29 +41,4 @@ func NewVersion(p *Program) *cobra.Command {
 // versionLine is the text that the command version and the flag --version print.
 func versionLine(version string) string {
 	return fmt.Sprintf("statefun-kafka %s (%s, %s/%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-}
-
-// versionText returns the version that the build has set. Without one it returns what the Go tool has recorded: the module version after go install,
-// or the commit of a work tree.
-func versionText(given string) string {
-	if given != "" {
-		return given
-	}
-	build, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	if v := build.Main.Version; v != "" && v != "(devel)" {
-		return v
-	}
-	text, dirty := "development", ""
-	for _, s := range build.Settings {
-		switch {
-		case s.Key == "vcs.revision" && len(s.Value) >= 12:
-			text += " " + s.Value[:12]
-		case s.Key == "vcs.modified" && s.Value == "true":
-			dirty = " with changes"
-		}
-	}
-	return text + dirty
 }
