@@ -40,10 +40,7 @@ const (
 type span struct {
 	writes int64 // of the plain producer
 	took   time.Duration
-	gaveUp bool
 }
-
-func (s span) tooLong() bool { return s.gaveUp || s.writes > mostWrites }
 
 func (s span) String() string {
 	return fmt.Sprintf("%v (%d writes of a plain producer)", s.took.Round(time.Millisecond), s.writes)
@@ -56,17 +53,22 @@ type probe struct {
 	newProducers int64 // InitProducerId requests of the workers meanwhile
 }
 
-// judgeProgress returns the promises that the probes of one fault show to be broken.
-func judgeProgress(probes []probe) (found []violation) {
-	replacing := 0
+// limit is how many writes a wait may take, given a probe without the fault. On a starved machine the
+// workers' own time-outs expire, which slows workers down far more than it does a plain producer.
+func (p probe) limit() int64 { return max(mostWrites, 3*p.commit.writes, 3*p.timer.writes) }
+
+// judgeProgress returns the promises that the probes of one fault show to be broken. The baseline is the
+// last probe before the fault.
+func judgeProgress(baseline probe, probes []probe) (found []violation) {
+	limit, replacing := baseline.limit(), 0
 	for _, p := range probes {
-		if p.commit.tooLong() {
-			found = append(found, violation{"commit-gap", fmt.Sprintf("records waited for their commit for %v; the limit is %d writes", p.commit, mostWrites)})
+		if p.commit.writes > limit {
+			found = append(found, violation{"commit-gap", fmt.Sprintf("records waited for their commit for %v; the limit is %d writes", p.commit, limit)})
 		}
-		if p.timer.tooLong() {
-			found = append(found, violation{"timer-late", fmt.Sprintf("timers were late by %v; the limit is %d writes", p.timer, mostWrites)})
+		if p.timer.writes > limit {
+			found = append(found, violation{"timer-late", fmt.Sprintf("timers were late by %v; the limit is %d writes", p.timer, limit)})
 		}
-		if p.newProducers > 0 {
+		if p.newProducers > 0 && baseline.newProducers == 0 {
 			replacing++
 		}
 	}
@@ -121,11 +123,11 @@ func (p *plainProducer) awaitWrite(ctx context.Context) error {
 	return nil
 }
 
-// measure waits until done returns true.
+// measure waits until done returns true, or for a minute. The run later finds work that is never done.
 func (p *plainProducer) measure(ctx context.Context, done func() bool) span {
 	began, before := time.Now(), p.writes.Load()
-	met := wait.Eventually(ctx, done)
-	return span{writes: p.writes.Load() - before, took: time.Since(began), gaveUp: !met}
+	wait.Eventually(ctx, done)
+	return span{writes: p.writes.Load() - before, took: time.Since(began)}
 }
 
 // sendProbe produces the records of a probe, which the audit checks like all others. The functions that it
@@ -181,19 +183,21 @@ func (h *hazard) expectProgress(leaders placement, n int, begin func() (end func
 			return
 		}
 		defer plain.stop()
+		var baseline probe
 		for range transactionsOfWorker { // each client learns of the new leaders from the old ones, which still answer
-			h.probe(plain)
+			baseline = h.probe(plain)
 		}
+		h.note("a wait may take %d writes", baseline.limit())
 		defer begin()()
 		var probes []probe
-		for len(probes) < n && len(judgeProgress(probes)) == 0 {
+		for len(probes) < n && len(judgeProgress(baseline, probes)) == 0 {
 			probes = append(probes, h.probe(plain))
 		}
 		if err := plain.awaitWrite(h.ctx); err != nil {
 			r.fail(err)
 			return
 		}
-		for _, v := range judgeProgress(probes) {
+		for _, v := range judgeProgress(baseline, probes) {
 			r.violate(v.Rule, "under %s, %s", h.kind, v.Text)
 		}
 		r.probes = append(r.probes, probes...)

@@ -15,21 +15,30 @@ func TestProgressIsJudgedByWritesAndNotByTime(t *testing.T) {
 	}{
 		"the plain producer is slow too": {[]probe{{commit: slow, timer: slow}}, ""},
 		"one gap":                        {[]probe{{}, {commit: stalled}, {}}, " commit-gap×1"},
-		"no commit at all":               {[]probe{{commit: span{gaveUp: true}}}, " commit-gap×1"},
 		"a late timer":                   {[]probe{{timer: stalled}}, " timer-late×1"},
 		"one take-over":                  {[]probe{replacing, replacing, {}}, ""},
 		"new producers for each probe":   {slices.Repeat([]probe{replacing}, slowProbes), " producer-replaced×1"},
 	} {
-		if got := summary(judgeProgress(c.probes)); got != c.want {
+		if got := summary(judgeProgress(probe{}, c.probes)); got != c.want {
 			t.Errorf("%s: the violations are %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestAFaultIsNotBlamedForWhatAStarvedMachineDoesWithoutIt(t *testing.T) {
+	starved := probe{commit: span{writes: 53}, timer: span{writes: 14}, newProducers: 30}
+	if found := judgeProgress(starved, slices.Repeat([]probe{starved}, silentProbes)); len(found) > 0 {
+		t.Errorf("probes like the baseline have the violations %v", found)
+	}
+	if found := judgeProgress(starved, []probe{{commit: span{writes: 160}}}); len(found) != 1 {
+		t.Errorf("a wait of more than three times the baseline has the violations %v, want one", found)
 	}
 }
 
 func TestAWaitCountsOnlyTheWritesDuringIt(t *testing.T) {
 	var plain plainProducer
 	plain.writes.Store(100)
-	if got := plain.measure(t.Context(), func() bool { return plain.writes.Add(1) == 103 }); got.writes != 3 || got.gaveUp {
+	if got := plain.measure(t.Context(), func() bool { return plain.writes.Add(1) == 103 }); got.writes != 3 {
 		t.Errorf("the wait is %#v, want 3 writes", got)
 	}
 }
