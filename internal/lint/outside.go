@@ -116,7 +116,8 @@ var starts = map[string]int{
 	"internal/admin/operations": 2,
 	// The wait for a client's metadata, which ends with the client at the latest, and a timer that the flush stops. The check of markers, which
 	// Sender.Ready and Sender.Close wait for.
-	"internal/kafka/transaction": 3,
+	// The reads that look for an abort before a commit, which End waits for.
+	"internal/kafka/transaction": 4,
 	// The timers of a dial and of a connection, and probes with their comparison, which end with their client.
 	"internal/kafka/dial": 5,
 	// An attempt to get a schema, which Close waits for.

@@ -68,7 +68,8 @@ func (r *reader) checkRange(ctx context.Context, f *Feed, fault error) {
 		r.retake(ctx, f, logChanged, fault)
 	default:
 		r.readers.Retries.Report(retried.Failure{Job: "fetch from a broker that is up to date", Topic: f.Source.Topic, Err: fault, Independent: true})
-		r.readers.Log.Warn("a stale or mistaken broker has denied a position that the log has, trying again", "topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
+		r.readers.Log.Warn("a stale or mistaken broker has denied a position that the log has, trying again",
+			"topic", f.Source.Topic, "partition", f.Source.Partition, "error", fault)
 		f.checked = true
 		r.setBack(topic, f.Source.Partition)
 		backoff.Sleep(ctx, fetchRetry)
