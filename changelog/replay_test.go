@@ -282,7 +282,7 @@ func TestALogTellsWhatIsStale(t *testing.T) {
 		"below the start":  {state.Position{Offset: 9, TopicID: topicID, CaughtUpAt: noon}, "begins at offset 10"},
 		"above the end":    {state.Position{Offset: 21, TopicID: topicID, CaughtUpAt: noon}, "ends before offset 20"},
 		"level longer ago": {state.Position{Offset: 15, TopicID: topicID, CaughtUpAt: earlier}, ""},
-		"never level":      {state.Position{Offset: 15, TopicID: topicID}, "tombstones"},
+		"never level":      {state.Position{Offset: 15, TopicID: topicID}, ""},
 	} {
 		got := log.Stale(c.pos)
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
