@@ -13,6 +13,9 @@ import released
 POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 VARIABLE = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
+# Programs get these classes from the package and cannot make one: the constructor needs private objects.
+PRIVATE_CONSTRUCTORS = {(".workflow", "Step")}
+
 
 def public(module: ModuleType) -> list[str]:
     """The names in __all__, or else the classes and functions that the module defines."""
@@ -51,7 +54,7 @@ def test_a_name_stays(module: str, name: str) -> None:
         assert {base.__name__ for base in then.__mro__} <= {base.__name__ for base in now.__mro__}
         assert issubclass(now, Exception) == issubclass(then, Exception)
         then, now = then.__init__, now.__init__
-    if inspect.isclass(then) or inspect.isroutine(then):
+    if (inspect.isclass(then) or inspect.isroutine(then)) and (module, name) not in PRIVATE_CONSTRUCTORS:
         check_parameters(inspect.signature(then), inspect.signature(now))
 
 
