@@ -10,6 +10,7 @@ const (
 	HindranceOpenTransaction = "open-transaction" // a producer keeps records of a topic from everybody
 	HindranceRecording       = "recording"        // calls are not recorded, although the module asks for it
 	HindranceMostlyInvalid   = "mostly-invalid"   // a function calls most messages invalid, so they wait
+	HindranceCodeDiffers     = "code-differs"     // a generated module and the code of its functions differ
 	HindranceSkipping        = "skipping"         // the latest records of a topic, or messages of a function, were all dropped
 	HindranceLimit           = "limit"            // calls or reading wait at a limit, and not only because there is much to do
 	HindranceSlowCall        = "slow-call"        // a function has not answered for half of its time-out, or answers no call
@@ -26,7 +27,7 @@ const (
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

@@ -48,7 +48,7 @@ func (w *runningWorker) watchDeclarations(ctx context.Context) {
 		}
 		found, complete := w.compareDeclarations(ctx, m, known)
 		if !maps.Equal(found, known) {
-			w.background.post(func() { w.module.differences = found })
+			w.background.post(func() { w.differences = found })
 		}
 		switch compared, known = m, found; {
 		case !complete:
@@ -91,7 +91,7 @@ func (w *runningWorker) compareDeclarations(ctx context.Context, m *module.Modul
 func (w *runningWorker) moduleAndCodeDiffer() (list []control.Hindrance) {
 	for _, held := range w.book.AwaitingDeployment() {
 		h := control.Hindrance{
-			Kind: control.HindranceRetrying, What: fmt.Sprintf("module and code differ, so failed messages of %s wait", held.Function),
+			Kind: control.HindranceCodeDiffers, What: fmt.Sprintf("module and code differ, so failed messages of %s wait", held.Function),
 			Since: health.TimeOrNil(held.Since), Advice: finishDeployment + "; the workers try again by themselves",
 		}
 		if held.Topic != "" {
@@ -101,9 +101,9 @@ func (w *runningWorker) moduleAndCodeDiffer() (list []control.Hindrance) {
 		list = append(list, h)
 	}
 	for _, e := range w.module.get().Endpoints {
-		if why := w.module.differences[e.Functions]; why != "" {
+		if why := w.differences[e.Functions]; why != "" {
 			list = append(list, control.Hindrance{
-				Kind: control.HindranceRetrying, What: fmt.Sprintf("module and code differ for %s, and the workers follow the module", e.Functions), Why: why,
+				Kind: control.HindranceCodeDiffers, What: fmt.Sprintf("module and code differ for %s, and the workers follow the module", e.Functions), Why: why,
 				Advice: finishDeployment + ". Give a value that depends on the environment as a placeholder or an override",
 			})
 		}

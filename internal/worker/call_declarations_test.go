@@ -59,7 +59,7 @@ func newWiredLab(t *testing.T, wiring string, fail func(http.ResponseWriter), ch
 func (l *wiredLab) reports(want string) {
 	l.t.Helper()
 	all, err := l.worker.Control().Hindrances(l.t.Context())
-	all = slices.DeleteFunc(all, func(h control.Hindrance) bool { return h.Kind != control.HindranceRetrying })
+	all = slices.DeleteFunc(all, func(h control.Hindrance) bool { return h.Kind != control.HindranceCodeDiffers })
 	if err != nil || !strings.Contains(fmt.Sprint(all), want) || want == "" && len(all) > 0 {
 		l.t.Fatalf("the status says %v (%v), want %q", all, err, want)
 	}

@@ -74,6 +74,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Remove the cause; the worker continues by itself",
 		})
 	}
+	list = append(list, w.moduleAndCodeDiffer()...)
 	list = slices.Concat(list, w.drainHindrances(), w.stops.Hindrances(w.self.Name), w.discoveries.Hindrances(w.self.Name, w.now), w.takeovers.watch.Hindrances())
 	if w.loginFailure != "" { // The worker stays ready, or the outage of a token server would take all workers out of a load balancer.
 		list = append(list, control.Hindrance{

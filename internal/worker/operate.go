@@ -128,9 +128,7 @@ func (o adminAdapter) Standby() []int32 {
 func (o adminAdapter) HeedPauses() { o.w.heedPauses() }
 
 // Hindrances returns everything that keeps the worker from its work.
-func (o adminAdapter) Hindrances() []control.Hindrance {
-	return append(o.w.hindrances(), o.w.moduleAndCodeDiffer()...)
-}
+func (o adminAdapter) Hindrances() []control.Hindrance { return o.w.hindrances() }
 
 // Full reports whether the next transaction has no room for changes. They share the reserve for delayed messages, which answers cannot fill.
 func (o adminAdapter) Full() bool { return o.w.next.fullForDue() }

@@ -33,8 +33,6 @@ import (
 // currentModule holds the module that runs. Any goroutine may read it; only the loop changes it.
 type currentModule struct {
 	now atomic.Pointer[usedModule]
-	// differences are those that watchDeclarations found last. Only the loop touches them.
-	differences moduleDifferences
 }
 
 type usedModule struct {

@@ -76,6 +76,7 @@ type loop struct {
 	spare            spareInquiry
 	readWaitReason   string            // what reading waits for, as watchReading saw it last
 	loginFailure     string            // why a log-in has no token, as watchLogins saw it last
+	differences      moduleDifferences // as watchDeclarations saw them last
 	canaryLines      failures.Warnings // limits the log lines about failed canary calls
 	now              time.Time
 	housekeeping     housekeeping
@@ -173,6 +174,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.unready("not a member of the group yet")
 	w.events.Add(control.Event{Type: control.EventJoined})
 	w.background.run(func() { w.discoveries.Watch(running, w.config.LookEvery) })
+	w.background.run(func() { w.watchDeclarations(running) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
 	w.background.run(func() { w.committer.Run(w.background.done) })
