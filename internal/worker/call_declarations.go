@@ -50,7 +50,8 @@ func (w *runningWorker) watchDeclarations(ctx context.Context) {
 		if !maps.Equal(found, known) {
 			w.background.post(func() { w.differences = found })
 		}
-		switch compared, known = m, found; {
+		compared, known = m, found
+		switch {
 		case !complete:
 			failed++
 			next = time.Now().Add(backoff.After(failed, compareSoon, compareEvery))
@@ -79,7 +80,8 @@ func (w *runningWorker) compareDeclarations(ctx context.Context, m *module.Modul
 		if text == "" {
 			continue
 		}
-		if found[e.Functions] = text; text != known[e.Functions] {
+		found[e.Functions] = text
+		if text != known[e.Functions] {
 			w.log.Warn("module and code differ", "endpoint", e.Functions.String(), "differences", text, "advice", finishDeployment)
 		}
 	}

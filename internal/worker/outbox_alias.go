@@ -31,7 +31,11 @@ func (w *runningWorker) findAliases(ctx context.Context) map[protocol.TypeName]b
 	var asking sync.WaitGroup
 	for i, d := range w.destinations {
 		if d.egress != nil && d.egress.OtherCluster != nil {
-			asking.Go(func() { found[i] = w.isAlias(ctx, d) })
+			asking.Add(1)
+			w.background.run(func() {
+				defer asking.Done()
+				found[i] = w.isAlias(ctx, d)
+			})
 		}
 	}
 	asking.Wait()
