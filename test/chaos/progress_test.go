@@ -52,14 +52,13 @@ func TestEverySeedGivesAWorkerEachIsolatedFaultTwiceOnThreeBrokers(t *testing.T)
 		s, runs := suite{options: o, faults: catalogue}, map[string]int{}
 		for _, b := range batches(o) {
 			for n := b.from; n < b.to && b.kind.brokers > 1; n++ {
-				if p := s.plan(n, b.kind); !p.embedded() {
-					runs[p.Faults[len(p.Faults)-1].Kind]++
-				}
+				p := s.plan(n, b.kind)
+				runs[p.Fleet+p.Faults[len(p.Faults)-1].Kind]++
 			}
 		}
 		for _, f := range isolatedFaults {
-			if runs[f.name] < 2 {
-				t.Errorf("the suite from seed %d has %s in %d runs", seed, f.name, runs[f.name])
+			if n := runs[fleetCommand+f.name]; n < 2 {
+				t.Errorf("the suite from seed %d has %s in %d runs", seed, f.name, n)
 			}
 		}
 	}
