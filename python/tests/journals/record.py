@@ -1,5 +1,6 @@
 """Records the stories that have no file yet, with released packages. README.md has the command."""
 
+import json
 import sys
 from bisect import bisect_left
 from functools import partial
@@ -222,10 +223,21 @@ def full(r: Recorder) -> None:
     r.call("One more byte, and the run fails.", r.find_limit("refund", '"failed"', "The largest result of a compensation."))
 
 
+def errors(r: Recorder) -> None:
+    r.call("The start.", START)
+    r.release = REFERENCE
+    for name in ("second", "first"):
+        declined = json.dumps({"reason": name, "raised": {"classes": ["journals.workflows:Declined"]}})
+        r.call(f"The {name} call fails with a subclass of Failed.", failure(r.sent(name))._replace(text=declined))
+    r.call("The format decides which except catches a Cancel.", CANCEL)
+    too_large = r.find_limit("large", "refund", "The largest result after which both steps of a fan-out begin.")
+    r.try_out("One more byte, and the second step is refused. Format 2 takes the first step back.", too_large)
+
+
 def main(format_1: str, reference: str) -> None:
-    scripts = [steps, attempts, branches, limits, compensation, cancels, restart, queue, inbox, revert, full]
+    scripts = [steps, attempts, branches, limits, compensation, cancels, restart, queue, inbox, revert, full, errors]
     stories = [(each.__name__, each, REFERENCE) for each in scripts]
-    stories += [(f"{each.__name__}-format-1", each, FORMAT_1) for each in (steps, compensation, restart, inbox, upgrade, full)]
+    stories += [(f"{each.__name__}-format-1", each, FORMAT_1) for each in (steps, compensation, restart, inbox, upgrade, full, errors)]
     factory, tests = "journals.workflows:app_of", Path(__file__).parents[1]
     with remote.serve(factory, Path(format_1), tests) as old, remote.serve(factory, Path(reference), tests) as new:
         for name, script, release in stories:

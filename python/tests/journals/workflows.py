@@ -3,6 +3,7 @@
 Each release imports this file, so it uses public names only. Stored failures name this module.
 """
 
+from asyncio import CancelledError
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
@@ -182,6 +183,24 @@ async def full(wf: Workflow, start: Start, work: Any) -> None:
     try:
         await wf.gather(load())
         await ask(wf, "next")
+    except Failed:
+        await ask(wf, "refund")
+
+
+async def errors(wf: Workflow, start: Start, work: Any) -> None:
+    try:
+        await wf.gather(ask(wf, "first"), ask(wf, "second"))
+    except Failed as error:
+        wf.publish("caught", f"{type(error).__name__}: {error}")
+    try:
+        await wf.sleep(HOUR)
+    except CancelledError:
+        wf.publish("caught", "CancelledError")
+    except Cancelled:
+        wf.publish("caught", "Cancelled")
+    try:
+        await ask(wf, "large")
+        await wf.gather(ask(wf, "room"), ask(wf, "car"))
     except Failed:
         await ask(wf, "refund")
 
