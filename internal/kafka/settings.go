@@ -95,6 +95,9 @@ func (s Settings) With(opts ...kgo.Opt) Settings {
 // LogSilentBrokers has the clients of the cluster log when a broker stops answering them.
 func (s Settings) LogSilentBrokers(log *slog.Logger) { s.dialed.LogTo(log) }
 
+// SilentBrokers returns a sentence for each broker that does not answer the clients of the cluster.
+func (s Settings) SilentBrokers() []string { return s.dialed.Silent() }
+
 // Brokers returns the bootstrap addresses.
 func (s Settings) Brokers() []string { return slices.Clone(s.brokers) }
 

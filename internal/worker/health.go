@@ -178,6 +178,9 @@ func (w *runningWorker) watchCommits() {
 		if len(reasons) == 0 && refused != "" {
 			reasons = []string{refused}
 		}
+		if tx != nil { // a silent broker does not make a long restore a stall
+			reasons = append(reasons, w.clients.settings.SilentBrokers()...)
+		}
 		w.background.post(func() {
 			w.stall.Found(append(reasons, w.quotas.StallReasons(waits)...), err, w.committing == nil && !w.next.any())
 		})

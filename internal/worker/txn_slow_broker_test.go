@@ -115,6 +115,51 @@ func TestAWorkerStartsBesideASilentBroker(t *testing.T) {
 	})
 }
 
+func TestCoordinatorsAreFoundBesideASilentBroker(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l, lag := lagLab(t, "")
+		lag.Set(memnet.Silent)
+		for i := range 40 {
+			name, brokers := fmt.Sprint("name-", i), l.running().group.Cluster
+			if l.brokers[l.cluster.CoordinatorFor(name)] == lag.Address {
+				continue
+			}
+			_, ofID := brokers.Status(t.Context(), name)
+			if _, ofGroup := brokers.OffsetMetadata(t.Context(), name); ofID != nil || ofGroup != nil {
+				t.Fatal(ofID, ofGroup)
+			}
+		}
+	})
+}
+
+func TestASilentLeaderIsNamed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l, lag := lagLab(t, "", "out")
+		lag.Set(memnet.Silent)
+		l.put("in", 0, "K", "a")
+		time.Sleep(patience)
+		l.stopped("no transaction is committed", lag.Address)
+		lag.Set(0)
+		time.Sleep(3 * patience)
+		l.expect("K", "1:a")
+		l.recovers()
+	})
+}
+
+func TestAStartDoesNotWaitForTheLeaderOfAnUnknownTopic(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l, lag := lagLab(t, "", "out")
+		l.describeCommits()
+		l.kill()
+		l.cluster.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { // it answers probes, and no ListOffsets
+			l.cluster.KeepControl()
+			return nil, nil, l.brokers[l.cluster.CurrentNode()] == lag.Address
+		})
+		l.start()
+		l.says("continuing under another transactional id")
+	})
+}
+
 func TestASlowLeaderSlowsCommitsInProportion(t *testing.T) {
 	for _, delay := range []time.Duration{1200 * time.Millisecond, 3500 * time.Millisecond} {
 		virtual.Subtest(t, delay.String(), func(t *testing.T) {

@@ -226,7 +226,7 @@ func (g *Group) offsets(ctx context.Context, partitions []module.TopicPartition,
 	asked := g.fetchOf(partitions)
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.RequireStable, r.Groups = requireStable, []kmsg.OffsetFetchRequestGroup{asked}
-	response, err := r.RequestWith(ctx, g.Cluster.Requests)
+	response, err := g.Cluster.admin.offsetFetch(ctx, r)
 	if err != nil {
 		return nil, false, fmt.Errorf("fetch the offsets of group %s: %w", g.Name, err)
 	}

@@ -34,6 +34,12 @@ type Open struct {
 	Unanswered   []PartitionError // anything may be open on these partitions
 }
 
+// Add takes in the result of a search on other partitions.
+func (o *Open) Add(more Open) {
+	o.Transactions, o.Denied = append(o.Transactions, more.Transactions...), append(o.Denied, more.Denied...)
+	o.Unanswered = append(o.Unanswered, more.Unanswered...)
+}
+
 // Err returns the error of the first partition that gave no answer, or nil.
 func (o Open) Err() error {
 	if len(o.Unanswered) == 0 {
@@ -129,8 +135,7 @@ func (c *Client) search(logs []Log, ask func(*search)) (all Open) {
 	}
 	_ = group.Wait() // the errors are in the searches
 	for _, s := range leaders {
-		all.Transactions, all.Denied = append(all.Transactions, s.Transactions...), append(all.Denied, s.Denied...)
-		all.Unanswered = append(all.Unanswered, s.Unanswered...)
+		all.Add(s.Open)
 	}
 	return all
 }
@@ -265,7 +270,7 @@ func (c *Client) OffsetsPending(ctx context.Context, group string, topics []kmsg
 	asked, r := kmsg.NewOffsetFetchRequestGroup(), kmsg.NewPtrOffsetFetchRequest()
 	asked.Group, asked.Topics = group, topics
 	r.RequireStable, r.Groups = true, []kmsg.OffsetFetchRequestGroup{asked}
-	answer, err := r.RequestWith(ctx, c.Requests)
+	answer, err := c.admin.offsetFetch(ctx, r)
 	if err != nil {
 		return false, fmt.Errorf("fetch the offsets of group %s: %w", group, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -54,6 +55,18 @@ func (b *Brokers) LogTo(log *slog.Logger) {
 	b.log = log
 }
 
+// Silent returns a sentence for each silent broker that clients have lately tried to reach.
+func (b *Brokers) Silent() (sentences []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, address := range slices.Sorted(maps.Keys(b.all)) {
+		if one := b.all[address]; one.silent && time.Since(one.probed) < time.Minute {
+			sentences = append(sentences, fmt.Sprintf("the broker at %s %v", address, ErrSilent))
+		}
+	}
+	return sentences
+}
+
 func (b *Brokers) at(address string) *broker {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -68,11 +81,12 @@ type broker struct {
 	*Brokers
 	address string
 
-	answered time.Time     // when the broker last answered a lookup
-	latency  time.Duration // of its lookups; rises at once, and halves with each quicker answer
-	silent   bool
-	probed   time.Time     // when its last probe began
-	verdict  chan struct{} // closed when the running comparison is over; nil if none runs
+	answered   time.Time     // when the broker last answered a lookup
+	latency    time.Duration // of its lookups; rises at once, and halves with each quicker answer
+	connecting time.Duration // from the last dial to its first answer; slow DNS or TLS does not show in latency
+	silent     bool
+	probed     time.Time     // when its last probe began
+	verdict    chan struct{} // closed when the running comparison is over; nil if none runs
 }
 
 func (b *broker) noteAnswer(took time.Duration) {
@@ -81,11 +95,17 @@ func (b *broker) noteAnswer(took time.Duration) {
 	b.answered, b.latency = time.Now(), max(took, b.latency/2)
 }
 
+func (b *broker) noteConnection(took time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.connecting = took
+}
+
 // patience returns the time after which a lookup or a dial is overdue.
 func (b *broker) patience() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return leastPatience + slack*b.latency
+	return leastPatience + slack*max(b.latency, b.connecting)
 }
 
 // stillSilent reports at once whether the broker is known to be silent. If so, it sees to a new
@@ -145,7 +165,7 @@ func (b *broker) compare(d *dialer, probing context.Context, witnesses []*broker
 	defer b.mu.Unlock()
 	if probing.Err() == nil {
 		b.silent = true
-		b.log.Warn("a broker does not answer, while others do: only the work that needs this broker waits for it", "broker", b.address)
+		b.log.Warn("a broker does not answer, while others do: check its listener, and the network to it", "broker", b.address)
 	}
 	close(b.verdict)
 	b.verdict = nil
@@ -162,7 +182,7 @@ func (b *broker) startProbe(d *dialer) context.Context {
 	go func() {
 		err := d.probe(probing, b.address)
 		if err == nil {
-			b.noteAnswer(time.Since(began))
+			b.noteConnection(time.Since(began))
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()

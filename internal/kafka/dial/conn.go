@@ -40,6 +40,7 @@ type conn struct {
 	pending []request   // the requests without a response, the oldest first
 	since   time.Time   // since when the oldest of them is first in line
 	overdue *time.Timer // runs while that request is a lookup
+	dialed  time.Time   // when the dial began; zero after the first response
 	closed  error       // why the connection is closed
 }
 
@@ -48,8 +49,8 @@ type request struct {
 	sent     time.Time
 }
 
-func newConn(inner net.Conn, d *dialer, to *broker) *conn {
-	c := &conn{Conn: inner, dialer: d, broker: to}
+func newConn(inner net.Conn, d *dialer, to *broker, dialed time.Time) *conn {
+	c := &conn{Conn: inner, dialer: d, broker: to, dialed: dialed}
 	c.changed.L = &c.mu
 	c.overdue = time.AfterFunc(time.Hour, c.giveUpIfSilent)
 	c.overdue.Stop()
@@ -94,6 +95,10 @@ func (c *conn) answered() {
 	defer c.mu.Unlock()
 	if len(c.pending) == 0 {
 		return
+	}
+	if !c.dialed.IsZero() {
+		c.broker.noteConnection(time.Since(c.dialed))
+		c.dialed = time.Time{}
 	}
 	if c.pending[0].isLookup {
 		c.broker.noteAnswer(time.Since(c.since))

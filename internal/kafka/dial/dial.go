@@ -17,6 +17,7 @@ package dial
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -79,10 +80,11 @@ func (d *dialer) dial(ctx context.Context, _, address string) (net.Conn, error) 
 			giveUp()
 		}
 	}).Stop()
+	began := time.Now()
 	c, err := d.connect(dialing, address)
 	switch {
 	case err == nil:
-		return newConn(c, d, to), nil
+		return newConn(c, d, to, began), nil
 	case dialing.Err() != nil && ctx.Err() == nil:
 		return nil, silentError("dial", address)
 	}
@@ -109,8 +111,11 @@ func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) 
 	return secure, nil
 }
 
+// ErrSilent is the error of a dial or a lookup that was given up early.
+var ErrSilent = errors.New("does not answer, while others do")
+
 // silentError wraps the time-out that the client would have got later, so the client retries as usual.
 func silentError(operation, address string) error {
 	timeout := &net.OpError{Op: operation, Net: "tcp", Err: os.ErrDeadlineExceeded}
-	return fmt.Errorf("the broker at %s does not answer, while others do: %w", address, timeout)
+	return fmt.Errorf("the broker at %s %w: %w", address, ErrSilent, timeout)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -125,6 +126,24 @@ func TestAbandonedLookupsDoNotPileUpAtASlowBroker(t *testing.T) {
 		}
 		if took, err := lookUp(t.Context(), client.Broker(0)); took > 9*time.Second || err != nil {
 			t.Errorf("the next lookup took %v: %v", took, err)
+		}
+	})
+}
+
+func TestABrokerThatIsSlowToConnectIsNotGivenUpTwice(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		seeds := brokers(t, 2)
+		client := open(t, seeds, func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == seeds[0] && !backoff.Sleep(ctx, 4*time.Second) {
+				return nil, ctx.Err()
+			}
+			return memnet.Dial(ctx, network, address)
+		})
+		for range 20 {
+			client.Broker(0).RetriableRequest(t.Context(), kmsg.NewPtrMetadataRequest())
+		}
+		if _, err := kmsg.NewPtrFetchRequest().RequestWith(t.Context(), client.Broker(0)); err != nil { // fetches have a connection of their own
+			t.Error(err)
 		}
 	})
 }

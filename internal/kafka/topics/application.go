@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	brokers "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -76,7 +76,7 @@ func relatives(ctx context.Context, cl *kgo.Client, all *cluster, m *module.Modu
 		if _, mailbox := all.topics[Mailbox(id)]; !is || !mailbox || len(read) == 0 {
 			continue
 		}
-		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, id)
+		offsets, err := brokers.NewAdmin(cl).FetchOffsets(ctx, id)
 		if err == nil && !slices.ContainsFunc(read, func(topic string) bool { return len(offsets[topic]) == 0 }) {
 			ids = append(ids, id)
 		}

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	brokers "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -19,7 +19,7 @@ import (
 // an offset of each source partition before it reads on. Topics of other clusters, and such that were never read, are not
 // among them.
 func Discover(ctx context.Context, cl *kgo.Client, m *module.Module) (*module.Module, error) {
-	offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, m.Application.ID)
+	offsets, err := brokers.NewAdmin(cl).FetchOffsets(ctx, m.Application.ID)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // some brokers know no group that has no offsets
 		return nil, fmt.Errorf("find the ingress topics by the offsets of group %s: %w", m.Application.ID, err)
 	}

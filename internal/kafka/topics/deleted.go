@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	brokers "github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -105,7 +106,7 @@ func (p *Plan) HasRun(ctx context.Context, cl *kgo.Client) (evidence string) {
 			}
 		}
 	}
-	offsets, _ := admin.FetchOffsets(ctx, p.ApplicationID)
+	offsets, _ := brokers.NewAdmin(cl).FetchOffsets(ctx, p.ApplicationID)
 	for _, o := range offsets.Sorted() {
 		if CommittedByWorker(o.Metadata) {
 			return "workers have committed offsets of group " + p.ApplicationID

@@ -61,7 +61,9 @@ func (f *Finisher) tryFence(ctx context.Context, id string, scope Scope) error {
 		return nil
 	case isReleased(s):
 	case s.Ended(), isWritingMarkers(s):
-		if err := f.finish(ctx, s, f.search(ctx, scope.of(s))); err != nil {
+		scope = scope.of(s)
+		scope.urgent = f.InUse(id) // a sender can go on under another id
+		if err := f.finish(ctx, s, f.search(ctx, scope)); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnfinished, err)
 		}
 	default:

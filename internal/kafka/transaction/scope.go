@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,7 @@ import (
 type Scope struct {
 	Prefix string // of the names of the topics
 
+	urgent bool     // work waits for the search, so brokers that lead only unknown topics get little time
 	topics []string // if an earlier search has found nothing on all other topics
 
 	// A producer knows the partitions of its own transaction, each with the offset of its last record there, or 0.
@@ -60,10 +62,36 @@ func (found findings) mayHoldOffsets(s cluster.Status) bool {
 // application's. Nothing proves that another process has not written there, but it is no cause for alarm.
 var errUnknownTopic = errors.New("this worker does not write to that topic")
 
+// knows reports whether a topic is known to be one that the application writes to.
+func (f *Finisher) knows(topic string) bool {
+	_, written := f.written.Load(topic)
+	return written || topic == topics.OffsetsTopic || strings.HasPrefix(topic, f.group+"-")
+}
+
+// strangerTimeout is how long an urgent search waits for a broker that leads only unknown topics.
+const strangerTimeout = 3 * time.Second
+
+// openOn asks the leaders of logs for their open transactions.
+func (f *Finisher) openOn(ctx context.Context, logs []cluster.Log, urgent bool) cluster.Open {
+	needed := map[int32]bool{}
+	for _, l := range logs {
+		needed[l.Leader] = needed[l.Leader] || !urgent || f.knows(l.Topic)
+	}
+	byNeed := map[bool][]cluster.Log{}
+	for _, l := range logs {
+		byNeed[needed[l.Leader]] = append(byNeed[needed[l.Leader]], l)
+	}
+	open := f.cluster.OpenNow(ctx, byNeed[true])
+	ctx, cancel := context.WithTimeout(ctx, strangerTimeout)
+	defer cancel()
+	open.Add(f.cluster.OpenNow(ctx, byNeed[false]))
+	return open
+}
+
 // noAnswer returns the error of a partition without an answer, if possible of one of the application's.
 func (f *Finisher) noAnswer(open cluster.Open) error {
 	for _, at := range open.Unanswered {
-		if _, written := f.written.Load(at.Topic); written || at.Topic == topics.OffsetsTopic || strings.HasPrefix(at.Topic, f.group+"-") {
+		if f.knows(at.Topic) {
 			return at
 		}
 	}
@@ -108,7 +136,7 @@ func (f *Finisher) search(ctx context.Context, scope Scope) (found findings) {
 			logs = append(logs, l)
 		}
 	}
-	found.Open = f.cluster.OpenNow(ctx, logs)
+	found.Open = f.openOn(ctx, logs, scope.urgent)
 	found.err = f.noAnswer(found.Open)
 	if found.err == nil && (len(offsets) == 0 || slices.Contains(found.Denied, topics.OffsetsTopic)) {
 		var asked []kmsg.OffsetFetchRequestGroupTopic
