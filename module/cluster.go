@@ -18,8 +18,7 @@ import (
 //	the address of an egress         without a Kafka ingress; beside --brokers only if it has the key application
 //
 // An ingress or egress without an address, or with that of the application's cluster, belongs there; any other address is
-// another cluster. Addresses are compared as sets of host:port, without a look at the network. A worker finds out at its
-// start whether the address of an egress is only another name of its own cluster.
+// another cluster. Addresses are compared as sets of host:port, without a look at the network.
 //
 // --brokers that name an address of the module mean that cluster and no other. Brokers that the module names nowhere are
 // the application's cluster under the addresses of where the worker runs: they stand in place of its address in the

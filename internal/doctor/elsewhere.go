@@ -110,10 +110,6 @@ func otherClusters(f *Facts) []verdict {
 		case len(e.Missing) > 0:
 			list = append(list, warning("create them there; until then only this ingress or egress waits", "topics are missing on %s: %s",
 				at, strings.Join(e.Missing, ", ")).of(e.Name))
-		case e.ClusterID != "" && e.ClusterID == f.ClusterID && strings.HasPrefix(e.Name, "egress"):
-			list = append(list, warning("give it the same address as the brokers of the application",
-				"%s has the id of the application's cluster; a worker writes there exactly once only if it finds its own topics there at its start, "+
-					"with the same log-in", at).of(e.Name))
 		case e.ClusterID != "" && e.ClusterID == f.ClusterID:
 			list = append(list, warning("give it the same address as the brokers of the application",
 				"%s is the cluster of the application under another address, and is treated as another cluster", at).of(e.Name))

@@ -40,6 +40,8 @@ func (w *Worker) findDestinations() (all []destination, err error) {
 				return nil, fmt.Errorf("egress %s: %w", e.ID, err)
 			}
 			settings = settings.LogIn(w.given.renewPasswordOnRefusal(kafka.LoginOfEgress(m, e), e.ID.String())).With(w.clients.options...)
+			w.log.Info("egress writes to another cluster: at least once, after the commit",
+				"egress", e.ID.String(), "brokers", e.OtherCluster, "id_header", outbox.HeaderID)
 		}
 		all = append(all, destination{egress: e, settings: settings})
 	}

@@ -52,9 +52,7 @@ func everyMetricIsShown(l *lab) {
 	l.start(application("brokers: 127.0.0.1:"+port), endpoint(l.fn("f"), l.url(), canary),
 		endpoint(l.fn("g"), l.url(), threeAttempts...),
 		ingress(l.ns+"/in", route{l.in(), []string{l.f()}}), egress("conformance/out"),
-		// With security properties of its own, the egress stays out of the transaction.
-		far.Replace(document("io.statefun.kafka.v1/egress", "id: far/out", "address: BROKER", "properties: [{security.protocol: PLAINTEXT}]")),
-		far.Replace(ingress("far/in", route{second, []string{l.f()}})),
+		far.Replace(egress("far/out")), far.Replace(ingress("far/in", route{second, []string{l.f()}})),
 		"kind: statefun-kafka.v1/registry\nspec: {url: \"http://registry.invalid\"}\n") // nobody asks it
 	l.produce(&kgo.Record{Topic: l.in(), Value: []byte("no key")}, &kgo.Record{Topic: second, Key: []byte("x"), Value: []byte("from afar")})
 	l.send("x", "one")
