@@ -79,7 +79,7 @@ func (p *Producer) AwaitMarkers(ctx context.Context) error {
 	for tries, began := 1, time.Now(); ; tries++ {
 		err := p.lookAtRecords(ctx)
 		overdue := time.Since(began) > markersPatience
-		if overdue && errors.Is(err, errNoMarker) {
+		if overdue && (errors.Is(err, errNoMarker) || errors.Is(err, cluster.ErrNotStable)) {
 			err = p.Finisher.lookAtRest(ctx, p.lookAtRecords, p.ID)
 		}
 		if err == nil {
@@ -102,7 +102,7 @@ var errNoMarker = errors.New("has no marker yet")
 
 // isDelay reports whether an error only says that a broker has not done its part yet. A new producer would wait for the same broker.
 func isDelay(err error) bool {
-	return dial.TimedOut(err) || isBusy(err) || errors.Is(err, cluster.ErrNotStable)
+	return dial.TimedOut(err) || isBusy(err)
 }
 
 // lookAtRecords returns nil if the leaders say that the markers behind the producer's records are written.
