@@ -21,6 +21,13 @@ func (r remains) Intact(_ context.Context, _ string, _ int32, from, _ int64) (bo
 
 func (r remains) Count(context.Context, string, int32, int64) (int64, error) { return r.rows, nil }
 
+func (remains) HidesOffsets(context.Context) (bool, error) { return false, nil }
+
+// hiding is such a log on a broker that hides offsets.
+type hiding struct{ remains }
+
+func (hiding) HidesOffsets(context.Context) (bool, error) { return true, nil }
+
 func TestAFollowerWhoseTombstonesMayBeGoneIsTooOld(t *testing.T) {
 	records := []*kgo.Record{record(10, "a", "1"), record(11, "a", "2"), record(19, "a", "3")}
 	for name, c := range map[string]struct {
@@ -32,9 +39,12 @@ func TestAFollowerWhoseTombstonesMayBeGoneIsTooOld(t *testing.T) {
 		"an aborted transaction":       {state.Position{Offset: 10}, remains{from: 10}, nil},
 		"compacted before the records": {state.Position{Offset: 9}, remains{from: 10}, ErrOutdated},
 		"compacted between them":       {state.Position{Offset: 10}, remains{from: 19}, ErrOutdated},
+		"a recent copy":                {state.Position{Offset: 10, CaughtUpAt: time.Now()}, remains{from: 19}, ErrOutdated},
+		"hidden from a recent copy":    {state.Position{Offset: 10, CaughtUpAt: time.Now()}, hiding{remains{from: 19}}, nil},
+		"hidden from an old copy":      {state.Position{Offset: 10}, hiding{remains{from: 19}}, ErrOutdated},
 		"a read from the start":        {state.Position{Offset: 9, Fill: state.Fill{Began: noon}}, nil, nil},
 	} {
-		if err := CheckTail(t.Context(), c.log, c.at, records); !errors.Is(err, c.want) {
+		if err := CheckTail(t.Context(), c.log, c.at, records, time.Hour); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -38,7 +38,8 @@
 // the log itself has to show that a copy is whole:
 //
 //   - Compaction removes tombstones, and a copy that misses one keeps a deleted row. A copy is therefore
-//     continued only while the log has every offset behind its position (CheckTail).
+//     continued only while the log has every offset behind its position (CheckTail). Redpanda hides
+//     some offsets, so there a copy is also continued if no tombstone can have expired since it caught up.
 //   - A read from the start has to pass compacted ranges. It misses a tombstone only if Kafka removes a
 //     row that was read, and then that row's tombstone, during the read (CheckFill).
 //   - Retention and DeleteRecords remove the start of the log (LacksStart).

@@ -118,6 +118,7 @@ func TestARunningWorkerReportsChangedTopics(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newLab(t, setting{partitions: 1}, echo)
 		l.up()
+		l.alterTopic("app-changelog", "retention.ms", "1000000") // harmless while it is only compacted
 		for _, c := range [][4]string{
 			{"app-changelog", "cleanup.policy", "delete", "compact"}, {"app-mailbox", "cleanup.policy", "compact", "delete"},
 			{"app-mailbox", "retention.ms", "604800000", "-1"},
@@ -149,7 +150,9 @@ func TestALaterTopicDoesNotVouchForTheChangelog(t *testing.T) {
 		l.up()
 		l.admin.DeleteRecords(t.Context(), ends.Offsets())
 		empty := l.beside("w2")
-		empty.refused("lacks the application's first rows") // as a standby
+		empty.start()
+		empty.reports("the standby cannot be filled", "lacks the application's first rows")
+		empty.stop()
 		l.stop()
 		for range 2 {
 			empty.refused("lacks the application's first rows")
@@ -249,4 +252,64 @@ func TestADamagedStoreStaysIfTheChangelogIsNotWhole(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnRedpandaOnlyCompactionOutdatesACopy(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1, version: "3.9"}, echo)
+		redpanda := l.behindRedpanda()
+		l.change = func(c *Config) { c.Brokers, c.Module.Application.StandbyReplicas = []string{redpanda.Addr()}, 1 }
+		l.up()
+		standby := l.beside("w2")
+		replies, sent := []string{"1:a", "2:a", "3:a", "4:a", "5:a", "6:a"}, 0
+		send := func() {
+			sent++
+			l.put("in", 0, "K", "a")
+			l.expect("K", replies[:sent]...)
+			l.settled()
+		}
+		for _, compacted := range []bool{false, false, true} {
+			send()
+			if compacted {
+				redpanda.Compact("app-changelog", 0)
+			}
+			standby.up()
+			send()
+			end := l.running().store.Positions()[0].Offset
+			standby.until("the standby has caught up", func() bool { return standby.running().store.Positions()[0].Offset >= end })
+			standby.stop()
+			if dropped := standby.said.has("dropped and restored"); dropped != compacted {
+				t.Fatalf("after %d records: dropped is %v, and compacted is %v", sent, dropped, compacted)
+			}
+		}
+	})
+}
+
+func TestAnOldCopyStaysAfterAnUncleanElection(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		r := newReplicasOn(t, 1, 1, echo)
+		r.up()
+		r.settled()
+		replica := r.follower("app-changelog", 0)
+		r.expect("K", r.send("a", 1, 1)...)
+		r.stop()
+		r.elect("app-changelog", 0, replica)
+		other := r.beside("w2")
+		change := other.change
+		other.change = func(c *Config) {
+			change(c)
+			c.AcceptOffsetReset = true
+		}
+		other.up()
+		for _, id := range []string{"A", "B", "C"} { // the log grows past the copy
+			other.put("in", 0, id, "r")
+			other.expect(id, "1:r")
+		}
+		r.up()
+		r.alterTopic("app-changelog", "delete.retention.ms", "1000")
+		time.Sleep(11 * time.Second) // two looks
+		if r.owns(0) || len(r.running().store.Positions()) != 1 {
+			t.Error("the copy with the lost rows is in use or gone")
+		}
+	})
 }

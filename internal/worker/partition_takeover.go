@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -257,6 +258,7 @@ func (s *standbys) run(ctx context.Context, ids []int32, lag func(int32, int64),
 	if err == nil {
 		return
 	}
+	atStart = atStart && !errors.Is(err, takeover.ErrCannotFill)
 	s.background.post(func() {
 		if ctx.Err() == nil && s.shutdown.survives(err, atStart) && len(ids) == 1 {
 			s.stops.Stop(health.Standby(ids[0]), err, time.Now())

@@ -26,8 +26,8 @@ func (r *resources) openOrReplaceStore(ctx context.Context, log *slog.Logger) (*
 			return nil, fmt.Errorf("%w; it is unknown whether the changelog can replace it: %w", damage, err)
 		}
 		if why != "" {
-			return nil, wording.Errorf("%w. It may be the last copy of the state, because %s. Run statefun-kafka recover with the folders of all workers, "+
-				"or restore a backup. To go on with what the changelog has, start with %s", damage, why, wording.AcceptOffsetReset)
+			return nil, wording.Errorf("%w. It may be the last copy of the state, because %s. Run statefun-kafka recover with the folders of the other workers "+
+				"and without this damaged one, or restore a backup. To go on with what the changelog has, start with %s", damage, why, wording.AcceptOffsetReset)
 		}
 	}
 	dir, err := state.SetDamagedAside(r.config.storeOptions(r.clusterID))

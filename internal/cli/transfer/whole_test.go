@@ -79,3 +79,17 @@ func TestRecoverDoesNotJoinAFolderWithACompactedRest(t *testing.T) {
 		f.prints(clitest.ExitOK, "recover", "--state-dir", old, "--state-dir", f.disks)
 	})
 }
+
+func TestAnImportDoesNotMakeALostChangelogWhole(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		f := newFlock(t)
+		f.round(4)
+		path := filepath.Join(t.TempDir(), "states.jsonl")
+		f.prints(clitest.ExitOK, "state", "export", path)
+		admin := kadm.NewClient(f.client)
+		ends, _ := admin.ListEndOffsets(t.Context(), "app-changelog")
+		admin.DeleteRecords(t.Context(), ends.Offsets())
+		f.prints(clitest.ExitOK, "state", "import", path)
+		clitest.Has(t, f.prints(clitest.ExitFailure, "backup", path+".gz"), "lacks the application's first rows")
+	})
+}

@@ -66,7 +66,8 @@ func (c *Client) SkipEmpty(ctx context.Context, topic string, partition int32, f
 }
 
 // HasMarker reports whether a marker of a producer follows one of its records, so that the transaction
-// of that record has ended.
+// of that record has ended. It fails while the log ends in a hidden fence, because an empty answer
+// proves nothing. A record or a marker follows each fence, so the caller can ask again.
 func (c *Client) HasMarker(ctx context.Context, topic string, partition int32, producer, record int64) (bool, error) {
 	for offset := record + 1; ; {
 		s, err := c.stepFrom(ctx, topic, partition, offset, readUncommitted)
@@ -87,15 +88,20 @@ func (c *Client) HasMarker(ctx context.Context, topic string, partition int32, p
 }
 
 // OnlyControlRecords reports whether each offset below an end has a control record. An offset without
-// any record does not count, because compaction may have removed a record there.
+// any record counts only as a fence, because compaction may have removed a record there.
 func (c *Client) OnlyControlRecords(ctx context.Context, topic string, partition int32, end int64) (bool, error) {
 	for offset := range end {
 		s, err := c.stepFrom(ctx, topic, partition, offset, readUncommitted)
 		if err != nil {
 			return false, fmt.Errorf("read %s partition %d from offset %d: %w", topic, partition, offset, err)
 		}
-		if len(s.Records) == 0 || s.Records[0].Offset != offset || !s.Records[0].Attrs.IsControl() {
-			return false, nil
+		shown := len(s.Records) > 0 && s.Records[0].Offset == offset
+		control := shown && s.Records[0].Attrs.IsControl()
+		if !shown {
+			control, err = c.isFence(ctx, topic, partition, offset, nil)
+		}
+		if err != nil || !control {
+			return false, err
 		}
 	}
 	return true, nil

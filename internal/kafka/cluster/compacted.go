@@ -15,9 +15,10 @@ import (
 const surveyBytes = 1 << 20
 
 // Intact reports whether the leader shows a record at each offset from one up to another, which is left
-// out. Aborted records and markers count, so only compaction makes the answer false.
+// out. Aborted records, markers and recognized fences count.
 func (c *Client) Intact(ctx context.Context, topic string, partition int32, from, to int64) (bool, error) {
 	const lengthEnd = 12 // a batch's length counts the bytes behind its offset and the length itself
+	var last *kmsg.RecordBatch
 	for from < to {
 		batches, err := c.batchesAt(ctx, topic, partition, from)
 		if err != nil {
@@ -26,10 +27,14 @@ func (c *Client) Intact(ctx context.Context, topic string, partition int32, from
 		before := from
 		var b kmsg.RecordBatch
 		for ; from < to && b.ReadFrom(batches) == nil; batches = batches[lengthEnd+b.Length:] { // the last batch may be cut short
-			if b.FirstOffset > from || b.NumRecords <= b.LastOffsetDelta {
-				return false, nil
+			joins := b.FirstOffset <= from
+			if b.FirstOffset == from+1 {
+				joins, err = c.isFence(ctx, topic, partition, from, last)
 			}
-			from = max(from, b.FirstOffset+int64(b.NumRecords))
+			if err != nil || !joins || b.NumRecords <= b.LastOffsetDelta {
+				return false, err
+			}
+			from, last = max(from, b.FirstOffset+int64(b.NumRecords)), new(b)
 		}
 		if from == before {
 			return false, nil

@@ -74,6 +74,7 @@ type TransactionSupport struct {
 	// EndRaisesEpoch says that EndTxn fences the epoch of the transaction, as it does in the second transaction protocol.
 	EndRaisesEpoch bool
 
+	hidesFences  bool // see HidesOffsets
 	takesMarkers bool // WriteTxnMarkers is offered to clients
 	filtersIDs   bool // ListTransactions takes a pattern, as from Kafka 4.1 on
 }
@@ -100,7 +101,8 @@ func (c *Client) TransactionSupport(ctx context.Context) (TransactionSupport, er
 		return slices.ContainsFunc(answer.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() && k.MaxVersion >= version })
 	}
 	support := TransactionSupport{
-		Described: !kafka.IsRedpanda(metadata.Cluster) && knows(kmsg.DescribeProducers, 0) && knows(kmsg.DescribeTransactions, 0) && knows(kmsg.ListTransactions, 0),
+		hidesFences: kafka.IsRedpanda(metadata.Cluster),
+		Described:   !kafka.IsRedpanda(metadata.Cluster) && knows(kmsg.DescribeProducers, 0) && knows(kmsg.DescribeTransactions, 0) && knows(kmsg.ListTransactions, 0),
 		EndRaisesEpoch: knows(kmsg.EndTxn, 5) && slices.ContainsFunc(answer.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == "transaction.version" && f.MaxVersionLevel >= 2
 		}),

@@ -28,6 +28,9 @@ func (p *Plan) Changed(settings map[string]map[string]string) (problems Errors) 
 		if t.Role == RoleChangelog {
 			want.Configs[cleanupPolicy] = "compact"
 		}
+		if t.Role == RoleChangelog && settings[t.Name][cleanupPolicy] == "compact" {
+			continue // retention does not apply to a topic that is only compacted
+		}
 		for _, problem := range p.checkCleanup(want, found{configs: settings[t.Name]}) {
 			if !problem.bearable() || t.Configs[problem.Setting] == "-1" {
 				problems = append(problems, problem)

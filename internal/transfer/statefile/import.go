@@ -153,10 +153,13 @@ func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	i.Writer.Limit(i.report.Changelog, plan.MaxRecordBytes())
 	spans, err := i.Spans(ctx, i.report.Changelog, i.partitions, nil)
 	i.next = map[int32]int64{}
+	deleted := false
 	for p, s := range spans {
+		deleted = deleted || s.From > 0
 		i.replaces, i.next[p] = i.replaces || s.Last >= s.From, max(s.Last+1, 1) // 0 would be no number
 	}
-	if err != nil || !i.anew && i.replaces {
+	// A first row would make a changelog that has lost its records count as whole.
+	if err != nil || !i.anew && (i.replaces || deleted || plan.HasRun(ctx, i.Admin) != "") {
 		return err
 	}
 	first := changelog.First(time.Now())

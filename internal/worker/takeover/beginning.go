@@ -70,9 +70,17 @@ func (f *startFinder) markBeginning(id int32) error {
 	return nil
 }
 
-// keepsStart reports whether a changelog partition that begins at an offset is known to have its first
-// rows. The store may be nil.
-func (e *Env) keepsStart(ctx context.Context, id int32, start int64) (bool, error) {
+// certainty is how sure keepsStart has to be.
+type certainty int
+
+const (
+	proven certainty = iota // needed to wipe a copy
+	likely                  // enough to raise no alarm
+)
+
+// keepsStart reports whether a changelog partition that begins at an offset has its first rows. The
+// store may be nil.
+func (e *Env) keepsStart(ctx context.Context, id int32, start int64, needed certainty) (bool, error) {
 	if start == 0 {
 		return true, nil
 	}
@@ -92,6 +100,8 @@ func (e *Env) keepsStart(ctx context.Context, id int32, start int64) (bool, erro
 		return bytes.Equal(stored, first.Value), err
 	case b.HasStart || b.HasFirst:
 		return start <= b.Offset, nil
+	case needed == proven:
+		return false, nil
 	}
 	return e.predatesIngresses(id, first.Timestamp)
 }
@@ -130,7 +140,7 @@ func (e *Env) Unrestorable(ctx context.Context) (why string, err error) {
 			return "", err
 		}
 		at, known := positions[id]
-		whole, err := e.keepsStart(ctx, id, log.Start)
+		whole, err := e.keepsStart(ctx, id, log.Start, likely) // the store is only set aside
 		switch {
 		case err != nil:
 			return "", err

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
@@ -47,7 +48,7 @@ func (e *Env) positionsIn(ctx context.Context, logs cluster.Bounds, partitions [
 		if known && e.changelogByID().IsOther(before) {
 			rescaled = append(rescaled, id)
 		}
-		if from[id], ends[id], err = e.positionIn(logs, id); err != nil {
+		if from[id], ends[id], err = e.positionIn(ctx, logs, id); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -59,7 +60,7 @@ func (e *Env) positionsIn(ctx context.Context, logs cluster.Bounds, partitions [
 
 // positionIn is the changelog offset at which reading a partition begins, and where its log ends. What the folder has
 // is dropped when reading cannot begin there, but for rows that the changelog has lost: the folder may have the last copy.
-func (e *Env) positionIn(logs cluster.Bounds, id int32) (from, end int64, err error) {
+func (e *Env) positionIn(ctx context.Context, logs cluster.Bounds, id int32) (from, end int64, err error) {
 	log := changelog.Log{TopicID: e.ChangelogID, Generation: e.Plan.Generation(), Began: logs.Began(id)}
 	log.Start, log.End, err = logs.Of(id)
 	if err != nil {
@@ -77,7 +78,10 @@ func (e *Env) positionIn(logs cluster.Bounds, id int32) (from, end int64, err er
 		if err := e.Store.AdoptTopicID(id, log.TopicID); err != nil {
 			return 0, 0, final(err)
 		}
-		return at.Offset, log.End, nil
+		if err = e.resumeFill(ctx, id); errors.Is(err, changelog.ErrOutdated) {
+			return log.Start, log.End, nil
+		}
+		return at.Offset, log.End, err
 	}
 	if log.HasLost(at) && !e.AcceptOffsetReset {
 		return 0, 0, final(e.errChangelogLost(id, log.End, at.Offset))

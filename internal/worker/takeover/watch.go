@@ -104,7 +104,7 @@ func (w *Watch) checkStarts(ctx context.Context, used []int32) (err error) {
 		if at, known := positions[id]; !known || at.Filling() || starts[id] == w.whole[id] {
 			continue
 		}
-		switch whole, err := e.keepsStart(ctx, id, starts[id]); {
+		switch whole, err := e.keepsStart(ctx, id, starts[id], likely); {
 		case err != nil:
 			return err
 		case whole:
@@ -179,7 +179,15 @@ func (e *Env) supersedes(ctx context.Context, id int32, at state.Position) (bool
 	if err != nil || log.Stale(at) != "" || log.End <= at.Offset+1 { // a marker follows the last row
 		return false, err
 	}
-	return e.keepsStart(ctx, id, log.Start)
+	// The log may have grown past the copy again after an unclean election. If the copy's last rows
+	// are newer than its epoch, a whole log looks cut off too, which only keeps the copy.
+	found, err := e.Cluster.Truncations(ctx, e.changelog(), map[int32]cluster.Position{
+		id: {TopicID: at.TopicID, Offset: at.Offset, Epoch: at.LeaderEpoch, Covers: true},
+	})
+	if err != nil || found[id].Cut {
+		return false, err
+	}
+	return e.keepsStart(ctx, id, log.Start, proven)
 }
 
 // carriedOver reports whether a rescale has put the state of a copy into the present changelog, and all

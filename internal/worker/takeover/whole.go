@@ -3,6 +3,7 @@ package takeover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,6 +17,10 @@ import (
 )
 
 // This file proves that a copy is whole, for restores and standbys. Package changelog has the rules.
+
+// ErrCannotFill means that a new standby has found records of the changelog deleted. The worker must go
+// on, even at its start, because it may have the last copies of other partitions.
+var ErrCannotFill = errors.New("the standby cannot be filled")
 
 // settingsTimeout bounds a look at the settings of the topics.
 const settingsTimeout = 3 * time.Second
@@ -39,7 +44,21 @@ func (e *Env) checkTail(ctx context.Context, id int32, records []*kgo.Record) er
 	if err != nil || !known {
 		return final(err)
 	}
-	return e.dropOutdated(ctx, id, changelog.CheckTail(ctx, e.Cluster, at, records))
+	return e.dropOutdated(ctx, id, changelog.CheckTail(ctx, e.Cluster, at, records, e.Plan.Tombstones.LowestSince(at.CaughtUpAt)))
+}
+
+// resumeFill checks an interrupted read from the start before it goes on. If all its rows are still
+// there, the read is as good as one that begins now. With changelog.ErrOutdated the copy is gone.
+func (e *Env) resumeFill(ctx context.Context, id int32) error {
+	at, _, err := e.Store.Position(id)
+	if err != nil || !at.Filling() || changelog.KeepsTombstones(at.Fill.Began, e.Plan.Tombstones.LowestSince(at.Fill.Began)) {
+		return final(err)
+	}
+	at.Fill.Began = time.Now()
+	if err := changelog.CheckFill(ctx, e.Cluster, e.changelog(), id, at, 0); err != nil {
+		return e.dropOutdated(ctx, id, err)
+	}
+	return final(e.Store.Apply([]state.Change{{Partition: id, Position: at}}))
 }
 
 // endFills accepts the copies that were read from the start of the changelog to its end, and have
@@ -47,9 +66,10 @@ func (e *Env) checkTail(ctx context.Context, id int32, records []*kgo.Record) er
 func (e *Env) endFills(ctx context.Context, partitions []int32) error {
 	positions := e.Store.Positions()
 	filled := slices.DeleteFunc(slices.Clone(partitions), func(id int32) bool { return !positions[id].Filling() })
-	if len(filled) > 0 {
-		_, _ = e.lookAtSettings(ctx, filled[0]) // the history allows for a failure, and Watch reports problems
+	if len(filled) == 0 {
+		return nil
 	}
+	_, _ = e.lookAtSettings(ctx, filled[0]) // the history allows for a failure, and Watch reports problems
 	for _, id := range filled {
 		at := positions[id]
 		if err := changelog.CheckFill(ctx, e.Cluster, e.changelog(), id, at, e.Plan.Tombstones.LowestSince(at.Fill.Began)); err != nil {
@@ -60,7 +80,7 @@ func (e *Env) endFills(ctx context.Context, partitions []int32) error {
 			return final(err)
 		}
 	}
-	return nil
+	return final(e.Store.StartFlush()) // or a kill would bring the fills back
 }
 
 // dropOutdated returns the result of a check. If that is changelog.ErrOutdated, it removes the copy
@@ -73,7 +93,7 @@ func (e *Env) dropOutdated(ctx context.Context, id int32, result error) error {
 	if err != nil {
 		return err
 	}
-	whole, err := e.keepsStart(ctx, id, start)
+	whole, err := e.keepsStart(ctx, id, start, proven)
 	switch {
 	case err != nil:
 	case whole:
@@ -147,7 +167,7 @@ func (s *Standby) checkFilled(ctx context.Context, id int32) error {
 	case err != nil, lacks && e.acceptsLoss():
 		return err
 	case lacks: // with the copy in the folder, the group would move the partition away from its last whole copy
-		return final(errors.Join(e.errLacksStart(id, start), e.Store.Wipe(id)))
+		return final(errors.Join(fmt.Errorf("%w: %w", ErrCannotFill, e.errLacksStart(id, start)), e.Store.Wipe(id)))
 	}
 	return e.endFills(ctx, []int32{id})
 }

@@ -68,9 +68,9 @@ func ListenRedpanda(t testing.TB, target string, adjust func(*Filter)) *Redpanda
 	f.Exchange = map[kmsg.Key]func(kmsg.Request) func(kmsg.Response){
 		kmsg.InitProducerID: r.initProducer, kmsg.AddPartitionsToTxn: r.addPartitions, kmsg.AddOffsetsToTxn: r.addOffsets, kmsg.Produce: r.produce,
 		kmsg.TxnOffsetCommit: r.commitOffsets, kmsg.EndTxn: r.end, kmsg.JoinGroup: r.rebalance, kmsg.SyncGroup: r.rebalance, kmsg.OffsetFetch: r.fetchOffsets,
-		kmsg.OffsetForLeaderEpoch: r.epochEnd,
+		kmsg.OffsetForLeaderEpoch: r.epochEnd, kmsg.Fetch: r.fetch,
 	}
-	f.Change[kmsg.ListOffsets], f.Change[kmsg.Fetch] = r.skipFences, r.compact
+	f.Change[kmsg.ListOffsets] = r.skipFences
 	adjust(&f)
 	var err error
 	if r.Proxy, err = ListenKafka(target, f); err != nil {

@@ -1,8 +1,10 @@
 package proxy
 
 import (
+	"cmp"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,8 +49,11 @@ func (r *Redpanda) list(p partition, timestamp int64) (offset int64, exists bool
 	return answer.Topics[0].Partitions[0].Offset, answer.Topics[0].Partitions[0].ErrorCode == 0
 }
 
+// fenceProducer is an unused producer id.
+const fenceProducer = math.MaxInt64
+
 // fence writes the control record with which a transaction begins in a partition, and reports whether
-// the partition has a leader. The marker of an unused producer id stands in for that record.
+// the partition has a leader. A marker of fenceProducer takes the offset, and fetches hide it.
 func (r *Redpanda) fence(p partition) (reached bool) {
 	end, exists := r.endOf(p)
 	r.locked(func() {
@@ -57,7 +62,7 @@ func (r *Redpanda) fence(p partition) (reached bool) {
 	})
 	if reached {
 		r.ask(&kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{
-			{ProducerID: math.MaxInt64, Committed: true, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: p.topic, Partitions: []int32{p.id}}}},
+			{ProducerID: fenceProducer, Committed: true, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: p.topic, Partitions: []int32{p.id}}}},
 		}})
 	}
 	return reached
@@ -91,6 +96,50 @@ func (r *Redpanda) epochEnd(request kmsg.Request) func(kmsg.Response) {
 			}
 		}
 	}
+}
+
+func (r *Redpanda) fetch(request kmsg.Request) func(kmsg.Response) {
+	return func(answer kmsg.Response) {
+		for _, t := range answer.(*kmsg.FetchResponse).Topics {
+			r.locked(func() { t.Topic = cmp.Or(t.Topic, r.topics[t.TopicID]) })
+			for i := range t.Partitions {
+				r.hideFences(t.Topic, &t.Partitions[i], request.(*kmsg.FetchRequest).IsolationLevel)
+			}
+		}
+		r.compact(answer)
+	}
+}
+
+// hideFences removes the fences from an answer. If nothing is left, it reads on behind them.
+func (r *Redpanda) hideFences(topic string, p *kmsg.FetchResponseTopicPartition, isolation int8) {
+	for len(p.RecordBatches) > 0 {
+		var next int64
+		if p.RecordBatches, next = withoutFences(p.RecordBatches); len(p.RecordBatches) > 0 {
+			return
+		}
+		more := r.ask(&kmsg.FetchRequest{Version: 6, ReplicaID: -1, MaxBytes: 1, IsolationLevel: isolation, Topics: []kmsg.FetchRequestTopic{
+			{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{{Partition: p.Partition, FetchOffset: next, PartitionMaxBytes: 1}}},
+		}}).(*kmsg.FetchResponse)
+		if len(more.Topics) == 0 || len(more.Topics[0].Partitions[0].RecordBatches) == 0 {
+			time.Sleep(time.Millisecond) // the client asks again at once, which would stop a virtual clock
+			return
+		}
+		*p = more.Topics[0].Partitions[0]
+	}
+}
+
+// withoutFences returns the other batches, and the offset behind the last fence.
+func withoutFences(batches []byte) (others []byte, next int64) {
+	const lengthEnd = 12
+	others = []byte{}
+	for b := new(kmsg.RecordBatch); b.ReadFrom(batches) == nil; batches = batches[lengthEnd+b.Length:] {
+		if b.ProducerID == fenceProducer {
+			next = b.FirstOffset + 1
+		} else {
+			others = b.AppendTo(others)
+		}
+	}
+	return append(others, batches...), next
 }
 
 func (r *Redpanda) compact(answer kmsg.Response) {
