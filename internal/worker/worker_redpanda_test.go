@@ -93,6 +93,9 @@ func TestOnRedpandaAnAbortBeforeAnyRequestLosesNoOutput(t *testing.T) {
 			redpanda.AbortBefore(n%8 + 1)
 			send()
 			met[redpanda.AbortedBefore()] = true
+			if n >= 8 { // the first transaction of a new client has other requests, so the count could miss some for ever
+				send()
+			}
 		}
 		l.killAndWipe()
 		l.up()
