@@ -47,7 +47,8 @@ func SetDamagedAside(o Options) (dir string, err error) {
 	defer func() { err = errors.Join(err, f.lock.Close()) }()
 	dir = f.path(damagedFolder)
 	if f.has(dir) {
-		return "", fmt.Errorf("this is the second damage, so the disk may be failing: replace the disk, or remove the folder %s to have the state restored once more", dir)
+		return "", fmt.Errorf("this is the second damage, so the disk may be failing: "+
+			"replace the disk, or remove the folder %s to have the state restored once more", dir)
 	}
 	if err := f.fs.Rename(f.path(dbFolder), dir); err != nil {
 		return "", fmt.Errorf("set the damaged store aside: %w", err)

@@ -155,7 +155,7 @@ func (c *conn) Close() error {
 
 func (c *conn) close(why error) error {
 	if c.closed != nil {
-		return nil
+		return net.ErrClosed
 	}
 	c.closed = why
 	c.overdue.Stop()

@@ -139,6 +139,7 @@ func (q *Quotas) Hindrances(worker string) []control.Hindrance {
 		}
 	}
 	return []control.Hindrance{{
-		Kind: control.HindranceThrottled, What: "worker " + worker + " is throttled by a quota of Kafka", Why: strings.Join(why, "; "), Since: &since, Advice: quotaAdvice,
+		Kind: control.HindranceThrottled, What: "worker " + worker + " is throttled by a quota of Kafka",
+		Why: strings.Join(why, "; "), Since: &since, Advice: quotaAdvice,
 	}}
 }
