@@ -35,7 +35,11 @@ func TestUpgradeWithOpenRequests(t *testing.T) {
 			h.across(w, func() []*worker {
 				w.stop()
 				w = h.start(next, "worker", "first")
-				if rows := w.metric("statefun_worker_restored_rows_total"); rows > 4 { // it reads its own barrier in each partition
+				own := 4.0 // it reads its own barrier in each partition
+				if next != released {
+					own *= 3 // and, in the changelog of a release, the start row that it adds, with a second barrier
+				}
+				if rows := w.metric("statefun_worker_restored_rows_total"); rows > own {
 					t.Errorf("%s has restored %v rows, although its state folder is up to date", filepath.Base(next), rows)
 				}
 				return []*worker{w}
