@@ -49,6 +49,13 @@ func (w *peerWay) livedAt(at time.Time) bool {
 	return ended == 0 || at.UnixNano() < ended
 }
 
+// hadFailedAt reports whether the worker had closed its state folder after a failure of the disk. It
+// closes its admin address next, while its process can go on for another second.
+func (c *child) hadFailedAt(at time.Time) bool {
+	closed, err := time.Parse(time.RFC3339Nano, process.Attribute(c.Find("close the state folder"), "time"))
+	return err == nil && closed.Before(at)
+}
+
 // removals counts the processes that other workers have removed from the group, and those of them that lived.
 func (f *fleet) removals() (all, alive int, err error) {
 	f.mu.Lock()
@@ -73,7 +80,7 @@ func (f *fleet) removals() (all, alive int, err error) {
 			if c == nil || err != nil {
 				return all, alive, fmt.Errorf("a worker was removed that the run does not know: %s", line)
 			}
-			if !c.peers.livedAt(at) {
+			if !c.peers.livedAt(at) || c.hadFailedAt(at) {
 				continue
 			}
 			alive++
