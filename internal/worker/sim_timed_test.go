@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
@@ -74,6 +76,17 @@ func (d *simTimed) stallInCalm(s *sim) {
 	time.Sleep(1500 * time.Millisecond) // by then most cases are due
 	unfetched.Remove()
 	d.Finish(s.t.Context())
+}
+
+// awaitIgnored waits for the events that a function ignores. They have no output that settle could
+// wait for, and their calls fail now and then too. checkRows reports those that stay.
+func (d *simTimed) awaitIgnored(s *sim) {
+	isPending := func(row rowKey) bool { return row.key[0] == state.KindPending }
+	for until := time.Now().Add(simSettle); time.Now().Before(until); time.Sleep(250 * time.Millisecond) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(s.foldChangelog())), isPending) {
+			return
+		}
+	}
 }
 
 func (d *simTimed) check(s *sim) {
