@@ -78,7 +78,8 @@ func (e *Env) positionIn(ctx context.Context, logs cluster.Bounds, id int32) (fr
 		if err := e.Store.AdoptTopicID(id, log.TopicID); err != nil {
 			return 0, 0, final(err)
 		}
-		if err = e.resumeFill(ctx, id); errors.Is(err, changelog.ErrOutdated) {
+		err = e.resumeFill(ctx, id)
+		if errors.Is(err, changelog.ErrOutdated) {
 			return log.Start, log.End, nil
 		}
 		return at.Offset, log.End, err
