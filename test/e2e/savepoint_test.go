@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,6 +39,12 @@ spec:
   startupPosition: {type: earliest}
   topics: [{topic: orders, valueType: shop/order, targets: [shop/cart]}]
 `)
+	// In a new changelog, the transaction of the first rows would be the one that is held, before the import has begun.
+	first := exec.Command(a.program, "state", "import", "--module", a.module, "--application-id", a.id, "-")
+	first.Stdin = strings.NewReader(`{"function":"shop/cart","id":"a","state":"s","type":"shop/s","bytes":"eA=="}`)
+	if out, err := first.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	journal := a.topic("rescale-journal")
 	way := proxy.Start(t, c.addr())
 	way.Deliver(kmsg.EndTxn, proxy.Delivery{Delay: time.Hour}) // so that the import cannot end before the kill
