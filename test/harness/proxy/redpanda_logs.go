@@ -117,7 +117,9 @@ func (r *Redpanda) hideFences(topic string, p *kmsg.FetchResponseTopicPartition,
 		if p.RecordBatches, next = withoutFences(p.RecordBatches); len(p.RecordBatches) > 0 {
 			return
 		}
-		more := r.ask(&kmsg.FetchRequest{Version: 6, ReplicaID: -1, MaxBytes: 1, IsolationLevel: isolation, Topics: []kmsg.FetchRequestTopic{
+		// Only the partition has a limit: an answer of kfake that reaches MaxBytes lacks the list of
+		// aborted transactions, and the client would take their records for committed.
+		more := r.ask(&kmsg.FetchRequest{Version: 6, ReplicaID: -1, MaxBytes: math.MaxInt32, IsolationLevel: isolation, Topics: []kmsg.FetchRequestTopic{
 			{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{{Partition: p.Partition, FetchOffset: next, PartitionMaxBytes: 1}}},
 		}}).(*kmsg.FetchResponse)
 		if len(more.Topics) == 0 || len(more.Topics[0].Partitions[0].RecordBatches) == 0 {
