@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -109,7 +110,7 @@ func start(t *testing.T, folder, name string, arguments ...string) (p *process.P
 
 func TestTheRulesFireWhenTheyShould(t *testing.T) {
 	for _, arguments := range [][]string{{"check", "config", deploy + "prometheus/prometheus.yaml"}, {"test", "rules", "alerts.yaml"}} {
-		if out, err := exec.CommandContext(t.Context(), tool(t, "promtool"), arguments...).CombinedOutput(); err != nil {
+		if out, err := debian.Command("prometheus", "promtool", arguments...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", arguments, err, out)
 		}
 	}
@@ -195,7 +196,7 @@ func checkMetrics(t *testing.T, admin string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), tool(t, "promtool"), "check", "metrics")
+	cmd := debian.Command("prometheus", "promtool", "check", "metrics")
 	cmd.Stdin = strings.NewReader(string(text))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)

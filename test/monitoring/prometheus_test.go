@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -19,24 +19,6 @@ import (
 
 // deploy is the folder with what is checked.
 const deploy = "../../deploy/"
-
-// tool is a program of Prometheus: that of the machine, or the one that scripts/get-prometheus has unpacked.
-func tool(t *testing.T, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err == nil {
-		return path
-	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path = filepath.Join(cache, "statefun-kafka", "prometheus", "usr", "bin", name)
-	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%s is missing: run scripts/get-prometheus: %v", name, err)
-	}
-	return path
-}
 
 // prometheus is a server that runs with the configuration of docker-compose.yml, but for the addresses and the intervals.
 type prometheus struct {
@@ -62,7 +44,7 @@ func startPrometheus(t *testing.T, workers ...string) *prometheus {
 		t.Fatal(err)
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", port)
-	p := process.Run(t, folder, "prometheus", exec.Command(tool(t, "prometheus"),
+	p := process.Run(t, folder, "prometheus", debian.Command("prometheus", "prometheus",
 		"--config.file="+filepath.Join(folder, "prometheus.yaml"), "--storage.tsdb.path="+filepath.Join(folder, "data"), "--web.listen-address="+address))
 	if p.Await(t.Context(), "Server is ready to receive web requests") == "" {
 		t.Fatal("Prometheus did not start")
