@@ -15,10 +15,11 @@ from .attempts import Attempts
 from .context import Context, Effects
 from .functions import Bound, Function, Target, decoders, read_message
 from .hints import hints_in, state_and_message
+from .hooks import Hooks
 from .inputs import Inputs, Missed, several
 from .service import Service, duration, whole
 from .state import Layout
-from .steps import PREFIX, AsyncStep, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
+from .steps import PREFIX, AsyncStep, Backoff, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
 from .topics import Topic, Topics, topics_in
 from .types import Type, Value, check_name, is_record, members, message_types
 
@@ -34,6 +35,8 @@ else:
 
     S = TypeVar("S")
     M = TypeVar("M")
+
+H = TypeVar("H", bound=Callable[..., Any])
 
 __all__ = ["App", "Bound", "Function", "Target", "decoders", "hints_in", "read_message"]
 
@@ -72,6 +75,7 @@ class App:
         check_name(self.egress)
         self.services: dict[str, Service] = {}
         self.steps: dict[str, Declaration] = {}
+        self._hooks = Hooks()
         self._attempts: Attempts | None = None
         self.names_mistakes = False  # whether workflows are watched for what would not replay, which makes them slow
         self.places: dict[str, str] = {}  # FILE:LINE of each function
@@ -220,13 +224,35 @@ class App:
     def step(self, name: Callable[P, T], /) -> BlockingStep[P, T]: ...
 
     @overload
-    def step(self, name: str | None = None, /, *, attempts: int = 3, timeout: timedelta = ..., concurrent: int = 100) -> StepDecorator: ...
+    def step(
+        self,
+        name: str | None = None,
+        /,
+        *,
+        attempts: int = 3,
+        timeout: timedelta = ...,
+        concurrent: int = 100,
+        pause: timedelta = ...,
+        longest_pause: timedelta | None = None,
+    ) -> StepDecorator: ...
 
-    def step(self, name: Any = None, /, *, attempts: int = 3, timeout: timedelta = timedelta(minutes=10), concurrent: int = 100) -> Any:
+    def step(
+        self,
+        name: Any = None,
+        /,
+        *,
+        attempts: int = 3,
+        timeout: timedelta = timedelta(minutes=10),
+        concurrent: int = 100,
+        pause: timedelta = timedelta(seconds=1),
+        longest_pause: timedelta | None = None,
+    ) -> Any:
         """Lets workflows run a Python function with ``await wf.run(function, …)``. Its annotations say how values travel.
 
         An attempt fails by an exception or by the time-out. Failed ends the attempts at once, and Busy counts as none. Concurrent limits
         the attempts under way, in all runs together. A def runs in a thread. Without a name, the step has that of the Python function.
+
+        The pause after a failed attempt doubles each time up to longest_pause, which by default is a minute, or pause if that is longer.
         """
         from ..workflow._format.failures import failure_of  # which imports this module
         from ..workflow._messages import Failed
@@ -242,6 +268,7 @@ class App:
                 attempts,
                 timeout,
                 concurrent,
+                Backoff.of(pause, longest_pause),
                 place,
                 lambda: hints_in(code.func if isinstance(code, partial) else code, frame.f_locals),
                 lambda error: failure_of(error) if isinstance(error, Failed) else None,
@@ -252,6 +279,15 @@ class App:
             return StepFunction(step, step.name)
 
         return decorate(name) if callable(name) else decorate
+
+    def around_step(self, hook: H, /) -> H:
+        """Runs a hook around each attempt of each step, in the thread or the task of the attempt.
+
+        The hook has one yield, or returns a context manager. If it needs an argument, it gets the StepAttempt. It can replace the
+        exception of a step, but not suppress it. A thread cannot await, so an async hook runs only around steps with async def.
+        """
+        self._hooks.add(hook)
+        return hook
 
     def _has_egress(self, name: str) -> bool:
         return name in self.services or name == self.egress or any(name == each.egress for each in self.steps.values())
@@ -352,7 +388,7 @@ class App:
         """The attempts of the running event loop. A server has one loop, but a test or a serverless host may have one after the other."""
         attempts = self._attempts
         if attempts is None or attempts.loop is not asyncio.get_running_loop():
-            attempts = self._attempts = Attempts(self.steps)
+            attempts = self._attempts = Attempts(self.steps, self._hooks)
         return attempts
 
     async def _wait(self, bound: Bound, call: Call) -> bytes:

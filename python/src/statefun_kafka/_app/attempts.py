@@ -18,10 +18,12 @@ import msgspec
 from .._codec.invalid import short
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import RequestError
+from .hooks import Hooks
 from .log import is_new_failure, log, shortened
 from .messages import Busy
+from .place import place_of
 from .service import duration
-from .steps import LARGEST_ARGUMENTS, LARGEST_RESULT, MARGIN, Attempt, Declaration, Misdirected, Report, read_attempt
+from .steps import LARGEST_ARGUMENTS, LARGEST_RESULT, MARGIN, Attempt, Declaration, Misdirected, Report, class_names, read_attempt
 from .threads import Threads
 
 _KEPT_SECONDS = 60.0  # for which a repeated request gets the report of an attempt that has ended
@@ -49,10 +51,11 @@ def step_key() -> str:
 class Attempts:
     """The attempts that run on one event loop."""
 
-    def __init__(self, steps: Mapping[str, Declaration]) -> None:
+    def __init__(self, steps: Mapping[str, Declaration], hooks: Hooks) -> None:
         self.loop = asyncio.get_running_loop()
         self.running: dict[bytes, asyncio.Task[bytes]] = {}  # by the digest of the request
         self._steps = steps
+        self._hooks = hooks
         self._places: dict[str, asyncio.Semaphore] = {}
         self._ended: OrderedDict[bytes, tuple[float, bytes]] = OrderedDict()  # reports with their times, the oldest first
         self._ended_bytes = 0
@@ -95,6 +98,7 @@ class Attempts:
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise RequestError(f"this is no request for a step: {error}") from None
         _key.set(attempt.key)
+        call = self._hooks.around(call, step.name, attempt.key, attempt.attempt)
         began = time.monotonic()
         try:
             value, raised = await self._call(step, call)
@@ -184,7 +188,9 @@ def _raised(step: Declaration, error: BaseException) -> Report:
         return Report(0, error=_text(error), busy=min(max(error.after or _BUSY_PAUSE, _BUSY_PAUSE), _LONGEST_BUSY))
     if (failure := step.failure_of(error)) is not None:
         return Report(0, error=_text(error), failure=msgspec.Raw(to_json(failure)), final=True)
-    return Report(0, error=_text(error))
+    # The time-out of an async def has the cancelled await as its cause.
+    place = place_of(error, step.package) or (error.__cause__ and place_of(error.__cause__, step.package)) or ""
+    return Report(0, error=_text(error), place=_fit(place), classes=class_names(type(error)))
 
 
 def _text(error: BaseException) -> str:

@@ -21,7 +21,6 @@ from .._codec.kept import Keeper
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import field, function_head, header, value_head
 from .context import Context
-from .log import is_new_failure, log
 from .messages import Answer
 from .service import duration, whole
 
@@ -43,7 +42,8 @@ MARGIN = timedelta(seconds=10)
 LONGEST_DRAIN = timedelta(minutes=2)
 """How long a stop waits for steps at most, unless an operator gives a drain. The other requests of a partition wait as long."""
 
-_LONGEST_PAUSE = 60  # seconds between two attempts
+_LONGEST_PAUSE = timedelta(minutes=1)  # between two attempts, by default
+_PAUSE_LIMIT = timedelta(days=365)
 _NOT_RUN_PAUSE = timedelta(seconds=5)
 
 # With these statuses a server or a proxy says that it has not run the step. An SDK without steps answers 400.
@@ -80,6 +80,8 @@ class Report(msgspec.Struct, omit_defaults=True):
     failure: msgspec.Raw = msgspec.Raw()
     final: bool = False
     busy: timedelta | None = None
+    place: str = ""  # where the exception was raised. It is no part of the error, whose text workflows see.
+    classes: tuple[str, ...] = ()  # MODULE:NAME of the exception's class and of its bases
 
 
 read_attempt = msgspec.json.Decoder(Attempt).decode
@@ -102,6 +104,34 @@ class Outcome(NamedTuple):
     """If it is set, the attempt does not count, and the next one follows after this time."""
     took: int = 0
     """Milliseconds."""
+    place: str = ""
+    """The file and line of the exception. A server of 0.5.0 reports neither this nor the classes."""
+    classes: tuple[str, ...] = ()
+
+
+class Backoff(NamedTuple):
+    """The pauses between the attempts of a step."""
+
+    first: timedelta
+    longest: timedelta
+
+    @classmethod
+    def of(cls, pause: timedelta, longest_pause: timedelta | None) -> Backoff:
+        """Checks the options of a step."""
+        if duration("pause", pause) is None:
+            raise TypeError("pause=None is no timedelta: write, for example, pause=timedelta(seconds=30)")
+        duration("longest_pause", longest_pause)
+        longest = longest_pause or max(pause, _LONGEST_PAUSE)
+        if longest < pause:
+            raise ValueError(f"longest_pause ({longest}) is shorter than pause ({pause}): lower pause, or raise longest_pause")
+        if longest > _PAUSE_LIMIT:
+            raise ValueError(f"pause and longest_pause may be at most {_PAUSE_LIMIT.days} days: for a longer wait, use wf.sleep")
+        return cls(pause, longest)
+
+    def after(self, failures: int) -> timedelta:
+        """The time before the next attempt, which doubles with each failure."""
+        doublings = min(max(failures - 1, 0), (self.longest // self.first).bit_length())
+        return min(self.first * (1 << doublings), self.longest)
 
 
 @dataclass(eq=False)
@@ -114,6 +144,7 @@ class Declaration:
     attempts: int
     timeout: timedelta
     concurrent: int
+    backoff: Backoff
     place: str  # FILE:LINE
     hints: Callable[[], dict[str, Any]]  # They may name what stands further down in the file, so they are read later.
     failure_of: Callable[[BaseException], object]  # gives None for another exception than Failed
@@ -145,10 +176,6 @@ class Declaration:
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
 
-    def pause(self, failures: int) -> timedelta:
-        """The time before the next attempt, which doubles from a second."""
-        return timedelta(seconds=min(1 << max(failures - 1, 0), _LONGEST_PAUSE))
-
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         """The JSON of the arguments, by the names of their parameters."""
         written: dict[str, Any] = {_BY_KEYWORD: list(kwargs)} if kwargs else {}
@@ -176,15 +203,19 @@ class Declaration:
     def outcome(self, answer: Answer) -> Outcome:
         """What the answer to a request says."""
         if answer.status != 200 or answer.error:
-            outcome = _unreported(answer)
-            if is_new_failure(self.egress, outcome.error):
-                log.warning("the step %s has no result (repeats are hidden for up to a minute): %s", self.name, outcome.error)
-            return outcome
+            return _unreported(answer)
         try:
             report = _read_report(answer.base64 or b"")
         except (msgspec.DecodeError, UnicodeDecodeError):
             return Outcome(error="its outcome is unknown: the answer is none of a step, or its type is not application/octet-stream")
-        return Outcome(bytes(report.value) or None, report.error, bytes(report.failure) or None, report.final, report.busy, report.took)
+        value, failure = bytes(report.value) or None, bytes(report.failure) or None
+        return Outcome(value, report.error, failure, report.final, report.busy, report.took, report.place, report.classes)
+
+    @property
+    def package(self) -> str:
+        """The top-level package of the step's code."""
+        code = self.code.func if isinstance(self.code, partial) else self.code
+        return str(getattr(code, "__module__", "")).partition(".")[0]
 
     @property
     def result(self) -> Keeper:
@@ -259,6 +290,11 @@ class StepFunction(Generic[P, T]):
         if not isinstance(label, str) or not 0 < len(label) <= 200 or not label.isprintable() or "#" in label:
             raise ValueError(f"{label!r:.300} is no name for a step: give a text of 1 to 200 printable characters, without #")
         return StepFunction(self.declaration, label)
+
+
+def class_names(cls: type) -> tuple[str, ...]:
+    """The names by which another process knows the class of an exception, and then its bases."""
+    return tuple(f"{each.__module__}:{each.__qualname__}" for each in cls.__mro__ if issubclass(each, BaseException))
 
 
 def _unreported(answer: Answer) -> Outcome:

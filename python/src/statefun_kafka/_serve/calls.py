@@ -10,16 +10,17 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Protocol
 
+from .._app import django_connections
 from .._app.app import App
 from .._app.declarations import REQUEST, listing, wiring
 from .._app.log import failures as failures
 from .._app.log import is_new_failure, log, shortened
 from .._app.messages import Busy
+from .._app.place import place_of
 from .._app.steps import PREFIX, Misdirected
 from .._codec.invalid import Conflict, complaint
 from .._wire.frames import Outcome, answer
 from .._wire.protobuf import RequestError, read_address, read_call
-from .place import place_of
 
 # Functions that never wait keep the loop busy. After so many seconds, what is ready is written and other requests have their turn.
 _TURN = 0.02
@@ -92,6 +93,7 @@ def _outcome(task: asyncio.Task[bytes], body: bytes) -> Outcome:
 
 def _failed(error: BaseException, body: bytes) -> Outcome:
     """What the worker is told. It puts the text into its log and, if it gives the message up, into the dead letter."""
+    django_connections.shared_thread.close_broken()  # The worker's retry then gets a new connection.
     cause = error
     while isinstance(cause, BaseExceptionGroup):  # of an asyncio.TaskGroup
         cause = cause.exceptions[0]

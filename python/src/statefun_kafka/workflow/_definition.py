@@ -11,10 +11,10 @@ from .._app.app import App, Bound, hints_in
 from .._app.context import Context, Effects
 from .._app.inputs import Inputs
 from .._app.messages import Answer, MessageInfo
+from .._app.place import place_of
 from .._app.state import Layout
 from .._app.topics import Subscription, Topic, classes_in, skipped_classes, subscriptions
 from .._app.types import members
-from .._serve.place import place_of
 from ._cpython.frames import defining_place
 from ._format.journal import Packed, Wake, digest, states_class
 from ._format.names import StepName

@@ -25,7 +25,7 @@ var tiers = map[string][]need{
 	"core":     {sdks.PythonTools},
 	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.UV, sdks.Schemathesis},
 	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient},
-	"sdks":     {allLanguages},
+	"sdks":     {allLanguages, sdks.DataLibraries},
 	"deploy":   {sdks.Axe, sdks.PythonTools, sdks.Wheels},
 }
 

@@ -10,11 +10,13 @@ from typing import Any
 import msgspec
 
 from ..._app.context import Context
+from ..._app.log import is_new_failure, log
 from ..._app.messages import MILLISECOND, Answer
-from ..._app.steps import StepFunction
+from ..._app.steps import Outcome, StepFunction
 from .._format.checksums import argument_checksum
 from .._format.failures import failure_of
 from .._format.journal import FAILURE, JSON, Packed, digest
+from .._format.keys import key_of
 from .._format.values import json_or_bytes, pack
 from .._messages import Failed
 from .cancellation import Cancellation
@@ -130,12 +132,23 @@ class Attempts(msgspec.Struct, eq=False):
             entry.failures += 1
         if outcome.failure is not None:
             return Packed(FAILURE, msgspec.Raw(outcome.failure))
+        self._log(index, outcome)
         if outcome.final or (outcome.busy is None and entry.failures >= function.attempts) or self._is_cancelled(index):
             return self._failure(index, outcome.error)
-        backoff = function.declaration.pause(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
+        backoff = function.declaration.backoff.after(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
         entry.error, entry.round, entry.due = outcome.error[:_LONGEST_ERROR], entry.round + 1, at + backoff // MILLISECOND
         self._timers.schedule(index, backoff, at)
         return None
+
+    def _log(self, index: int, outcome: Outcome) -> None:
+        """The server of an attempt logs its stack and its key, but only the workflow knows the run."""
+        function, recorder = self.open[index].function, self._recorder
+        if is_new_failure(f"runs of {function.declaration.egress}", outcome.error):
+            key = key_of(recorder.journal, recorder.journal.steps[index])
+            text = "the step %s has no result for the run %r of %s, with the key %s (repeats are hidden for up to a minute): %s%s"
+            log.warning(
+                text, function.label, recorder.id, recorder.definition.name, key, outcome.error, outcome.place and f" ({outcome.place})"
+            )
 
     def end_backoff(self, index: int) -> Packed | None:
         """Begins the next attempt, or returns the result of a step whose run was cancelled meanwhile."""

@@ -10,15 +10,16 @@ from types import FrameType
 from .._codec.invalid import PACKAGE, package_of
 
 
-def place_of(error: BaseException) -> str | None:
+def place_of(error: BaseException, package: str | None = None) -> str | None:
     """A text like "billing/invoice.py:42 in close". None means that the program's own code did not run, as when a state is saved.
 
     The line in a library that has raised tells less than the line that has called the library.
+    A step has no context by which its program could be found, so the caller names its package.
     """
     frames = [each for each in traceback.walk_tb(error.__traceback__) if package_of(each[0]) != PACKAGE and not _is_standard(each[0])]
     own = [each for each in frames if not {"site-packages", "dist-packages"} & set(_path(each[0]).parts)]
     if not own:  # the program is installed among its libraries, and is told from them by having the context
-        package = next((package_of(frame) for frame, _ in reversed(frames) if _has_context(frame)), None)
+        package = next((package_of(frame) for frame, _ in reversed(frames) if _has_context(frame)), package)
         own = [each for each in frames if package_of(each[0]) == package]
     if not own:
         return None
