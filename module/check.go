@@ -144,6 +144,7 @@ func (r *reader) checkTargets() {
 	for _, in := range r.module.Ingresses {
 		for _, t := range in.Topics {
 			r.checkTopicTargets(t, patterns)
+			r.checkReaches(t, patterns)
 		}
 		r.checkRoutesTo(in)
 		if len(in.Topics) > 0 { // all topics of an ingress have the same routes
@@ -182,6 +183,17 @@ func (r *reader) checkTopicTargets(t IngressTopic, patterns []string) {
 		}
 		r.warn(at, fmt.Sprintf("no endpoint serves target %s of topic %s: invalidRecordHandling applies to its records (%s)",
 			fn, t.Topic, t.Invalid.Type), r.nearest(fn.String(), patterns))
+	}
+}
+
+func (r *reader) checkReaches(t IngressTopic, patterns []string) {
+	for _, fn := range t.Reaches {
+		switch {
+		case fn.Name == "*":
+			r.report(t.Position, fmt.Sprintf("topic %s reaches %s, which is a pattern", t.Topic, fn), "list each function")
+		case !r.serves(fn):
+			r.warn(t.Position, fmt.Sprintf("topic %s reaches %s, which no endpoint serves", t.Topic, fn), r.nearest(fn.String(), patterns))
+		}
 	}
 }
 

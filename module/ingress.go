@@ -35,10 +35,7 @@ func (r *reader) ingressOf(o *object, topics func(o *object, common IngressTopic
 	in.Startup = r.startup(startup)
 	in.Topics = topics(o, o.recordHandling(DefaultIngressTopic()))
 	for i := range in.Topics {
-		if t := &in.Topics[i]; t.First && startup == nil { // a warning would come too late, because only the first start chooses the position
-			r.report(t.Position, fmt.Sprintf("topic %s has first: true, but without a startupPosition the rows that it already has are never read", t.Topic),
-				"write startupPosition: {type: earliest} for the ingress, or {type: latest} to read only new rows")
-		}
+		r.checkTableStart(&in.Topics[i], in.Startup.Kind, startup != nil)
 	}
 	if in.ID == (protocol.TypeName{}) {
 		return
@@ -46,6 +43,19 @@ func (r *reader) ingressOf(o *object, topics func(o *object, common IngressTopic
 	in.Position = o.where("id")
 	r.addressAt[in.Position] = o.where("address")
 	r.declareIngress(in)
+}
+
+// checkTableStart finds a table that would miss rows because it starts where its ingress does.
+func (r *reader) checkTableStart(t *IngressTopic, inherited StartupKind, given bool) {
+	const advice = "write startupPosition: {type: earliest} for the topic, or {type: latest} to read only new rows"
+	switch {
+	case !t.First || t.Startup.Kind != "" || inherited == StartEarliest:
+	case !given: // A warning would come too late, because only the first start chooses the position.
+		r.report(t.Position, fmt.Sprintf("topic %s has first: true, but without a startupPosition the rows that it already has are never read", t.Topic), advice)
+	default:
+		r.warn(t.Position, fmt.Sprintf("topic %s is a table (first: true), and has the startupPosition %s of its ingress: a first start does not read its earlier rows",
+			t.Topic, inherited), advice)
+	}
 }
 
 // declareIngress takes in an ingress, of a file or of the program.
@@ -212,13 +222,27 @@ func (r *reader) ingressTopic(o *object, common IngressTopic) IngressTopic {
 	t := o.recordHandling(common)
 	o.recordParts(&t)
 	t.First = o.flag("first", false)
+	if own := o.child("startupPosition"); own != nil {
+		t.Startup = r.startup(own)
+	}
 	t.Topic, t.ValueType, t.Position = o.checked("topic", "", checkIngressTopic), o.text(valueType, ""), o.where("topic")
 	if n, ok := o.lookup(valueType); ok && (n.kind() == "a number" || n.kind() == "true or false") {
 		n.report("must be text, found "+n.kind(), "put it in quotes")
 	}
 	r.noteDeployed(partTopic+t.Topic, o)
 	targets := o.children("targets")
-	for _, n := range targets {
+	t.Targets, r.targetsAt[t.Position] = r.functionTypes(targets)
+	t.Reaches, _ = r.functionTypes(o.children("reaches"))
+	if n, ok := o.lookup("targets"); ok && n.kind() == "a list" && len(targets) == 0 {
+		r.warn(n.at, fmt.Sprintf("topic %s has no targets: its records are read and dropped", t.Topic), "")
+	}
+	o.done()
+	return t
+}
+
+// functionTypes reads a list of function types, and returns the position of each.
+func (r *reader) functionTypes(list []node) (types []TypeName, at []Position) {
+	for _, n := range list {
 		text, ok := n.text()
 		if !ok {
 			continue
@@ -228,12 +252,7 @@ func (r *reader) ingressTopic(o *object, common IngressTopic) IngressTopic {
 			n.report(err.Error(), "")
 			continue
 		}
-		t.Targets = append(t.Targets, fn)
-		r.targetsAt[t.Position] = append(r.targetsAt[t.Position], n.at)
+		types, at = append(types, fn), append(at, n.at)
 	}
-	if n, ok := o.lookup("targets"); ok && n.kind() == "a list" && len(targets) == 0 {
-		r.warn(n.at, fmt.Sprintf("topic %s has no targets: its records are read and dropped", t.Topic), "")
-	}
-	o.done()
-	return t
+	return types, at
 }

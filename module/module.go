@@ -248,7 +248,22 @@ type IngressTopic struct {
 	OtherTypes string
 	// First makes the other topics wait at the start, until this topic is read to its end.
 	First bool
+	// Startup is the topic's own start. If its Kind is empty, the topic starts where its ingress does.
+	Startup Startup
+	// Reaches are the functions to which the targets pass on what they read from the topic, directly
+	// or through other functions. The timers of these functions wait for the topic too.
+	Reaches []TypeName
 	Position
+}
+
+// StartupOf returns where the ingress begins to read one of its topics.
+func (in *Ingress) StartupOf(topic string) Startup {
+	for i := range in.Topics {
+		if t := &in.Topics[i]; t.Topic == topic && t.Startup.Kind != "" {
+			return t.Startup
+		}
+	}
+	return in.Startup
 }
 
 // A StartupKind says where a fresh application begins to read.

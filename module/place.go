@@ -53,7 +53,7 @@ func (o *object) rightPlace(key string) string {
 		return "write it below deliverySemantic"
 	case is("consumerGroupId") && key == "deliverySemantic":
 		return "it belongs to an egress"
-	case is("consumerGroupId") && slices.Contains([]string{"typeFrom", "types", "otherTypes", "first"}, key):
+	case is("consumerGroupId") && slices.Contains([]string{"typeFrom", "types", "otherTypes", "first", "reaches"}, key):
 		return "it belongs to one of the topics"
 	case is("tombstones") && (strings.Contains(strings.ToLower(key), "pattern") || strings.Contains(strings.ToLower(key), "regex")):
 		return listTopics

@@ -296,7 +296,9 @@ type printedTopic struct {
 	Types                 map[string]printed `json:"types,omitempty"`
 	OtherTypes            printed            `json:"otherTypes,omitempty"`
 	First                 bool               `json:"first,omitempty"`
+	StartupPosition       *printedStartup    `json:"startupPosition,omitempty"`
 	Targets               []printed          `json:"targets"`
+	Reaches               []printed          `json:"reaches,omitempty"`
 	KeyFormat             printed            `json:"keyFormat"`
 	ValueFormat           printed            `json:"valueFormat,omitempty"`
 	Registry              printed            `json:"registry,omitempty"`
@@ -362,10 +364,13 @@ func (s *Startup) print() printedStartup {
 
 func (t *IngressTopic) print() printedTopic {
 	p := printedTopic{
-		Topic: printed(t.Topic), ValueType: printed(t.ValueType), Targets: printList(t.Targets),
+		Topic: printed(t.Topic), ValueType: printed(t.ValueType), Targets: printList(t.Targets), Reaches: printList(t.Reaches),
 		KeyFormat: t.Format.Key.print(), ValueFormat: printed(t.Format.Value), Registry: printed(t.Registry),
 		Tombstones: printed(cmp.Or(t.Tombstones, TombstonesInvalid)), ForwardHeaders: t.ForwardHeaders,
 		ID: t.ID.print(), TypeFrom: t.TypeFrom.print(), Types: printTypes(t.Types), OtherTypes: printed(t.OtherTypes), First: t.First,
+	}
+	if t.Startup.Kind != "" {
+		p.StartupPosition = new(t.Startup.print())
 	}
 	// Of a simple type "bytes" would be more than the default: it says that the producers' values are right as they are.
 	if t.Format.Value == "" && !slices.ContainsFunc(t.ValueTypes(), protocol.IsSimpleType) {

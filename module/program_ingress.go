@@ -75,6 +75,12 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	for _, fn := range t.Targets {
 		r.named(t.Position, part+": target", fn)
 	}
+	for _, fn := range t.Reaches {
+		r.named(t.Position, part+": reaches", fn)
+	}
+	if t.Startup.Kind != "" {
+		r.blame(t.Position, part+": startupPosition", r.checkStartup(t.Startup))
+	}
 	switch {
 	case in.Routed && len(t.Targets)+len(t.Routes) > 0:
 		blame(fmt.Errorf("topic %s has targets, and the program routes its records too: remove one of the two", t.Topic))

@@ -47,15 +47,15 @@ func (f *startFinder) startOffset(ctx context.Context, l *newLogs, s sources.Sou
 		return l.offset(ctx, s.Partition, cluster.AtStart)
 	}
 	in := f.Sources.IngressOf(s.Topic)
-	switch in.Startup.Kind {
+	switch startup := in.StartupOf(l.topic); startup.Kind {
 	case module.StartEarliest:
 		return l.offset(ctx, s.Partition, cluster.AtStart)
 	case module.StartLatest:
 		return l.offset(ctx, s.Partition, cluster.AtEnd)
 	case module.StartDate:
-		return l.offset(ctx, s.Partition, cluster.AtTime(in.Startup.Date))
+		return l.offset(ctx, s.Partition, cluster.AtTime(startup.Date))
 	case module.StartSpecificOffsets:
-		if offset, given := in.Startup.Offsets[module.TopicPartition{Topic: l.topic, Partition: s.Partition}]; given {
+		if offset, given := startup.Offsets[module.TopicPartition{Topic: l.topic, Partition: s.Partition}]; given {
 			return f.within(ctx, l, s.Partition, offset, in.AutoOffsetReset)
 		}
 	}

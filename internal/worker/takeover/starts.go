@@ -201,8 +201,9 @@ func (f *startFinder) committed(ctx context.Context, s sources.Source) (int64, e
 	in := f.Sources.IngressOf(s.Topic)
 	l, topic := f.Sources.ClusterOf(s.Topic)
 	tp := module.TopicPartition{Topic: topic, Partition: s.Partition}
-	_, given := in.Startup.Offsets[tp]
-	if kind := in.Startup.Kind; kind != module.StartGroupOffsets && (kind != module.StartSpecificOffsets || given) {
+	startup := in.StartupOf(topic)
+	_, given := startup.Offsets[tp]
+	if kind := startup.Kind; kind != module.StartGroupOffsets && (kind != module.StartSpecificOffsets || given) {
 		return -1, nil
 	}
 	if own := in.OtherCluster == nil && in.ConsumerGroupID == f.Group.Name; !own && in.ConsumerGroupID != "" {
