@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/schedule"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -113,11 +114,11 @@ func (w *runningWorker) moduleAndCodeDiffer() (list []control.Hindrance) {
 	return list
 }
 
-// Undeclared finds a record or a web client's message that this worker's module would not have sent.
+// Undeclared finds a record, a tick or a web client's message that this worker's module would not have sent.
 func (a failuresAdapter) Undeclared(c *calls.Call) (topic string, found bool) {
 	m, fn := a.w.module.get(), c.Target.Type
 	for i, invocation := range c.Invocations() {
-		_, argument, err := protocol.ParseInvocation(protocol.WithoutTrace(invocation))
+		caller, argument, err := protocol.ParseInvocation(protocol.WithoutTrace(invocation))
 		if err != nil {
 			continue
 		}
@@ -128,6 +129,10 @@ func (a failuresAdapter) Undeclared(c *calls.Call) (topic string, found bool) {
 		topic := c.Origin(i).Topic
 		if topic != "" && !declaresRecord(m, topic, valueType, fn) {
 			return topic, true
+		}
+		isTick := topic == "" && caller == nil && valueType == schedule.TickType
+		if isTick && !slices.ContainsFunc(m.Schedules, func(s module.Schedule) bool { return s.Function == fn }) {
+			return "", true
 		}
 		if task.WebCaller(c.Target, invocation) != nil && !declaresWebMessage(m, valueType, fn) {
 			return "", true

@@ -128,6 +128,20 @@ func TestARecordOfAnotherModuleWaitsAfterARollback(t *testing.T) {
 	})
 }
 
+func TestATickOfAnotherModuleWaitsAfterARollback(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const web = "kind: statefun-kafka.v1/http-ingress"
+		const added = "kind: statefun-kafka.v1/schedule\nspec: {function: test/f, id: test/bad, cron: 1 0 * * *}\n---\n"
+		l := newWiredLab(t, "w1", failWith(http.StatusUnprocessableEntity), web, added+web)
+		time.Sleep(time.Minute) // The virtual clock begins at midnight.
+		l.has(0, 0, 1)
+		l.file.change(added, "")
+		l.file.change("wiring: w2", "wiring: w1")
+		l.has(0, 0, 1)
+		l.reports("failed messages of test/f wait")
+	})
+}
+
 func TestAWebClientIsRefusedOnlyByTheCodeOfTheModule(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newWiredLab(t, "w2", failWith(http.StatusUnprocessableEntity))

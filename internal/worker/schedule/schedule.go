@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	tickType = "statefun.schedule/Tick"
+	// TickType is the type of the messages that a schedule sends.
+	TickType = "statefun.schedule/Tick"
 	// onTimeFor is how late a tick may be before its time counts as missed. That covers a take-over, and no two times of a schedule are closer.
 	onTimeFor = time.Minute
 	// catchUpAtOnce bounds the overdue times that one round of housekeeping sends or counts, beyond the first time of each schedule.
@@ -88,7 +89,7 @@ func (s *schedule) tick(planned time.Time, missed int64) (protocol.Envelope, err
 	identity := protocol.Identified(s.id+"@"+planned.UTC().Format(time.RFC3339), planned)
 	return protocol.Envelope{
 		Target:     protocol.Address{Type: s.Function, ID: strings.ReplaceAll(s.To, module.ToTime, local)},
-		Invocation: protocol.AppendIngressInvocation(nil, tickType, value, identity...),
+		Invocation: protocol.AppendIngressInvocation(nil, TickType, value, identity...),
 	}, err
 }
 
