@@ -112,7 +112,7 @@ func otherClusters(f *Facts) []verdict {
 				at, strings.Join(e.Missing, ", ")).of(e.Name))
 		case e.ClusterID != "" && e.ClusterID == f.ClusterID:
 			list = append(list, warning("give it the same address as the brokers of the application",
-				"%s is the cluster of the application under another address, and is treated as another cluster", at).of(e.Name))
+				"%s has the id of the application's cluster: under another address it is slower, and output with another log-in is written at least once", at).of(e.Name))
 		case f.OutputOnlyElsewhere:
 			list = append(list, warning("if the output belongs on the application's cluster, generate the module again, or remove the address of the egress",
 				"all output goes to another cluster, %s, at least once: the application's brokers do not replace this address", at).of(e.Name))

@@ -40,7 +40,7 @@ func (w *Worker) findDestinations() (all []destination, err error) {
 				return nil, fmt.Errorf("egress %s: %w", e.ID, err)
 			}
 			settings = settings.LogIn(w.given.renewPasswordOnRefusal(kafka.LoginOfEgress(m, e), e.ID.String())).With(w.clients.options...)
-			w.log.Info("egress writes to another cluster: at least once, after the commit",
+			w.log.Info("egress writes to another cluster: at least once, after the commit, unless its brokers turn out to be the application's",
 				"egress", e.ID.String(), "brokers", e.OtherCluster, "id_header", outbox.HeaderID)
 		}
 		all = append(all, destination{egress: e, settings: settings})
@@ -97,7 +97,7 @@ func (w *runningWorker) newOutbox() *outbox.Partitions {
 	return outbox.New(outbox.Needs{
 		Application: w.config.ApplicationID, Destinations: destinations, MostRows: limits.OutboxRows, MostBytes: limits.OutboxBytes,
 		Post: w.background.post, Spawn: w.background.run, Refused: w.refusedForGood, Reply: w.reply, Failed: w.shutdown.fail, Metrics: w.metrics.outbox,
-		MarkOf: httpout.MarkOfRow, Log: w.log,
+		MarkOf: httpout.MarkOfRow, Write: w.next.addRecord, Log: w.log,
 	})
 }
 
@@ -112,7 +112,14 @@ func (w *runningWorker) openEgress(e *module.Egress, settings kafka.Settings) (o
 	}
 	learn := calls.NewTopics(cluster.New(client), catalog, false).Learn
 	spawn := func(work func(context.Context)) { w.background.run(func() { work(w.background.ctx) }) }
-	return outbox.NewKafka(client, catalog, batches, learn, spawn), nil
+	target := outbox.NewKafka(client, catalog, batches, learn, spawn)
+	if _, own := kafka.ClientProperties(w.config.Module); e.OtherCluster == nil || outbox.SameLogin(e.Properties, own) {
+		target.CompareWith(outbox.OwnCluster{
+			ID: w.clusterID, Mailbox: w.topics.Mailbox, MailboxID: w.topics.IDs.Of(w.topics.Mailbox),
+			Catalog: w.senders.Catalog, Learn: w.calls.Learn, Log: w.log.With("egress", e.ID.String()),
+		})
+	}
+	return target, nil
 }
 
 // refusedForGood dead-letters a record that its target will never accept, in the transaction that removes the record's row.

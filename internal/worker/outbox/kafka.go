@@ -37,6 +37,10 @@ type Kafka struct {
 	spawn   func(work func(ctx context.Context))
 	turn    chan struct{} // full while a round is on its way
 
+	// Only the lane that has the turn touches these two.
+	toCompare     *OwnCluster // nil once it is known whether this is that cluster
+	transactional bool        // it is
+
 	mu      sync.Mutex
 	refuses map[string]refusals // of topics
 	unknown map[string]bool     // topics of the round whose id the cluster does not know
@@ -131,6 +135,11 @@ func (k *Kafka) Deliver(ctx context.Context, item Item, done func(error)) {
 		done(err)
 		return
 	}
+	if k.transactional {
+		k.accepted(r.Topic)
+		done(forTransaction{r})
+		return
+	}
 	k.produce(ctx, r, done)
 }
 
@@ -146,6 +155,9 @@ func withoutID(headers []kgo.RecordHeader) (kept []kgo.RecordHeader) {
 
 // place gives a record its partition once it is known that the topic takes it.
 func (k *Kafka) place(ctx context.Context, r *kgo.Record, salt uint64) error {
+	if err := k.compare(ctx); err != nil {
+		return err
+	}
 	for {
 		verdict := k.catalog.Check(r, time.Now())
 		switch verdict.Outcome {
@@ -161,13 +173,18 @@ func (k *Kafka) place(ctx context.Context, r *kgo.Record, salt uint64) error {
 	}
 }
 
+// accepted ends a topic's run of refusals.
+func (k *Kafka) accepted(topic string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.refuses, topic)
+	k.took[topic] = true
+}
+
 // judge tells what a produce error means.
 func (k *Kafka) judge(topic string, err error) error {
 	if err == nil {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		delete(k.refuses, topic)
-		k.took[topic] = true
+		k.accepted(topic)
 		return nil
 	}
 	k.mu.Lock()

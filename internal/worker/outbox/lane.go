@@ -175,11 +175,12 @@ func (l *Lane) round(ctx context.Context, items []Item, alone bool) (results []R
 	}
 	for i, item := range items {
 		var refusal *Refusal
+		var ready forTransaction
 		switch {
 		case i >= handed:
 			rest = append(rest, item)
-		case r.outcomes[i] == nil:
-			results = append(results, Result{Item: item})
+		case r.outcomes[i] == nil || errors.As(r.outcomes[i], &ready):
+			results = append(results, Result{Item: item, record: ready.record})
 			l.Metrics.delivered.WithLabelValues(l.Target).Inc()
 		case errors.As(r.outcomes[i], &refusal) && (refusal.Certain || alone):
 			results = append(results, Result{Item: item, Refusal: refusal})
@@ -270,7 +271,7 @@ func (f *flight) done(i int, err error) {
 	f.ended[i], f.outcomes[i] = true, err
 	f.count++
 	var refusal *Refusal
-	if err != nil && (!errors.As(err, &refusal) || !refusal.Certain) {
+	if err != nil && !errors.As(err, new(forTransaction)) && (!errors.As(err, &refusal) || !refusal.Certain) {
 		f.fault = true
 	}
 	select {

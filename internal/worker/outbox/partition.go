@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -25,6 +27,8 @@ type Needs struct {
 	Refused func(partition int32, target string, r Result)
 	// MarkOf returns the mark of a row, see Withdraw; nil: no row has one. Any goroutine may call it.
 	MarkOf func(sender string, payload []byte) Mark
+	// Write puts a record into the transaction that removes its row.
+	Write func(*kgo.Record)
 	// Reply takes the message that a target answers with, in the transaction that removes its row.
 	Reply   func(partition int32, e protocol.Envelope)
 	Failed  func(err error) // ends the loop; called on it
@@ -344,6 +348,8 @@ func (p *Partition) settle(s *settled) {
 		switch {
 		case r.Refusal != nil:
 			p.all.Refused(p.id, s.target, r)
+		case r.record != nil:
+			p.all.Write(r.record)
 		case taken != nil:
 			taken(p.id, r)
 		}

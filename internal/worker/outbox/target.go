@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -58,6 +60,8 @@ type Result struct {
 	Removing func()
 	// Removed is called on the worker's loop when that transaction is committed, and not if it is aborted; nil: nobody asks.
 	Removed func()
+
+	record *kgo.Record // written by the transaction that removes the row; see forTransaction
 }
 
 // A Deliverer takes the rows of one partition to one target. The usual Deliverer is Lane, which keeps all rows in order.
