@@ -2,19 +2,55 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from .._app.types import typename
 from .._codec.invalid import Conflict
 
+_CAUSE = "_step_cause"  # the attribute of a Failed that has its StepCause
+
+
+class StepCause(NamedTuple):
+    """The exception that has ended the last attempt of a step."""
+
+    classes: tuple[str, ...]  # MODULE:NAME of its class and of the bases
+    place: str
+
 
 class Failed(Exception):
     """Ends the run, and is raised in the workflows that wait for it. Any other that the code does not catch fails the call."""
+
+    def caused_by(self, *classes: type[BaseException]) -> bool:
+        """Whether the last attempt of a step has raised one of these classes, or a subclass of one."""
+        if cause := step_cause(self):
+            return any(_is_named(each, name) for each in classes for name in cause.classes)
+        named = re.match(r"the step .+? failed in attempt \d+: (\w+)(:|$)", str(self))  # 0.5.0 has stored only this name.
+        return named is not None and any(each.__name__ == named[1] for each in classes)
+
+
+def step_error(reason: str, classes: tuple[str, ...], place: str) -> Failed:
+    """The error of a step that has no attempt left."""
+    error = Failed(reason)
+    if classes:
+        setattr(error, _CAUSE, StepCause(classes, place))
+    return error
+
+
+def step_cause(error: BaseException) -> StepCause | None:
+    return vars(error).get(_CAUSE)
+
+
+def _is_named(cls: type, name: str) -> bool:
+    """Only the top-level package counts, because a library may move a class while runs are under way."""
+    module, _, own = name.partition(":")
+    packages = {module.partition(".")[0], cls.__module__.partition(".")[0]}
+    return own == cls.__qualname__ and (len(packages) == 1 or "__main__" in packages)
 
 
 class Timeout(Failed, TimeoutError):

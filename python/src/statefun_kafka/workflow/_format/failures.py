@@ -8,7 +8,7 @@ import msgspec
 from ..._codec.kept import Keeper
 from ..._codec.round_trips import SCALARS
 from ..._codec.write import Unfit
-from .._messages import Failed, Failure
+from .._messages import Failed, Failure, step_cause, step_error
 from .rules import Rules
 
 _LONGEST_REASON = 10_000
@@ -24,6 +24,8 @@ class _Raised(msgspec.Struct, omit_defaults=True):
     classes: list[str]  # MODULE:NAME of the class, and of its bases below Failed
     attributes: dict[str, Any] = {}  # in their kept form, with args if that is more than the reason
     lost: list[str] = []  # the names of its further attributes
+    cause: tuple[str, ...] = ()  # in place of all that, the classes of the exception that has ended a step's last attempt
+    place: str = ""  # the file and line of that exception
 
 
 def failure_of(error: BaseException) -> Failure:
@@ -43,6 +45,8 @@ def failure_of(error: BaseException) -> Failure:
         lost_before = [name for name, each in vars(type(error)).items() if isinstance(each, _Lost)]
         raised.lost = [name for name in (*vars(error), *lost_before) if name not in raised.attributes]
         failure.raised = msgspec.to_builtins(raised)
+    elif cause := step_cause(error):
+        failure.raised = {"classes": [], "cause": list(cause.classes), "place": cause.place}
     return failure
 
 
@@ -63,12 +67,16 @@ def _is_plain(value: Any, depth: int) -> bool:
 
 def error_of(failure: Failure, rules: Rules) -> Failed:
     """What is raised in a run that has waited: the nearest class that this program has. No message makes it import a module."""
-    if not rules.typed_failures or not failure.raised:
+    if not failure.raised:
         return Failed(failure.reason)
     try:
         raised = msgspec.convert(failure.raised, _Raised)
         raised.attributes = {name: _keeper.read(msgspec.json.encode(each)) for name, each in raised.attributes.items()}
     except (msgspec.ValidationError, Unfit):  # a function of another program means something else by the field
+        return Failed(failure.reason)
+    if raised.cause:
+        return step_error(failure.reason, raised.cause, raised.place)
+    if not rules.typed_failures:
         return Failed(failure.reason)
     known = list(dict.fromkeys(_subclasses(Failed)))
     for name in raised.classes:

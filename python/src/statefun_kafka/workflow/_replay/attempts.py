@@ -18,7 +18,7 @@ from .._format.failures import failure_of
 from .._format.journal import FAILURE, JSON, Packed, digest
 from .._format.keys import key_of
 from .._format.values import json_or_bytes, pack
-from .._messages import Failed
+from .._messages import step_error
 from .cancellation import Cancellation
 from .determinism import Determinism
 from .recorder import Recorder
@@ -28,6 +28,7 @@ from .scheduler import Scheduler
 from .timers import Timers
 
 _LONGEST_ERROR = 300  # in the entry of a step that is tried again
+_RAISED_AT = "\nraised at "  # follows that error, with its file and line
 
 
 class _Work(msgspec.Struct):
@@ -134,9 +135,11 @@ class Attempts(msgspec.Struct, eq=False):
             return Packed(FAILURE, msgspec.Raw(outcome.failure))
         self._log(index, outcome)
         if outcome.final or (outcome.busy is None and entry.failures >= function.attempts) or self._is_cancelled(index):
-            return self._failure(index, outcome.error)
+            return self._failure(index, outcome)
         backoff = function.declaration.backoff.after(entry.failures) if outcome.busy is None else max(outcome.busy, timedelta())
         entry.error, entry.round, entry.due = outcome.error[:_LONGEST_ERROR], entry.round + 1, at + backoff // MILLISECOND
+        if outcome.place:
+            entry.error += _RAISED_AT + outcome.place[-_LONGEST_ERROR:]
         self._timers.schedule(index, backoff, at)
         return None
 
@@ -157,7 +160,7 @@ class Attempts(msgspec.Struct, eq=False):
             return None
         entry.due = 0
         if self._is_cancelled(index):
-            return self._failure(index, entry.error)
+            return self._failure(index, Outcome(error=entry.error.partition(_RAISED_AT)[0]))
         self.request(index)
         return None
 
@@ -168,8 +171,8 @@ class Attempts(msgspec.Struct, eq=False):
     def _is_cancelled(self, index: int) -> bool:
         return self._cancellation.count > self.open[index].cancels and not self.open[index].defers_cancel
 
-    def _failure(self, index: int, error: str) -> Packed:
+    def _failure(self, index: int, outcome: Outcome) -> Packed:
         entry = self._recorder.change(index)
         entry.error = ""  # the result has it
-        reason = f"the step {self.open[index].function.label} failed in attempt {max(1, entry.failures)}: {error}"
-        return pack(failure_of(Failed(reason)), self._recorder.definition.app.namespace)
+        reason = f"the step {self.open[index].function.label} failed in attempt {max(1, entry.failures)}: {outcome.error}"
+        return pack(failure_of(step_error(reason, outcome.classes, outcome.place)), self._recorder.definition.app.namespace)
