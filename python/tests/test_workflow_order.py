@@ -23,7 +23,8 @@ def version(wrap, *orders):
 
         return code
 
-    app.workflow("w", earlier=[each if callable(each) else code_for(each) for each in orders[1:]])(code_for(orders[0]))
+    earlier = [each if callable(each) else code_for(each) for each in orders[1:]]
+    app.workflow("w", version=len(orders), earlier=earlier)(code_for(orders[0]))
     return app
 
 
@@ -54,8 +55,9 @@ def test_a_version_in_which_arguments_have_moved_is_the_last_choice_and_is_logge
     assert "may give a step the result of another" in caplog.text
 
 
-def test_edited_arguments_take_the_new_version_without_a_warning(caplog):
-    assert (deployed(str, "A ccc ccc", "a bb ccc"), caplog.text) == (["A=1 ccc=2 ccc=3"], "")
+def test_edited_arguments_take_the_new_version_only_if_the_old_one_is_gone(caplog):
+    assert deployed(str, "A ccc ccc", "a bb ccc") == ["a=1 bb=2 ccc=3"]
+    assert (deployed(str, "A ccc ccc"), caplog.text) == (["A=1 ccc=2 ccc=3"], "")
 
 
 def after_the_first_step(before, *orders):

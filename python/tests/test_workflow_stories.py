@@ -19,25 +19,25 @@ from journals.workflows import app_of
 TESTS = Path(__file__).parent
 
 
-def replay(server: story.Server, calls: list[tuple[story.Call, story.States]]) -> None:
+def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.States]]) -> None:
     for call, states in calls:
-        if call.release == story.REFERENCE:
+        if call.release == story.reference_of(name):
             assert story.ask(server, states, call.messages) == call.answer, f"another answer to: {call.comment}"
 
 
 @pytest.mark.usefixtures("each_call_replays")
 @pytest.mark.parametrize("name", story.NAMES)
 def test_answers_without_the_cache(name: str) -> None:
-    replay(app_of(name).call, list(story.with_states(story.read(name))))
+    replay(name, app_of(name).call, list(story.with_states(story.read(name))))
 
 
 @pytest.mark.parametrize("name", story.NAMES)
 def test_answers_with_the_cache_from_each_call_on(name: str) -> None:
     calls = list(story.with_states(story.read(name)))
-    replay(app_of(name).call, calls)  # an aborted call leaves a run in the cache that is ahead of its journal
+    replay(name, app_of(name).call, calls)  # an aborted call leaves a run in the cache that is ahead of its journal
     committed = [(call, states) for call, states in calls if not call.aborted]
     for first in range(len(committed)):
-        replay(app_of(name).call, committed[first:])
+        replay(name, app_of(name).call, committed[first:])
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_a_planted_change_of_the_format_fails_a_story(name: str, pattern: str, p
     for place in places:
         place.write_text(re.sub(pattern, planted, place.read_text()))
     with remote.serve("journals.workflows:app_of", package, TESTS) as call, pytest.raises(AssertionError, match="another answer"):
-        replay(partial(call, name), list(story.with_states(story.read(name))))
+        replay(name, partial(call, name), list(story.with_states(story.read(name))))
 
 
 def test_a_retry_from_each_step_repeats_the_recorded_effects() -> None:

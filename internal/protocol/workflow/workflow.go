@@ -51,7 +51,7 @@ const (
 )
 
 // format is the newest format of a journal that this package knows.
-const format = 2
+const format = 3
 
 // Run is what one address has stored. Status and Journal are nil unless a run is under way.
 type Run struct {
@@ -85,6 +85,8 @@ type Journal struct {
 	Pages  []int    `json:"pages"` // their sizes in bytes
 	End    End      `json:"end"`   // of a history
 	First  string   `json:"first"` // as in End
+	// Version is the highest version= of the workflow that has written to the journal. It is left out if it is 1.
+	Version int64 `json:"version"`
 	// Cancelled says that the code has gone on after a Cancel, and has then restarted.
 	Cancelled bool `json:"cancelled"`
 	// Older are the histories of earlier failed runs of a queue, the oldest first. They have no pages.
@@ -277,7 +279,8 @@ func read[T any](what string, value []byte) (*T, error) {
 
 // checkFormat looks at the format alone, because all other fields may mean something else in a newer one.
 func checkFormat(journal []byte) error {
-	if bytes.HasPrefix(journal, []byte(`{"format":2,`)) || bytes.HasPrefix(journal, []byte(`{"format":1,`)) { // as the SDKs write it
+	rest, isUsual := bytes.CutPrefix(journal, []byte(`{"format":`)) // as the SDKs write it
+	if isUsual && len(rest) > 1 && rest[0] >= '1' && rest[0] <= '0'+format && rest[1] == ',' {
 		return nil
 	}
 	head, err := read[struct{ Format int }]("journal", journal)

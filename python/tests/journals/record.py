@@ -9,7 +9,8 @@ from pathlib import Path
 
 from . import remote, story
 from .messages import failure, message, report, stamped, success, tag_of
-from .story import REFERENCE, Call, Line, Server
+from .story import FORMAT_3, REFERENCE, Call, Line, Server
+from .workflows import app_of
 
 FORMAT_1 = "0.4.0"
 WEB = "statefun.http/request-1/a"
@@ -20,8 +21,8 @@ START, CANCEL, RETRY = message("story/Start"), message("Cancel"), message("Retry
 class Recorder:
     """Plays the worker for one address."""
 
-    def __init__(self, servers: dict[str, Server], release: str) -> None:
-        self.servers, self.release = servers, release
+    def __init__(self, servers: dict[str, Server], release: str, reference: str) -> None:
+        self.servers, self.release, self.reference = servers, release, reference
         self.calls: list[Call] = []
         self.states: story.States = {}
         self.effects: list[Line] = []
@@ -34,7 +35,7 @@ class Recorder:
     def call(self, comment: str, *messages: Line) -> None:
         """Records a call. If an older release answers differently, the answer of the reference comes first, as an aborted call."""
         self.now += 1000
-        reference, own = (self._ask(release, comment, *messages) for release in (REFERENCE, self.release))
+        reference, own = (self._ask(release, comment, *messages) for release in (self.reference, self.release))
         self.calls += [reference] if own.answer == reference.answer else [reference, own]
         self.calls[-1].aborted = False
         self.states = story.after(self.states, own.answer)
@@ -234,15 +235,29 @@ def errors(r: Recorder) -> None:
     r.try_out("One more byte, and the second step is refused. Format 2 takes the first step back.", too_large)
 
 
+def version(r: Recorder) -> None:
+    r.call("The start.", START)
+    r.release = max(r.release, REFERENCE)
+    r.succeed("seat")
+    r.release = FORMAT_3
+    r.succeed("charge")
+    r.succeed("mail")
+    r.fail("room")
+    r.call("A retry keeps the key and the version.", RETRY)
+    r.succeed("room")
+
+
 def main(format_1: str, reference: str) -> None:
     scripts = [steps, attempts, branches, limits, compensation, cancels, restart, queue, inbox, revert, full, errors]
     stories = [(each.__name__, each, REFERENCE) for each in scripts]
     stories += [(f"{each.__name__}-format-1", each, FORMAT_1) for each in (steps, compensation, restart, inbox, upgrade, full, errors)]
+    stories += [("version-format-1", version, FORMAT_1), ("version-format-2", version, REFERENCE)]
     factory, tests = "journals.workflows:app_of", Path(__file__).parents[1]
     with remote.serve(factory, Path(format_1), tests) as old, remote.serve(factory, Path(reference), tests) as new:
         for name, script, release in stories:
             if name not in story.NAMES:
-                script(recorder := Recorder({FORMAT_1: partial(old, name), REFERENCE: partial(new, name)}, release))
+                servers = {FORMAT_1: partial(old, name), REFERENCE: partial(new, name), FORMAT_3: app_of(name).call}
+                script(recorder := Recorder(servers, release, story.reference_of(name)))
                 story.write(name, recorder.calls)
                 assert story.read(name) == recorder.calls
 

@@ -16,6 +16,7 @@ FOLDER = Path(__file__).parent / "stories"
 NAMES = sorted(each.stem for each in FOLDER.glob("*.txt"))
 ADDRESS = "story/flow/a"
 REFERENCE = "0.5.0"  # the release whose answers every later one has to give
+FORMAT_3 = "0.6.0"  # takes that place in the stories of what 0.5.0 does not have
 
 Server = Callable[[bytes], Any]  # answers a ToFunction
 States = dict[bytes, tuple[bytes, bytes] | None]
@@ -52,6 +53,10 @@ class Call:
     comment: str
     messages: list[Line] = field(default_factory=list)
     answer: list[Line] = field(default_factory=list)
+
+
+def reference_of(name: str) -> str:
+    return FORMAT_3 if name.startswith("version") else REFERENCE
 
 
 def ask(server: Server, states: States, messages: list[Line]) -> list[Line]:

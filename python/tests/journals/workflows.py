@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from inspect import signature
 from typing import Any
 
 import statefun_kafka as sf
@@ -205,12 +206,20 @@ async def errors(wf: Workflow, start: Start, work: Any) -> None:
         await ask(wf, "refund")
 
 
+async def version(wf: Workflow, start: Start, work: Any) -> None:
+    await ask(wf, "seat")
+    await wf.run(work, "charge")
+    await wf.gather(ask(wf, "room"), post(wf, "mail"))  # whose keys depend on the rules
+
+
 def app_of(story: str) -> sf.App:
     """A new application, of which the cache has no run. The stories steps and steps-format-1 have the same code."""
     app, name = sf.App("story"), story.partition("-")[0]
     app.service("bank", url="https://bank.example")
     step = app.step(work) if hasattr(app, "step") else None  # 0.4.0 has no step functions
     options = {"steps": {"keep_steps": True}, "queue": {"queue": True}}.get(story, {})
+    if name == "version" and "version" in signature(app.workflow).parameters:
+        options = {"version": 2}
 
     @app.workflow("flow", signals=[Note], **options)
     async def flow(wf: Workflow, start: Start) -> Any:

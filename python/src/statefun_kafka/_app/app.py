@@ -147,6 +147,7 @@ class App:
         web: type | Iterable[type] = (),
         read: str | Iterable[str] = (),
         earlier: Sequence[Callable[[Workflow, Any], Awaitable[object]]] = (),
+        version: int = 1,
         queue: bool = False,
         keep: timedelta = ...,
         keep_failed: timedelta = ...,
@@ -167,6 +168,7 @@ class App:
         web: type | Iterable[type] = (),
         read: str | Iterable[str] = (),
         earlier: Sequence[Callable[..., Any]] = (),
+        version: int = 1,
         queue: bool = False,
         keep: timedelta = timedelta(days=1),
         keep_failed: timedelta = timedelta(days=14),
@@ -181,7 +183,10 @@ class App:
         signals. Web clients may send the classes in web. With read=["status"], they may read the Status of a run with GET.
 
         The same start again gets the result of the run, which stays for keep. With queue, each start begins a run of its own after the
-        one before. A run whose journal does not fit the code goes on in the first of the earlier versions that it fits.
+        one before.
+
+        When you change what the workflow does, raise its version and keep the old code in earlier, the newest first. A run takes the code
+        that best matches its past, and waits while it reaches a server with a lower version than it has had.
 
         The steps of a failed or cancelled run stay for keep_failed, and with keep_steps also those of a run that is done. With cron, each
         Tick starts a run, whose id is its time in UTC. With queue too, these runs have one id, and so never overlap.
@@ -190,7 +195,7 @@ class App:
         from ..workflow._definition import Options
 
         inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
-        options = Options(several(signals), topics_in(signal_topics or ()), tuple(earlier), queue, keep, keep_failed, keep_steps)
+        options = Options(several(signals), topics_in(signal_topics or ()), tuple(earlier), queue, keep, keep_failed, keep_steps, version)
         return self._declare(name, lambda name, code, scope: WorkflowFunction(self, name, code, inputs, scope, options))
 
     def _declare(self, name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:

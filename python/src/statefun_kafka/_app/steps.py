@@ -13,11 +13,12 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import Any, Generic, NamedTuple, ParamSpec, Protocol, TypeVar, get_args, get_origin, overload
+from zlib import crc32
 
 import msgspec
 
 from .._codec.invalid import short
-from .._codec.kept import Keeper
+from .._codec.kept import Keeper, Strict
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import field, function_head, header, value_head
 from .context import Context
@@ -53,6 +54,9 @@ _TOO_LARGE = 413
 
 _REQUEST = value_head("statefun.http/Request")
 _BY_KEYWORD = "@keywords"  # among the arguments, the names of those that were given by keyword
+# Among the arguments of a request, a checksum of the keys that the sender's TypedDicts declare. A server of 0.5.0 would drop
+# the fields that it does not know, but refuses this name as an unknown parameter.
+_STRICT = "@strict"
 _NAME = re.compile(r"[\w.-]{1,100}")
 
 
@@ -176,6 +180,17 @@ class Declaration:
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
 
+    @cached_property
+    def has_fields(self) -> bool:
+        """Whether the arguments can have fields that another version of the step does not know."""
+        return any(self.codecs[name].classes_with_fields for name in self.signature.parameters)
+
+    @cached_property
+    def _keys_checksum(self) -> bytes:
+        classes = (cls for name in self.signature.parameters for cls in self.codecs[name].classes_with_fields)
+        keys = sorted(sorted(cls.__required_keys__ | cls.__optional_keys__) for cls in classes if hasattr(cls, "__required_keys__"))
+        return b"%d" % (crc32(to_json(keys)) if keys else 0)
+
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         """The JSON of the arguments, by the names of their parameters."""
         written: dict[str, Any] = {_BY_KEYWORD: list(kwargs)} if kwargs else {}
@@ -197,6 +212,8 @@ class Declaration:
         body = Attempt(self.name, key, attempt, tag, msgspec.Raw(arguments))
         if len(arguments) > LARGEST_ARGUMENTS:
             body.arguments, body.left_out = msgspec.Raw(b"{}"), len(arguments)
+        elif self.has_fields and arguments != b"{}":
+            body.arguments = msgspec.Raw(b'{"%b":%b,%b' % (_STRICT.encode(), self._keys_checksum, arguments[1:]))
         value = _REQUEST + field(b"\x1a", to_json({"json": body, "key": key, "tag": tag})) + (header(RUN, run.encode()) if run else b"")
         ctx._open().outputs.append(field(b"\x22", self.head + field(b"\x1a", value)))
 
@@ -226,11 +243,13 @@ class Declaration:
         """The function, or its fake, with the arguments of a request. Misdirected says that they are for another version of the step."""
         given, bound = _read_members(data), self.signature.bind_partial()
         keywords = _read_names(given.pop(_BY_KEYWORD, b"[]"))
+        # A dict may have keys that no version declares. They must not hold up its step, so keys count only while the versions differ.
+        strict = Strict.FIELDS if bytes(given.pop(_STRICT, self._keys_checksum)) == self._keys_checksum else Strict.KEYS
         for name, value in given.items():
             if name not in self.signature.parameters:
                 raise Misdirected(f"the step {self.name} has no parameter {short(name)} here")
             try:
-                bound.arguments[name] = self.codecs[name].read(bytes(value))
+                bound.arguments[name] = self.codecs[name].read(bytes(value), strict)
             except Unfit as fault:
                 raise Misdirected(f"the step {self.name} cannot read its arguments here: {fault.within(name)}") from None
         bound.apply_defaults()

@@ -19,6 +19,7 @@ import enum
 import math
 import sys
 from collections import defaultdict, deque
+from collections.abc import Container
 from datetime import datetime, time
 from functools import cached_property
 from types import NoneType, UnionType
@@ -43,6 +44,14 @@ _SORTED = {set: SortedSet, frozenset: SortedFrozenSet}
 _ABSENT: Any = dataclasses.MISSING
 
 
+class Strict(enum.IntEnum):
+    """What a reader refuses because its annotation does not declare it."""
+
+    NO = 0
+    FIELDS = 1  # fields and classes
+    KEYS = 2  # also keys of a TypedDict
+
+
 class Keeper:
     """Writes and reads the values of one annotation. Its methods raise Unfit."""
 
@@ -58,6 +67,11 @@ class Keeper:
     @cached_property
     def _slot(self) -> Slot:
         return Slot([self._annotation])
+
+    @cached_property
+    def classes_with_fields(self) -> list[Any]:
+        """The records and TypedDicts that the annotation names, at any depth."""
+        return self._slot.classes_with_fields()
 
     def usual(self, value: Any, came: bytes | None = None) -> bytes | None:
         """The usual JSON of a value, if that is its kept form too. Came is the JSON from which the value was read."""
@@ -78,11 +92,11 @@ class Keeper:
         except WRITE_ERRORS as error:
             raise unwritable(value, error) from None
 
-    def read(self, data: bytes) -> Any:
+    def read(self, data: bytes, strict: Strict = Strict.NO) -> Any:
         """The value of a kept form."""
-        return self.recall(data)[0]
+        return self.recall(data, strict)[0]
 
-    def recall(self, data: bytes) -> tuple[Any, bytes | None]:
+    def recall(self, data: bytes, strict: Strict = Strict.NO) -> tuple[Any, bytes | None]:
         """The value, and if one of its classes has got a new field, the kept form that has the value of this field too."""
         if self._decode is not None and data.find(b'"@') < 0:
             try:
@@ -92,11 +106,24 @@ class Keeper:
             except Exception:  # the class has changed
                 pass
         try:
-            reading, written = _Reading(), msgspec.json.decode(data)
+            reading, written = _Reading(strict=strict), msgspec.json.decode(data)
             value = reading.read(written, self._slot)
         except (RecursionError, msgspec.DecodeError) as error:
             raise Unfit("", f"cannot be read: {short(str(error))}") from None
         return value, to_json(written) if reading.has_added else None
+
+
+def without_fields(form: Any, keys: Container[str]) -> Any:
+    """A kept form, as lists and dicts, as it was written before its classes had these fields."""
+    if type(form) is list:
+        return [without_fields(each, keys) for each in form]
+    if type(form) is not dict:
+        return form
+    rest = {key: without_fields(each, keys) for key, each in form.items() if key not in keys}
+    # The unset fields stand where the first of them does. Without that field, they most likely stood last.
+    if type(unset := form.get(_UNSET)) is dict and next(iter(unset), "") in keys and (others := rest.pop(_UNSET)):
+        rest[_UNSET] = others
+    return rest
 
 
 def _is_simple(annotation: Any) -> bool:
@@ -229,7 +256,8 @@ def _write_attributes(attributes: dict[str, Any], *, needed: bool) -> dict[str, 
 class _Reading:
     """One walk through a kept form. It adds the values of new fields to the form."""
 
-    def __init__(self, *, runs_hooks: bool = True) -> None:
+    def __init__(self, *, runs_hooks: bool = True, strict: Strict = Strict.NO) -> None:
+        self._strict = strict
         self.has_added = False
         self._runs_hooks = runs_hooks
 
@@ -245,6 +273,8 @@ class _Reading:
             if TYPE in written:
                 return self._named(written, slot)
             if dict in slot.classes:
+                if self._strict is Strict.KEYS and (unknown := slot.undeclared(written)):
+                    raise Unfit(f"[{min(unknown)!r}]", "is no key of its TypedDict")
                 return {_key(key, slot.key): self.read(each, slot.entry(key), "[{!r}]", key) for key, each in written.items()}
             return self._record(written, slot.only if slot.only and not slot.only.tag else _fitting(written, slot, slot.records))
         except Unfit as fault:
@@ -258,6 +288,8 @@ class _Reading:
         for layout in slot.records:
             if layout.is_array and written[: len(layout.tag)] == list(layout.tag.values()):
                 keys = [*layout.tag, *(each.keys[0] for each in layout.members)]
+                if self._strict and len(written) > len(keys):
+                    raise Unfit(f"[{len(keys)}]", f"is no field of {layout.cls.__name__}")
                 made = self._record(fields := dict(zip(keys, written, strict=False)), layout)
                 written += fields.get(_UNSET, {}).values()
                 return made
@@ -267,6 +299,8 @@ class _Reading:
         name, content, setting = written[TYPE], written.get(_VALUE, ()), written.get(_WITH)
         classes = slot.named(name)
         if _VALUE not in written:
+            if self._strict and not classes:  # a new member of a union can have the fields of an old one
+                raise mismatch(name, slot)
             if not classes or is_record(classes[0]):
                 return self._record(written, _fitting(written, slot, [slot.layout(each) for each in classes] or slot.records))
             made = object.__new__(classes[0])
@@ -331,6 +365,8 @@ class _Reading:
                 values[member.name] = None if default is _ABSENT else default
             elif member.field.init:
                 raise Unfit(f".{member.name}", "is not stored: give the new field a default")
+        if self._strict and (unknown := stored.keys() - layout.tag.keys()):
+            raise Unfit(f".{min(unknown)}", f"is no field of {layout.cls.__name__}")
         # If the field was renamed, its default would take the place of the value that was given.
         if new and (gone := [key for key in stored if key in written and key not in layout.tag]):
             raise Unfit(f".{gone[0]}", f"is stored, and the class has {new[0].name} in its place: keep the old field beside the new one")

@@ -107,6 +107,27 @@ class Slot:
         key = key if key in self._known_keys else None
         return self._inner.get(key) or self._within(key, (known.get(key, usual) for _, usual, known in self._maps))
 
+    def undeclared(self, keys: Iterable[str]) -> set[str]:
+        """The keys that the closest TypedDict of this place lacks. A plain dict lacks none."""
+        return min((set(keys) - known.keys() if known else set() for _, _, known in self._maps), key=len, default=set())
+
+    def classes_with_fields(self) -> list[Any]:
+        """The records and TypedDicts of this place and of all places within it."""
+        found: dict[Any, None] = {}
+        waiting, seen = [self], []  # not all annotations can be hashed
+        while waiting:
+            for each in (each for named in waiting.pop().classes.values() for each in named if each not in seen):
+                seen.append(each)
+                if is_record(cls := get_origin(each) or each):
+                    found[cls] = None
+                    waiting += [member.slot for member in layout_of(each).members]
+                elif hasattr(cls, "__required_keys__"):
+                    found[cls] = None
+                    waiting.append(Slot(_hints(each).values()))
+                else:
+                    waiting.append(Slot(get_args(each)))
+        return list(found)
+
     def named(self, name: str) -> list[Any]:
         """The declared classes of a name, or else their subclasses of that name. Stored data can name no other class."""
         found = [cls for cls in self.classes if cls.__name__ == name]

@@ -16,7 +16,7 @@ from .._app.state import Layout
 from .._app.topics import Subscription, Topic, classes_in, skipped_classes, subscriptions
 from .._app.types import members
 from ._cpython.frames import defining_place
-from ._format.journal import Packed, Wake, digest, states_class
+from ._format.journal import Journal, Packed, Wake, digest, states_class
 from ._format.names import StepName
 from ._format.values import FORCE, Kinds, ValueMisfit, kinds_of, name_of
 from ._messages import Cancel, Misfit, Result, Retry, Status
@@ -105,6 +105,7 @@ class Options(NamedTuple):
     keep: timedelta
     keep_failed: timedelta
     keep_steps: bool
+    version: int
 
 
 class _StepInfo(MessageInfo):
@@ -124,10 +125,12 @@ class Definition(Bound):
     """What @app.workflow has declared. WorkflowFunction adds the answering of calls."""
 
     def __init__(self, app: App, name: str, code: Code, inputs: Inputs, scope: Mapping[str, Any], options: Options) -> None:
-        namespace = app.namespace
+        if type(options.version) is not int or not 1 <= options.version < 1 << 63:
+            raise ValueError(f"version={options.version!r} is no number of a version: give a whole number from 1 on")
+        namespace, self.version = app.namespace, options.version
         exact = [Version(each, namespace, scope) for each in (code, *options.earlier) if not isinstance(each, SameSteps)]
         loose = [each.code or code for each in options.earlier if isinstance(each, SameSteps)]
-        self.versions = exact + [Version(each, namespace, scope, compares_values=False) for each in loose]  # a run tries them in this order
+        self.versions = exact + [Version(each, namespace, scope, compares_values=False) for each in loose]  # the newest first
         self.queue, self.keep_failed, self.keep_steps = options.queue, options.keep_failed, options.keep_steps
         self._signal_topics = options.signal_topics
         if untyped := [each.name for each in options.signal_topics if not classes_in(each)]:
@@ -163,6 +166,14 @@ class Definition(Bound):
                     f'as sf.Topic("{topic.name}", START | {signal}, …), or as sf.Topic("{topic.name}", START, …)'
                 )
         return found
+
+    def refuse_newer(self, journal: Journal) -> None:
+        """A run never goes back to older code. internal/protocol/workflow knows the first words of this error."""
+        if journal.version > self.version:
+            raise Misfit(
+                f"the run waits for newer code: it has reached version={journal.version}, and this code has version={self.version}. "
+                f"Finish the deployment. To roll back, deploy the old code with version={journal.version + 1} and the newer in earlier=[…]"
+            )
 
     def address(self, id: str) -> str:
         """A short name of an address, by which a circle of calls is found."""

@@ -95,13 +95,14 @@ def catch_up(kept: Kept, head: Journal, pages: Sequence[bytes]) -> bool:
     if not (head.can_have_pages() and old.can_have_pages()) or (head.run, head.epoch, head.began) != (old.run, old.epoch, old.began):
         return False
     try:
+        kept.run.recorder.definition.refuse_newer(head)
         entries = paging.entries_since(head, pages, sum(old.pages), old.sum)
         start = entries.pop(paging.START).result if paging.START in entries else old.start if head.pages else head.start
         if start != old.start or not entries.keys() >= kept.changed:
             return False
         results = [(each.result, each.result.added) for each in entries.values() if each.result]
-        ambiguity, journal = kept.run.determinism.ambiguity, replace(head, start=start, aside=old.aside, steps=old.steps)
-        fits = kept.run.catch_up(journal, entries) and kept.run.determinism.ambiguity == ambiguity
+        distance, journal = kept.run.determinism.distance(), replace(head, start=start, aside=old.aside, steps=old.steps)
+        fits = kept.run.catch_up(journal, entries) and kept.run.determinism.distance() == distance  # else another version may match better
         return fits and all(each.added == added for each, added in results)  # only a replay stores what new fields have got
     except Exception:  # a replay from the start tries the other versions too, and names the cause
         return False

@@ -19,6 +19,7 @@ def add(call: Call, history: Journal) -> None:
         with suppress(Damaged):  # it cannot be retried, and must not fail the call
             earlier = [*earlier, replace((call.states.history() or head).without_pages(), earlier=[])]
         history.earlier = _within_limits(call, earlier)
+        history.raise_format(max(each.format for each in (history, *history.earlier)))  # readers check only the outer format
     call.states.set_history(history)
 
 

@@ -3,6 +3,7 @@
 'workflows retry' tells beforehand what will repeat, so internal/protocol/workflow has the rule of _cut too.
 """
 
+from collections.abc import Container
 from datetime import timedelta
 
 from msgspec.structs import replace
@@ -24,10 +25,10 @@ class _Refused(Exception):
     """Why a run is not retried."""
 
 
-def _rerun(call: Call, journal: Journal) -> Run:
+def _rerun(call: Call, journal: Journal, unbound: Container[int] = ()) -> Run:
     """Replays a journal so that its open steps can be sent again."""
     call.close()
-    call.run = resume(call.definition, call.id, journal, resends=True, unfit=call.unfit)
+    call.run = resume(call.definition, call.id, journal, resends=True, unfit=call.unfit, unbound=unbound)
     call.run.recorder.attach(call.effects)
     return call.run
 
@@ -79,8 +80,10 @@ def _retry(call: Call, message: Retry) -> str:
     """Retries the run, or says why not."""
     try:
         history = _history(call, message)
+        call.definition.refuse_newer(history)
         journal, results, received = _cut(history, message)
-        run = _rerun(call, journal) if journal.steps else None
+        failed = {each.index for each in journal.steps if not each.done and history.steps[each.index].done}
+        run = _rerun(call, journal, failed - {each.index for each in results}) if journal.steps else None
         if run is None:
             version_for(call.definition.versions, journal.start)
     except (_Refused, Misfit) as refusal:

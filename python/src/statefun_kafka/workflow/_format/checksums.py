@@ -83,6 +83,12 @@ def has_only_grown(value: Any, now: str, sent: str, rules: Rules) -> bool:
     return bool(new) and digest(_sorted_json(_Walk(new).form(value))) == sent[:_DIGEST]
 
 
+def fields_at_default(value: Any) -> list[str]:
+    """The keys, in the kept form, of the fields that have their default in all objects within a value."""
+    (walk := _DefaultsWalk()).form(value)
+    return [key for key, is_default in walk.fields.items() if is_default]
+
+
 def _marks(classes: Iterable[_Class]) -> list[int]:
     return list(dict.fromkeys(mark for each in classes for mark in each.marks))
 
@@ -168,7 +174,7 @@ class _Walk:
         if cls is Request:  # whose defaults never change
             return {name: self.form(each) for name, default in _OF_REQUEST if (each := getattr(value, name)) != default}
         if (known := _class_of(cls)) is not None:
-            return self._record(value, known)
+            return self.record(value, known)
         if isinstance(value, dict):
             return {key if type(key) is str else self._key(key): self.form(each) for key, each in value.items()}
         if isinstance(value, SEQUENCES):
@@ -188,7 +194,7 @@ class _Walk:
     def _key(self, key: Any) -> str:
         return form if type(form := self.form(key)) is str else _sorted_json(form).decode()
 
-    def _record(self, value: Any, known: _Class) -> dict[str, Any]:
+    def record(self, value: Any, known: _Class) -> dict[str, Any]:
         found, unknown = {}, self._unknown
         if known.marks:
             self.classes[known] = None
@@ -214,6 +220,18 @@ class _Walk:
         if isinstance(getattr(model, name), set | frozenset) and isinstance(written, dict) and isinstance(written.get(name), list):
             return sorted(self.form(written[name]), key=_sorted_json)
         return self.form(written)
+
+
+class _DefaultsWalk(_Walk):
+    def __init__(self) -> None:
+        super().__init__()
+        self.fields: dict[str, bool] = {}
+
+    def record(self, value: Any, known: _Class) -> dict[str, Any]:
+        for field in known.marks.values():
+            key = field.name if known.is_model else field.key
+            self.fields[key] = self.fields.get(key, True) and _may_be_default(field, getattr(value, field.name, None))
+        return super().record(value, known)
 
 
 def _canonical(value: Any) -> Any:

@@ -15,7 +15,7 @@ from ..._app.types import typename
 from .._messages import Status
 from . import limits
 from .names import BranchPath, StepName, Tag
-from .rules import FORMAT, RULES, Rules
+from .rules import FORMAT, NEWEST_FORMAT, RULES, Rules
 
 # The types of stored messages.
 CANCEL = "statefun.workflow/Cancel"
@@ -87,7 +87,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     error: str = ""  # why the last attempt is repeated
     took: int = 0  # the duration of the last attempt
     key: str = ""  # the text from which the idempotency key is made, unless that is the name: see keys.py
-    arguments: str = ""  # a digest of all arguments of wf.run, which no replay compares
+    arguments: str = ""  # a digest of all arguments of wf.run, by which a run chooses among versions
     held: bool = False  # the limit of a gather has postponed the first attempt
     retry: str = ""  # in a history, KEEP or REPEAT overrides the cut of a retry: see _replay/reuse.py
     uuid_checksum: int = msgspec.field(default=0, name="drawn")  # covers the ids of wf.uuid since the step before
@@ -161,6 +161,7 @@ class Journal(msgspec.Struct, omit_defaults=True):
     round: Inbox | None = None  # in a history, the inbox without its signals, if further ones overflow
     earlier: list[Journal] = []  # in the history of a queue, the earlier failed runs
     aside: dict[str, Entry] | None = None  # by key, the steps that a retry has cut off, and that do not repeat
+    version: int = 1  # the highest version= of the workflows whose code has written to it
 
     def tag(self, index: int) -> str:
         return Tag(self.run, index, self.epoch, self.steps[index].round).text()
@@ -175,12 +176,18 @@ class Journal(msgspec.Struct, omit_defaults=True):
         """Entry.done of each Cancel."""
         return [each.done for each in self.steps if each.kind() == "cancel"]
 
-    def raise_format(self) -> None:
+    def raise_format(self, format: int = FORMAT) -> None:
         """Keeps an older SDK from a run that gets what that SDK would misread. The run keeps the rules with which it began."""
-        if self.format < FORMAT:
-            self.first_format, self.format = self.format, FORMAT
+        if self.format < format:
+            self.first_format, self.format = self.first_format or self.format, format
             for index, entry in enumerate(self.steps):
                 entry.index = index
+
+    def raise_version(self, version: int) -> None:
+        """Keeps older code from the run. That code would take the arguments of newer code for an edit, and go on."""
+        if self.version < version:
+            self.version = version
+            self.raise_format(NEWEST_FORMAT)
 
     def without_pages(self) -> Journal:
         """A whole journal, to be stored in another place."""

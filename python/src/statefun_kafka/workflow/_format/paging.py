@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from ..._codec.write import to_json
 from .._messages import Misfit
 from .journal import Entry, Journal, Packed
-from .rules import FORMAT
+from .rules import NEWEST_FORMAT
 
 HEAD_BYTES = 4 << 10
 TAIL_BYTES = 32 << 10  # the last page grows to this size before it joins the page before it, which is so rewritten seldom
@@ -47,10 +47,10 @@ def read_head(data: bytes) -> Journal:
         format = head.format
     except msgspec.ValidationError:
         format = msgspec.json.decode(data, type=_Format).format
-        if 1 <= format <= FORMAT:
+        if 1 <= format <= NEWEST_FORMAT:
             raise
-    if not 1 <= format <= FORMAT:
-        raise Misfit(f"the journal has the format {format}, and this SDK reads up to {FORMAT}: upgrade the package statefun-kafka")
+    if not 1 <= format <= NEWEST_FORMAT:
+        raise Misfit(f"the journal has the format {format}, and this SDK reads up to {NEWEST_FORMAT}: upgrade the package statefun-kafka")
     return head
 
 

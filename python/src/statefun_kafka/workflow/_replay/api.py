@@ -134,6 +134,8 @@ class Workflow:
             raise TypeError(f"{step!r} is no step: declare the function with @app.step, and write wf.run(function, argument, …)")
         record = self._run.begin(StepName("run", step.label), kinds_of(None, self._app.namespace))
         if record.index >= 0:
+            if self._run.determinism.comparison and self._run.recorder.replaying:
+                self._run.determinism.compare(record.index, step.declaration, args, kwargs)
             self._run.attempts.start(record, step, args, kwargs)
         return Step(self._run, record)
 

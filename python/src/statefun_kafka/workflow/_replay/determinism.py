@@ -6,13 +6,16 @@ ambiguous: a use was inserted or removed, or the amounts 10 and 20 have become 2
 becomes an error only when an attempt would repeat the work of another use.
 """
 
+from collections.abc import Container
 from itertools import count
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..._app.log import is_new_failure, log
+from ..._app.steps import Declaration
 from .._cpython.frames import running_place
 from .._definition import Version
+from .._format.arguments import Comparison, Difference
 from .._format.checksums import has_only_grown
 from .._format.journal import Entry
 from .._format.names import StepName
@@ -27,6 +30,17 @@ class WouldRepeat(Misfit):
     def __init__(self, cause: str, version: Version) -> None:
         super().__init__(cause)
         self.version = version
+
+
+class Distance(NamedTuple):
+    """How far a version that fits is from the past of a run. The run takes the version with the least.
+
+    The latest step at which two versions differ decides. To count differences would send a run
+    that has passed two steps on old code, and has then charged on new code, back for its refund.
+    """
+
+    differences: list[tuple[int, Difference]]  # with the indexes of their steps, the latest first
+    is_ambiguous: bool
 
 
 class _ChangedUses:
@@ -58,6 +72,20 @@ class Determinism:
         self._moved_timers: dict[tuple[int, str, int], int] = {}  # the new due time, by turn, kind and old due time
         self.uuid_checksum = 0  # of the ids since the last step
         self.ambiguity = ""  # why this version may give a step the result of another
+        self.comparison: Comparison | None = None
+        self._differences: dict[int, Difference] = {}
+
+    def compare_all_arguments(self) -> None:
+        """Lets the replay measure its distance. That encodes the arguments of each step, so a run with one version goes without."""
+        self.comparison = Comparison()
+
+    def compare(self, index: int, step: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        if self.comparison and (difference := self.comparison.difference(self._entries[index], step, args, kwargs)):
+            self._differences[index] = difference
+
+    def distance(self, unbound: Container[int] = ()) -> Distance:
+        """Unbound has the steps whose arguments do not count."""
+        return Distance(sorted((each for each in self._differences.items() if each[0] not in unbound), reverse=True), bool(self.ambiguity))
 
     def expect(self, name: str, index: int) -> None:
         self._expected[name] = index

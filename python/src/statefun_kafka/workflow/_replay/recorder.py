@@ -33,6 +33,7 @@ class Recorder:
 
     def attach(self, effects: Effects) -> None:
         self._effects, self.replaying = effects, False
+        self.journal.raise_version(self.definition.version)
 
     def detach(self) -> set[int]:
         """Ends the run's part in a call, and returns the indexes of the changed entries."""

@@ -1,13 +1,13 @@
-"""Makes a Run of a journal, in the version of the code that fits it."""
+"""Makes a Run of a journal, in the version of the code that best matches it."""
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 
 from ..._app.context import Effects
 from .._definition import Definition, Version, cause_of, no_version, version_for
 from .._format.journal import Journal
 from .._format.values import ValueMisfit, for_journal
 from .api import Workflow
-from .determinism import WouldRepeat
+from .determinism import Distance, WouldRepeat
 from .run import Run
 
 
@@ -32,36 +32,74 @@ def _begin(definition: Definition, id: str, journal: Journal, effects: Effects, 
     return run
 
 
-def resume(definition: Definition, id: str, journal: Journal, *, resends: bool = False, unfit: Sequence[WouldRepeat] = ()) -> Run:
-    """The run in the first version that fits its journal. A replay has no effect, so it is safe to try.
+def resume(
+    definition: Definition,
+    id: str,
+    journal: Journal,
+    *,
+    resends: bool = False,
+    compares: bool = False,
+    unfit: Sequence[WouldRepeat] = (),
+    unbound: Container[int] = (),
+) -> Run:
+    """The run in the newest of the versions that best match its journal. A replay has no effect, so it is safe to try.
 
-    A version with an ambiguity comes last, and those in unfit are left out: see determinism.py.
+    With compares, even the only version measures its distance. For unfit and unbound, see determinism.py.
     """
+    definition.refuse_newer(journal)
     causes = [str(each) for each in unfit]
     versions = [version for version in definition.versions if all(each.version is not version for each in unfit)]
-    count = len(versions)  # an ambiguous version is appended, to be tried again
-    # Reading adds new fields to stored messages. That matters if another version is tried next, or if the messages are in pages.
-    stored = [journal.start, *[each.result for each in journal.steps if each.result]] if journal.pages or definition.versions[1:] else []
-    before = [(each.value, each.data, each.added) for each in stored]
-    for tried, version in enumerate(versions):
-        run = Run(definition, id, journal, version, resends)
+    replays = _Replays(definition, id, journal, resends, compares or len(definition.versions) > 1)
+    best: tuple[Distance, Version] | None = None
+    for version in versions:
+        if best and best[1].compares_values and not version.compares_values:  # same_steps is for a run that nothing else fits
+            break
         try:
-            _start(run)
+            distance = replays.run(version).determinism.distance(unbound)
         except Exception as error:
             causes.append(cause_of(error, version))
-        else:
-            if not run.determinism.ambiguity or count == 1 or tried >= count:
-                break
-            versions.append(version)
-        run.scheduler.close()
-        for each, content in zip(stored, before, strict=True):
-            each.value, each.data, each.added = content
-    else:
+            replays.discard()
+            continue
+        if best is None or distance < best[0]:
+            best = distance, version
+        if not any(distance):
+            break
+    if best is None:
         raise no_version(causes)
-    run.determinism.warn_of_ambiguity()
-    if journal.pages and [each.added for each in stored] != [added for _, _, added in before]:
-        journal.pages, journal.sum, journal.lines = [], 0, 0  # so the pages are written anew, with the new fields
-    return run
+    return replays.choose(best[1])
+
+
+class _Replays:
+    """Replays one journal in one version after the other."""
+
+    def __init__(self, definition: Definition, id: str, journal: Journal, resends: bool, compares: bool) -> None:
+        self._definition, self._id, self._journal, self._resends, self._compares = definition, id, journal, resends, compares
+        self._run: Run | None = None
+        # Reading adds new fields to stored messages. That matters if another version is tried next, or if the messages are in pages.
+        self._stored = [journal.start, *[each.result for each in journal.steps if each.result]] if journal.pages or compares else []
+        self._before = [(each.value, each.data, each.added) for each in self._stored]
+
+    def run(self, version: Version) -> Run:
+        self.discard()
+        run = self._run = Run(self._definition, self._id, self._journal, version, self._resends)
+        if self._compares:
+            run.determinism.compare_all_arguments()
+        _start(run)
+        return run
+
+    def discard(self) -> None:
+        if run := self._run:
+            self._run = None
+            run.scheduler.close()
+            for each, content in zip(self._stored, self._before, strict=True):
+                each.value, each.data, each.added = content
+
+    def choose(self, version: Version) -> Run:
+        run, journal = self._run if self._run and self._run.version is version else self.run(version), self._journal
+        run.determinism.warn_of_ambiguity()
+        if journal.pages and [each.added for each in self._stored] != [added for _, _, added in self._before]:
+            journal.pages, journal.sum, journal.lines = [], 0, 0  # so the pages are written anew, with the new fields
+        return run
 
 
 def _start(run: Run) -> None:

@@ -1,0 +1,62 @@
+"""Compares the arguments that a replay gives a wf.run with the digest and the checksum in its entry."""
+
+from collections.abc import Collection, Iterator
+from enum import IntEnum
+from itertools import chain, combinations, islice
+from typing import Any
+
+import msgspec
+
+from ..._app.steps import Declaration
+from ..._codec.kept import without_fields
+from ..._codec.write import to_json
+from .checksums import argument_checksum, fields_at_default
+from .journal import Entry, digest
+
+_MOST_GUESSES = 128  # of which fields are new, for one step
+_GUESSED_BYTES = 4 << 20  # that the wrong guesses of one replay may encode
+
+
+class Difference(IntEnum):
+    NONE = 0
+    NEW_FIELDS = 1  # a class has got fields, which have their defaults
+    LARGE_VALUES = 2  # what the checksum leaves out differs, such as a prompt
+    SMALL_VALUES = 3  # such as an amount
+
+
+class Comparison:
+    """Grades differences. All versions share classes and prompts, so an edit of those must not hide which version has the run's amount."""
+
+    def __init__(self) -> None:
+        self._new_fields: dict[Declaration, Collection[str]] = {}  # the last guess that was right
+        self._budget = _GUESSED_BYTES
+
+    def difference(self, entry: Entry, step: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Difference:
+        values = (*args, *kwargs.values())
+        try:
+            written = step.arguments(args, kwargs)
+        except Exception:  # a step that has ended keeps its result, also if its function no longer takes these arguments
+            written = b""
+        if digest(written) == entry.arguments:
+            return Difference.NONE
+        if written and step.has_fields and self._has_only_grown(step, values, written, entry.arguments):
+            return Difference.NEW_FIELDS
+        return Difference.LARGE_VALUES if argument_checksum(values) == entry.argument_checksum else Difference.SMALL_VALUES
+
+    def _has_only_grown(self, step: Declaration, values: tuple[Any, ...], written: bytes, sent: str) -> bool:
+        """The journal does not say which fields a class had, so this tries the arguments without some of them."""
+        fields, form = fields_at_default(values), msgspec.json.decode(written)
+        known = [each for each in self._new_fields.get(step, ()) if each in fields]
+        for new in chain([known] if known else [], islice(_guesses(fields), min(_MOST_GUESSES, self._budget // len(written)))):
+            if digest(to_json({name: without_fields(each, new) for name, each in form.items()})) == sent:
+                self._new_fields[step] = new
+                return True
+            self._budget = max(0, self._budget - len(written))
+        return False
+
+
+def _guesses(fields: list[str]) -> Iterator[Collection[str]]:
+    """New fields most often stand last, or are few."""
+    sizes = range(1, len(fields) + 1)
+    yield from (fields[-size:] for size in sizes)
+    yield from (each for size in sizes for each in combinations(fields, size))

@@ -1,0 +1,157 @@
+"""A run takes the code that best matches its past, and never goes back to older code."""
+
+import json
+from dataclasses import make_dataclass
+
+import pytest
+from journals import story
+from test_workflow import Go, Note
+from test_workflow_changes import KINDS, order_class
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Cancel, Cancelled, Misfit, Status, Workflow, same_steps
+
+
+class Bank:
+    """A run pays its amounts, and waits for a Note after each. A Cancel refunds the last amount."""
+
+    def __init__(self, *codes, **options):
+        self.refunds, self.servers = [], []
+        self.kit = TestKit(self.app(*codes, **options))
+        self.kit.send("t/w", "x", Go())
+
+    def app(self, *codes, version=None, wrap=int, prompt=""):
+        app = sf.App("t")
+
+        @app.step
+        def pay(amount: type(wrap(0)), prompt: str) -> None:
+            pass
+
+        @app.step
+        def refund(cents: int) -> None:
+            self.refunds.append(cents)
+
+        def code_for(amounts):
+            async def code(wf: Workflow, go: Go) -> None:
+                for each in amounts:
+                    await wf.run(pay, wrap(each), prompt)
+                    try:
+                        await wf.receive(Note)
+                    except Cancelled:
+                        await wf.run(refund, each)
+                        raise
+
+            code.__name__ = f"pay_{amounts[-1]}"
+            return code
+
+        newest, *earlier = (each if callable(each) else code_for(each) for each in codes)
+        app.workflow("w", signals=[Note], web=[Status], version=len(codes) if version is None else version, earlier=earlier)(newest)
+        self.servers.append(app)
+        return app
+
+    def deploy(self, *codes, **options):
+        self.kit.deploy(self.app(*codes, **options))
+
+    def go_on(self, caching_server=None):
+        if caching_server:
+            self.kit.deploy(caching_server)
+            caching_server.names_mistakes = False
+        self.kit.send("t/w", "x", Note(""))
+
+    def cancel(self):
+        self.kit.send("t/w", "x", Cancel())
+        return self.refunds
+
+
+@pytest.mark.parametrize("charged", [1000, 2000, 3000])
+def test_a_run_refunds_what_it_has_charged(charged):
+    bank = Bank([charged])
+    bank.deploy([3000], same_steps(), [2000], [1000])
+    assert bank.cancel() == [charged]
+
+
+def test_a_run_that_has_not_reached_the_change_takes_the_newest_code():
+    bank = Bank([1, 1000])
+    bank.deploy([1, 2000], [1, 1000])
+    bank.go_on()
+    assert bank.cancel() == [2000]
+
+
+def test_the_latest_difference_decides_and_not_their_number():
+    bank = Bank([1, 2, 1000])
+    bank.go_on()
+    bank.deploy([3, 4, 2000])
+    bank.go_on()
+    bank.deploy([3, 4, 2000], [1, 2, 1000])
+    assert bank.cancel() == [2000]
+
+
+def test_a_step_that_no_version_matches_decides_nothing():
+    bank = Bank([1, 2, 1000])
+    bank.go_on()
+    bank.deploy([3, 4, 2000], [1, 4, 1000], [5, 4, 3000])
+    bank.go_on()
+    assert bank.cancel() == [1000]
+
+
+def test_an_edited_prompt_in_the_same_step_does_not_hide_the_amount():
+    bank = Bank([1000], prompt="old " * 100)
+    bank.deploy([2000], [1000], prompt="new " * 100)
+    assert bank.cancel() == [1000]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("fields", ["cents tax tip", "tip cents tax", "a cents b tax c"])
+def test_new_fields_in_the_same_step_do_not_hide_the_amount(kind, fields):
+    def wrap(fields):
+        order = order_class(kind, **dict.fromkeys(fields.split(), 7))
+        basket = make_dataclass("Basket", [("orders", list[order])])
+        return lambda cents: basket([order(cents=cents)])
+
+    bank = Bank([1000], wrap=wrap("cents tax"))
+    bank.deploy([2000], [1000], wrap=wrap(fields))
+    assert bank.cancel() == [1000]
+
+
+def test_a_cached_run_chooses_again_after_a_step_of_other_code():
+    bank = Bank([1, 2, 1000])
+    bank.go_on(new := bank.app([1, 2, 2000], [1, 2, 1000], version=1))
+    bank.go_on(bank.servers[0])
+    bank.kit.deploy(new)
+    assert bank.cancel() == [1000]
+
+
+@pytest.mark.parametrize("cached", [False, True])
+def test_a_run_waits_at_older_code_until_a_rollback_raises_the_version(cached):
+    bank = Bank([1, 2, 1000])
+    bank.go_on(cached and bank.servers[0])
+    bank.deploy([1, 2, 2000], [1, 2, 1000])
+    bank.go_on()
+    bank.kit.deploy(bank.servers[0])
+    with pytest.raises(Misfit, match=r"^the run waits for newer code: it has reached version=2, and this code has version=1"):
+        bank.cancel()
+    assert bank.kit.post("t/w", "x", Status()).json()["version"] == "pay_2000"
+    bank.deploy([1, 2, 1000], [1, 2, 2000], version=3)
+    assert bank.cancel() == [2000]
+
+
+def test_older_code_can_end_a_run_by_force_but_not_retry_it(caplog):
+    bank = Bank([2000], version=2)
+    bank.deploy([1000])
+    bank.kit.send("t/w", "x", Cancel(force=True))
+    with pytest.raises(ValueError, match="has refused"):
+        bank.kit.retry("t/w", "x")
+    assert "ignores a Retry: the run waits for newer code" in caplog.text
+
+
+@pytest.mark.parametrize("version", [0, -1, "2", 2.0, True, 1 << 63])
+def test_a_version_is_a_positive_whole_number(version):
+    with pytest.raises(ValueError, match="no number of a version"):
+        Bank([1], version=version)
+
+
+def test_a_run_keeps_its_rules_through_all_formats():
+    answers = (line for call in story.read("version-format-1") if not call.aborted for line in call.answer)
+    journals = [json.loads(line.value) for line in answers if line.words[:2] == ("state", "journal")]
+    assert {(each["format"], each.get("rules"), each.get("version")) for each in journals} == {(1, None, None), (2, 1, None), (3, 1, 2)}
