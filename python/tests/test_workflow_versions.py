@@ -1,16 +1,19 @@
 """A run takes the code that best matches its past, and never goes back to older code."""
 
+import base64
 import json
 from dataclasses import make_dataclass
 
 import pytest
 from journals import story
-from test_workflow import Go, Note
+from test_workflow import Go, Note, out
 from test_workflow_changes import KINDS, order_class
 
 import statefun_kafka as sf
+from statefun_kafka._wire.protobuf import read_address
 from statefun_kafka.testing import TestKit
 from statefun_kafka.workflow import Cancel, Cancelled, Misfit, Status, Workflow, same_steps
+from statefun_kafka.workflow._check import check, table
 
 
 class Bank:
@@ -155,3 +158,69 @@ def test_a_run_keeps_its_rules_through_all_formats():
     answers = (line for call in story.read("version-format-1") if not call.aborted for line in call.answer)
     journals = [json.loads(line.value) for line in answers if line.words[:2] == ("state", "journal")]
     assert {(each["format"], each.get("rules"), each.get("version")) for each in journals} == {(1, None, None), (2, 1, None), (3, 1, 2)}
+
+
+def export(kit):
+    yield b'{"export":{}}'
+    for (target, name), state in kit._states.items():
+        (function, id), (type, data) = read_address(target), state.value
+        line = {"function": function, "id": id, "state": name.decode(), "type": type.decode(), "bytes": base64.b64encode(data).decode()}
+        yield json.dumps(line).encode()
+
+
+def test_check_lists_every_run_whose_steps_would_get_other_arguments():
+    bank = Bank([1, 1000])
+    bank.go_on()
+    bank.kit.send_all("t/w", "y", Go(), Note(""))
+    bank.kit.send("t/w", "before the change", Go())
+    groups = check(bank.app([1, 2000]), export(bank.kit))
+    assert [each.edited for each in groups] == [{"x": "run pay #2", "y": "run pay #2"}]
+    assert table(groups).endswith("""  t/w/'x': "run pay #2"\n  t/w/'y': "run pay #2"\n""")
+    groups = check(bank.app([1, 2000], [1, 1000]), export(bank.kit))
+    assert [(each.version, each.runs, each.edited) for each in groups] == [("pay_1000", 2, {}), ("pay_2000", 1, {})]
+
+
+def test_check_fails_a_rollback_to_a_lower_version():
+    bank = Bank([2000], version=2)
+    (group,) = check(bank.app([1000]), export(bank.kit))
+    assert (group.version, group.detail[:28]) == (None, "the run waits for newer code")
+
+
+@pytest.mark.parametrize("look", [TestKit.deploy, lambda kit, app: check(app, export(kit))])
+@pytest.mark.parametrize(("before", "after", "warns"), [(1, 1, True), (2, 2, True), (1, 2, False)])
+def test_earlier_code_without_a_higher_version_gets_a_warning(look, before, after, warns, caplog):
+    bank = Bank([1000, 1, 2], version=before)
+    look(bank.kit, new := bank.app([2000, 1, 2], [1000, 1, 3], version=after))
+    bank.go_on(new)
+    look(bank.kit, new)
+    assert (f"takes the earlier code pay_3, and the version has not risen: write version={after + 1}" in caplog.text) == warns
+
+
+def test_the_error_for_a_new_result_type_names_a_way_that_works():
+    def version(*steps):
+        app = sf.App("t")
+
+        def code_for(name, cls):
+            @app.step(name)
+            def charge() -> cls:
+                return cls("r-1")
+
+            async def code(wf: Workflow, go: Go) -> None:
+                receipt = await wf.run(charge)
+                await wf.receive(Note)
+                wf.publish("out", str(receipt))
+
+            return code
+
+        newest, *earlier = (code_for(*each) for each in steps)
+        app.workflow("w", signals=[Note], version=len(steps), earlier=earlier)(newest)
+        return app
+
+    kit = TestKit(version(("charge", str)))
+    kit.send("t/w", "x", Go())
+    kit.deploy(version(("charge", Note)))
+    with pytest.raises(Misfit, match=r"a step with a new name: keep the old function as @app\.step"):
+        kit.send("t/w", "x", Note(""))
+    kit.deploy(version(("charge_2", Note), ("charge", str)))
+    kit.send("t/w", "x", Note(""))
+    assert out(kit) == ["r-1"]

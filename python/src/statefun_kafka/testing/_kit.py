@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, TypeVar
 from zoneinfo import ZoneInfo
@@ -28,6 +29,7 @@ from . import _records, _web
 from ._answer import read_value
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_message
+from ._runs import check_number
 from ._web import Response
 from ._worker import DEFAULT_TOPIC, Worker
 
@@ -65,8 +67,14 @@ class TestKit(Worker):
         super().__init__(app, seed, repeat, now, deployment or Deployment(), keep_dead_letters)
 
     def deploy(self, app: App) -> None:
-        """Puts another version of the application in the place of this one. States, messages and timers stay."""
+        """Puts another version of the application in the place of this one. States, messages and timers stay.
+
+        It logs a warning if a run of a workflow takes code in earlier=[…], and version= has not risen.
+        """
         self._serve(app)
+        for target, name in self._states:
+            if name == b"journal" and (workflow := self._workflow(target)):
+                check_number(workflow, read_address(target)[1], partial(self._stored, target))
 
     def send(
         self,

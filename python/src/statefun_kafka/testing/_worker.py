@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime, timezone
+from functools import partial
 from itertools import takewhile
 from typing import Any, NamedTuple
 
@@ -35,12 +36,14 @@ from .._app.topics import TOMBSTONE
 from .._app.types import Type, Value
 from .._codec.invalid import complaint
 from .._wire.protobuf import Stored, address, function_head, header, read_address, read_headers, typed_value
+from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, check_answer, check_answer_size, check_message, check_states, within
+from ._runs import SetOrders
 from ._steps import run_of, run_step, withdrawn_runs
 from ._web import Response
 
@@ -101,6 +104,7 @@ class Worker:
         self._outputs = Outputs(deployment)
         self._outside: list[tuple[bytes, SentMessage]] = []
         self._responses: dict[bytes, Response] = {}  # by the address of the request, until it is answered
+        self._set_orders = SetOrders()
         self._count = 0
 
     def _serve(self, app: App | official.StatefulFunctions) -> None:
@@ -254,6 +258,12 @@ class Worker:
         if not isinstance(self._handler, App):
             answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
         self._apply(target, specs, answer)
+        if answer.states.get(b"journal") and (workflow := self._workflow(target)):
+            self._set_orders.check(workflow, read_address(target)[1], partial(self._stored, target))
+
+    def _workflow(self, target: bytes) -> Definition | None:
+        name = read_address(target)[0]
+        return next((each for each in self._app.functions() if each.name == name and isinstance(each, Definition)), None)
 
     def _run(self, body: bytes) -> bytes:
         result = self._handler.call(body)

@@ -2,28 +2,27 @@
 
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import nullcontext
-from dataclasses import dataclass
+from contextlib import nullcontext, suppress
 from typing import NamedTuple
 
 import msgspec
 
 from .._app.app import App
-from .._app.log import log
+from .._app.log import is_new_failure, log
 from .._codec.invalid import short
 from ._address.inboxes import overflowing
 from ._cpython.mistakes import watch
-from ._definition import ADVICE, Definition, version_for, without_advice
-from ._format.journal import CANCEL, Inbox, Packed
+from ._definition import ADVICE, Definition, Version, version_for, without_advice
+from ._format.journal import CANCEL, Inbox, Journal, Packed
 from ._format.names import without_ids
 from ._format.paging import read_head, read_journal
 from ._format.rules import FORMAT, RULES, Rules
 from ._format.values import Kinds, for_journal
-from ._messages import Misfit
+from ._messages import Misfit, Status
 from ._replay.resume import resume
 from ._replay.run import Step
 
-_JOURNAL, _PAGE, _INBOX = (f"statefun.workflow/{each}" for each in ("Journal", "Page", "Inbox"))
+_JOURNAL, _PAGE, _INBOX, _STATUS = (f"statefun.workflow/{each}" for each in ("Journal", "Page", "Inbox", "Status"))
 _NO_WORKFLOW = "the application has no such workflow"
 
 # Further groups of one workflow and version are counted together.
@@ -39,8 +38,7 @@ class _Line(msgspec.Struct):
     data: bytes = msgspec.field(default=b"", name="bytes")
 
 
-@dataclass
-class Group:
+class Group(msgspec.Struct, omit_defaults=True):
     """Runs that stand at the same place."""
 
     function: str
@@ -48,6 +46,7 @@ class Group:
     detail: str  # what they wait for, or why they do not fit
     example: str
     runs: int = 0
+    edited: dict[str, str] = {}  # by the id of a run, its latest step that would now get other arguments
 
 
 class _Place(NamedTuple):
@@ -57,6 +56,8 @@ class _Place(NamedTuple):
     detail: str
     receives: tuple[Kinds, ...] = ()
     rules: Rules = RULES[FORMAT]
+    edited: str = ""
+    lacks_number: bool = False
 
 
 _Address = tuple[str, str]
@@ -72,11 +73,15 @@ class _Survey:
         self._inboxes: list[tuple[_Address, bytes]] = []
         self._runs: list[tuple[_Address, _Place]] = []
         self._places: dict[_Place, _Place] = {}  # so that runs share them
+        self._last_versions: dict[_Address, str] = {}
 
     def add(self, line: _Line) -> None:
         address = sys.intern(line.function), line.id
         if line.type == _INBOX:
             self._inboxes.append((address, line.data))
+        elif line.type == _STATUS:
+            with suppress(msgspec.DecodeError):  # no replay needs it
+                self._last_versions[address] = sys.intern(msgspec.json.decode(line.data, type=Status).version)
         elif line.type == _PAGE:
             self._pages.setdefault(address, {})[line.state] = line.data
         else:
@@ -98,6 +103,9 @@ class _Survey:
         for address in list(self._heads):
             self._replay(address)
         runs = dict(self._runs)
+        for (function, id), run in self._runs:
+            if run.lacks_number and run.version:
+                warn_of_number(self._workflows[function], id, run.version, self._last_versions.get((function, id), ""))
         misfits = {address: _Place(None, "the export has pages of a journal without its head") for address in self._pages.keys() - runs}
         for address, data in self._inboxes:
             run = runs.get(address, _Place("", ""))
@@ -117,7 +125,7 @@ def check(app: App, lines: Iterable[bytes]) -> list[Group]:
     for line in _states_of_runs(lines):
         if line.function.rpartition("/")[0] in namespaces:
             survey.add(line)
-        else:  # of another program, or of this one before it was renamed
+        elif line.type != _STATUS:  # of another program, or of this one before it was renamed
             foreign.add(line.function)
     groups: dict[tuple[str, str | None, str], Group] = {}
     for (function, id), place in survey.places():
@@ -125,6 +133,8 @@ def check(app: App, lines: Iterable[bytes]) -> list[Group]:
         if key not in groups and len(groups) >= _MOST_GROUPS:
             key = function, place.version, "(others)"
         groups.setdefault(key, Group(*key, id)).runs += 1
+        if place.edited:
+            groups[key].edited[id] = place.edited
     if foreign:
         unchecked = f"the runs of {short(', '.join(sorted(foreign)))} were not checked, because the application lacks their namespace"
         if not groups:
@@ -143,7 +153,7 @@ def _states_of_runs(lines: Iterable[bytes]) -> Iterator[_Line]:
                 raise ValueError("the export is Parquet, and check reads JSON: export to a file that ends in .jsonl") from None
             raise ValueError(f"line {number} is no line of 'state export' in JSON: {error}") from None
         begun = begun or bool(line.export)
-        if line.type in (_JOURNAL, _INBOX) or (line.type == _PAGE and line.state.startswith("journal_")):
+        if line.type in (_JOURNAL, _INBOX, _STATUS) or (line.type == _PAGE and line.state.startswith("journal_")):
             yield line
     if not begun:
         raise ValueError("the export lacks its first line, so it is empty or no export: make one with 'statefun-kafka state export'")
@@ -161,13 +171,27 @@ def _place(workflow: Definition | None, id: str, head: bytes, pages: list[bytes]
         return _Place(None, _NO_WORKFLOW)
     try:
         with watch(Step) if workflow.app.names_mistakes else nullcontext():
-            run = resume(workflow, id, read_journal(head, pages))
+            run = resume(workflow, id, read_journal(head, pages), compares=True)
     except (Misfit, msgspec.DecodeError) as error:
         return _Place(None, without_ids(without_advice(error)))
     waits = dict.fromkeys(without_ids(name) for name in run.awaited())
     receives = tuple(step.kinds for step in run.receivers().values() if step.kinds)
     run.scheduler.close()
-    return _Place(run.version.name, ", ".join(list(waits)[:3]), receives, run.rules)
+    journal = run.recorder.journal
+    edited = next((journal.steps[index].name for index, _ in run.determinism.distance().differences), "")
+    return _Place(run.version.name, ", ".join(list(waits)[:3]), receives, run.rules, edited, lacks_number(workflow, journal, run.version))
+
+
+def lacks_number(workflow: Definition, journal: Journal, version: Version) -> bool:
+    """Whether a run takes code in earlier, and version= is no higher than the run has had."""
+    return version.code is not workflow.versions[0].code and journal.version == workflow.version
+
+
+def warn_of_number(workflow: Definition, id: str, taken: str, last_taken: str) -> None:
+    """A run that has taken this code before has its number from this very deployment, unless there is no number."""
+    if (workflow.version == 1 or taken != last_taken) and is_new_failure(f"version of {workflow.name}", taken):
+        text = "%s/%r takes the earlier code %s, and the version has not risen: write version=%d, or runs can go back to an old server"
+        log.warning(text, workflow.name, id, taken, workflow.version + 1)
 
 
 def _waiting(workflow: Definition | None, id: str, data: bytes, run: _Place) -> tuple[list[_Place], str]:
@@ -212,4 +236,10 @@ def table(groups: list[Group]) -> str:
     rows += [(each.function, each.version or "NONE", str(each.runs), short(each.example, 40), short(each.detail, 1000)) for each in groups]
     widths = [max(len(row[column]) for row in rows) for column in range(4)]
     advice = f"For a run that fits no version: {ADVICE}.\n" if any(each.version is None for each in groups) else ""
-    return "".join("  ".join([*map(str.ljust, row, widths), row[4]]) + "\n" for row in rows) + advice
+    return "".join("  ".join([*map(str.ljust, row, widths), row[4]]) + "\n" for row in rows) + _edited(groups) + advice
+
+
+def _edited(groups: list[Group]) -> str:
+    lines = sorted(f'  {each.function}/{id!r}: "{step}"\n' for each in groups for id, step in each.edited.items())
+    head = "These runs have begun a step that would now get other arguments. If later steps depend on them, as a refund does,\n"
+    return f"{head}keep the old code and its values in earlier=[…]:\n{''.join(lines)}" if lines else ""

@@ -130,7 +130,7 @@ def _history_of(journal: Journal, end: End, inbox: Inbox | None) -> Journal:
     journal.raise_format()
     history = replace(journal.without_pages(), waiting="", callers=[], end=end)
     if journal.aside:
-        reached = {each.key for each in journal.steps if not each.asks() or each.done}
+        reached = {each.place() for each in journal.steps if not each.asks() or each.done}
         history.aside = {key: each for key, each in journal.aside.items() if key not in reached} or None
     if inbox:
         history.unread, history.ahead = inbox.signals, len(inbox.signals)

@@ -1,16 +1,10 @@
-"""Begins steps again: those of a failed run after Retry, and those whose timers, requests or replies may be lost.
-
-'workflows retry' tells beforehand what will repeat, so internal/protocol/workflow has the rule of _cut too.
-"""
+"""Begins steps again: those of a failed run after Retry, and those whose timers, requests or replies may be lost."""
 
 from collections.abc import Container
 from datetime import timedelta
 
-from msgspec.structs import replace
-
 from ..._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer
-from .._definition import version_for
-from .._format.journal import FAILURE, KEEP, REPEAT, Caller, Ended, Entry, Journal, Packed, Wake
+from .._format.journal import Caller, Ended, Entry, Journal, Packed, Wake
 from .._format.names import StepName
 from .._format.values import pack
 from .._messages import Failure, Misfit, Result, Retry
@@ -19,10 +13,7 @@ from .._replay.resume import resume
 from .._replay.run import Run
 from . import histories, inboxes, life_cycle, replies, signals
 from .call import WEB, Call
-
-
-class _Refused(Exception):
-    """Why a run is not retried."""
+from .cuts import Refused, choose_cut
 
 
 def _rerun(call: Call, journal: Journal, unbound: Container[int] = ()) -> Run:
@@ -81,61 +72,36 @@ def _retry(call: Call, message: Retry) -> str:
     try:
         history = _history(call, message)
         call.definition.refuse_newer(history)
-        journal, results, received = _cut(history, message)
-        failed = {each.index for each in journal.steps if not each.done and history.steps[each.index].done}
-        run = _rerun(call, journal, failed - {each.index for each in results}) if journal.steps else None
-        if run is None:
-            version_for(call.definition.versions, journal.start)
-    except (_Refused, Misfit) as refusal:
+        cut = choose_cut(call, history, message)
+        journal = cut.journal
+        run = _rerun(call, journal, cut.repeated) if journal.steps else None
+    except (Refused, Misfit) as refusal:
         return str(refusal)
     histories.remove(call, history.run)
     if run is None:
         life_cycle.begin_or_fail(call, journal)
     else:
         call.states.begin(journal)
-        _begin_again(call, run, results)
-    signals.restore(call, history, received)
+        _begin_again(call, run, cut.results)
+    signals.restore(call, history, cut.received)
     return ""
 
 
 def _history(call: Call, message: Retry) -> Journal:
     states = call.states
     if states.journal is not None:
-        raise _Refused("a run is under way")
+        raise Refused("a run is under way")
     history = histories.find(call, message.run)
     if history is None or history.end is None:
-        raise _Refused("no failed run is kept at this address")
+        raise Refused("no failed run is kept at this address")
     is_outdated = states.ended and states.ended.at != history.end.at and not call.definition.queue  # an older SDK leaves the history
     if is_outdated or (message.run and (message.run, message.epoch) != (history.run, history.epoch)):
-        raise _Refused("another run has ended since")
+        raise Refused("another run has ended since")
     if history.end.state == "done" and not message.force:
-        raise _Refused("it is done, so it takes force")
+        raise Refused("it is done, so it takes force")
     if history.end.cancel and not message.force:
-        raise _Refused("a Cancel has come for it, so it takes force")
+        raise Refused("a Cancel has come for it, so it takes force")
     return history
-
-
-def _cut(history: Journal, message: Retry) -> tuple[Journal, list[Entry], list[Packed]]:
-    """The journal as it was before the result of the step, the later results that stay, and the signals that were received since."""
-    name = message.step or (history.end.step if history.end else "")
-    step = next((each for each in history.steps if each.name == name), None)
-    if name and step is None:
-        raise _Refused(f'it has no step "{name}"')
-    cut = 0 if step is None else step.done or step.turn + (step.kind() not in ("send", "publish"))  # the first turn to go
-    cut = min([cut, *history.cancels()])  # a retried run knows of no Cancel
-    kept = [each for each in history.steps if each.turn < cut and each.kind() != "cancel"]
-    undone = next((each for each in history.steps[len(kept) :] if each.compensates and (each.asks() or each.kind() == "send")), None)
-    if undone and not message.force:
-        raise _Refused(f'"{undone.name}" may have undone an earlier step, so it takes force')
-    later = sorted((each for each in history.steps if each.done >= cut and each.result), key=lambda each: each.done)
-    from_failure = history.end is not None and name == history.end.step
-    answered = (each for each in later if each.turn < cut and each.asks() and each.result and each.result.type != FAILURE)
-    results = [each for each in answered if each is not step and not (from_failure and each.retry == REPEAT)]
-    received = [each.result for each in later if each.kind() == "receive" and each.result]
-    steps = [replace(each, retry="") if 0 < each.done < cut else each.reopened() for each in kept]
-    renewed = history.renewed | ({step.key or name: history.epoch + 1} if step and message.new_key else {})
-    aside = (history.aside or {}) | {each.key: each for each in history.steps[len(kept) :] if each.retry == KEEP}
-    return replace(history.reopened(), steps=steps, renewed=renewed, aside=aside if from_failure and aside else None), results, received
 
 
 def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
@@ -143,7 +109,7 @@ def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
     for index, entry in enumerate(entries):
         if index not in run.open:
             entry.left = not entry.done and (entry.asks() or entry.kind() in ("sleep", "timeout"))
-        elif index in run.timers.open:
+        elif index in run.timers.open and index not in answered:
             time = run.timers.open[index]
             if isinstance(time, timedelta):
                 time = max(time, timedelta())
@@ -155,7 +121,7 @@ def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
                 _resend(run, index)
     for old in results:
         entries[old.index].failures, entries[old.index].took = old.failures, old.took
-        if not run.has_ended():
+        if not run.has_ended() and old.index in run.open:
             run.finish(run.open[old.index], old.at, old.result)
 
 

@@ -17,12 +17,12 @@ from datetime import date
 from functools import partial
 from types import FrameType
 from typing import Any
-from uuid import UUID
 from weakref import WeakValueDictionary
 
 from ..._app.steps import StepFunction
 from ..._codec.invalid import PACKAGE, package_of
 from .frames import enter, running_place
+from .set_order import has_unstable_order
 
 _CLOCK = "reads the wall clock, which is different in a replay: write wf.now()"
 _SLEEP = "does not wait durably: write await wf.sleep(…), wf.gather(…) or with wf.timeout(…)"
@@ -76,7 +76,7 @@ def refuse_set_loops(coroutines: Iterable[Any]) -> None:
         while frame := getattr(code, "cr_frame", None):
             # Only the garbage collector shows the iterator of a loop, and the set of that iterator.
             sets = gc.get_referents(*(each for each in gc.get_referents(code) if type(each) is _SET_ITERATOR))
-            if any(len(each) > 1 and not all(isinstance(item, int | UUID) for item in each) for each in sets):
+            if any(map(has_unstable_order, sets)):
                 raise TypeError(f"{running_place(frame)}: in a workflow, a loop over a set has another order in a replay: write sorted(…)")
             code = code.cr_await
 

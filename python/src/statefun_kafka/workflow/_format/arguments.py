@@ -30,6 +30,12 @@ class Comparison:
     def __init__(self) -> None:
         self._new_fields: dict[Declaration, Collection[str]] = {}  # the last guess that was right
         self._budget = _GUESSED_BYTES
+        self._old: set[tuple[Declaration, str]] = set()  # the digests that differ
+        self._now: set[tuple[Declaration, str]] = set()
+
+    def has_reordered(self) -> bool:
+        """Whether a use of a step function has got the very arguments of another."""
+        return not self._old.isdisjoint(self._now)
 
     def difference(self, entry: Entry, step: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Difference:
         values = (*args, *kwargs.values())
@@ -37,8 +43,10 @@ class Comparison:
             written = step.arguments(args, kwargs)
         except Exception:  # a step that has ended keeps its result, also if its function no longer takes these arguments
             written = b""
-        if digest(written) == entry.arguments:
+        if (now := digest(written)) == entry.arguments:
             return Difference.NONE
+        self._old.add((step, entry.arguments))
+        self._now.add((step, now))
         if written and step.has_fields and self._has_only_grown(step, values, written, entry.arguments):
             return Difference.NEW_FIELDS
         return Difference.LARGE_VALUES if argument_checksum(values) == entry.argument_checksum else Difference.SMALL_VALUES

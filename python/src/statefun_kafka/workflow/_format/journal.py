@@ -97,6 +97,10 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
         """StepName.kind, without the cost of parsing the rest."""
         return self.name.partition(" ")[0]
 
+    def place(self) -> str:
+        """Where the step stands in the code, whichever branch was faster."""
+        return self.key or self.name
+
     def path(self) -> BranchPath:
         return BranchPath.parse(self.key)
 
@@ -106,6 +110,12 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     def asks(self) -> bool:
         """Whether it has somebody do something, and waits for the outcome."""
         return self.name.startswith(("run ", "call ", "request "))
+
+    def has_effect(self) -> bool:
+        return self.asks() or self.name.startswith(("send ", "publish "))
+
+    def has_failed(self) -> bool:
+        return self.result is not None and self.result.type == FAILURE
 
     def is_open(self) -> bool:
         return not self.done and not self.left
@@ -160,8 +170,9 @@ class Journal(msgspec.Struct, omit_defaults=True):
     ahead: int = 0  # how many of those came before its end, and so before those that overflow
     round: Inbox | None = None  # in a history, the inbox without its signals, if further ones overflow
     earlier: list[Journal] = []  # in the history of a queue, the earlier failed runs
-    aside: dict[str, Entry] | None = None  # by key, the steps that a retry has cut off, and that do not repeat
+    aside: dict[str, Entry] | None = None  # by Entry.place, the steps that a retry has cut off, and that do not repeat
     version: int = 1  # the highest version= of the workflows whose code has written to it
+    moved: dict[str, str] | None = None  # by Entry.place, the text for the key of a step that a fix has moved before a retry
 
     def tag(self, index: int) -> str:
         return Tag(self.run, index, self.epoch, self.steps[index].round).text()

@@ -7,14 +7,26 @@ the repeat of another. So a key counts only the steps of the same scope: a branc
 
 from .journal import Entry, Journal, digest
 from .names import BranchPath, numbered
-from .rules import Rules
+from .rules import NEWEST_FORMAT, Rules
 
 
 def key_of(journal: Journal, entry: Entry) -> str:
     """The id of a step's message, the token of its timer and the key of its request. It is the same after a restore from a backup."""
-    name = entry.key or entry.name
+    name = key_text(journal, entry.key or entry.name)
     run = f"{journal.run}.{journal.renewed[name]}" if name in journal.renewed else journal.run
     return "wf-" + digest(f"{run} {name}".encode(), 16)
+
+
+def key_text(journal: Journal, place: str) -> str:
+    return journal.moved.get(place, place) if journal.moved else place
+
+
+def move_keys(journal: Journal, moves: dict[str, str]) -> None:
+    """Gives new places the keys of old ones. A place that is left gets a fresh key, or two steps would have the same."""
+    if moves:
+        left = {old: f"{old} @{journal.epoch}" for old in moves.values()}
+        journal.moved = (journal.moved or {}) | left | {new: key_text(journal, old) for new, old in moves.items()}
+        journal.raise_format(NEWEST_FORMAT)
 
 
 def has_scoped_key(kind: str, path: BranchPath, rules: Rules) -> bool:

@@ -45,6 +45,7 @@ _NEVER_CHANGE = frozenset((*SIMPLE, Value, Answer, Done, Failure))
 _CLASS_NAME = re.compile(rb'"@type"\s*:\s*"([^"]*)"')  # which tells classes with the same fields apart
 
 FORCE = "end the run without undoing anything, with 'statefun-kafka workflows cancel --force'"  # always possible
+_NEW_RESULT = 'a new result type needs a step with a new name: keep the old function as @app.step("OLD_NAME") for the code in earlier'
 
 
 class ValueMisfit(Misfit):
@@ -104,7 +105,8 @@ def _recall(keeper: Keeper, packed: Packed) -> Any:
     try:
         value, more = keeper.recall(bytes(packed.seen if is_waiting else packed.value or packed.data))
     except Unfit as fault:
-        raise ValueMisfit(fault.within(packed.type.rpartition("/")[2] if "/" in packed.type else "result")) from None
+        cause = f"{fault.within('result')} ({_NEW_RESULT})" if packed.type == JSON else fault.within(packed.type.rpartition("/")[2])
+        raise ValueMisfit(cause) from None
     if more is not None and not is_waiting:
         grown = _written(packed.type, more)
         packed.value, packed.data, packed.added = grown.value, grown.data, grown.size() - packed.size()

@@ -146,7 +146,8 @@ class Determinism:
         if not self.ambiguity and (checksum in uses.old or entry.argument_checksum in uses.new):
             self._note_ambiguity(entry)
         if not uses.balance:
-            raise self._misfit(f'up to "{entry.name}", the code runs {label} with the arguments of the run in another order')
+            cause = f'up to "{entry.name}", the code runs {label} with the arguments of the run in another order'
+            raise self._misfit(f"{cause}, as in a loop over a set. Here same_steps would repeat some uses and leave others out")
 
     def check_new_use(self, label: str, entry: Entry) -> None:
         """A new wf.run must not do work whose result another use has got."""

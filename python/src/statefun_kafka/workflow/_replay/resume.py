@@ -25,7 +25,7 @@ def _begin(definition: Definition, id: str, journal: Journal, effects: Effects, 
     run = Run(definition, id, journal, version)
     run.recorder.attach(effects)
     try:
-        _start(run)
+        start_code(run)
     except BaseException:
         run.scheduler.close()
         raise
@@ -47,9 +47,21 @@ def resume(
     With compares, even the only version measures its distance. For unfit and unbound, see determinism.py.
     """
     definition.refuse_newer(journal)
+    replays = _Replays(definition, id, journal, resends, compares or len(definition.versions) > 1)
+    return replays.choose(_best(definition, replays, unfit, unbound))
+
+
+def best_version(definition: Definition, id: str, journal: Journal, unfit: Sequence[WouldRepeat], unbound: Container[int]) -> Version:
+    """The version that resume would take. The journal stays as it is."""
+    replays = _Replays(definition, id, journal, resends=False, compares=True)
+    version = _best(definition, replays, unfit, unbound)
+    replays.discard()
+    return version
+
+
+def _best(definition: Definition, replays: "_Replays", unfit: Sequence[WouldRepeat], unbound: Container[int]) -> Version:
     causes = [str(each) for each in unfit]
     versions = [version for version in definition.versions if all(each.version is not version for each in unfit)]
-    replays = _Replays(definition, id, journal, resends, compares or len(definition.versions) > 1)
     best: tuple[Distance, Version] | None = None
     for version in versions:
         if best and best[1].compares_values and not version.compares_values:  # same_steps is for a run that nothing else fits
@@ -66,7 +78,7 @@ def resume(
             break
     if best is None:
         raise no_version(causes)
-    return replays.choose(best[1])
+    return best[1]
 
 
 class _Replays:
@@ -84,7 +96,7 @@ class _Replays:
         run = self._run = Run(self._definition, self._id, self._journal, version, self._resends)
         if self._compares:
             run.determinism.compare_all_arguments()
-        _start(run)
+        start_code(run)
         return run
 
     def discard(self) -> None:
@@ -102,5 +114,5 @@ class _Replays:
         return run
 
 
-def _start(run: Run) -> None:
+def start_code(run: Run) -> None:
     run.start(run.version.code(Workflow(run), run.version.start.unpack(run.recorder.journal.start)))

@@ -32,7 +32,7 @@ class Reuse(msgspec.Struct):
         """Whether a new step has had its effect before the retry. If so, it gets its old result when the code waits."""
         journal = self._recorder.journal
         entry = journal.steps[step.index]
-        old = journal.aside.get(entry.key) if journal.aside else None
+        old = journal.aside.get(entry.place()) if journal.aside else None
         if old is None or (old.input, old.arguments) != (entry.input, entry.arguments):
             return False
         if old.result and step.kinds:

@@ -45,7 +45,7 @@ class Scheduler:
         self._alive: dict[Branch, None] = {}
         self._outer: BaseException | None = None  # the exception that the SDK itself is handling
         self._escapes = 0
-        self._replaying = self._closed = False
+        self._replaying = self._muted = False
 
     def abort(self, why: BaseException) -> Abort:
         """Fails the call, whatever the code catches. The caller raises the result."""
@@ -58,8 +58,11 @@ class Scheduler:
         self.is_stuck = self._escapes > _MOST_ESCAPES
 
     def is_muted(self) -> bool:
-        """Whether the code repeats what it has done before, or runs only because it is closed."""
-        return self._replaying or self._closed
+        """Whether the code repeats what it has done before, or runs only because it is closed or previewed."""
+        return self._replaying or self._muted
+
+    def mute(self) -> None:
+        self._muted = True
 
     def exception(self) -> BaseException | None:
         """The exception that the code is handling."""
@@ -150,7 +153,7 @@ class Scheduler:
 
     def close(self) -> None:
         """Ends the code that waits. Python runs its finally blocks, whose steps must not happen."""
-        self.stop, self._closed = self.stop or Abort(), True
+        self.stop, self._muted = self.stop or Abort(), True
         for branch in self._alive:
             with suppress(Abort, Overruled, Cancelled, CancelledError, SystemExit, Exception):
                 branch.context.run(branch.code.close)

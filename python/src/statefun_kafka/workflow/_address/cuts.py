@@ -1,0 +1,115 @@
+"""Decides what a retry keeps of a history: its results, and the keys of the steps that repeat.
+
+'workflows retry' tells beforehand what will repeat, so internal/protocol/workflow has the rule of _cut too.
+"""
+
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from .._definition import Version, version_for
+from .._format.journal import KEEP, REPEAT, Entry, Journal, Packed
+from .._format.keys import key_text, move_keys
+from .._format.rules import NEWEST_FORMAT
+from .._messages import Misfit, Retry
+from .._replay.preview import Preview
+from .._replay.resume import best_version
+from .call import Call
+
+
+class Refused(Exception):
+    """Why a run is not retried."""
+
+
+class Cut(NamedTuple):
+    """Where a retry goes on."""
+
+    journal: Journal
+    results: list[Entry]  # the later results that stay
+    received: list[Packed]  # the signals that return to the inbox
+    repeated: set[int]  # the steps whose results are dropped. They do not bind the run to the code that began them.
+
+
+def choose_cut(call: Call, history: Journal, message: Retry) -> Cut:
+    """The usual cut, or one before the failed step began if only that lets the run take a fix."""
+    cut = _cut(history, message)
+    try:
+        version = _version(call, cut)
+    except Misfit:
+        if (found := _for_fix(call, history, cut, None)) is None:
+            raise
+    else:
+        found = _for_fix(call, history, cut, version) or (cut, Preview(call.definition, call.id, history, cut.journal, version))
+    cut, preview = found
+    if not message.new_key and (pair := preview.lookalike()):
+        raise Refused(
+            f'"{pair[0].name}" was attempted, and the code now has "{pair[1]}", which may be that step with another idempotency key: '
+            "give the step its old name and place, or ask for a new key"
+        )
+    move_keys(cut.journal, preview.moves)
+    return cut
+
+
+def _version(call: Call, cut: Cut) -> Version:
+    if not cut.journal.steps:
+        return version_for(call.definition.versions, cut.journal.start)
+    return best_version(call.definition, call.id, cut.journal, call.unfit, cut.repeated)
+
+
+def _for_fix(call: Call, history: Journal, cut: Cut, fitting: Version | None) -> tuple[Cut, Preview] | None:
+    """A fix has to take all steps that have succeeded. To win over older code that fits, it has to take the failed ones too."""
+    versions = call.definition.versions
+    newer = versions[: versions.index(fitting)] if fitting else versions
+    if not newer or not cut.repeated:
+        return None
+    earlier, passed = _before_turn(history, cut, min(history.steps[index].turn for index in cut.repeated))
+    with suppress(Misfit):
+        version = _version(call, earlier)
+        if version in newer and all(each.version is not version for each in call.unfit) and not any(each.full for each in earlier.results):
+            preview = Preview(call.definition, call.id, history, earlier.journal, version)
+            if passed <= preview.unchanged and not (fitting and preview.unreached):
+                return earlier, preview
+    return None
+
+
+def _before_turn(history: Journal, cut: Cut, turn: int) -> tuple[Cut, set[str]]:
+    """Moves a cut back, so that the code begins the steps of a turn anew. Those that have succeeded go aside, and are returned."""
+    before, answered = history.steps[: len(cut.journal.steps)], {each.index for each in cut.results}
+    ended = sorted((each for each in before if each.index in answered or cut.journal.steps[each.index].done), key=lambda each: each.done)
+    later = [each for each in ended if each.done > turn]
+    results = [each for each in ended if each.done == turn]
+    results += [each for each in later if each.turn < turn and (each.asks() or each.kind() == "sleep")]
+    received = [each.result for each in later if each.kind() == "receive" and each.result]
+    effects = [each for each in later if each.asks() and each.result] + [each for each in before if each.has_effect() and not each.asks()]
+    aside = {each.place(): each for each in effects if each.turn >= turn}
+    steps = [each if 0 < each.done < turn else each.reopened() for each in cut.journal.steps if each.turn < turn]
+    journal = replace(cut.journal, steps=steps, aside=(cut.journal.aside or {}) | aside or None)
+    if not all(each.key for each in aside.values()):  # the SDK of format 2 would not find those, and send them again
+        journal.raise_format(NEWEST_FORMAT)
+    return Cut(journal, results, received + cut.received, set()), set(aside)
+
+
+def _cut(history: Journal, message: Retry) -> Cut:
+    """The journal as it was before the result of the step."""
+    name = message.step or (history.end.step if history.end else "")
+    step = next((each for each in history.steps if each.name == name), None)
+    if name and step is None:
+        raise Refused(f'it has no step "{name}"')
+    cut = 0 if step is None else step.done or step.turn + (step.kind() not in ("send", "publish"))  # the first turn to go
+    cut = min([cut, *history.cancels()])  # a retried run knows of no Cancel
+    kept = [each for each in history.steps if each.turn < cut and each.kind() != "cancel"]
+    undone = next((each for each in history.steps[len(kept) :] if each.compensates and (each.asks() or each.kind() == "send")), None)
+    if undone and not message.force:
+        raise Refused(f'"{undone.name}" may have undone an earlier step, so it takes force')
+    later = sorted((each for each in history.steps if each.done >= cut and each.result), key=lambda each: each.done)
+    from_failure = history.end is not None and name == history.end.step
+    answered = (each for each in later if each.turn < cut and each.asks() and each.result and not each.has_failed())
+    results = [each for each in answered if each is not step and not (from_failure and each.retry == REPEAT)]
+    received = [each.result for each in later if each.kind() == "receive" and each.result]
+    steps = [replace(each, retry="") if 0 < each.done < cut else each.reopened() for each in kept]
+    renewed = history.renewed | ({key_text(history, step.place()): history.epoch + 1} if step and message.new_key else {})
+    aside = (history.aside or {}) | {each.key: each for each in history.steps[len(kept) :] if each.retry == KEEP}
+    journal = replace(history.reopened(), steps=steps, renewed=renewed, aside=aside if from_failure and aside else None)
+    repeated = {each.index for each in kept if each.done >= cut and each.asks()} - {each.index for each in results}
+    return Cut(journal, results, received, repeated)

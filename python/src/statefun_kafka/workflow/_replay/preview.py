@@ -1,0 +1,142 @@
+"""Finds out, before a retry, where the code will take the steps that the failed run has attempted.
+
+A key comes of a step's name and place, which a fix can change. So the code runs ahead without any
+effect. It gets the results of the history, and a placeholder for each result that nobody knows yet.
+"""
+
+from collections import defaultdict, deque
+from contextlib import suppress
+from heapq import heappop, heappush
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ..._app.context import Effects
+from .._definition import Definition, Version
+from .._format.journal import Entry, Journal, digest
+from .._format.names import BranchPath, StepName
+from .resume import start_code
+from .run import Run
+
+_SPARE_RESULTS = 1000  # beyond twice those of the history. A loop may wait for a result that no placeholder is.
+_UNKNOWN, _SIGNAL, _TIMEOUT = 1 << 40, 1 << 41, 1 << 42  # the order of the results that the history lacks
+
+
+class _Placeholder(str):
+    """Lets most code go on to its next step. It is a text, because any argument can be written as one."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> "_Placeholder":
+        if name[0] == "_" or name == "get_secret_value":
+            raise AttributeError(name)
+        return self
+
+    def __getitem__(self, key: object) -> "_Placeholder":
+        return self
+
+    def __call__(self, *args: object, **kwargs: object) -> "_Placeholder":
+        return self
+
+
+class _Use(NamedTuple):
+    """What a step does."""
+
+    name: StepName
+    values: str  # a digest
+
+    @classmethod
+    def of(cls, entry: Entry) -> "_Use":
+        return cls(StepName.parse(entry.name), entry.arguments or entry.input)
+
+
+class Preview:
+    """The way of one version from the cut of a retry. Its tables are by Entry.place."""
+
+    def __init__(self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version) -> None:
+        self._definition = definition
+        self._old = {each.place(): each for each in history.steps}
+        self._missing = _attempted(history, journal)  # that the code has not taken in their places, with their values
+        self._new: dict[str, _Use] = {}  # the steps that the history does not have in their places, with their values
+        self._functions: dict[str, StepName] = {}  # the names that those would have without .named(…)
+        self._results: list[tuple[int, int]] = []  # a heap of the open steps
+        self.unchanged: set[str] = set()
+        if self._missing:
+            steps = [replace(each, result=each.result and replace(each.result)) for each in journal.steps]
+            run = Run(definition, id, replace(journal, start=replace(journal.start), steps=steps, aside=None), version)
+            with suppress(Exception):  # the code cannot use a placeholder, or has a fault that the retry will meet too
+                self._run_ahead(run)
+            run.scheduler.close()
+        self.moves = self._find_moves()  # the old place for each new one
+        self.unreached = [each for place, each in self._missing.items() if place not in self._new and each.kind() != "publish"]
+
+    def _run_ahead(self, run: Run) -> None:
+        entries, seen, effects = run.recorder.journal.steps, 0, Effects(self._definition, {})
+        run.scheduler.mute()
+        if not entries:
+            run.recorder.attach(effects)
+        start_code(run)
+        for _ in range(2 * len(self._old) + _SPARE_RESULTS):
+            for index in range(seen, seen := len(entries)):
+                self._note(run, index)
+            if not self._missing or not self._results or run.has_ended():
+                return
+            order, index = heappop(self._results)
+            run.recorder.attach(effects)
+            if (step := run.open.get(index)) and order < _UNKNOWN:
+                old = self._old[entries[index].place()]
+                run.finish(step, old.at, old.result and replace(old.result))
+            elif step:
+                step.value = _Placeholder("0")
+                run.finish(step, run.recorder.now)
+
+    def _note(self, run: Run, index: int) -> None:
+        entry = run.recorder.journal.steps[index]
+        place = entry.place()
+        if work := run.attempts.open.get(index):
+            entry.arguments = digest(work.arguments)  # as its next attempt will note
+            self._functions[place] = StepName("run", work.function.declaration.name)
+        use, old = _Use.of(entry), self._old.get(place)
+        if old and _Use.of(old) == use:
+            self._missing.pop(place, None)
+            self.unchanged.add(place)
+        elif entry.has_effect():
+            self._new[place] = use
+        if index in run.open:
+            # An unchanged step gets even its failure again, so that unchanged code goes its old way and needs no placeholder.
+            known = old.done if old and (place in self.unchanged or not old.has_failed()) else 0
+            heappush(self._results, (known or {"receive": _SIGNAL, "timeout": _TIMEOUT}.get(entry.kind(), _UNKNOWN), index))
+
+    def _find_moves(self) -> dict[str, str]:
+        """A step has moved if the code does the same with the same values in another place."""
+        moves, places = {}, defaultdict[_Use, deque[str]](deque)
+        for place, entry in self._missing.items():
+            places[_Use.of(entry)].append(place)
+        for place, use in list(self._new.items()):
+            if found := places[use] or places[_Use(self._functions.get(place, use.name), use.values)]:
+                moves[place] = found.popleft()
+                del self._missing[moves[place]], self._new[place]
+        return moves
+
+    def lookalike(self) -> tuple[Entry, str] | None:
+        """An attempted step that the code does not reach, and a new step that may be the same one under another key."""
+        new = {place: use for place, use in self._new.items() if place not in self._old}
+        names = [(name, place) for place, use in new.items() for name in (use.name, self._functions.get(place))]
+        # Branches often take the same steps, so a step of a branch is compared only within that branch.
+        by_name = {(name, path): place for name, place in names for path in (BranchPath.parse(place), BranchPath())}
+        by_values = {use.values: place for place, use in new.items()}
+        for entry in self.unreached:
+            name, values = _Use.of(entry)
+            is_label = name.kind == "run" and name.target not in self._definition.app.steps  # so its function is unknown
+            if place := by_name.get((name, entry.path())) or (is_label and by_values.get(values)):
+                return entry, place
+        return None
+
+
+def _attempted(history: Journal, journal: Journal) -> dict[str, Entry]:
+    """The effects that a retry may repeat. What the run has done because of its failure is not among them."""
+    failures = [each.done for each in history.steps if history.end and each.name == history.end.step and each.done]
+    failure, cancel = min(failures, default=_UNKNOWN), min(history.cancels(), default=_UNKNOWN)
+    repeated = (each for each in history.steps if each.index >= len(journal.steps) or not journal.steps[each.index].done)
+    begun = (each for each in repeated if each.has_effect() and not each.left and (each.round or not each.held))
+    return {each.place(): each for each in begun if each.turn < cancel and (each.turn < failure or each.retry)}
