@@ -176,8 +176,9 @@ func (c *comparison) states() {
 }
 
 func (c *comparison) effects() {
-	before := effectsOf(&c.before.answer)
-	now := mapped(c.now, func(r *result) map[channel][]effect { return effectsOf(&r.answer) })
+	withIDs := statesIDs(&c.before.answer) && statesIDs(&c.now[0].answer)
+	before := effectsOf(&c.before.answer, withIDs)
+	now := mapped(c.now, func(r *result) map[channel][]effect { return effectsOf(&r.answer, withIDs) })
 	all := maps.Clone(before)
 	for _, effects := range now {
 		maps.Copy(all, effects)

@@ -58,3 +58,20 @@ func TestTheTimeForWhichAMessageIsSentFollowsItsDelay(t *testing.T) {
 		t.Errorf("found %v", got.found)
 	}
 }
+
+func TestIDsAreComparedOnlyIfBothSDKsStateThem(t *testing.T) {
+	sent := func(id string) *result {
+		r := answered(t, "after 1s t 1", time.Now())
+		if id != "" {
+			header := appendField(appendField(nil, 1, []byte(protocol.IDKey)), 2, []byte(id))
+			r.answer.Delayed[0].Argument = appendField(r.answer.Delayed[0].Argument, 4, append(header, 3<<3, 1)) // with has_value
+		}
+		return r
+	}
+	for ids, want := range map[[2]string]int{{"", "a.0"}: 0, {"a.0", ""}: 0, {"a.0", "a.1"}: 1} {
+		got := comparison{before: sent(ids[0]), now: []*result{sent(ids[1])}}
+		if got.call(nil); len(got.found) != want {
+			t.Errorf("%q: found %v", ids, got.found)
+		}
+	}
+}

@@ -61,9 +61,21 @@ func (e effect) show() string {
 	return shown[:max(len(shown)-1, 0)]
 }
 
-func effectsOf(a *protocol.Answer) map[channel][]effect {
+// statesIDs reports whether each message of an answer has an id. Some SDKs leave ids and times to
+// the worker, and a change to an SDK that states them is no change of the function.
+func statesIDs(a *protocol.Answer) bool {
+	lacksID := func(argument []byte) bool { return len(protocol.WithoutMetadata(argument, protocol.IDKey)) == len(argument) }
+	return !slices.ContainsFunc(a.Messages, func(m protocol.Message) bool { return lacksID(m.Argument) }) &&
+		!slices.ContainsFunc(a.Delayed, func(m protocol.DelayedMessage) bool { return !m.Cancel && lacksID(m.Argument) })
+}
+
+func effectsOf(a *protocol.Answer, withIDs bool) map[channel][]effect {
 	all := map[channel][]effect{}
 	add := func(ch channel, receiver string, parts map[string]any) {
+		if headers, has := parts[":headers"].(map[string]any); has && !withIDs {
+			delete(headers, protocol.IDKey)
+			delete(headers, protocol.SentKey)
+		}
 		all[ch] = append(all[ch], effect{receiver, parts})
 	}
 	for _, m := range a.Messages {
