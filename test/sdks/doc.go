@@ -21,6 +21,13 @@
 //	relay TYPE ID                                  pass the message on as it came, if it came from an ingress
 //	copy TEXT                                      write a text with the headers and the timestamp of the message
 //
+// Our own SDKs also keep the contract of docs/reference/sdk.md, which contract_test.go checks without a broker:
+//
+//	id · time                                      show those of the message
+//	at MS TYPE ID SCRIPT                           send a script for the date that is so long after the message's time
+//	invalid · busy                                 refuse the message; ask for a pause of two seconds
+//	request PATH · reply SCRIPT                    ask a service; reply, if there is a caller
+//
 // What a program shows goes to one Kafka topic an SDK, under the id of the address as key.
 //
 // The package test/harness/sdks lists and installs the SDKs.

@@ -24,7 +24,7 @@ type kitStep struct {
 // says something of the worker.
 func TestKitsAreLikeTheWorker(t *testing.T) {
 	t.Parallel()
-	_, programs := prepare(t)
+	programs := programsOf(t)
 	for _, sdk := range sdks.All() {
 		if sdk.Name != sdks.Own && sdk.Name != sdks.OwnPython {
 			continue

@@ -47,17 +47,25 @@ func TestMain(m *testing.M) {
 // prepare gives the worker's program and those of the SDKs. A missing toolchain fails the test.
 func prepare(t *testing.T) (worker string, programs map[string]sdks.Program) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs processes; not with -short")
-	}
+	programs = programsOf(t)
 	worker, err := built()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if programs, err = installed(); err != nil {
+	return worker, programs
+}
+
+// programsOf gives the programs of the SDKs, for a test without a worker.
+func programsOf(t *testing.T) map[string]sdks.Program {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs processes; not with -short")
+	}
+	programs, err := installed()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return worker, programs
+	return programs
 }
 
 var built = sync.OnceValues(func() (string, error) {

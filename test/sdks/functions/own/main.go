@@ -35,6 +35,7 @@ func main() {
 	for _, name := range []string{"/script", "/other"} {
 		functions = append(functions, statefun.Function{Type: statefun.TypeName(namespace + name), States: declared, Invoke: f.invoke})
 	}
+	functions = append(functions, statefun.Function{Type: statefun.TypeName(namespace + "/json"), Invoke: statefun.ByType(statefun.On(rowType, f.showRow))})
 	if port == "kit" {
 		if err := playKit(functions[0].Type, functions); err != nil {
 			log.Fatal(err)
@@ -64,6 +65,8 @@ func (f *function) run(ctx *statefun.Context, m statefun.Message, command string
 		return f.store(ctx, command, words)
 	case "headers", "origin", "copy", "pass", "relay":
 		return f.headers(ctx, m, command, words)
+	case "id", "time", "at", "invalid", "busy", "request", "reply":
+		return f.contract(ctx, command, words)
 	case "send":
 		to, script := f.message(ctx, words)
 		ctx.Send(to, script)
@@ -157,8 +160,11 @@ func (f *function) message(ctx *statefun.Context, words []string) (statefun.Addr
 	if id == "self" {
 		id = ctx.Self().ID
 	}
-	script := strings.NewReplacer("+", " ", ",", ";").Replace(words[2])
-	return statefun.TypeName(target).At(id), statefun.String.Of(script)
+	return statefun.TypeName(target).At(id), scriptOf(words[2])
+}
+
+func scriptOf(word string) statefun.TypedValue {
+	return statefun.String.Of(strings.NewReplacer("+", " ", ",", ";").Replace(word))
 }
 
 func (f *function) after(ctx *statefun.Context, words []string) {

@@ -103,6 +103,27 @@ def headers(ctx, command, words):
         after = timedelta(milliseconds=int(words[0])) or None
         ctx.send(*target(ctx, *words[1:3]), script(words[3]), after=after, headers=info.headers)
     else:
+        contract(ctx, command, words)
+
+
+def contract(ctx, command, words):
+    """Runs the commands of docs/reference/sdk.md, which only this project's SDKs have."""
+    if command == "id":
+        ctx.publish(TOPIC, f"id={ctx.message.id}")
+    elif command == "time":
+        ctx.publish(TOPIC, f"time={round(ctx.now().timestamp() * 1000)}")
+    elif command == "at":
+        ctx.send(*target(ctx, *words[1:3]), script(words[3]), at=ctx.now() + timedelta(milliseconds=int(words[0])))
+    elif command == "invalid":
+        raise sf.InvalidMessage("the script refuses")
+    elif command == "busy":
+        raise sf.Busy(after=timedelta(seconds=2))
+    elif command == "request":
+        ctx.request("sdks.io/service", sf.Request(path=words[0], json={"n": 1}, key=ctx.message.id, tag="t", answer=False))
+    elif command == "reply":
+        if ctx.caller:
+            ctx.reply(script(words[0]))
+    else:
         raise RuntimeError(f"unknown command {command!r}")
 
 
@@ -176,6 +197,18 @@ async def awaiting(ctx: sf.Context[States], message: str) -> None:
 
 for kind in ("script", "other"):
     app.function(kind)(awaiting)
+
+
+@sf.typename("sdks.types/Row")
+@dataclass
+class Row:
+    order_id: int
+    note: str = ""
+
+
+@app.function("json")
+def show_row(ctx: sf.Context, row: Row) -> None:
+    ctx.publish(TOPIC, f"{row.order_id} {row.note}")
 
 
 def play_kit():

@@ -1,0 +1,109 @@
+package sdks
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// A caller calls one address as a worker does. It keeps the states, and joins the effects of its calls.
+type caller struct {
+	t      *testing.T
+	target protocol.Address
+	states map[string]protocol.StateValue
+
+	messages, delayed, outputs []string
+}
+
+func newCaller(t *testing.T, function string) *caller {
+	target := protocol.Address{Type: protocol.TypeName{Namespace: contractNamespace, Name: function}, ID: "a"}
+	return &caller{t: t, target: target, states: map[string]protocol.StateValue{}}
+}
+
+func (c *caller) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// call fails the test unless the server takes the batch.
+func (c *caller) call(f *function, batch ...[]byte) *caller {
+	c.t.Helper()
+	if refusal := c.try(f, batch...); refusal != "" {
+		c.t.Fatal(refusal)
+	}
+	return c
+}
+
+// try returns the status, Retry-After and the body of a refusal, or nothing after a success.
+func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
+	c.t.Helper()
+	request := protocol.AppendToFunction(nil, c.target, slices.Collect(maps.Values(c.states)), batch)
+	response, err := http.Post("http://127.0.0.1:"+f.port+"/statefun", "application/octet-stream", bytes.NewReader(request))
+	c.must(err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	c.must(err)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Sprintf("%d [%s] %s", response.StatusCode, response.Header.Get("Retry-After"), body)
+	}
+	answer, err := protocol.ParseAnswer(body)
+	c.must(err)
+	for _, s := range answer.Missing {
+		c.states[s.Name] = protocol.StateValue{Name: s.Name, Type: s.Type}
+	}
+	if answer.Incomplete {
+		return c.try(f, batch...)
+	}
+	c.apply(&answer)
+	return ""
+}
+
+func (c *caller) apply(a *protocol.Answer) {
+	for _, m := range a.Mutations {
+		c.states[m.Name] = protocol.StateValue{Name: m.Name, Type: c.states[m.Name].Type, Value: m.Value, Present: !m.Delete}
+	}
+	for _, m := range a.Messages {
+		c.messages = append(c.messages, fmt.Sprint(m.Target, " ", c.show(m.Argument)))
+	}
+	for _, m := range a.Delayed {
+		due, err := protocol.DueOf(m.Argument)
+		c.must(err)
+		if !due.IsZero() { // The delay of a date depends on the clock, and serves only older workers.
+			m.Delay = 0
+		}
+		c.delayed = append(c.delayed, fmt.Sprintf("%s after %s, token %q, cancel %t: %s", m.Target, m.Delay, m.Token, m.Cancel, c.show(m.Argument)))
+	}
+	for _, m := range a.Egresses {
+		c.outputs = append(c.outputs, fmt.Sprint(m.Egress, " ", c.show(m.Argument)))
+	}
+}
+
+// show sorts the headers by name, because only those with the same name have an order.
+func (c *caller) show(argument []byte) string {
+	typename, _, value, err := protocol.ParseTypedValue(argument)
+	c.must(err)
+	headers, err := protocol.Metadata(argument)
+	c.must(err)
+	slices.SortStableFunc(headers, func(a, b protocol.KafkaHeader) int { return strings.Compare(a.Key, b.Key) })
+	return fmt.Sprintf("%s %q %s", typename, value, headers)
+}
+
+// effects returns all that the calls have sent and stored.
+func (c *caller) effects() string {
+	lines := slices.Concat(c.messages, c.delayed, c.outputs)
+	for _, name := range slices.Sorted(maps.Keys(c.states)) {
+		if s := c.states[name]; s.Present {
+			lines = append(lines, fmt.Sprintf("state %s %s %q", name, s.Type, s.Value))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
