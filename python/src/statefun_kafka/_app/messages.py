@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import time
 from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from hashlib import blake2b
@@ -13,6 +14,7 @@ import msgspec
 from .._codec.read import Reader
 from .._codec.write import to_json
 from .._wire.protobuf import Header, header, read_headers
+from .log import is_new_failure, log
 from .types import json_reader, typename
 
 T = TypeVar("T")
@@ -79,8 +81,13 @@ class MessageInfo:
                 return value.decode()
         return None
 
+    def _stated_time(self) -> str | None:
+        return self._reserved(SENT) or self._reserved(TIMESTAMP)  # a record that was passed on has both
+
     def _moment(self) -> str | None:
-        return self._reserved(SENT) or self._reserved(TIMESTAMP)  # a record that was passed on for a date has both
+        """The time in milliseconds. Kafka's -1 is none, and neither is one after the year 9999, such as a timestamp in microseconds."""
+        moment = self._stated_time()
+        return moment if moment and moment != "-1" and abs(int(moment)) <= LAST_DATE else None
 
     def _microseconds(self) -> int | None:
         """The exact time. Another SDK may have passed the message on for another time, and then the header MICROS is outdated."""
@@ -161,11 +168,21 @@ class MessageInfo:
 
     @property
     def timestamp(self) -> datetime:
-        """The time of the record, or that for which a function sent the message."""
+        """The time of the record, or that for which a function sent the message. A record without a possible time gets the clock's."""
         value = self._microseconds()
-        if value is None:
+        return self._take_clock() if value is None else EPOCH + value * MICROSECOND
+
+    def _take_clock(self) -> datetime:
+        """Gives a message without a time that of the clock. An error would stop its address for good."""
+        if self._find_id() is None:
             raise LookupError(f"the message has no timestamp: {FORWARD}")
-        return EPOCH + value * MICROSECOND
+        if is_new_failure(self._function, f"no timestamp in {self.topic}"):
+            log.warning(
+                "the timestamp of %s is missing or after the year 9999, so the clock counts: producers must write milliseconds", self.id
+            )
+        now = time.time_ns() // 1_000_000
+        self._headers = [(SENT, b"%d" % now), *self._headers]
+        return EPOCH + now * MILLISECOND
 
 
 def microseconds(moment: datetime) -> int:

@@ -63,8 +63,8 @@ def _take(call: Call, message: Message) -> None:
     info, typename = MessageInfo(call.definition.name, headers), encoded_type.decode()
     id, moment = info._find_id(), info._moment()  # a message of an operator has neither
     call.at = int(moment) if moment else time.time_ns() // 1_000_000
-    if call.at > LAST_DATE:
-        raise InvalidMessage(f"the timestamp {call.at} is after the year 9999: a record's timestamp is in milliseconds")
+    if not (moment or origin) and (timestamp := int(info._stated_time() or 0)) > LAST_DATE:  # Only a record can be a dead letter.
+        raise InvalidMessage(f"the timestamp {timestamp} is after the year 9999: a record's timestamp is in milliseconds")
     call.key = id or f"{call.definition.address(call.id)}/{time.time_ns()}"
     sender = Address(*read_address(origin)) if origin else None
     waiting = (sender and info._reserved(WAITING)) or ""
