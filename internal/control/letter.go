@@ -51,6 +51,7 @@ type DeadLetter struct {
 	Egress    string          `json:"egress,omitempty" doc:"Egress or sink that a message was for"`
 	From      string          `json:"from,omitempty" doc:"Address of the function that sent an input"`
 	Origin    *Origin         `json:"origin,omitempty" doc:"The ingress record that it was, if it was one"`
+	TableRow  bool            `json:"tableRow,omitempty" doc:"Whether that record is a row of a table, a topic with first: true"`
 	Timestamp *time.Time      `json:"timestamp,omitempty" doc:"Time of the ingress record, if it is known"`
 	Failures  *LetterFailures `json:"failures,omitempty" doc:"The attempts that failed before a message was dead-lettered"`
 	Headers   []Header        `json:"headers" doc:"Those of the record, without the ones that say why it is here"`

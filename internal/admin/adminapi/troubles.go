@@ -260,7 +260,26 @@ func (f *findings) letterTroubles() []Trouble {
 		t.What = "at least " + t.What
 	}
 	t.Why, t.Advice = last.Detail, "Fix the cause and replay them; drop those that nobody needs"
-	return []Trouble{t}
+	return append([]Trouble{t}, f.tableTroubles()...)
+}
+
+// tableTroubles names the tables whose rows are among the open dead letters. Unlike another dead
+// letter, a lost row also changes the results of the records after it.
+func (f *findings) tableTroubles() (troubles []Trouble) {
+	named := map[string]bool{}
+	for i := range f.letters.DeadLetters {
+		l := &f.letters.DeadLetters[i]
+		if !l.TableRow || !isOpen(*l) || named[l.Origin.Topic] {
+			continue
+		}
+		named[l.Origin.Topic] = true
+		troubles = append(troubles, Trouble{
+			Kind: TroubleGivenUp, Why: l.Detail,
+			What:   fmt.Sprintf("table %s has lost a row as a dead letter, so functions may use an outdated row or none", l.Origin.Topic),
+			Advice: "Fix the cause, write the current row to the table again, and drop the letter; a replayed row would replace a newer one",
+		})
+	}
+	return troubles
 }
 
 // counted puts a number before what is there once, or several times.

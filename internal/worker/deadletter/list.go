@@ -104,6 +104,7 @@ func (l *Letters) show(found *Letter) (control.DeadLetter, error) {
 		Origin: (*control.Origin)(found.Origin), Headers: make([]control.Header, 0, len(found.Headers)),
 		Value: control.Value{Size: max(len(r.Value), found.LeftOut), Bytes: r.Value},
 	}
+	d.TableRow = d.Origin != nil && l.isTable(d.Origin.Topic)
 	for _, h := range found.Headers {
 		d.Headers = append(d.Headers, control.Header(h))
 	}
@@ -122,6 +123,19 @@ func (l *Letters) show(found *Letter) (control.DeadLetter, error) {
 	m, err := l.committedMark(at)
 	d.Treated = m.treatedOf(l.id, r.Timestamp)
 	return d, err
+}
+
+// isTable reports whether a topic, or the name of a source, belongs to a table.
+func (l *Letters) isTable(name string) bool {
+	for i := range l.Module.Ingresses {
+		in := &l.Module.Ingresses[i]
+		for j := range in.Topics {
+			if t := &in.Topics[j]; t.First && (t.Topic == name || in.SourceName(t.Topic) == name) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // showMessage shows the argument of a message instead of the message around it.

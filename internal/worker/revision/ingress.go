@@ -13,7 +13,9 @@ const (
 	moved        = "its positions belong to the cluster that it was on: restart the workers one after the other, and it begins by its startupPosition"
 	sharedTopic  = "several ingresses read the topic, and each has a position of its own: restart the workers one after the other"
 
-	otherIDs = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
+	otherIDs   = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
+	emptyTable = "%s will find this table empty, because rows that were read before are not read again; write the rows again, " +
+		"or stop the workers and reset the group's offsets of this topic to the earliest"
 )
 
 func (c *comparison) ingresses() {
@@ -40,6 +42,7 @@ func (c *comparison) ingress(part string) {
 			c.add(Change{Part: part, Key: "target", Before: was, After: is})
 		}
 		warnOfIDs(c.changes[first:], c.is.settings[part])
+		warnOfEmptyTable(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
 		return
 	}
 	if after.OtherCluster != nil { // the others are those of all clients
@@ -57,6 +60,31 @@ func warnOfIDs(changes []Change, is settings) {
 			return
 		}
 	}
+}
+
+// warnOfEmptyTable marks the change that gives a table another function. A topic has one position for
+// all its targets, so that function gets only the rows that are written from now on.
+func warnOfEmptyTable(changes []Change, before, after *module.IngressTopic) {
+	var added []string
+	for _, fn := range after.Targets {
+		if !slices.Contains(before.Targets, fn) {
+			added = append(added, fn.String())
+		}
+	}
+	i := slices.IndexFunc(changes, func(one Change) bool { return strings.HasPrefix(one.Key, "targets") })
+	if after.First && len(added) > 0 && i >= 0 {
+		changes[i].Warning = fmt.Sprintf(emptyTable, strings.Join(added, " and "))
+	}
+}
+
+// topicOf returns a topic of an ingress, or an empty one.
+func topicOf(in *module.Ingress, name string) *module.IngressTopic {
+	for i := range in.Topics {
+		if in.Topics[i].Topic == name {
+			return &in.Topics[i]
+		}
+	}
+	return &module.IngressTopic{}
 }
 
 // ingressOf is the ingress that a part is, or is a topic of; nil: the module has none.

@@ -28,3 +28,27 @@ func TestAChangeOfIDsHasOneWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestANewFunctionOfATableIsWarnedOf(t *testing.T) {
+	const table = "first: true, startupPosition: {type: earliest}, "
+	for _, c := range []struct {
+		before, after string
+		warned        bool
+	}{
+		{table + "targets: [shop/a]", table + "targets: [shop/a, shop/b]", true},
+		{table + "targets: [shop/a]", table + "targets: [shop/b]", true},
+		{"targets: [shop/a]", table + "targets: [shop/b, shop/a]", true},
+		{table + "targets: [shop/a, shop/b]", table + "targets: [shop/b]", false},
+		{"targets: [shop/a]", "targets: [shop/a, shop/b]", false},
+		{"targets: [shop/a]", table + "targets: [shop/a], reaches: [shop/b]", false},
+	} {
+		with := func(keys string) string {
+			return shop + "\n---\nkind: io.statefun.kafka.v1/ingress\nspec: {id: shop/tables, address: " + load(t, shop).Ingresses[0].Address +
+				", consumerGroupId: shop, topics: [{topic: prices, valueType: shop/Price, " + keys + "}]}"
+		}
+		changes := Compare(load(t, with(c.before)), load(t, with(c.after)), 4)
+		if strings.Contains(fmt.Sprint(changes), "warning: shop/b will find this table empty") != c.warned || len(changes) == 0 || len(Refusals(changes)) > 0 {
+			t.Errorf("from %q to %q: %v", c.before, c.after, changes)
+		}
+	}
+}
