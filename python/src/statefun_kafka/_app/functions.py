@@ -88,6 +88,7 @@ class Bound:
         topics = inputs.topics
         self.is_async = inspect.iscoroutinefunction(inspect.unwrap(call))  # a decorator may hide it
         self.layout = layout
+        self.code: list[object] = [call, *taken, layout and layout.cls]  # where the search for the functions that it names begins
         self.specs = self.layout.specs if self.layout else {}
         self.takes_values = any(member is Value or member is Any for member in taken)
         self.takes_none = NoneType in taken

@@ -15,6 +15,7 @@ from .types import SIMPLE, Value, is_record, members, message_types
 
 if TYPE_CHECKING:
     from .app import App
+    from .functions import Function
 
 KeyFormat = Literal["text", "long", "int", "uuid", "hex", "base64", "connect-json", "connect-json-decimals", "registry", "lossy-text"]
 ValueFormat = Literal["json", "text", "connect-json", "registry", "protobuf", "bytes"]
@@ -54,6 +55,8 @@ class Topic:
     value_format: ValueFormat | None = None
     first: bool = False
     """Whether the topic is a table: a record of another topic waits for the rows that were written before it."""
+    reaches: Sequence[Function[Any] | str] | None = dataclasses.field(default=None, compare=False)
+    """All functions to which the records are passed on. Their timers wait for the topic. By default they are those that the code names."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.name, str):
@@ -82,7 +85,13 @@ def _problems(topic: Topic) -> Iterable[str]:
             yield f"{name}={given[name]!r} is unknown: use one of {', '.join(get_args(words))}{advice}"
     if not isinstance(topic.first, bool):
         yield f"first={topic.first!r} is neither True nor False"
+    if not isinstance(topic.reaches, list | tuple | None) or not all(isinstance(each, str) and each for each in _reached(topic) or ()):
+        yield f'reaches={topic.reaches!r} is no list of functions: write, for example, reaches=[order, "invoice"]'
     yield from _problems_of_types(topic)
+
+
+def _reached(topic: Topic) -> list[Any] | None:
+    return None if topic.reaches is None else [getattr(each, "name", each) for each in topic.reaches]
 
 
 def _problems_of_types(topic: Topic) -> Iterable[str]:
@@ -159,6 +168,8 @@ class Subscription(NamedTuple):
     """The keys of the topic in the module, with an empty list of targets."""
     is_bare: bool
     """Whether the program gives only the name of the topic."""
+    reaches: list[str] | None
+    """The names in Topic.reaches."""
 
     def needs_new_worker(self) -> bool:
         """Whether a released worker would misread the topic. It reads a bare topic as it always has."""
@@ -174,7 +185,7 @@ def subscriptions(app: App, topics: Sequence[Topic], annotated: Sequence[Any], t
             keys = _keys(app, topic, [each for each in annotated if each is not NoneType or topic in with_none], takes)
         except TypeError as error:
             raise TypeError(f"the topic {topic.name}: {error}") from None
-        if found.setdefault(topic.name, Subscription(keys, _is_bare(topic))).keys != keys:
+        if found.setdefault(topic.name, Subscription(keys, _is_bare(topic), _reached(topic))).keys != keys:
             raise TypeError(f"it has the topic {topic.name} twice: name it once, as sf.Topic(…, types={{…}}) if it has several classes")
     if found and NoneType in annotated and not any(each.keys.get("tombstones") == "null" for each in found.values()):
         raise TypeError(

@@ -152,6 +152,7 @@ class Definition(Bound):
         if others := [each for each in inputs.read if each != "status"]:
             raise ValueError(f'read has {others[0]!r}, but web clients can read only the status of a run: write read=["status"]')
         super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Retry, Status, Wake, Answer])
+        self.code += [each.code for each in self.versions]
 
     def _subscribe(self, annotated: list[Any]) -> dict[str, Subscription]:
         """A topic that names no class has starts only, even if the signals have tags too."""
