@@ -38,7 +38,7 @@ func (h *Harness) call(ctx context.Context, target protocol.Address, batch []mes
 		invocations[i] = protocol.AppendInvocation(nil, in.caller, in.argument)
 	}
 	for range maxHandshakes + 1 {
-		request := protocol.AppendToFunction(nil, target, h.statesOf(self), invocations)
+		request := protocol.AppendToFunction(nil, target, h.statesOf(self, batch[0].time), invocations)
 		body, err := h.handler.Invoke(ctx, request)
 		if err != nil {
 			return err
@@ -56,7 +56,7 @@ func (h *Harness) call(ctx context.Context, target protocol.Address, batch []mes
 			}
 			continue
 		}
-		if err := h.apply(target, answer); err != nil {
+		if err := h.apply(target, answer, batch[0].time); err != nil {
 			return fmt.Errorf("apply the answer of %s: %w", self, err)
 		}
 		return nil
@@ -85,28 +85,27 @@ func (h *Harness) register(function statefun.TypeName, missing []protocol.StateS
 }
 
 // statesOf are the states of an instance, all that its function is known to have.
-func (h *Harness) statesOf(a statefun.Address) []protocol.StateValue {
+func (h *Harness) statesOf(a statefun.Address, at time.Time) []protocol.StateValue {
 	var states []protocol.StateValue
 	for _, name := range slices.Sorted(maps.Keys(h.specs[a.Type])) {
 		spec := h.specs[a.Type][name]
-		s, present := h.stored(stateKey{a, name})
+		s, present := h.stored(stateKey{a, name}, at)
 		states = append(states, protocol.StateValue{Name: name, Type: spec.Type, Value: s.value, Present: present})
 	}
 	return states
 }
 
-// stored is a value that has not expired.
-func (h *Harness) stored(key stateKey) (stored, bool) {
+// stored is a value that has not expired at a time.
+func (h *Harness) stored(key stateKey, at time.Time) (stored, bool) {
 	s, present := h.states[key]
-	if present && !s.expires.IsZero() && !s.expires.After(h.now) {
-		delete(h.states, key)
+	if present && !s.expires.IsZero() && !s.expires.After(at) {
 		return stored{}, false
 	}
 	return s, present
 }
 
 // apply does what an answer asks for. It is checked whole before its first effect, as a runtime does.
-func (h *Harness) apply(target protocol.Address, answer protocol.Answer) error {
+func (h *Harness) apply(target protocol.Address, answer protocol.Answer, at time.Time) error {
 	self := fromWire(target)
 	for _, m := range answer.Mutations {
 		spec, known := h.specs[self.Type][m.Name]
@@ -122,19 +121,19 @@ func (h *Harness) apply(target protocol.Address, answer protocol.Answer) error {
 	}
 	before := slices.Clone(h.timers)
 	for _, d := range answer.Delayed {
-		if err := h.schedule(target, d); err != nil {
+		if err := h.schedule(target, d, at); err != nil {
 			h.timers = before
 			return err
 		}
 	}
 	for _, m := range answer.Messages {
-		h.route(message{caller: &target, target: m.Target, argument: m.Argument})
+		h.route(message{caller: &target, target: m.Target, argument: m.Argument, time: at})
 	}
 	for _, e := range answer.Egresses {
 		id := statefun.TypeName(e.Egress.String())
 		h.egress[id] = append(h.egress[id], messageOf(e.Argument))
 	}
-	h.touch(self)
+	h.touch(self, at)
 	for _, m := range answer.Mutations {
 		key := stateKey{self, m.Name}
 		if m.Delete {
@@ -147,10 +146,10 @@ func (h *Harness) apply(target protocol.Address, answer protocol.Answer) error {
 }
 
 // touch starts the clocks of the states anew that expire some time after a call.
-func (h *Harness) touch(a statefun.Address) {
+func (h *Harness) touch(a statefun.Address, at time.Time) {
 	for name, spec := range h.specs[a.Type] {
 		key := stateKey{a, name}
-		if s, present := h.stored(key); present && spec.Mode == protocol.ExpireAfterInvoke {
+		if s, present := h.stored(key, at); present && spec.Mode == protocol.ExpireAfterInvoke {
 			s.expires = h.expiry(a.Type, name)
 			h.states[key] = s
 		}

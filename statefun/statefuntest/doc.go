@@ -26,6 +26,7 @@
 //
 // The clock stands still until [Harness.Advance] turns it. On the way, delayed messages are delivered, each at its time,
 // and state expires. [statefun.Context.Now] reads this clock. A delayed message overtakes no record that waits.
+// [Harness.Outage] lets time pass while the workers are down.
 //
 // # Order
 //

@@ -38,6 +38,8 @@ type Harness struct {
 	now     time.Time
 	random  *rand.Rand // nil: first come first served
 
+	down, catchingUp bool // see Outage
+
 	deployment  Deployment
 	keepInvalid bool
 	deadLetters []DeadLetter
@@ -150,7 +152,7 @@ func (h *Harness) TryAdvance(d time.Duration) error {
 	}
 	var failures []error
 	for end := h.now.Add(d); ; {
-		if len(h.timers) == 0 || h.timers[0].at.After(end) {
+		if h.down || len(h.timers) == 0 || h.timers[0].at.After(end) {
 			h.now = end
 			return errors.Join(failures...)
 		}
@@ -195,7 +197,7 @@ func (h *Harness) accept(caller *statefun.Address, to statefun.Address, v statef
 	if err := h.deployment.checkMessage(target, argument); err != nil {
 		return fmt.Errorf("send to %s: a worker refuses the message: %w", to, err)
 	}
-	in := message{target: target, argument: argument}
+	in := message{target: target, argument: argument, time: h.now}
 	if caller != nil {
 		from, err := toWire(*caller)
 		if err != nil {
@@ -209,6 +211,9 @@ func (h *Harness) accept(caller *statefun.Address, to statefun.Address, v statef
 
 // run calls functions until there is nothing to deliver at this time.
 func (h *Harness) run() error {
+	if h.down {
+		return nil
+	}
 	h.failure = nil
 	for calls := 0; ; calls++ {
 		h.fire()

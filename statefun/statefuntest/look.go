@@ -25,7 +25,7 @@ type Delayed struct {
 // State is a value that an instance has now. A state that no call has used yet is absent.
 func State[T any](h *Harness, of statefun.Address, v *statefun.ValueSpec[T]) (value T, present bool) {
 	h.t.Helper()
-	s, present := h.stored(stateKey{of, v.Name()})
+	s, present := h.stored(stateKey{of, v.Name()}, h.now)
 	if !present {
 		return value, false
 	}

@@ -14,6 +14,7 @@ type message struct {
 	caller   *protocol.Address
 	target   protocol.Address
 	argument []byte
+	time     time.Time // at which it would have come without an outage
 }
 
 // timer is a delayed message.
@@ -32,6 +33,9 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 	}
 	var rest []message
 	for _, in := range h.queue {
+		if in.target == target && len(batch) > 0 && !in.time.Equal(batch[0].time) { // A state may expire between the two.
+			size = len(batch)
+		}
 		if in.target == target && len(batch) < size {
 			batch = append(batch, in)
 		} else {
@@ -44,7 +48,7 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 
 // fire queues the delayed messages whose time has come. As in a worker, they wait for the records that are there, which can still cancel them.
 func (h *Harness) fire() {
-	if len(h.queue) > 0 && h.queue[0].caller == nil { // records are queued before all messages that come of them
+	if len(h.queue) > 0 && (h.catchingUp || h.queue[0].caller == nil) { // records are queued before all messages that come of them
 		return
 	}
 	due := 0
@@ -64,7 +68,7 @@ func (h *Harness) route(in message) {
 }
 
 // schedule keeps a delayed message in the order of time. The tokens of an id are shared by its functions.
-func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage) error {
+func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, sent time.Time) error {
 	sameToken := func(t timer) bool { return t.token == d.Token && t.token != "" && t.caller.ID == from.ID }
 	if d.Cancel {
 		h.timers = slices.DeleteFunc(h.timers, sameToken)
@@ -82,7 +86,7 @@ func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage) err
 		place = len(h.timers)
 	}
 	h.timers = slices.Insert(h.timers, place,
-		timer{message: message{caller: &from, target: d.Target, argument: d.Argument}, at: at, token: d.Token})
+		timer{message: message{caller: &from, target: d.Target, argument: d.Argument, time: later(at, sent)}, at: at, token: d.Token})
 	return nil
 }
 

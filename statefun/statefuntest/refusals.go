@@ -32,6 +32,10 @@ type Deployment struct {
 	KeyHeader string
 	// ServiceHeaders are the names of the headers that the module sets for the services.
 	ServiceHeaders []string
+	// Tables are the topics with first: true, for [Harness.Outage]. [Forwarded] gives a record its topic.
+	Tables []string
+	// Reached are the functions that the key reaches of the topics lists, for [Harness.Outage].
+	Reached []statefun.TypeName
 }
 
 // Deployed makes the harness refuse what a worker refuses in that deployment.

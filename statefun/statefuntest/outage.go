@@ -1,0 +1,53 @@
+package statefuntest
+
+import (
+	"slices"
+	"time"
+)
+
+// Outage plays a stop of all workers. While meanwhile runs, what the test sends waits in its topics,
+// and [Harness.Advance] delivers nothing. Then the backlog is delivered as a worker does it: the rows
+// of tables, the other records, and then the timers that are due. Each record sees the state that
+// had not expired when the record was sent. [Deployment] has the keys of the module that matter.
+func (h *Harness) Outage(meanwhile func()) {
+	h.t.Helper()
+	if h.down {
+		h.t.Fatalf("statefuntest: the workers are down already")
+	}
+	h.down = true
+	meanwhile()
+	backlog := h.queue
+	h.down, h.queue = false, nil
+	h.must(h.catchUp(backlog))
+}
+
+func (h *Harness) catchUp(backlog []message) error {
+	h.catchingUp = true
+	defer func() { h.catchingUp = false }()
+	var records []message
+	for _, in := range backlog {
+		if slices.Contains(h.deployment.Tables, messageOf(in.argument).Origin().Topic) {
+			h.queue = append(h.queue, in)
+		} else {
+			records = append(records, in)
+		}
+	}
+	h.queue = append(h.queue, records...)
+	// A worker does not know that these functions get records through others, so their timers wait only for the records themselves.
+	h.timers = slices.DeleteFunc(h.timers, func(t timer) bool {
+		overtakes := !t.at.After(h.now) && !slices.Contains(h.deployment.Reached, fromWire(t.target).Type) &&
+			!slices.ContainsFunc(backlog, func(in message) bool { return in.target == t.target })
+		if overtakes {
+			h.route(t.message)
+		}
+		return overtakes
+	})
+	return h.run()
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,78 @@
+package statefuntest_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
+)
+
+// playOutage sends each word as a record, or lets 25 s pass for a dot. It returns what the order has seen.
+func playOutage(t *testing.T, seed uint64, d statefuntest.Deployment, before, during string) string {
+	var got []string
+	seen := statefun.Value[bool]("seen", statefun.ExpireAfterWrite(time.Minute))
+	order := statefun.Function{Type: "t/order", States: []statefun.State{seen}}
+	order.Invoke = statefun.ByType(statefun.On(statefun.String, func(ctx *statefun.Context, word string) error {
+		isSeen, err := seen.Get(ctx)
+		switch {
+		case word == "place":
+			ctx.SendAfterWithToken(time.Minute, ctx.Self(), statefun.String.Of("deadline"), "t")
+		case word == "cancel":
+			ctx.Cancel("t")
+		case word == "once" && isSeen:
+			word = "duplicate"
+		case word == "once":
+			seen.Set(ctx, true)
+		}
+		got = append(got, word)
+		return err
+	}))
+	relay := statefun.Function{Type: "t/relay", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+		ctx.Send(order.Type.At("a"), m.TypedValue())
+		return nil
+	}}
+	h := statefuntest.NewWith(t, []statefun.Function{order, relay}, statefuntest.Deployed(d), statefuntest.Seed(seed))
+	play := func(words string) {
+		for word := range strings.FieldsSeq(words) {
+			switch record := statefuntest.Forwarded(statefun.String.Of(word), statefun.Origin{Topic: word, Timestamp: h.Now()}); word {
+			case ".":
+				h.Advance(25 * time.Second)
+			case "relayed":
+				h.Send(relay.Type.At("b"), record)
+			default:
+				h.Send(order.Type.At("a"), record)
+			}
+		}
+	}
+	play(before)
+	got = nil
+	h.Outage(func() {
+		if play(during); got != nil {
+			t.Errorf("%q came during the outage", got)
+		}
+	})
+	return strings.Join(got, " ")
+}
+
+func TestAnOutageHasTheResultsOfAWorker(t *testing.T) {
+	declared := statefuntest.Deployment{Tables: []string{"row"}, Reached: []statefun.TypeName{"t/order"}}
+	for seed := range uint64(10) {
+		for _, c := range []struct{ before, during, want string }{
+			{"place", ". early . . late", "early late deadline"},
+			{"place", ". cancel . .", "cancel"},
+			{"place", ". relayed . .", "relayed deadline"},
+			{"", "place . . .", "place"},
+			{"once", ". once . . once . . . once", "duplicate once duplicate"},
+			{"", "sale . row", "row sale"},
+		} {
+			if got := playOutage(t, seed, declared, c.before, c.during); got != c.want {
+				t.Errorf("seed %d, %q: got %q, want %q", seed, c.during, got, c.want)
+			}
+		}
+		if got := playOutage(t, seed, statefuntest.Deployment{}, "place", ". relayed . ."); got != "deadline relayed" {
+			t.Errorf("seed %d: got %q on a way that is not declared", seed, got)
+		}
+	}
+}
