@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._app import attempts
+from statefun_kafka._app import attempts, capacity
 from statefun_kafka._serve.server import Server, default_drain
 from statefun_kafka._serve.tokens import Tokens
 
@@ -89,10 +89,10 @@ async def test_a_time_out_cancels_an_async_step_and_frees_its_place():
 async def test_a_thread_keeps_its_place_after_its_time_out(monkeypatch):
     app, gate = sf.App("t"), threading.Event()
     app.step("hang", timeout=AT_ONCE, concurrent=1)(lambda: gate.wait())
-    monkeypatch.setattr(attempts, "_PLACE_WAIT", 0)
+    monkeypatch.setattr(capacity, "_PLACE_WAIT", 0)
     assert "time-out of 1ms" in (await ask(app, "hang", "r.0"))["error"]
     assert "busy" in await ask(app, "hang", "r.1")
-    monkeypatch.setattr(attempts, "_PLACE_WAIT", PATIENCE)
+    monkeypatch.setattr(capacity, "_PLACE_WAIT", PATIENCE)
     gate.set()
     assert "busy" not in await ask(app, "hang", "r.2")
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
+from ._app.app import App
+from ._app.listeners import HEARTBEAT
 from ._app.log import log
-from ._serve.calls import Handler, ManyCalls, begin, common_headers
+from ._app.steps import PREFIX
+from ._serve.calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
 from ._serve.server import MAX_REQUEST
 from ._serve.tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 from ._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
@@ -26,6 +29,7 @@ def asgi(handler: Handler, *, token_file: TokenFile | None = None, open: bool = 
     run functions and steps, so it warns unless open says that this is meant.
 
     In FastAPI or Starlette, give it to ``api.add_route("/statefun", …)``. Their ``mount`` serves only the path with a slash at its end.
+    A GET with the query ``?health`` is a health check, and needs no token.
     """
     if token_file is not None and open:
         raise ValueError("open=True lets everybody call, and token_file only those with a token: give one of them")
@@ -55,6 +59,9 @@ class _Application:
             return
         if scope["type"] != "http":
             raise ValueError(f"functions are called over HTTP, not by {scope['type']}")
+        if scope["method"] in ("GET", "HEAD") and ((stuck := stuck_steps(self._handler)) or scope.get("query_string") == b"health"):
+            await _respond(send, [], (503, b"threads of a step are stuck\n", 0) if stuck else (200, b"healthy\n", 0))
+            return
         if self._tokens is not None and not self._tokens.allow(_header(scope, b"authorization")):
             await _respond(send, self._headers, (401, REFUSAL.encode(), 0))
             return
@@ -74,9 +81,63 @@ class _Application:
             await _respond(send, self._headers, (405, b"the worker calls functions with POST", 0))
         elif many:
             await _many(self._handler, bytes(body), send, self._headers)
+        elif body.startswith(PREFIX) and isinstance(self._handler, App) and _header(scope, b"statefun-attempt") == "1":
+            await _StreamedAttempt(send, self._headers).serve(self._handler, bytes(body), receive)
         else:
             done: asyncio.Queue[Outcome] = asyncio.Queue()  # A future would refuse the outcome after the server has cancelled the request.
             await _respond(send, self._headers, begin(self._handler, bytes(body), done.put_nowait) or await done.get())
+
+
+class _StreamedAttempt:
+    """The Listener of a request for a step. Only the task of the request may send, so it gets its work through a queue."""
+
+    def __init__(self, send: Send, common: Headers) -> None:
+        self._send, self._common = send, common
+        self._work: asyncio.Queue[Callable[[], Awaitable[None]] | None] = asyncio.Queue()  # None ends the request
+        self._head_sent: asyncio.Future[None] | None = None
+
+    async def serve(self, app: App, body: bytes, receive: Receive) -> None:
+        leave, watch = app._attempts_here().listen(body, self), asyncio.create_task(self._watch(receive))
+        try:
+            while work := await self._work.get():
+                await work()
+        finally:
+            watch.cancel()
+            leave()
+            self._let_start()
+
+    def start(self, options: bytes, /) -> Awaitable[None]:
+        self._head_sent = asyncio.get_running_loop().create_future()
+        self._work.put_nowait(partial(self._send_head, options))
+        return self._head_sent
+
+    def beat(self) -> None:
+        if self._work.empty():
+            self._work.put_nowait(self._send_heartbeat)
+
+    def end(self, report: bytes | BaseException, /) -> None:
+        if self._head_sent is None:  # A new connection may reach a process that has a place.
+            self._work.put_nowait(partial(_respond, self._send, self._common, unstarted(report), close=True))
+        else:
+            self._work.put_nowait(partial(self._send, {"type": "http.response.body", "body": report if isinstance(report, bytes) else b""}))
+        self._work.put_nowait(None)
+
+    async def _watch(self, receive: Receive) -> None:
+        if (await receive())["type"] == "http.disconnect":
+            self._work.put_nowait(None)
+
+    async def _send_head(self, options: bytes) -> None:
+        own = [(b"content-type", b"application/octet-stream"), (b"x-accel-buffering", b"no"), (b"statefun-started", options)]
+        await self._send({"type": "http.response.start", "status": 200, "headers": own + self._common})
+        await self._send_heartbeat()  # A server may keep the head until the body begins.
+        self._let_start()
+
+    async def _send_heartbeat(self) -> None:
+        await self._send({"type": "http.response.body", "body": HEARTBEAT, "more_body": True})
+
+    def _let_start(self) -> None:
+        if self._head_sent is not None and not self._head_sent.done():
+            self._head_sent.set_result(None)
 
 
 def _header(scope: Scope, name: bytes) -> str:
@@ -93,13 +154,13 @@ async def _live(receive: Receive, send: Send) -> None:
             return
 
 
-async def _respond(send: Send, common: Headers, outcome: Outcome) -> None:
+async def _respond(send: Send, common: Headers, outcome: Outcome, *, close: bool = False) -> None:
     status, content, seconds = outcome
     kind = b"application/octet-stream" if status == 200 else b"text/plain; charset=utf-8"
     headers = [(b"content-type", kind), (b"content-length", b"%d" % len(content)), *common]
     if status == 401:
         headers.append((b"www-authenticate", CHALLENGE.encode()))
-    if status == 421:  # A new connection may reach a replica that has the step.
+    if close or status == 421:  # A new connection may reach a replica that has the step.
         headers.append((b"connection", b"close"))
     if seconds:
         headers.append((b"retry-after", b"%d" % seconds))

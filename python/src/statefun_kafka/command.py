@@ -13,7 +13,6 @@ import subprocess
 import sys
 import tempfile
 import traceback
-from datetime import timedelta
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -24,7 +23,8 @@ from ._codec.write import to_json
 from ._serve.calls import Handler
 from ._serve.load import NotFound, load
 from ._serve.processes import Job, Pool, Worker, log_to_terminal
-from ._serve.server import DRAIN, listen, serve
+from ._serve.restart import serve_alone
+from ._serve.server import DRAIN, listen
 from ._serve.stop import exit_now, stop_on_signal
 from .workflow._check import check, table
 
@@ -129,8 +129,7 @@ def _serve(arguments: list[str]) -> None:
     if given.processes < 1:
         parser.error("--processes is below 1")
     if given.processes == 1:
-        drain = None if given.drain is None else timedelta(seconds=given.drain)
-        serve(_load(given.file), given.host, given.port, token_file=given.token_file, drain=drain)
+        serve_alone(lambda: _load(given.file), given.host, given.port, given.token_file, given.drain)
         return
     if os.name == "nt":
         parser.error("--processes does not work on Windows: start several servers, each with its own --port, behind a load balancer")

@@ -237,6 +237,8 @@ class App:
         attempts: int = 3,
         timeout: timedelta = ...,
         concurrent: int = 100,
+        losses: int = 5,
+        cancellable: bool = False,
         pause: timedelta = ...,
         longest_pause: timedelta | None = None,
     ) -> StepDecorator: ...
@@ -249,15 +251,19 @@ class App:
         attempts: int = 3,
         timeout: timedelta = timedelta(minutes=10),
         concurrent: int = 100,
+        losses: int = 5,
+        cancellable: bool = False,
         pause: timedelta = timedelta(seconds=1),
         longest_pause: timedelta | None = None,
     ) -> Any:
         """Lets workflows run a Python function with ``await wf.run(function, …)``. Its annotations say how values travel.
 
         An attempt fails by an exception or by the time-out. Failed ends the attempts at once, and Busy counts as none. Concurrent limits
-        the attempts under way, in all runs together. A def runs in a thread. Without a name, the step has that of the Python function.
+        the attempts of a process, and workers share it. A def runs in a thread. Without a name, the step has that of the Python function.
 
         The pause after a failed attempt doubles each time up to longest_pause, which by default is a minute, or pause if that is longer.
+        The worker repeats an attempt whose report is lost, as in a crash, and so many losses count as one failed attempt. A cancellable
+        async def is cancelled when no worker waits for it any more: when its run has failed or was cancelled, or its worker has gone.
         """
         from ..workflow._format.failures import failure_of  # which imports this module
         from ..workflow._messages import Failed
@@ -273,6 +279,8 @@ class App:
                 attempts,
                 timeout,
                 concurrent,
+                losses,
+                cancellable,
                 Backoff.of(pause, longest_pause),
                 place,
                 lambda: hints_in(code.func if isinstance(code, partial) else code, frame.f_locals),

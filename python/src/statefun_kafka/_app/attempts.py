@@ -11,6 +11,7 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from datetime import timedelta
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -18,7 +19,10 @@ import msgspec
 from .._codec.invalid import short
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import RequestError
+from . import capacity
+from .capacity import Capacity
 from .hooks import Hooks
+from .listeners import Listener, Listeners, WholeAnswer
 from .log import is_new_failure, log, shortened
 from .messages import Busy
 from .place import place_of
@@ -30,7 +34,10 @@ _KEPT_SECONDS = 60.0  # for which a repeated request gets the report of an attem
 _KEPT_BYTES = 32 << 20  # of all such reports
 _ENTRY_BYTES = 300  # what Python needs beside a report to keep it
 
-_PLACE_WAIT = MARGIN.total_seconds() / 2  # The worker must not give the request up before the time-out of the step.
+_BEAT = 1.0  # seconds between two heartbeats
+_LATE_BEAT = 5.0  # seconds by which a heartbeat may be late without a warning
+
+_STUCK_PAUSE = timedelta(seconds=5)
 _BUSY_PAUSE = timedelta(seconds=1)
 _LONGEST_BUSY = timedelta(days=1)
 _LONGEST_ERROR = 1000
@@ -53,38 +60,97 @@ class Attempts:
 
     def __init__(self, steps: Mapping[str, Declaration], hooks: Hooks) -> None:
         self.loop = asyncio.get_running_loop()
-        self.running: dict[bytes, asyncio.Task[bytes]] = {}  # by the digest of the request
+        self.running: dict[bytes, Listeners] = {}  # by the digest of the request
         self._steps = steps
         self._hooks = hooks
-        self._places: dict[str, asyncio.Semaphore] = {}
+        self._capacities: dict[str, Capacity] = {}
+        self._got_stuck = asyncio.Event()
+        self._heartbeat: asyncio.TimerHandle | None = None  # one for all attempts, because most end before it
         self._ended: OrderedDict[bytes, tuple[float, bytes]] = OrderedDict()  # reports with their times, the oldest first
         self._ended_bytes = 0
 
     async def answer(self, body: bytes) -> bytes:
-        """Answers a request. A worker that repeats the request joins the attempt that is under way or has just ended."""
+        """Answers a request in one piece."""
+        listener = WholeAnswer()
+        self.listen(body, listener)
+        report = await listener.reports.get()
+        if isinstance(report, BaseException):
+            raise report
+        return report
+
+    def listen(self, body: bytes, listener: Listener) -> Callable[[], None]:
+        """Answers a request, and returns what to call if its connection ends.
+
+        A worker that repeats the request joins the attempt that is under way or has just ended.
+        """
         digest = hashlib.sha256(body).digest()
         self._forget()
         if ended := self._ended.get(digest):
-            return ended[1]
-        task = self.running.get(digest)
-        if task is None:
-            task = self.running[digest] = self.loop.create_task(self._keep(digest, body))
-            task.add_done_callback(lambda _: self.running.pop(digest))
-        return await asyncio.shield(task)  # A server may cancel the request when its connection ends.
+            listener.end(ended[1])
+        elif listeners := self.running.get(digest):
+            listeners.join(listener)
+        else:
+            listeners = self.running[digest] = Listeners(listener)
+            listeners.task = self.loop.create_task(self._run_for(listeners, digest, body))
+            if self._heartbeat is None:
+                self._plan_heartbeat()
+        return partial(self._leave, digest, listener)
 
-    async def _keep(self, digest: bytes, body: bytes) -> bytes:
-        report = to_json(await self.run(body, {}))
-        self._ended[digest] = time.monotonic(), report
-        self._ended_bytes += len(report) + _ENTRY_BYTES
-        self._forget()
-        return report
+    def stuck(self) -> str:
+        """Names the steps that this process can run no more. It is empty for a healthy process."""
+        return "\n".join(each.refusal() for each in self._capacities.values() if each.is_stuck())
+
+    async def until_stuck(self) -> None:
+        while not self.stuck():
+            self._got_stuck.clear()
+            await self._got_stuck.wait()
+
+    def _leave(self, digest: bytes, listener: Listener) -> None:
+        if listeners := self.running.get(digest):
+            listeners.leave(listener)
+
+    async def _run_for(self, listeners: Listeners, digest: bytes, body: bytes) -> None:
+        result: bytes | BaseException
+        try:
+            report = await self.run(body, {}, listeners)
+            result, succeeded = to_json(report), not report.error
+        except (Exception, asyncio.CancelledError) as error:
+            result, succeeded = error, False
+        finally:
+            del self.running[digest]
+        if listeners.cancelled and not succeeded:  # That is no failure. Who has come during the clean-up gets a new attempt.
+            for listener in listeners.all:
+                self.listen(body, listener)
+            return
+        if isinstance(result, bytes):
+            self._ended[digest] = time.monotonic(), result
+            self._ended_bytes += len(result) + _ENTRY_BYTES
+            self._forget()
+        for listener in listeners.all:
+            listener.end(result)
+
+    def _plan_heartbeat(self) -> None:
+        self._heartbeat = self.loop.call_later(_BEAT, self._beat, self.loop.time() + _BEAT)
+
+    def _beat(self, due: float) -> None:
+        if (late := self.loop.time() - due) > _LATE_BEAT and is_new_failure("heartbeats", "late"):
+            log.warning(
+                "the event loop stood still for %.0f seconds, so steps sent no heartbeats, and a proxy or gunicorn may cut them off: "
+                "declare a step that blocks with def, not with async def",
+                late,
+            )
+        self._heartbeat = None
+        if self.running:
+            self._plan_heartbeat()
+        for listeners in self.running.values():
+            listeners.beat()
 
     def _forget(self) -> None:
         oldest = time.monotonic() - _KEPT_SECONDS
         while self._ended and (self._ended_bytes > _KEPT_BYTES or next(iter(self._ended.values()))[0] < oldest):
             self._ended_bytes -= len(self._ended.popitem(last=False)[1][1]) + _ENTRY_BYTES
 
-    async def run(self, body: bytes, fakes: Mapping[str, Callable[..., Any]]) -> Report:
+    async def run(self, body: bytes, fakes: Mapping[str, Callable[..., Any]], listeners: Listeners | None = None) -> Report:
         """Makes the attempt of a request, and needs a task of its own. The fakes of a test take the places of steps."""
         try:
             attempt = read_attempt(body)
@@ -99,11 +165,14 @@ class Attempts:
             raise RequestError(f"this is no request for a step: {error}") from None
         _key.set(attempt.key)
         call = self._hooks.around(call, step.name, attempt.key, attempt.attempt)
+        places = self._capacities.get(step.name) or self._capacities.setdefault(step.name, Capacity(step, self._got_stuck.set))
+        if not await places.take():
+            stuck = places.is_stuck()
+            report = Report(0, error=f"Busy: {places.refusal()}", busy=_STUCK_PAUSE if stuck else _BUSY_PAUSE, stuck=stuck)
+            _log(step, attempt, report, None)
+            return report
         began = time.monotonic()
-        try:
-            value, raised = await self._call(step, call)
-        except Busy as busy:
-            value, raised = None, busy
+        value, raised = await self._call(step, call, places, listeners)
         if step.name in fakes and isinstance(raised, AssertionError):  # The test has failed, not the step.
             raise raised
         report = _returned(step, value) if raised is None else _raised(step, raised)
@@ -112,22 +181,17 @@ class Attempts:
             _log(step, attempt, report, raised)
         return report
 
-    async def _take_place(self, step: Declaration) -> asyncio.Semaphore:
-        places = self._places.get(step.name) or self._places.setdefault(step.name, asyncio.Semaphore(step.concurrent))
+    async def _call(
+        self, step: Declaration, call: Callable[[], Any], places: Capacity, listeners: Listeners | None
+    ) -> tuple[Any, BaseException | None]:
+        """What the function returns or raises within its time-out. The attempt has a place, which is released here."""
+        timeout, thread, is_async = asyncio.timeout(step.timeout.total_seconds()), None, inspect.iscoroutinefunction(call)
         try:
-            async with asyncio.timeout(_PLACE_WAIT) if places.locked() else contextlib.nullcontext():
-                await places.acquire()
-        except TimeoutError:
-            raise Busy(f"concurrent={step.concurrent} is reached in this process, where threads count also after their time-out") from None
-        return places
-
-    async def _call(self, step: Declaration, call: Callable[[], Any]) -> tuple[Any, BaseException | None]:
-        """What the function returns or raises within its time-out."""
-        places = await self._take_place(step)
-        timeout, thread = asyncio.timeout(step.timeout.total_seconds()), None
-        try:
+            if listeners is not None:
+                within = (step.timeout + MARGIN).total_seconds() + (0 if is_async else capacity.GRACE)
+                await listeners.start(within, cancellable=step.cancellable)
             async with timeout:
-                if inspect.iscoroutinefunction(call):
+                if is_async:
                     return await call(), None
                 thread = self._in_thread(call)
                 value, error = await asyncio.shield(thread)
@@ -140,12 +204,12 @@ class Attempts:
                 raise
             if timeout.expired() and isinstance(error, TimeoutError):
                 error.args = (f"it has not ended within its time-out of {duration('timeout', step.timeout)}, and may still have an effect",)
-            return None, error
+            raised = error
         finally:
-            if thread is None or thread.done():
-                places.release()
-            else:  # Nothing can stop a thread, so it keeps its place.
-                thread.add_done_callback(lambda _: places.release())
+            places.release(thread)
+        if thread is not None and listeners is not None and listeners.know_deadline():
+            await asyncio.wait([thread], timeout=capacity.GRACE)  # Neither the next attempt nor a compensation may overtake the thread.
+        return None, raised
 
     def _in_thread(self, call: Callable[[], Any]) -> asyncio.Future[list[Any]]:
         """The future gets a result and an exception. It cannot raise the exception, which may be a StopIteration."""

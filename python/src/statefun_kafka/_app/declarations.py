@@ -60,7 +60,8 @@ def listing(app: App) -> bytes:
         keys = {key: service.keys.get(key, default) for key, default in _SERVICE.items()}
         parts[f"HTTP egress {name}"] = keys | {"url": _without_secrets(service.keys["url"])}
     for step in app.steps.values():
-        parts[f"HTTP egress {step.egress}"] = {"concurrent": step.concurrent, "timeout": duration("timeout", step.timeout + MARGIN)}
+        timeout = duration("timeout", step.timeout + MARGIN)
+        parts[f"HTTP egress {step.egress}"] = {"concurrent": step.concurrent, "timeout": timeout, "maxAttempts": step.losses}
     for bound in app.functions():
         inputs = bound.inputs
         if bound.web or inputs.read:

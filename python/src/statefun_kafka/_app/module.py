@@ -90,7 +90,7 @@ def _step(app: App, step: Declaration, endpoint: str) -> dict[str, Any]:
         "perAddress": step.concurrent,
         "timeout": duration("timeout", step.timeout + MARGIN),
         "drain": duration("drain", drain_for(app.steps)),  # An application document would clash with that of the user.
-        "maxAttempts": 5,  # These are for lost connections: the workflow counts the attempts of the step.
+        "maxAttempts": step.losses,  # The workflow counts the attempts of the step.
         "giveUpAfter": "365d",  # A step outlasts an outage of the server, as a call does.
         "maxAnswer": "1mb",
     }

@@ -41,7 +41,7 @@ MARGIN = timedelta(seconds=10)
 """How much longer than the time-out of a step the worker waits for its outcome."""
 
 LONGEST_DRAIN = timedelta(minutes=2)
-"""How long a stop waits for steps at most, unless an operator gives a drain. The other requests of a partition wait as long."""
+"""How long a stop waits for steps at most, unless an operator gives a drain. Other slow steps of a partition wait as long."""
 
 _LONGEST_PAUSE = timedelta(minutes=1)  # between two attempts, by default
 _PAUSE_LIMIT = timedelta(days=365)
@@ -84,6 +84,7 @@ class Report(msgspec.Struct, omit_defaults=True):
     failure: msgspec.Raw = msgspec.Raw()
     final: bool = False
     busy: timedelta | None = None
+    stuck: bool = False  # tells the worker that this refusal is no healthy queue
     place: str = ""  # where the exception was raised. It is no part of the error, whose text workflows see.
     classes: tuple[str, ...] = ()  # MODULE:NAME of the exception's class and of its bases
 
@@ -148,6 +149,8 @@ class Declaration:
     attempts: int
     timeout: timedelta
     concurrent: int
+    losses: int
+    cancellable: bool
     backoff: Backoff
     place: str  # FILE:LINE
     hints: Callable[[], dict[str, Any]]  # They may name what stands further down in the file, so they are read later.
@@ -161,6 +164,10 @@ class Declaration:
         for option, number in (("attempts", self.attempts), ("concurrent", self.concurrent)):
             if (whole(option, number) or 0) < 1:
                 raise ValueError(f"the step {self.name} has {option}={number}: give 1 or more")
+        if (whole("losses", self.losses) or 0) < 2:
+            raise ValueError(f"the step {self.name} has losses={self.losses}: give 2 or more, or each killed server would cost an attempt")
+        if self.cancellable and not inspect.iscoroutinefunction(self.code):
+            raise TypeError(f"the step {self.name} has cancellable=True, but nothing can stop a thread: declare it with async def")
         if duration("timeout", self.timeout) is None:
             raise TypeError(f"the step {self.name} needs a time-out: write, for example, timeout=timedelta(hours=1)")
         self.egress = f"{self.namespace}/step.{self.name}"

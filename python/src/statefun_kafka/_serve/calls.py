@@ -39,9 +39,19 @@ class Handler(Protocol):
 
 
 def common_headers(handler: Handler) -> list[tuple[bytes, bytes]]:
-    """The headers of every answer. A worker learns from them that it may send many calls in a request, and which code has answered."""
+    """The headers of every answer. A worker learns from them what it may ask for, and which code has answered."""
     offer = [(b"Statefun-Calls", b"1")]
-    return [*offer, (b"Statefun-Wiring", wiring(handler).encode())] if isinstance(handler, App) else offer
+    return [*offer, (b"Statefun-Attempt", b"1"), (b"Statefun-Wiring", wiring(handler).encode())] if isinstance(handler, App) else offer
+
+
+def stuck_steps(handler: Handler) -> str:
+    """Why the health check fails. It is empty for a healthy process."""
+    return handler._attempts_here().stuck() if isinstance(handler, App) else ""
+
+
+def unstarted(report: bytes | BaseException) -> Outcome:
+    """The whole answer to a request that has started no attempt: a refusal, or the report of an attempt that has ended."""
+    return (200, report, 0) if isinstance(report, bytes) else _failed(report, PREFIX)
 
 
 def begin(handler: Handler, body: bytes, done: Callable[[Outcome], None]) -> Outcome | None:

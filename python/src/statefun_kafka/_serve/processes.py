@@ -18,8 +18,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._app.app import App
+from .._app.capacity import GRACE
 from .._app.log import log, shortened
 from .._app.module import Addresses, write
+from .._app.steps import MARGIN
 from .load import NotFound, load
 from .server import Server, default_drain
 from .stop import reset_signals_in_forks
@@ -27,6 +29,10 @@ from .tokens import Tokens
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
 _END = 2.0  # seconds beyond the drain time, after which a process that is to end is killed
+
+# What goes through the channel of a process, beside connections.
+_STUCK = b"s"  # to the parent: stuck threads have all places of a step
+_RETIRE = b"r"  # to the process: another one has taken its place
 
 
 class Job(NamedTuple):
@@ -51,9 +57,31 @@ class Worker:
         """Hands a connection over. An OSError says that the process is gone."""
         socket.send_fds(self._channel, [b"c"], [connection.fileno()])
 
+    def when_stuck(self, then: Callable[[], None]) -> None:
+        """Calls then if the process asks for its replacement."""
+        loop = asyncio.get_running_loop()
+
+        def read() -> None:
+            loop.remove_reader(self._channel)
+            with contextlib.suppress(OSError):  # The process has ended.
+                if self._channel.recv(1) == _STUCK:
+                    then()
+
+        loop.add_reader(self._channel, read)
+
+    def retire(self) -> None:
+        """Lets the process end when its healthy attempts have, however long they take."""
+        with contextlib.suppress(OSError):  # The process has ended.
+            self._channel.send(_RETIRE)
+
+    def close_channel(self) -> None:
+        if self._channel.fileno() >= 0:
+            asyncio.get_running_loop().remove_reader(self._channel)
+            self._channel.close()
+
     async def end(self) -> None:
         """Lets the process end the calls that run. It takes no signals, and never ends if a function blocks it, so then it is killed."""
-        self._channel.close()
+        self.close_channel()
         limit = self.about["drain"] + _END
         try:
             await asyncio.wait_for(self.process.wait(), limit)
@@ -110,6 +138,7 @@ class Pool:
         self._workers.append(worker)
         self._started(worker)
         self._keep(self._watch(worker))
+        worker.when_stuck(lambda: self._keep(self._replace_stuck(worker)))
         return True
 
     async def replace(self) -> bool:
@@ -166,9 +195,22 @@ class Pool:
         self._watches.add(task)
         task.add_done_callback(self._watches.discard)
 
+    async def _replace_stuck(self, worker: Worker) -> None:
+        """The stuck process serves its functions and other steps until the new one is there."""
+        log.error("stuck threads have all places of a step, so their process is replaced")
+        while worker in self._workers:
+            if await self.grow():
+                surplus = worker if worker in self._workers else self._workers[-1]  # One that has ended meanwhile has a successor.
+                self._workers.remove(surplus)
+                self._replaced.add(surplus)
+                surplus.retire()
+                return
+            await asyncio.sleep(_RESTART)
+
     async def _watch(self, worker: Worker) -> None:
         """Starts a process again that ended by itself."""
         code = await worker.process.wait()
+        worker.close_channel()
         self._replaced.discard(worker)
         if worker not in self._workers:
             return
@@ -193,7 +235,7 @@ def about(job: Job) -> tuple[Any, dict[str, Any]]:
 
 async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, drain: float) -> None:
     """Serves the connections that come through the channel, until the parent closes it."""
-    server, stop = Server(handler, tokens=tokens), asyncio.Event()
+    server, stop, closed = Server(handler, tokens=tokens), asyncio.Event(), asyncio.Event()
     loop = asyncio.get_running_loop()
     adopting: set[asyncio.Task[Any]] = set()
 
@@ -202,8 +244,12 @@ async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, dr
             data, descriptors, _, _ = socket.recv_fds(channel, 1, 1)
         except BlockingIOError:
             return
+        except ConnectionResetError:  # The parent has closed the channel without reading it.
+            data, descriptors = b"", []
         if not data:
             loop.remove_reader(channel)
+            closed.set()
+        if data in (b"", _RETIRE):
             stop.set()
         for descriptor in descriptors:
             connection = socket.socket(fileno=descriptor)
@@ -217,9 +263,20 @@ async def _serve(handler: Any, channel: socket.socket, tokens: Tokens | None, dr
     reset_signals_in_forks(signal.SIGINT, signal.SIGTERM)
     channel.setblocking(False)
     loop.add_reader(channel, take)
+    reporting = loop.create_task(_report_stuck(handler, channel))
     await stop.wait()
+    reporting.cancel()
     await asyncio.gather(*adopting)
+    if not closed.is_set():  # Nobody waits for a retired process, so its attempts get all of their time.
+        drain = max([drain, *((step.timeout + MARGIN).total_seconds() + GRACE for step in handler.steps.values())])
     await server.close(drain)
+
+
+async def _report_stuck(handler: Any, channel: socket.socket) -> None:
+    if isinstance(handler, App):
+        await handler._attempts_here().until_stuck()
+        with contextlib.suppress(OSError):  # The parent has gone.
+            channel.send(_STUCK)
 
 
 def main(job_in_json: str, descriptor: str) -> None:

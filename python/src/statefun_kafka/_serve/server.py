@@ -10,16 +10,18 @@ import contextlib
 import gc
 import re
 import socket
+from collections.abc import Callable
 from datetime import timedelta
 from http import HTTPStatus
 from typing import NamedTuple, cast
 
 from .._app.app import App
+from .._app.listeners import HEARTBEAT
 from .._app.log import log
 from .._app.messages import Busy
-from .._app.steps import drain_for
+from .._app.steps import PREFIX, drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
-from .calls import Handler, ManyCalls, begin, common_headers
+from .calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
 from .stop import stop_on_signal
 from .tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
@@ -46,6 +48,7 @@ class _Head(NamedTuple):
     method: str
     length: int  # -1: the body comes in chunks
     many: bool
+    streams: bool  # the worker wants to hear when the attempt of a step starts
     keep: bool  # the connection stays open
     chunks: bool  # the client can read an answer in chunks
     expects: bool  # the client waits for a word before it sends the body
@@ -85,6 +88,7 @@ def _read_head(head: bytes) -> _Head:
         method=parts[0],
         length=-1 if coding else int(length),
         many=headers.get("content-type", "").partition(";")[0].strip().lower() == CONTENT_TYPE,
+        streams=headers.get("statefun-attempt") == "1",
         keep="close" not in connection and parts[2] != "HTTP/1.0",
         chunks=parts[2] != "HTTP/1.0",
         expects=headers.get("expect", "").lower() == "100-continue",
@@ -108,6 +112,7 @@ class Connection(asyncio.Protocol):
         self._chunks = True  # False: the end of the connection is that of an answer in parts
         self._closing = False
         self._told = False  # the head of the answer has said that the connection ends
+        self._stop_listening: Callable[[], None] | None = None  # to the last attempt of a step
         self.last = 0.0  # when half a request has last grown
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -121,6 +126,9 @@ class Connection(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         # Calls that run go on to their end: a function may be in the middle of something.
         self._closing = True
+        if self._stop_listening is not None:
+            self._stop_listening()
+            self._stop_listening = None
         self._server.lost(self)
 
     def data_received(self, data: bytes) -> None:
@@ -232,6 +240,8 @@ class Connection(asyncio.Protocol):
             names = ", ".join(self._server.names) if self._server.tokens is None else "they need a token"
             text = f"The worker calls these functions with POST: {names}\n".encode()
             status = 200 if head.method in ("GET", "HEAD") else 405
+            if status == 200 and (stuck := stuck_steps(self._server.handler)):
+                status, text = 503, f"{stuck if self._server.tokens is None else 'threads of a step are stuck'}\n".encode()
             self._respond((status, text, 0), _TEXT + b"Allow: GET, HEAD, POST\r\n", head.method != "HEAD")
         elif head.many:
             try:
@@ -240,6 +250,8 @@ class Connection(asyncio.Protocol):
                 self._respond((400, str(error).encode(), 0))
                 return
             ManyCalls(self._server.handler, calls, self._part)
+        elif head.streams and isinstance(app := self._server.handler, App) and body.startswith(PREFIX):
+            self._stop_listening = app._attempts_here().listen(body, _StreamedAttempt(self))
         else:
             outcome = begin(self._server.handler, body, self._respond)
             if outcome is not None:
@@ -257,16 +269,16 @@ class Connection(asyncio.Protocol):
         self._write(_begin(status) + headers + self._common() + b"Content-Length: %d\r\n\r\n" % len(content) + content * with_body)
         self._done()
 
-    def _part(self, answers: bytes, last: bool) -> None:
-        """Writes some of many answers. The length is known only if they are all there."""
+    def _part(self, answers: bytes, last: bool, headers: bytes = _MANY) -> None:
+        """Writes a part of an answer. The length is known only if the first part is the last."""
         if not self._begun and last:
-            self._respond((200, answers, 0), _MANY)
+            self._respond((200, answers, 0), headers)
             return
         coding = b""
         if self._chunks:
             coding = b"Transfer-Encoding: chunked\r\n"
             answers = (b"%x\r\n%b\r\n" % (len(answers), answers) if answers else b"") + (b"0\r\n\r\n" if last else b"")
-        begin = b"" if self._begun else _begin(200) + _MANY + self._common() + coding + b"\r\n"
+        begin = b"" if self._begun else _begin(200) + headers + self._common() + coding + b"\r\n"
         self._begun = True
         self._write(begin + answers)
         if last:
@@ -305,6 +317,26 @@ class Connection(asyncio.Protocol):
         self._transport.resume_reading()
         self._server.loop.call_later(_LAST, self._transport.close)
         self._server.lost(self)
+
+
+class _StreamedAttempt:
+    """The Listener of a request for a step."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def start(self, options: bytes, /) -> None:
+        self._connection._part(HEARTBEAT, False, b"%bX-Accel-Buffering: no\r\nStatefun-Started: %b\r\n" % (_PLAIN, options))
+
+    def beat(self) -> None:
+        self._connection._part(HEARTBEAT, False)
+
+    def end(self, report: bytes | BaseException, /) -> None:
+        if self._connection._begun:
+            self._connection._part(report if isinstance(report, bytes) else b"", True)
+        else:
+            self._connection._closing = True  # A new connection may reach a process that has a place.
+            self._connection._respond(unstarted(report))
 
 
 _BEGINNINGS: dict[int, bytes] = {}
@@ -371,7 +403,7 @@ class Server:
                     self._left.clear()
                     await self._left.wait()
                 if steps:  # Their workers have gone, but a step should not end in the middle of its effects.
-                    await asyncio.wait(steps.values())
+                    await asyncio.wait([each.task for each in steps.values()])
         if busy := self._busy() or len(steps):
             log.warning("the calls of %d requests are cut off after %g seconds, and the worker repeats them: raise --drain", busy, drain)
 
