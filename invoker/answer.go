@@ -37,6 +37,7 @@ type answer struct {
 	chunked     bool
 	closes      bool // the server says that it closes the connection
 	bundles     bool // the server says that it takes bundles
+	streams     bool // the server says that it streams the attempts of steps
 
 	body   body
 	budget int    // bytes that the head may still take
@@ -176,6 +177,8 @@ func (a *answer) setter(name []byte) func(*answer, []byte) error {
 		return (*answer).setRetryAfter
 	case equalFold(name, "statefun-calls"):
 		return (*answer).setBundles
+	case equalFold(name, "statefun-attempt"):
+		return (*answer).setStreams
 	case equalFold(name, "statefun-wiring"):
 		return (*answer).setWiring
 	default:
@@ -265,6 +268,11 @@ func (a *answer) setRetryAfter(value []byte) error {
 
 func (a *answer) setWiring(value []byte) error {
 	a.wiring = append(a.wiring[:0], value...)
+	return nil
+}
+
+func (a *answer) setStreams(value []byte) error {
+	a.streams = string(value) == "1"
 	return nil
 }
 

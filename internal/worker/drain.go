@@ -33,8 +33,8 @@ const (
 )
 
 // A drain is the wait before a stop, or before the hand-over of revoked partitions. The partitions keep running: the worker reads, applies answers,
-// commits and recovers from aborts as usual. But the worker begins no HTTP request for them, and only those calls that will not prolong the wait.
-// Only the loop touches a drain.
+// commits and recovers from aborts as usual. But the worker begins only those calls and steps for them that will not prolong the wait,
+// and no other HTTP request. Only the loop touches a drain.
 type drain struct {
 	revocation      *revocation // nil for a stop
 	since, deadline time.Time
@@ -42,7 +42,10 @@ type drain struct {
 
 	ctx        context.Context // no request begins until it ends
 	partitions map[int32]bool  // whose requests the drain waits for
-	egresses   map[string]bool // with requests under way, or with answers that are not committed
+	egresses   map[string]int  // with requests under way, or with answers that are not committed; counts the waits for each
+
+	stepsAdmitted bool   // quick steps are admitted once only, so that they cannot keep each other going
+	holdSteps     func() // ends their admission; nil: they are held
 
 	calls  map[protocol.TypeName]int           // the calls in flight
 	slow   map[protocol.TypeName]bool          // functions with a call in flight that is slow, or older than the drain
@@ -83,7 +86,7 @@ func (w *runningWorker) drainForHandOver(r *revocation) {
 
 func (w *runningWorker) beginDrain(ctx context.Context, r *revocation, partitions []int32) {
 	d := &drain{
-		revocation: r, since: w.now, deadline: w.now, ctx: ctx, partitions: map[int32]bool{}, egresses: map[string]bool{},
+		revocation: r, since: w.now, deadline: w.now, ctx: ctx, partitions: map[int32]bool{}, egresses: map[string]int{},
 		calls: map[protocol.TypeName]int{}, slow: map[protocol.TypeName]bool{}, held: map[protocol.TypeName][]*task.Queue{},
 	}
 	if *w.config.Drain > 0 {
@@ -97,15 +100,49 @@ func (w *runningWorker) beginDrain(ctx context.Context, r *revocation, partition
 	}
 	w.drains = append(w.drains, d)
 	for name := range w.httpEgresses.all {
-		d.egresses[name] = true
-		drained := w.drainEgress(d, name)
-		w.background.run(func() {
-			select {
-			case <-drained:
-				w.background.post(func() { delete(d.egresses, name) })
-			case <-ctx.Done():
+		w.awaitEgress(d, name)
+	}
+}
+
+// awaitEgress lets a drain wait for the requests that an HTTP egress has under way now.
+func (w *runningWorker) awaitEgress(d *drain, name string) {
+	d.egresses[name]++
+	drained := w.drainEgress(d, name)
+	w.background.run(func() {
+		select {
+		case <-drained:
+			w.background.post(func() { d.egressDrained(name) })
+		case <-d.ctx.Done():
+		}
+	})
+}
+
+func (d *drain) egressDrained(name string) {
+	if d.egresses[name]--; d.egresses[name] <= 0 {
+		delete(d.egresses, name)
+	}
+}
+
+// admitSteps lets quick steps go on while a drain waits for slow work. Afterwards the drain waits for the
+// attempts that it has admitted.
+func (w *runningWorker) admitSteps(d *drain) {
+	switch {
+	case d.admits && !d.stepsAdmitted && w.now.Sub(d.since) >= health.SlowCall:
+		ctx, hold := context.WithCancel(d.ctx)
+		d.stepsAdmitted, d.holdSteps = true, hold
+		for _, s := range w.httpEgresses.all {
+			if s.IsStep() {
+				s.AdmitQuick(ctx, func(partition int32) bool { return d.partitions[partition] })
 			}
-		})
+		}
+	case !d.admits && d.holdSteps != nil:
+		d.holdSteps()
+		d.holdSteps = nil
+		for name, s := range w.httpEgresses.all {
+			if s.IsStep() {
+				w.awaitEgress(d, name)
+			}
+		}
 	}
 }
 
@@ -142,6 +179,10 @@ func (w *runningWorker) expireDrains() {
 // loseDrainedRequests is called when all partitions are lost. The answers of their requests can never be committed, so no drain waits for them.
 func (w *runningWorker) loseDrainedRequests() {
 	for _, d := range w.drains {
+		if d.holdSteps != nil {
+			d.holdSteps()
+			d.holdSteps = nil
+		}
 		clear(d.egresses)
 	}
 }
@@ -159,13 +200,14 @@ func (w *runningWorker) warnOfDroppedDrains() {
 func (w *runningWorker) advanceDrains() {
 	for _, d := range slices.Clone(w.drains) {
 		w.countCalls(d)
+		lasts := w.now.Sub(d.since) >= briefDrain
+		// A call that the drain has admitted may turn out slow. It must not admit further ones, or no drain time would be long enough.
+		d.admits = lasts && (d.older || len(d.egresses) > 0) && d.deadline.Sub(w.now) > health.SlowCall
+		w.admitSteps(d)
 		if !w.mustWait(d) {
 			w.endDrain(d)
 			continue
 		}
-		lasts := w.now.Sub(d.since) >= briefDrain
-		// A call that the drain has admitted may turn out slow. It must not admit further ones, or no drain time would be long enough.
-		d.admits = lasts && (d.older || len(d.egresses) > 0) && d.deadline.Sub(w.now) > health.SlowCall
 		w.releaseHeld(d)
 		if lasts {
 			w.reportDrain(d)

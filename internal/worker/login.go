@@ -33,7 +33,17 @@ func (w *Worker) newClientSecret(refused login.Config) string {
 func (w *Worker) sharedFor(e *module.Endpoint) invoker.Shared {
 	shared := w.callers
 	shared.Login = w.logins.OfEndpoint(e)
+	shared.Streaming = w.streamingAt(e)
 	return shared
+}
+
+// streamingAt returns what the callers and the steps of an endpoint know together; nil for no endpoint.
+func (w *Worker) streamingAt(e *module.Endpoint) *invoker.Streaming {
+	if e == nil {
+		return nil
+	}
+	s, _ := w.streaming.LoadOrStore(e.Functions, &invoker.Streaming{})
+	return s.(*invoker.Streaming)
 }
 
 // watchLogins notes for the status why a log-in has no token.

@@ -29,7 +29,7 @@ var seldom = map[string]bool{
 	"statefun_outbox_failures_total": true, "statefun_outbox_refused_rows_total": true, "statefun_worker_truncated_logs_total": true,
 	"statefun_canary_failures_total":          true,
 	"statefun_endpoint_waiting_seconds_total": true, "statefun_source_waiting_seconds_total": true, "statefun_worker_waiting_seconds_total": true,
-	"statefun_http_requests_total": true, "statefun_http_request_seconds": true,
+	"statefun_http_requests_total": true, "statefun_http_request_seconds": true, "statefun_step_attempts_total": true,
 	"statefun_http_ingress_requests_total": true, "statefun_http_ingress_request_duration_seconds": true, "statefun_http_ingress_open_requests": true,
 	"statefun_http_ingress_open_limit_requests": true, "statefun_restore_left_rows": true, "statefun_traces_spans_sent_total": true, "statefun_traces_spans_dropped_total": true,
 	"statefun_login_fetches_total": true, "statefun_login_failing": true, "statefun_login_refusals_total": true,

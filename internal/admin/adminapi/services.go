@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,9 +91,24 @@ func delayedService(views []WorkerHTTPEgress) (list []Trouble) {
 		if t.Failed {
 			one.Kind, one.What = TroubleRequestsFail, counted(t.Requests, "request has failed", "requests have failed")+" at HTTP egress "+one.Egress
 		}
+		one.What = cmp.Or(stepTrouble(one.Egress, t), one.What)
 		list = append(list, one)
 	}
 	return list
+}
+
+// stepTrouble has the words for the reasons that only the egress of a step has.
+func stepTrouble(egress string, t control.ServiceTrouble) string {
+	_, step, _ := strings.Cut(egress, "/step.")
+	switch t.Reason {
+	case "step-fails":
+		return fmt.Sprintf("the step %s has failed %d times in a row", step, t.Requests)
+	case "step-refused":
+		return fmt.Sprintf("the step %s is refused, and %d attempts in a row have had no result", step, t.Requests)
+	case "gateway-holds":
+		return fmt.Sprintf("a gateway holds the answers of the step %s back until they are complete", step)
+	}
+	return ""
 }
 
 // capitalized begins a text as a sentence, as the advice of all troubles does.

@@ -120,6 +120,9 @@ func (c *circuit) ended(t ticket, now time.Time, of protocol.Address, o *outcome
 	if !o.made() || o.canceled {
 		return own
 	}
+	if o.lostAfterStart() { // The next attempt shows whether the server is down.
+		return false
+	}
 	if began.After(c.lastAsked) && (o.holdsAll() || !o.transient()) {
 		c.lift() // only an operator's retry begins during a hold, and its answer is the newer word of the service
 	}
@@ -128,7 +131,7 @@ func (c *circuit) ended(t ticket, now time.Time, of protocol.Address, o *outcome
 	}
 	switch {
 	case o.throttled:
-		own = c.refuse(now, of)
+		own = c.refuse(now, of) && own
 	case !o.transient():
 		c.healthy(now, pending)
 		return true
@@ -171,6 +174,9 @@ func (c *circuit) clearFailures() {
 
 // holds reports whether all attempts wait now, so that a request needs no pause of its own.
 func (c *circuit) holds(now time.Time) bool { return c.open || c.held.After(now) }
+
+// recovers reports whether other attempts wait until the service accepts one.
+func (c *circuit) recovers() bool { return c.open || len(c.window.pending) > 0 }
 
 func (c *circuit) healthy(now time.Time, pending bool) {
 	c.success = now

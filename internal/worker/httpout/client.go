@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,10 +35,22 @@ const (
 // A client makes requests to the service of one egress. It follows no redirects. As calls of functions, requests are made in HTTP/1.1.
 type client struct {
 	egress    *module.HTTPEgress
-	transport *http.Transport
+	streaming *invoker.Streaming
 	route     string // what operators are told with each outcome about the way to the service
 	query     string // of the URL of an endpoint, which each request has before its own
 	own       atomic.Pointer[ownHeaders]
+
+	mu        sync.Mutex
+	transport *http.Transport
+	maxAge    time.Duration // of connections; 0: they have no limit
+	retires   time.Time     // when the connections of the transport take no more requests
+}
+
+// sending is what an attempt has beside its request.
+type sending struct {
+	own   *ownHeaders
+	trace *protocol.Trace
+	step  *exchange
 }
 
 // ownHeaders are those that the module has for all requests. They change while the worker runs, since secrets do.
@@ -53,7 +66,7 @@ type outcome struct {
 	headers http.Header
 	body    []byte
 	fault   string // one of the faults below; empty: there is an answer
-	// unsent is set when the service cannot have got anything of the request.
+	// unsent is set when the service cannot have got anything of the request, or has not started the step.
 	unsent bool
 	// noLogin is set when the log-in of the egress has failed. Such an attempt counts as unsent.
 	noLogin bool
@@ -69,6 +82,8 @@ type outcome struct {
 	wait time.Duration
 	// why is the status or the error, for operators.
 	why string
+
+	step stepOutcome
 }
 
 // The faults, as answers have them.
@@ -128,7 +143,7 @@ func newClient(e *module.HTTPEgress, dial dialer) (*client, error) {
 		return nil, err
 	}
 	transport.Proxy = http.ProxyURL(proxy)
-	c := &client{egress: e, transport: transport}
+	c := &client{egress: e, transport: transport, streaming: &invoker.Streaming{}}
 	if proxy != nil {
 		c.route = ", through the proxy " + proxy.Host
 	}
@@ -157,22 +172,56 @@ func (c *client) use(headers []module.HTTPHeader) (changed bool) {
 }
 
 // do makes one attempt of a request, which has its key.
-func (c *client) do(ctx context.Context, r *Request, own *ownHeaders, trace *protocol.Trace) outcome {
+func (c *client) do(ctx context.Context, r *Request, with sending) outcome {
+	if with.step != nil {
+		return c.doStep(ctx, r, with)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.egress.Timeout)
 	defer cancel()
-	connected := atomic.Bool{}
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	request, err := c.request(ctx, r, own, trace)
-	if err != nil {
-		return own.failed(err, false)
-	}
-	response, err := c.transport.RoundTrip(request)
-	if err != nil {
-		return own.failed(err, !connected.Load())
+	response, failure := c.roundTrip(ctx, r, with)
+	if response == nil {
+		return failure
 	}
 	defer response.Body.Close()
+	return c.read(response, response.Body, with.own)
+}
+
+// roundTrip sends a request, and returns the head of its answer or a failure.
+func (c *client) roundTrip(ctx context.Context, r *Request, with sending) (*http.Response, outcome) {
+	connected := atomic.Bool{}
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	request, err := c.request(ctx, r, with.own, with.trace)
+	if err != nil {
+		return nil, with.own.failed(err, false)
+	}
+	if with.step != nil {
+		request.Header.Set(headerAttempt, "1")
+		request.Header.Set("Accept-Encoding", "identity") // A compressor would hold the heartbeats back.
+	}
+	response, err := c.pool().RoundTrip(request)
+	if err != nil {
+		return nil, with.own.failed(err, !connected.Load())
+	}
+	return response, outcome{}
+}
+
+// pool returns the transport for the next request. A balancer of connections gives a new server work only
+// when connections are replaced. Package http has no age for them, so the whole transport is replaced.
+func (c *client) pool() *http.Transport {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.maxAge > 0 && !time.Now().Before(c.retires) {
+		c.transport.CloseIdleConnections() // It also closes the others, once their answers are read.
+		c.transport, c.retires = c.transport.Clone(), time.Now().Add(c.maxAge)
+	}
+	return c.transport
+}
+
+// read makes the outcome of an answer.
+func (c *client) read(response *http.Response, body io.Reader, own *ownHeaders) outcome {
+	var err error
 	o := outcome{status: response.StatusCode, headers: response.Header, why: fmt.Sprintf("status %d %s", response.StatusCode, http.StatusText(response.StatusCode))}
-	o.body, err = io.ReadAll(io.LimitReader(response.Body, c.egress.MaxAnswerBytes+1))
+	o.body, err = io.ReadAll(io.LimitReader(body, c.egress.MaxAnswerBytes+1))
 	switch {
 	case err != nil:
 		return own.failed(fmt.Errorf("status %d, but its body ends early: %w", o.status, err), false)
@@ -245,4 +294,4 @@ func (own *ownHeaders) failed(err error, unsent bool) outcome {
 	return o
 }
 
-func (c *client) close() { c.transport.CloseIdleConnections() }
+func (c *client) close() { c.pool().CloseIdleConnections() }

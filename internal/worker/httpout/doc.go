@@ -29,4 +29,8 @@
 // with it: not if several addresses fail in a row with no success between, or if the service refuses others as too many too.
 //
 // While a service is down or wants to be left alone, one request at a time tries for all; see circuit. Afterwards a window brings back the pace.
+//
+// # Steps
+//
+// An attempt of a workflow's step is a request too, but its server says when the attempt has started, so the worker need not guess: see exchange.go.
 package httpout

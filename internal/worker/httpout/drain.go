@@ -23,6 +23,9 @@ type drain struct {
 func (s *Service) Drain(ctx context.Context, leaves func(partition int32) bool, deadline time.Time) <-chan struct{} {
 	done := make(chan struct{})
 	d := &drain{ctx: ctx, leaves: leaves, deadline: deadline, done: done}
+	if s.steps != nil {
+		context.AfterFunc(ctx, func() { s.post(d.cancelLeft) })
+	}
 	s.post(func() {
 		s.drains = append(s.drains, d)
 		for _, feed := range s.feeds {
@@ -30,6 +33,60 @@ func (s *Service) Drain(ctx context.Context, leaves func(partition int32) bool, 
 		}
 	})
 	return done
+}
+
+// cancelLeft cancels the attempts that have outlasted a drain, if their step allows it. Otherwise they
+// would run beside those of the next owner.
+func (d *drain) cancelLeft() {
+	for _, r := range d.runs {
+		if r.cancellable {
+			r.end()
+		}
+	}
+}
+
+// An admission lets a quick step go on for partitions that leave, until its context ends.
+type admission struct {
+	ctx    context.Context
+	covers func(partition int32) bool
+}
+
+// AdmitQuick is for the service of a step, during a drain that has to wait anyway. Until ctx ends, attempts
+// begin for these partitions, unless the step is slow. Only a later Drain waits for those attempts.
+func (s *Service) AdmitQuick(ctx context.Context, covers func(partition int32) bool) {
+	s.post(func() { s.admissions = append(s.admissions, admission{ctx, covers}) })
+}
+
+// holdsBack reports whether a drain forbids the next attempt for a partition.
+func (s *Service) holdsBack(feed *partitionFeed, now time.Time) bool {
+	if !feed.leaving {
+		return false
+	}
+	admits := func(a admission) bool { return a.ctx.Err() == nil && a.covers(feed.Partition) }
+	return !slices.ContainsFunc(s.admissions, admits) || !s.steps.isQuick(now)
+}
+
+// releaseHeld lines up the requests that a drain holds back no longer.
+func (s *Service) releaseHeld(now time.Time) {
+	s.admissions = slices.DeleteFunc(s.admissions, func(a admission) bool { return a.ctx.Err() != nil })
+	if len(s.admissions) == 0 {
+		return
+	}
+	for _, feed := range s.feeds {
+		if s.holdsBack(feed, now) {
+			continue
+		}
+		for _, a := range feed.heldAddresses {
+			a.turn = false
+			if a.first != nil {
+				s.takesTurn(a)
+			}
+		}
+		for _, r := range feed.heldRuns {
+			s.lineUp(r)
+		}
+		feed.heldAddresses, feed.heldRuns = nil, nil
+	}
 }
 
 // take stops a feed whose partition leaves.

@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/redact"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -62,16 +63,19 @@ func (s *Service) endpointClient(e module.HTTPEgress, endpoint *module.Endpoint)
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, "unix", file) }
 	}
 	e.URL, e.Endpoint = base.String(), endpoint
-	return &client{egress: &e, transport: transport, query: strings.ReplaceAll(u.RawQuery, " ", "%20")}, nil
+	return &client{
+		egress: &e, streaming: cmp.Or(s.Streaming, &invoker.Streaming{}), query: strings.ReplaceAll(u.RawQuery, " ", "%20"),
+		transport: transport, maxAge: endpoint.Transport.PoolTTL,
+	}, nil
 }
 
 // do makes one attempt. With status 421 the endpoint says that it has done nothing, because the request is meant for another version.
-func (r *Route) do(ctx context.Context, request *Request, own *ownHeaders, trace *protocol.Trace) outcome {
-	o := r.client.withoutURL(r.client.do(ctx, request, own, trace))
+func (r *Route) do(ctx context.Context, request *Request, with sending) outcome {
+	o := r.client.withoutURL(r.client.do(ctx, request, with))
 	if o.status != http.StatusMisdirectedRequest || r.canary == nil {
 		return o
 	}
-	second := r.canary.withoutURL(r.canary.do(ctx, request, own, trace))
+	second := r.canary.withoutURL(r.canary.do(ctx, request, with))
 	if second.unsent { // A canary that is down must not open the circuit for the requests that the endpoint serves.
 		o.why += ", and at the canary: " + second.why
 		return o

@@ -32,7 +32,7 @@ func expectAt(t *testing.T, endpoint module.Endpoint, dial dialer, want string) 
 		t.Fatal(err)
 	}
 	defer s.route.Load().close()
-	o := s.send(t.Context(), &Request{Method: "POST", Key: "k"}, s.client.own.Load(), nil)
+	o := s.send(t.Context(), &Request{Method: "POST", Key: "k"}, sending{own: s.client.own.Load()})
 	if got := fmt.Sprintf("%d %s", o.status, o.body); got != want {
 		t.Errorf("got %q (%s), want %q", got, o.why, want)
 	}

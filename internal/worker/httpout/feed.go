@@ -39,6 +39,10 @@ type partitionFeed struct {
 	marks       map[*request]outbox.Mark // the same for marks, see MarkOf
 	first, last *request                 // in the order of their rows
 	leaving     bool                     // no more attempts begin, see Drain
+
+	// These have had their turn while the partition was leaving.
+	heldAddresses []*address
+	heldRuns      []*run
 }
 
 // Wake makes Run look for new rows.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -14,15 +13,15 @@ import (
 //
 // A failed log-in looks like a service that cannot be reached: nothing was carried out, so the attempt does not count, the function gets no
 // answer, and a few in a row open the circuit. A single one does not, because some services answer 401 for one path only.
-func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *protocol.Trace) (o outcome) {
+func (s *Service) send(ctx context.Context, r *Request, with sending) (o outcome) {
 	route := s.route.Load()
 	l := route.login.Login()
 	if l == nil {
-		return route.do(ctx, r, own, trace)
+		return route.do(ctx, r, with)
 	}
 	err := l.Do(ctx, func(token *login.Token, _ time.Duration) (refused bool) {
 		inDoubt := token.InDoubt()
-		o = route.do(ctx, r, own.with(token), trace)
+		o = route.do(ctx, r, sending{with.own.with(token), with.trace, with.step})
 		o.why = token.Hide(o.why)
 		l.Answered(token, o.status)
 		return login.Refuses(o.status, inDoubt) && !o.throttled
@@ -31,9 +30,13 @@ func (s *Service) send(ctx context.Context, r *Request, own *ownHeaders, trace *
 		return o
 	}
 	if o.denied() {
-		s.renew(own) // the service may want a header of the module beside the token
+		s.renew(with.own) // the service may want a header of the module beside the token
 	}
-	return outcome{fault: faultConnection, unsent: true, noLogin: true, canceled: ctx.Err() != nil, why: err.Error()}
+	o = outcome{fault: faultConnection, unsent: true, noLogin: true, canceled: ctx.Err() != nil, why: err.Error()}
+	if with.step != nil {
+		o.step.kind = stepRefused
+	}
+	return o
 }
 
 // with returns the headers of the module together with a token.

@@ -32,7 +32,9 @@ type run struct {
 	retrying bool
 	end      func() // ends the attempt under way
 
-	withdrawn bool // no further attempt follows
+	started     bool // the server has said that it runs the attempt under way
+	cancellable bool // and that it stops the attempt when the connection closes
+	withdrawn   bool // no further attempt follows
 
 	outcome   *outcome      // it has ended like this
 	ended     time.Time     // when it did
@@ -76,6 +78,10 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 		s.retrying--
 	}
 	r.calling, r.retrying, r.end = false, false, nil
+	r.started, r.cancellable = false, false
+	if s.steps != nil {
+		s.steps.attempted(r, &o, now)
+	}
 	if r.outcome != nil { // an operator has broken the attempt off, which says nothing about the service
 		o = *r.outcome
 	}
@@ -93,7 +99,7 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 		r.counted++
 	}
 	r.alone = own && counts
-	r.due = now.Add(pauseAfter(r.attempts))
+	r.due = now.Add(r.pause())
 	if asked := now.Add(o.wait); !o.holdsAll() && asked.After(r.due) {
 		r.due = asked
 	}
@@ -114,6 +120,18 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 		feed.Metrics.Failed(feed.Target)
 		s.pauses.add(r)
 	}
+}
+
+// pause is the backoff before the next attempt. For a step it does not grow with an outage, in which the
+// circuit sets the pace.
+func (r *run) pause() time.Duration {
+	switch {
+	case r.last.lostAfterStart():
+		return pauseAfter(r.counted)
+	case r.last.step.kind != "" && r.last.unsent:
+		return pauseAfter(min(r.attempts, unreachableToOpen))
+	}
+	return pauseAfter(r.attempts)
 }
 
 // note keeps what later attempts and operators have to know of an attempt.
@@ -143,6 +161,9 @@ func (s *Service) counts(r *run, o *outcome, own bool) bool {
 func (s *Service) finish(r *run, o outcome) {
 	r.ended = time.Now()
 	s.failures.note(&o, r.ended)
+	if s.steps != nil {
+		s.steps.finished(&o, r.ended)
+	}
 	if o.denied() && s.warnedOfDenial.Allow(r.ended, hiddenFor) {
 		s.Logger.Warn("an HTTP egress denies a request: check the secret in its headers, or add a log-in to the module (further denials are hidden for a minute)",
 			"egress", s.Egress.ID.String(), "id", r.id.String(), "error", o.why)

@@ -1,6 +1,7 @@
 package httpout
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -41,6 +42,7 @@ type queues struct {
 	callingBytes      int // see mostCallingBytes
 	failures          failures
 	drains            []*drain
+	admissions        []admission
 
 	warned, warnedOfDenial lograte.Limiter
 
@@ -66,6 +68,7 @@ func (s *Service) step(now time.Time) time.Time {
 	if len(s.pauses) > 0 {
 		next = earlier(next, s.pauses[0].due)
 	}
+	s.releaseHeld(now)
 	next = earlier(next, s.expire(now))
 	next = earlier(next, s.begin(now))
 	return earlier(next, s.circuit.acceptsAt())
@@ -178,7 +181,11 @@ func (s *Service) pickFresh(now time.Time) *run {
 		for a.first != nil && s.expired(a.first.since, now) {
 			s.giveUp(s.start(a.first, false))
 		}
-		if a.first == nil || !a.admits(a.first, s.Egress.PerAddress) || a.feed.leaving {
+		if a.first == nil || !a.admits(a.first, s.Egress.PerAddress) {
+			continue
+		}
+		if s.holdsBack(a.feed, now) {
+			a.turn, a.feed.heldAddresses = true, append(a.feed.heldAddresses, a)
 			continue
 		}
 		r := s.start(a.first, true)
@@ -194,7 +201,8 @@ func (s *Service) pickRun(l *turns[*run], now time.Time) *run {
 		if r.request == nil || r.outcome != nil || r.calling {
 			continue // an operator was quicker
 		}
-		if r.request.address.feed.leaving {
+		if feed := r.request.address.feed; s.holdsBack(feed, now) {
+			feed.heldRuns = append(feed.heldRuns, r)
 			continue
 		}
 		if s.expired(r.since, now) {
@@ -255,20 +263,21 @@ func (s *Service) attempt(r *run, now time.Time, perSecond float64) {
 	r.calling, r.began, r.end = true, now, end
 	s.calling++
 	t := s.circuit.begun(now, perSecond)
-	feed, bytes := r.request.address.feed, 0
+	step := s.beginExchange(r, t)
+	feed, size := r.request.address.feed, 0
 	if r.request.hasParts {
-		bytes = int(r.request.bytes)
+		size = int(r.request.bytes)
 	}
-	s.callingBytes += bytes
+	s.callingBytes += size
 	s.tasks.Go(func() {
 		defer end()
-		o := s.make(ctx, feed, r)
-		s.post(func() { s.callingBytes -= bytes; s.attempted(r, o, t) })
+		o := s.make(ctx, feed, r, step)
+		s.post(func() { s.callingBytes -= size; s.attempted(r, o, t) })
 	})
 }
 
 // make reads a request and makes one attempt.
-func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run) outcome {
+func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run, step *exchange) outcome {
 	item, there, err := feed.whole(of.seq)
 	if err != nil {
 		return outcome{fault: faultUnread, why: err.Error()}
@@ -282,8 +291,11 @@ func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run) outcom
 	if r.Key == "" {
 		r.Key = of.id.String()
 	}
+	if !bytes.HasPrefix(r.Body, []byte(attemptPrefix)) {
+		step = nil
+	}
 	began, own := time.Now(), s.client.own.Load()
-	o := s.send(ctx, &r, own, stored.trace)
+	o := s.send(ctx, &r, sending{own, stored.trace, step})
 	s.Metrics.seconds.WithLabelValues(s.Egress.ID.String()).Observe(time.Since(began).Seconds())
 	o.why += s.client.route
 	o.safe, o.renewed = r.Safe(), o.denied() && s.renew(own)

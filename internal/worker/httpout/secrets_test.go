@@ -226,7 +226,7 @@ func askThrough(t *testing.T, proxy string) {
 			}
 			return (&net.Dialer{}).DialContext(ctx, network, address)
 		}
-		if o := c.do(t.Context(), &Request{Method: "POST"}, c.own.Load(), nil); o.unsent != strings.HasPrefix(service, "https") {
+		if o := c.do(t.Context(), &Request{Method: "POST"}, sending{own: c.own.Load()}); o.unsent != strings.HasPrefix(service, "https") {
 			t.Errorf("%s has the outcome %+v", service, o)
 		}
 	}

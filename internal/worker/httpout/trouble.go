@@ -25,12 +25,21 @@ const (
 	ReasonConcurrent   Reason = "concurrent"   // the limit concurrent
 	ReasonPerAddress   Reason = "per-address"  // the limit perAddress
 	ReasonCommit       Reason = "commit"       // answers are not committed
+
+	ReasonStepFails    Reason = "step-fails"    // all attempts of a step fail
+	ReasonStepRefused  Reason = "step-refused"  // the servers do not run a step
+	ReasonGatewayHolds Reason = "gateway-holds" // a gateway does not stream the answers of a step
 )
 
 // Reasons are all reasons, in the order in which Troubles has them.
 var Reasons = []Reason{
 	ReasonPaused, ReasonDown, ReasonRetryAfter, ReasonUnauthorized, ReasonFailing, ReasonRetrying, ReasonUnanswered,
-	ReasonPerSecond, ReasonConcurrent, ReasonPerAddress, ReasonCommit,
+	ReasonPerSecond, ReasonConcurrent, ReasonPerAddress, ReasonCommit, ReasonStepFails, ReasonStepRefused, ReasonGatewayHolds,
+}
+
+// Failed reports whether the requests with this reason have ended without success.
+func (r Reason) Failed() bool {
+	return r == ReasonUnauthorized || r == ReasonFailing || r == ReasonStepFails || r == ReasonStepRefused
 }
 
 // A Trouble is one reason for which requests of an egress wait or fail in this worker. It has no secrets.
@@ -62,11 +71,16 @@ type streak struct {
 // add counts a request that has failed.
 func (f *streak) add(o *outcome, now time.Time) {
 	if now.Sub(f.latest) >= failedLately {
-		*f = streak{since: now}
+		*f = streak{}
 	}
-	f.requests++
-	f.latest, f.last = now, o.summary()
+	f.extend(o, now)
 	f.serious = f.serious || f.requests >= refusedInARow || o.serious()
+}
+
+// extend counts a request, however long ago the last one was.
+func (f *streak) extend(o *outcome, now time.Time) {
+	f.requests++
+	f.since, f.latest, f.last = earlier(f.since, now), now, o.summary()
 }
 
 // serious reports whether a failure is more than a refusal.
@@ -128,6 +142,9 @@ func (s *Service) troubles(now time.Time) (list []Trouble) {
 		}
 		found[reason] = Trouble{Since: f.since, Requests: f.requests, Detail: f.last.why}
 	}
+	if s.steps != nil {
+		s.steps.troubles(found, now)
+	}
 	for _, reason := range Reasons {
 		if t, is := found[reason]; is {
 			t.Reason = reason
@@ -170,7 +187,8 @@ func (s *Service) countWaits(found map[Reason]Trouble, now time.Time) {
 	for _, feed := range s.feeds {
 		for q := feed.first; q != nil; q = q.newer {
 			reason, since, last := q.waitsFor(limit, now.Add(-s.Egress.Timeout/2))
-			if reason == "" {
+			heldByDrain := feed.leaving && q.run == nil // The drain tells of itself.
+			if reason == "" || heldByDrain || s.steps != nil && q.waitsHealthily(limit) {
 				continue
 			}
 			t := found[reason]
@@ -237,6 +255,13 @@ func (s *Service) describe(reason Reason, last string) (detail, advice string) {
 		return fmt.Sprintf("requests wait for the limit concurrent: %d", e.Concurrent), "raise concurrent if the service takes more, or find out why it is slow"
 	case ReasonPerAddress:
 		return fmt.Sprintf("requests wait for earlier ones of their address (perAddress: %d)", e.PerAddress), "raise perAddress if their order does not matter"
+	case ReasonStepFails:
+		return last, "mend the step or what it uses; the log of the functions has more. Then retry the failed runs with statefun-kafka workflows retry"
+	case ReasonStepRefused:
+		return last, "deploy the version that has the step, or repair the server of the functions or its proxy"
+	case ReasonGatewayHolds:
+		return "the start of a long attempt arrived only with its report",
+			"let the gateway or middleware before the functions stream answers. Until then its time-out cuts long steps, and a crash looks like an outage"
 	case ReasonCommit:
 	}
 	return "the answers of the service wait for their commit", "find out why the worker does not commit, with statefun-kafka doctor"

@@ -46,7 +46,7 @@ func TestEachReasonForWhichRequestsWaitOrFailIsATrouble(t *testing.T) {
 		ReasonPerAddress:   {usual, "slow", "perAddress: 1", 30, 1},
 		ReasonCommit:       {usual, "200", "commit", 1, 1},
 	}
-	for _, reason := range Reasons {
+	for _, reason := range Reasons[:slices.Index(Reasons, ReasonStepFails)] { // exchange_test.go has those of steps.
 		t.Run(string(reason), func(t *testing.T) {
 			c := cases[reason]
 			inTime(t, c.egress, nil, byPath, func(_ *server, l *loop) {

@@ -33,7 +33,7 @@ func (s stored) mark(sender string) outbox.Mark {
 	return outbox.Mark(idOf(s.run + " " + s.function.String() + "/" + sender))
 }
 
-// withdraw ends the requests whose rows come before the withdrawal of their mark. An attempt under way goes on, and is the last one.
+// withdraw ends the requests whose rows come before the withdrawal of their mark.
 func (s *Service) withdraw(feed *partitionFeed, withdrawals map[outbox.Mark]uint64) {
 	if len(withdrawals) == 0 {
 		return
@@ -46,8 +46,17 @@ func (s *Service) withdraw(feed *partitionFeed, withdrawals map[outbox.Mark]uint
 			s.start(q, false)
 		}
 		q.run.withdrawn = true
-		if q.run.outcome == nil && !q.run.calling {
-			s.finish(q.run, outcome{fault: faultEnded, why: "its run has ended"})
-		}
+		s.endWithdrawn(q.run)
 	}
+}
+
+// endWithdrawn ends a withdrawn request. An attempt that is not cancellable goes on, and is the last one.
+func (s *Service) endWithdrawn(r *run) {
+	if r.outcome != nil || r.calling && !r.cancellable {
+		return
+	}
+	if r.calling {
+		r.end()
+	}
+	s.finish(r, outcome{fault: faultEnded, why: "its run has ended"})
 }

@@ -42,7 +42,7 @@ func otherTroubles(all []httpout.Trouble) (list []control.ServiceTrouble) {
 			continue
 		}
 		list = append(list, control.ServiceTrouble{
-			Reason: string(t.Reason), Failed: t.Reason == httpout.ReasonUnauthorized || t.Reason == httpout.ReasonFailing,
+			Reason: string(t.Reason), Failed: t.Reason.Failed(),
 			Since: t.Since, Requests: t.Requests, Detail: t.Detail, Advice: t.Advice,
 		})
 	}
