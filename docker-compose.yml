@@ -15,6 +15,8 @@
 #
 # Grafana: http://localhost:3000. Prometheus: http://localhost:9099. Metrics of the workers: http://localhost:9101/metrics and
 # http://localhost:9102/metrics. Kafka for programs on this machine: localhost:19092.
+#
+# The option z of the mounts lets containers read these files under SELinux.
 name: statefun-kafka
 
 # Only worker-1 builds this image: builds of one tag at the same time can fail. No registry has it.
@@ -100,8 +102,8 @@ services:
     command: ["run", "--module=/module.yaml", "--worker-id=worker-1", "--admin-addr=0.0.0.0:9090"]
     ports: ["127.0.0.1:9101:9090"]
     volumes:
-      - ./examples/greeter/module.yaml:/module.yaml:ro
-      - ./deploy/demo/admin-tokens:/admin-tokens:ro
+      - ./examples/greeter/module.yaml:/module.yaml:ro,z
+      - ./deploy/demo/admin-tokens:/admin-tokens:ro,z
       - state-1:/var/lib/statefun-kafka
 
   worker-2:
@@ -109,8 +111,8 @@ services:
     command: ["run", "--module=/module.yaml", "--worker-id=worker-2", "--admin-addr=0.0.0.0:9090"]
     ports: ["127.0.0.1:9102:9090"]
     volumes:
-      - ./examples/greeter/module.yaml:/module.yaml:ro
-      - ./deploy/demo/admin-tokens:/admin-tokens:ro
+      - ./examples/greeter/module.yaml:/module.yaml:ro,z
+      - ./deploy/demo/admin-tokens:/admin-tokens:ro,z
       - state-2:/var/lib/statefun-kafka
 
   # A name each quarter of a second, from a shell loop into one `send`.
@@ -125,12 +127,12 @@ services:
             sleep 0.25
           done
         done | statefun-kafka send --module /module.yaml
-    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro"]
+    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro,z"]
 
   greetings:
     <<: *client
     command: ["tail", "--module=/module.yaml", "--topic=greetings"]
-    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro"]
+    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro,z"]
 
   prometheus:
     image: prom/prometheus:v3.5.0
@@ -138,7 +140,7 @@ services:
     command: ["--config.file=/etc/prometheus/prometheus.yaml", "--storage.tsdb.path=/prometheus"]
     ports: ["127.0.0.1:9099:9090"]
     volumes:
-      - ./deploy/prometheus:/etc/prometheus:ro
+      - ./deploy/prometheus:/etc/prometheus:ro,z
       - prometheus:/prometheus
 
   grafana:
@@ -154,8 +156,8 @@ services:
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
     ports: ["127.0.0.1:3000:3000"]
     volumes:
-      - ./deploy/grafana/provisioning:/etc/grafana/provisioning:ro
-      - ./deploy/grafana/dashboards:/var/lib/grafana/dashboards:ro
+      - ./deploy/grafana/provisioning:/etc/grafana/provisioning:ro,z
+      - ./deploy/grafana/dashboards:/var/lib/grafana/dashboards:ro,z
 
 volumes:
   prometheus:

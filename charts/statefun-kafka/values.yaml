@@ -8,6 +8,8 @@ moduleConfigMap: ""
 brokers: ""
 # Plain environment variables, for placeholders such as `${GREETER_URL}` in the module
 env: {}
+# Secrets and ConfigMaps whose keys become environment variables, as in a container
+envFrom: []
 # Names of Secrets whose keys the module reads as files: `${directory:/run/secrets/NAME:KEY}`
 secrets: []
 
@@ -17,7 +19,7 @@ replicaCount: 2
 standbyReplicas: 0
 # Restart the workers, one after the other, when `module` changes
 restartOnChange: true
-# How long a stop or a rebalance waits for calls and requests under way, such as `90s` or `2m`; empty: as the module says, else 8 seconds
+# How long a stop or a rebalance waits for calls and requests under way, such as `90s` or `1m30s`; empty: as the module says, else 8 seconds
 drain: ""
 # Least time between SIGTERM and SIGKILL. The chart raises it to 7 seconds more than `drain`, or than the key `drain` in `module`
 terminationGracePeriodSeconds: 15
@@ -44,6 +46,21 @@ resources:
   limits:
     memory: 1Gi
 
+web:
+  # Open the module's HTTP ingress to web clients, behind the Service `NAME-web`. The chart overrides its key `listen`
+  enabled: false
+  # Port on which a worker listens for them
+  port: 8080
+  # Secret with the key `tokens`, a file as docs/write/web-clients.md describes it; empty: the module names the file, or needs none
+  tokensSecret: ""
+  service:
+    # Type of the Service for web clients
+    type: ClusterIP
+    # Its port
+    port: 8080
+    # Its annotations
+    annotations: {}
+
 functions:
   # Run the server of your functions too. Workers reach it at `http://NAME-functions:PORT/`, where NAME is that of their StatefulSet
   enabled: false
@@ -56,8 +73,38 @@ functions:
   replicaCount: 2
   # Port on which the server listens
   port: 8000
-  # Environment variables of a server, as in a container. The chart sets `STATEFUN_DRAIN` if the values or `module` have a drain
+  # Replaces the image's `ENTRYPOINT`
+  command: []
+  # Replaces the image's `CMD`
+  args: []
+  # Path that a healthy server answers to `GET`: `/` for `statefun-kafka serve`; empty: the probes only connect, and miss a server that hangs
+  healthPath: ""
+  # Changes to the times of the start-up probe, which waits for 30 minutes
+  startupProbe: {}
+  # Changes to the times of the liveness probe, which restarts a server after 2 minutes
+  livenessProbe: {}
+  # Changes to the times of the readiness probe, which takes a server out of the Service after 3 failures
+  readinessProbe: {}
+  # `enabled` and `maxUnavailable` for the servers; empty: one server at a time, if the workers have a budget
+  podDisruptionBudget: {}
+  # Existing service account of the servers; empty: `default`
+  serviceAccountName: ""
+  # Labels of their pods
+  podLabels: {}
+  # Annotations of their pods
+  podAnnotations: {}
+  # Names of Secrets whose keys a server gets as the files `/run/secrets/NAME/KEY`
+  secrets: []
+  # Plain environment variables of a server. The chart sets `STATEFUN_DRAIN` if the values or `module` have a drain
+  env: {}
+  # Secrets and ConfigMaps whose keys become environment variables, as in a container
+  envFrom: []
+  # More environment variables, as in a container
   extraEnv: []
+  # More volumes, as in a pod
+  extraVolumes: []
+  # More mounts, as in a container
+  extraVolumeMounts: []
   # CPU and memory of a server
   resources:
     requests:
@@ -101,6 +148,24 @@ topics:
   egress: []
   # Replication factor of new topics; 0: set by the brokers
   replication: 0
+  # Existing service account of the job that creates them; empty: that of the workers
+  serviceAccountName: ""
+  # Merged into the workers' `podLabels` for the job
+  podLabels: {}
+  # Merged into the workers' `podAnnotations` for the job
+  podAnnotations: {}
+  # Merged into the workers' `env` for the job
+  env: {}
+  # The job's `secrets`; empty: as for the workers
+  secrets: []
+  # The job's `envFrom`; empty: as for the workers
+  envFrom: []
+  # The job's `extraEnv`; empty: as for the workers
+  extraEnv: []
+  # The job's `extraVolumes`; empty: as for the workers
+  extraVolumes: []
+  # The job's `extraVolumeMounts`; empty: as for the workers
+  extraVolumeMounts: []
 
 autoscaling:
   # Let KEDA choose the number of workers by what waits. It needs `admin.tokensSecret`
@@ -135,6 +200,8 @@ tolerations: []
 # As in a pod
 priorityClassName: ""
 
+# Existing service account of the workers, in place of `serviceAccount`
+serviceAccountName: ""
 serviceAccount:
   # Create a service account. Workers have no token for the Kubernetes API
   create: true
@@ -164,6 +231,8 @@ networkPolicy:
   enabled: false
   # Who else may, as `from` of a NetworkPolicy: for example Prometheus and KEDA
   from: []
+  # Who may reach the port for web clients, as `from` of a NetworkPolicy; empty: anyone
+  webFrom: []
   # Where workers may connect to, as `egress` of a NetworkPolicy: Kafka and functions; empty: anywhere. DNS and other workers are always allowed
   egress: []
 
@@ -206,10 +275,12 @@ dashboards:
 
 # Labels of all objects and pods
 commonLabels: {}
-# Labels of the pods
+# Labels of the pods of the workers and the topics job
 podLabels: {}
-# Annotations of the pods
+# Annotations of the pods of the workers and the topics job
 podAnnotations: {}
+# Give all pods variables such as `SHOP_PORT` for each Service. They also get them if a value uses one such as `${KAFKA_SERVICE_HOST}`
+enableServiceLinks: false
 # More flags for `statefun-kafka run`
 extraArgs: []
 # More environment variables, as in a container; with `valueFrom`, for example

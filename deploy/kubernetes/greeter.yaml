@@ -132,13 +132,14 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: statefun-kafka
         app.kubernetes.io/instance: greeter
+        app.kubernetes.io/name: statefun-kafka
       annotations:
         checksum/module: 5b71fa5ccb6ad0ed7d3c37a2eb139bdead32357b940b062aa966c2de643add18
     spec:
-      serviceAccountName: greeter
+      serviceAccountName: "greeter"
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
@@ -148,14 +149,12 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       terminationGracePeriodSeconds: 15
+      volumes:
+        - name: module
+          configMap:
+            name: greeter-module
       containers:
         - name: worker
-          image: "statefun-kafka:latest"
-          args:
-            - run
-            - --module=/etc/statefun-kafka
-            - --state-dir=/var/lib/statefun-kafka/state
-            - --admin-addr=:9090
           env:
             - name: STATEFUN_WORKER_ID
               valueFrom:
@@ -165,10 +164,34 @@ spec:
               value: 921MiB
             - name: STATEFUN_LOG_LEVEL
               value: info
-            - name: GREETER_URL
+            - name: "GREETER_URL"
               value: "http://greeter-function:8000/statefun"
-            - name: KAFKA_BROKERS
+            - name: "KAFKA_BROKERS"
               value: "kafka:9092"
+          volumeMounts:
+            - name: state
+              mountPath: /var/lib/statefun-kafka
+            - name: module
+              mountPath: /etc/statefun-kafka
+              readOnly: true
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          image: "statefun-kafka:latest"
+          args:
+            - run
+            - --module=/etc/statefun-kafka
+            - --state-dir=/var/lib/statefun-kafka/state
+            - --admin-addr=:9090
           ports:
             - name: admin
               containerPort: 9090
@@ -196,28 +219,6 @@ spec:
             failureThreshold: 3
             periodSeconds: 2
             timeoutSeconds: 2
-          resources:
-            limits:
-              memory: 1Gi
-            requests:
-              cpu: 500m
-              memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities:
-              drop:
-              - ALL
-            readOnlyRootFilesystem: true
-          volumeMounts:
-            - name: state
-              mountPath: /var/lib/statefun-kafka
-            - name: module
-              mountPath: /etc/statefun-kafka
-              readOnly: true
-      volumes:
-        - name: module
-          configMap:
-            name: greeter-module
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -264,13 +265,13 @@ spec:
   ttlSecondsAfterFinished: 600
   template:
     metadata:
-      # Not the labels that select the workers.
       labels:
-        app.kubernetes.io/name: statefun-kafka-topics
         app.kubernetes.io/instance: greeter
+        app.kubernetes.io/name: statefun-kafka-topics
     spec:
-      restartPolicy: Never
+      serviceAccountName: "greeter"
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
@@ -279,22 +280,24 @@ spec:
         runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
+      terminationGracePeriodSeconds: 15
+      volumes:
+        - name: module
+          configMap:
+            name: greeter-module
       containers:
         - name: topics
-          image: "statefun-kafka:latest"
-          args:
-            - topics
-            - --module=/etc/statefun-kafka
-            - --create
-            - --create-ingress
-            - --topic=greetings:4
           env:
             - name: STATEFUN_LOG_LEVEL
               value: info
-            - name: GREETER_URL
+            - name: "GREETER_URL"
               value: "http://greeter-function:8000/statefun"
-            - name: KAFKA_BROKERS
+            - name: "KAFKA_BROKERS"
               value: "kafka:9092"
+          volumeMounts:
+            - name: module
+              mountPath: /etc/statefun-kafka
+              readOnly: true
           resources:
             limits:
               memory: 1Gi
@@ -307,11 +310,11 @@ spec:
               drop:
               - ALL
             readOnlyRootFilesystem: true
-          volumeMounts:
-            - name: module
-              mountPath: /etc/statefun-kafka
-              readOnly: true
-      volumes:
-        - name: module
-          configMap:
-            name: greeter-module
+          image: "statefun-kafka:latest"
+          args:
+            - topics
+            - --module=/etc/statefun-kafka
+            - --create
+            - --create-ingress
+            - --topic=greetings:4
+      restartPolicy: Never

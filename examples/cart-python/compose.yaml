@@ -1,8 +1,14 @@
-# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens and .env.
+# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens, web-tokens and .env.
 name: cart
 
-x-module: &module ./module.yaml:/module.yaml:ro
-x-tokens: &tokens ./tokens:/tokens:ro
+# The option z lets containers read these files under SELinux.
+x-module: &module ./module.yaml:/module.yaml:ro,z
+x-tokens: &tokens ./tokens:/tokens:ro,z
+x-web-tokens: &web-tokens ./web-tokens:/run/web/tokens:ro,z
+
+# Add the values of the module's placeholders here, such as BANK_URL: https://bank.example.com/
+x-environment: &environment
+  STATEFUN_MODULE: /module.yaml
 
 # How long a stop waits for calls under way. Keep the grace period at least 5 seconds longer.
 x-drain: &drain 30s
@@ -12,7 +18,7 @@ x-worker: &worker
   image: statefun-kafka
   pull_policy: never
   environment:
-    STATEFUN_MODULE: /module.yaml
+    <<: *environment
     STATEFUN_DRAIN: *drain
     STATEFUN_ADMIN_ADDR: 0.0.0.0:9090
     STATEFUN_ADMIN_TOKENS: /tokens
@@ -52,23 +58,22 @@ services:
   worker-1:
     <<: *worker
     command: ["run", "--worker-id=worker-1"]
-    ports: ["127.0.0.1:9101:9090"]
-    volumes: [*module, *tokens, "state-1:/var/lib/statefun-kafka"]
+    ports: ["127.0.0.1:9101:9090", "127.0.0.1:8101:8080"] # the console, and web clients
+    volumes: [*module, *tokens, *web-tokens, "state-1:/var/lib/statefun-kafka"]
 
   worker-2:
     <<: *worker
     command: ["run", "--worker-id=worker-2"]
-    ports: ["127.0.0.1:9102:9090"]
-    volumes: [*module, *tokens, "state-2:/var/lib/statefun-kafka"]
+    ports: ["127.0.0.1:9102:9090", "127.0.0.1:8102:8080"]
+    volumes: [*module, *tokens, *web-tokens, "state-2:/var/lib/statefun-kafka"]
 
   # This runs one command, such as: docker compose run --rm cli doctor. The profile keeps "up" from starting it.
   cli:
     image: statefun-kafka
     pull_policy: never
     profiles: [cli]
-    environment:
-      STATEFUN_MODULE: /module.yaml
-    volumes: [*module]
+    environment: *environment
+    volumes: [*module, *web-tokens]
     healthcheck: {disable: true}
 
 volumes:

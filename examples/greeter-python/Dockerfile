@@ -1,8 +1,9 @@
 FROM python:3.11-slim
+ENV PYTHONUNBUFFERED=1
 WORKDIR /app
 COPY requirements.txt .
 RUN pip install --no-cache-dir -r requirements.txt
-COPY greeter.py .
+COPY --chown=10001 greeter.py .
 USER 10001
 EXPOSE 8000
 HEALTHCHECK --interval=2s --timeout=2s --retries=15 \

@@ -34,7 +34,7 @@ func install(t *testing.T, set ...string) map[string]object {
 
 func tryInstall(t *testing.T, set ...string) (map[string]object, error) {
 	t.Helper()
-	values := map[string]any{"module": "kind: example\n"}
+	values := map[string]any{"module": "kind: statefun-kafka.v1/http-ingress\n"}
 	strict := true
 	for _, s := range set {
 		strict = strict && !strings.HasSuffix(s, "=null") // which removes a value
@@ -129,6 +129,9 @@ var combinations = map[string][]string{
 		"extraVolumes[0].name=socket", "extraVolumes[0].emptyDir.medium=Memory", "extraVolumeMounts[0].name=socket", "extraVolumeMounts[0].mountPath=/run/function",
 	},
 	"a module from elsewhere, topics too": {"module=", "moduleConfigMap=greeter", "topics.create=true", "image.digest=sha256:" + strings.Repeat("0123456789abcdef", 4)},
+	"web clients, with a module from elsewhere": {
+		"web.enabled=true", "web.tokensSecret=greeter-web", "web.service.annotations.note=yes", "module=", "moduleConfigMap=greeter", "topics.create=true",
+	},
 	"chosen nodes and labels": {
 		"nodeSelector.disk=fast", "tolerations[0].key=kafka", "tolerations[0].operator=Exists", "priorityClassName=high", "commonLabels.team=shop", "podLabels.app=greeter",
 		"podAnnotations.note=yes", "imagePullSecrets[0].name=registry", "image.pullPolicy=Always", "service.type=LoadBalancer", "service.port=80", "extraArgs={--strict}",
@@ -314,7 +317,7 @@ func TestAlertsAndDashboardsArriveWhole(t *testing.T) {
 
 func TestTheGracePeriodFollowsTheDrain(t *testing.T) {
 	for set, want := range map[string]int64{
-		"drain=0s": 15, "drain=90s": 97, "drain=2m": 127, "drain=2min,terminationGracePeriodSeconds=300": 300,
+		"drain=0s": 15, "drain=90s": 97, "drain=2m": 127, "drain=1m30s": 97, "drain=1min30s": 97, "drain=2min,terminationGracePeriodSeconds=300": 300,
 		"module=spec:\n  drain: 1 min\n": 67, "module=spec:\n  # drain: 1min\n": 15, "drain=20s,module=spec:\n  drain: 1min\n": 27,
 		"module=spec:\n  drain: 20s\n---\nspec:\n  drain: 5min\n": 307,
 	} {
@@ -332,6 +335,8 @@ func TestMistakesAreNamed(t *testing.T) {
 	for set, want := range map[string]string{
 		"module=":                         "--set-file module=module.yaml",
 		"moduleConfigMap=greeter":         "Remove one of them",
+		"web.enabled=true,module=other":   "needs a module with an HTTP ingress",
+		"web.enabled=true,web.port=9090":  "the port of the admin address",
 		"replicas=3":                      "'replicas' not allowed",
 		"replicaCount=many":               "/replicaCount",
 		"persistence.sise=1Gi":            "'sise' not allowed",

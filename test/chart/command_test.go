@@ -18,7 +18,16 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-const token = "keda's token"
+const token = "token-of-keda"
+
+// webIngress listens on loopback and has no tokens, as that of a generated module.
+const webIngress = `---
+kind: statefun-kafka.v1/http-ingress
+spec:
+  listen: 127.0.0.1:8080
+  functions:
+    - {function: example/greeter, valueType: example/text, answer: false}
+`
 
 // patience is when a wait is taken for a hang.
 const patience = time.Minute
@@ -38,30 +47,17 @@ func TestTheCommandOfThePodsRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	objects := install(t, "replicaCount=3", "brokers="+broker.address, "standbyReplicas=1", "admin.tokensSecret=greeter-admin",
+	module = append(module, webIngress...)
+	objects := install(t, "web.enabled=true", "web.tokensSecret=greeter-web", "drain=1m30s", "replicaCount=3", "brokers="+broker.address, "standbyReplicas=1", "admin.tokensSecret=greeter-admin",
 		"module="+strings.NewReplacer(",", `\,`, "{", `\{`).Replace(string(module)))
 	set := workers(t, objects)
 	modules := objects["ConfigMap/greeter-statefun-kafka-module"].typed.(*core.ConfigMap).Data
 	tokens := map[string]string{"tokens": fmt.Sprintf("keda view %x\n", sha256.Sum256([]byte(token)))}
+	volumes := map[string]map[string]string{"module": modules, "admin-tokens": tokens, "web-tokens": tokens}
 
 	var all []*process
 	for i := range int(*set.Spec.Replicas) {
-		place := t.TempDir()
-		mount(t, place+"/etc/statefun-kafka", modules)
-		mount(t, place+"/run/admin/tokens", tokens)
-		container := set.Spec.Template.Spec.Containers[0]
-		cmd := exec.Command(program)
-		for _, a := range container.Args {
-			cmd.Args = append(cmd.Args, strings.NewReplacer("=/", "="+place+"/", "=:9090", "=127.0.0.1:0").Replace(a))
-		}
-		cmd.Env = []string{"STATEFUN_LOG_FORMAT=json"}
-		for _, e := range container.Env {
-			if e.ValueFrom != nil {
-				e.Value = fmt.Sprintf("%s-%d", set.Name, i)
-			}
-			cmd.Env = append(cmd.Env, e.Name+"="+e.Value)
-		}
-		all = append(all, start(t, cmd, "admin"))
+		all = append(all, startWorker(t, program, fmt.Sprintf("%s-%d", set.Name, i), set.Spec.Template.Spec, volumes))
 	}
 	for _, w := range all {
 		w.answers(t, "/readyz", nil)
@@ -77,12 +73,48 @@ func TestTheCommandOfThePodsRuns(t *testing.T) {
 	if all[1].answers(t, "/api/v1/workers", &found); len(found.Workers) != 3 {
 		t.Errorf("a worker knows %d workers, want 3", len(found.Workers))
 	}
+	// This is how the manual gives kubectl exec the token.
+	status := exec.CommandContext(t.Context(), program, "status", "--admin=http://"+all[0].address, "--token-file", "/dev/stdin")
+	status.Stdin = strings.NewReader(token + "\n")
+	if out, err := status.CombinedOutput(); err != nil {
+		t.Errorf("status: %v\n%s", err, out)
+	}
 	// A worker stops within the grace period that the chart demands: its own tests show that on the virtual clock.
 	for _, w := range all {
 		if err := w.stop(); err != nil {
 			t.Errorf("stop a worker: %v", err)
 		}
 	}
+}
+
+// startWorker runs the first container of a pod. volumes has the files of each volume.
+func startWorker(t *testing.T, program, name string, pod core.PodSpec, volumes map[string]map[string]string) *process {
+	t.Helper()
+	place, container := t.TempDir(), pod.Containers[0]
+	local := strings.NewReplacer("=/", "="+place+"/", ": /run/", ": "+place+"/run/", "=:9090", "=127.0.0.1:0", "0.0.0.0:8080", "127.0.0.1:0")
+	for _, m := range container.VolumeMounts {
+		files := map[string]string{}
+		for file, content := range volumes[m.Name] {
+			files[file] = local.Replace(content)
+		}
+		mount(t, place+m.MountPath, files)
+	}
+	cmd := exec.Command(program)
+	for _, a := range container.Args {
+		cmd.Args = append(cmd.Args, local.Replace(a))
+	}
+	cmd.Env = []string{"STATEFUN_LOG_FORMAT=json"}
+	for _, e := range container.Env {
+		if e.ValueFrom != nil {
+			e.Value = name
+		}
+		cmd.Env = append(cmd.Env, e.Name+"="+e.Value)
+	}
+	printed, err := exec.CommandContext(t.Context(), program, "validate", "--print", place+"/etc/statefun-kafka").CombinedOutput()
+	if err != nil || !strings.Contains(string(printed), "127.0.0.1:0") || !strings.Contains(string(printed), place+"/run/web/tokens") {
+		t.Fatalf("the HTTP ingress lacks the chart's address or tokens (%v):\n%s", err, printed)
+	}
+	return start(t, cmd, "admin")
 }
 
 // mount writes files as the kubelet does for a ConfigMap: as links to links.

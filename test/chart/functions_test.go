@@ -12,6 +12,7 @@ import (
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
+	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -46,6 +47,9 @@ func TestTheValuesOfTheCartFitItsPage(t *testing.T) {
 	fits(t, server.Spec, nil)
 	if !selects(service.Spec.Selector, server) || selects(service.Spec.Selector, worker) || selects(set.Spec.Selector.MatchLabels, server) {
 		t.Errorf("the selectors do not tell the workers %v from the functions %v", worker.Labels, server.Labels)
+	}
+	if probe := server.Spec.Containers[0].LivenessProbe; probe == nil || probe.HTTPGet == nil || probe.HTTPGet.Path != "/" {
+		t.Errorf("the liveness probe %v is not the health check of the cart's image", probe)
 	}
 	page, err := os.ReadFile(filepath.Join(root, "docs/start/ship.md"))
 	if err != nil {
@@ -113,5 +117,39 @@ func TestFunctionsNeedAnImage(t *testing.T) {
 		if _, err := tryInstall(t, withFunctions, set); err == nil || !strings.Contains(err.Error(), "Set functions.image.repository and functions.image.tag") {
 			t.Errorf("with %s, the error is %v", set, err)
 		}
+	}
+}
+
+func TestProbesAskForAPathOnlyIfTheServerHasOne(t *testing.T) {
+	for _, path := range []string{"", "/healthz"} {
+		server := pods(t, "functions.healthPath="+path, "functions.livenessProbe.failureThreshold=99")["functions"].Spec.Containers[0]
+		for _, probe := range []*core.Probe{server.StartupProbe, server.LivenessProbe, server.ReadinessProbe} {
+			if probe == nil || (probe.TCPSocket != nil) != (path == "") || path != "" && probe.HTTPGet.Path != path {
+				t.Fatalf("with the path %q, a probe is %v", path, probe)
+			}
+		}
+		if p := server.LivenessProbe; p.FailureThreshold != 99 || p.PeriodSeconds != 10 {
+			t.Errorf("the change is not merged into the liveness probe: %v", p)
+		}
+	}
+}
+
+func TestTheFunctionsHaveADisruptionBudget(t *testing.T) {
+	const name = "PodDisruptionBudget/greeter-statefun-kafka-functions"
+	budget, all := objectOf[policy.PodDisruptionBudget](t, install(t, withFunctions), name).Spec, pods(t)
+	if budget.MaxUnavailable.IntValue() != 1 || !selects(budget.Selector.MatchLabels, all["functions"]) || selects(budget.Selector.MatchLabels, all["worker"]) {
+		t.Errorf("the budget is %v", budget)
+	}
+	for _, set := range []string{"podDisruptionBudget.enabled=false", "functions.podDisruptionBudget.enabled=false"} {
+		if _, ok := install(t, withFunctions, set)[name]; ok {
+			t.Errorf("there is a budget with %s", set)
+		}
+	}
+}
+
+func TestTheCommandOfTheFunctionsCanBeReplaced(t *testing.T) {
+	server := pods(t, "functions.command={statefun-kafka}", "functions.args={serve,cart.py}")["functions"].Spec.Containers[0]
+	if got := fmt.Sprint(server.Command, server.Args); got != "[statefun-kafka] [serve cart.py]" {
+		t.Errorf("the server runs %s", got)
 	}
 }

@@ -122,7 +122,7 @@ func greeterManifests() (string, error) {
 		"fullnameOverride": "greeter",
 		"module":           string(module),
 		"env":              map[string]any{"KAFKA_BROKERS": "kafka:9092", "GREETER_URL": "http://greeter-function:8000/statefun"},
-		"topics":           map[string]any{"create": true, "egress": []any{"greetings:4"}},
+		"topics":           map[string]any{"create": true, "egress": []any{"greetings:4"}, "serviceAccountName": "greeter"},
 	}, true)
 	if err != nil {
 		return "", err

@@ -26,19 +26,21 @@ type docker struct {
 	directory  string // in which commands are typed
 	images     map[string]*image
 	containers map[string]*container // by service
+	web        map[string]string     // the free address that stands for a published port of web clients
 }
 
 type image struct {
 	folder                      string // the working directory, with the programs in bin
 	entrypoint, command, health []string
+	environment                 []string
 }
 
 type composeService struct {
-	Image            string
-	Command, Volumes []string
-	Environment      map[string]string
-	Healthcheck      struct{ Test []string }
-	GracePeriod      string `yaml:"stop_grace_period"`
+	Image                   string
+	Command, Volumes, Ports []string
+	Environment             map[string]string
+	Healthcheck             struct{ Test []string }
+	GracePeriod             string `yaml:"stop_grace_period"`
 }
 
 type container struct {
@@ -49,7 +51,7 @@ type container struct {
 }
 
 func newDocker(r *reader, directory string) *docker {
-	return &docker{reader: r, directory: directory, images: map[string]*image{}, containers: map[string]*container{}}
+	return &docker{reader: r, directory: directory, images: map[string]*image{}, containers: map[string]*container{}, web: map[string]string{}}
 }
 
 // play knows only the forms that the manual uses.
@@ -106,8 +108,10 @@ func (d *docker) build(from string) *image {
 	for line := range strings.Lines(strings.ReplaceAll(d.read(filepath.Join(from, "Dockerfile")), "\\\n", "")) {
 		switch instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
 		case "#", "FROM", "WORKDIR", "USER":
+		case "ENV":
+			made.environment = append(made.environment, rest)
 		case "COPY":
-			script = append(script, "cp -R '"+from+"'/"+rest)
+			script = append(script, "cp -R '"+from+"'/"+strings.TrimPrefix(rest, "--chown=10001 "))
 		case "RUN":
 			script = append(script, rest)
 		case "HEALTHCHECK":
@@ -149,24 +153,44 @@ func (d *docker) create(name string) *container {
 		d.t.Fatalf("the image %q of the service %s was not built", s.Image, name)
 	}
 	_, port, _ := net.SplitHostPort(d.functions)
+	web := realkafka.FreeAddress(d.t)
+	for _, mapping := range s.Ports {
+		if published, ok := strings.CutSuffix(mapping, ":8080"); ok {
+			d.web[published] = web
+		}
+	}
 	pairs := []string{
 		"redpanda:9092", d.ports.Replace("kafka:9092"), "cart-functions:8000", d.functions, "127.0.0.1:8000", d.functions, "port=8000", "port=" + port,
-		"0.0.0.0:9090", realkafka.FreeAddress(d.t), "0.0.0.0", "127.0.0.1",
+		"0.0.0.0:9090", realkafka.FreeAddress(d.t), "0.0.0.0:8080", web, "0.0.0.0", "127.0.0.1",
 	}
-	addresses := strings.NewReplacer(pairs...)
+	files := map[string]string{}
 	for _, volume := range s.Volumes {
 		parts := strings.Split(volume, ":")
 		path := filepath.Join(d.folder, "volumes", parts[0])
 		if strings.HasPrefix(volume, "./") {
 			path = filepath.Join(d.t.TempDir(), parts[0])
-			d.writeAt(path, addresses.Replace(d.read(filepath.Join(d.directory, parts[0]))))
+			files[path] = d.readAsAnotherUser(filepath.Join(d.directory, parts[0]))
 		}
 		if parts[1] == "/var/lib/statefun-kafka" { // the worker's image has its state folder there
 			s.Environment["STATEFUN_STATE_DIR"] = parts[1] + "/state"
 		}
 		pairs = append(pairs, parts[1], path)
 	}
-	return &container{service: s, image: d.images[s.Image], local: strings.NewReplacer(pairs...)}
+	local := strings.NewReplacer(pairs...)
+	for path, text := range files {
+		d.writeAt(path, local.Replace(text))
+	}
+	return &container{service: s, image: d.images[s.Image], local: local}
+}
+
+func (d *docker) readAsAnotherUser(path string) string {
+	d.t.Helper()
+	info, err := os.Stat(path)
+	d.must(err)
+	if info.Mode()&0o004 == 0 {
+		d.t.Fatalf("the user of a container cannot read %s, whose mode is %s", path, info.Mode())
+	}
+	return d.read(path)
 }
 
 func (c *container) command(words []string) *exec.Cmd {
@@ -175,6 +199,7 @@ func (c *container) command(words []string) *exec.Cmd {
 		cmd.Args = append(cmd.Args, c.local.Replace(word))
 	}
 	cmd.Dir, cmd.Env = c.image.folder, []string{"HOME=" + c.image.folder, "STATEFUN_TIMEOUT=" + wait.Patience.String()}
+	cmd.Env = append(cmd.Env, c.image.environment...)
 	for name, value := range c.service.Environment {
 		cmd.Env = append(cmd.Env, name+"="+c.local.Replace(value))
 	}

@@ -45,7 +45,13 @@ func TestSlowTheCartIsShippedAsWritten(t *testing.T) {
 	r.compare("worker-2")
 	d.typeLines("pytest > tested\n") // the copied files must not disturb the test of the quickstart
 	r.change("cart/cart.py", "In your cart", "Still in your cart")
+	r.change("cart/cart.py", "ctx.state.names.append(name)", `ctx.state.names.append(name); print("adding", name)`)
 	d.followSection(p, "## Update it")
+	if d.containers["cart-functions"].process.Count("adding milk") == 0 {
+		t.Error("the log of the running server lacks what the function has printed")
+	}
+	r.change("cart/cart.py", `topic="items"`, `topic="items", read=["names"]`)
+	d.followSection(p, "## Open it to web clients")
 }
 
 func (r *reader) read(path string) string {
@@ -81,10 +87,15 @@ func (d *docker) typeLines(text string) {
 		if len(script) == 0 {
 			return
 		}
-		cmd := exec.Command("sh", "-ec", "PATH='"+d.scripts+"':$PATH\n"+strings.Join(script, "")+"pwd")
+		lines, directory := strings.Join(script, ""), filepath.Join(d.t.TempDir(), "directory")
+		for published, address := range d.web {
+			lines = strings.ReplaceAll(lines, published, address)
+		}
+		// The page must also work for a user whose new files are private.
+		cmd := exec.Command("sh", "-ec", "umask 077\nPATH='"+d.scripts+"':$PATH\n"+lines+"pwd > '"+directory+"'")
 		cmd.Dir, cmd.Env = d.directory, d.environment
 		d.finish(cmd)
-		d.directory, script = strings.TrimSpace(d.printed), nil
+		d.directory, script = strings.TrimSpace(d.read(directory)), nil
 	}
 	for line := range strings.Lines(text) {
 		if arguments, ok := strings.CutPrefix(line, "docker "); ok {

@@ -31,6 +31,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if and .Values.functions .Values.functions.enabled }}true{{ end }}
 {{- end }}
 
+{{/* The port for web clients; nothing if the chart opens none. */}}
+{{- define "statefun-kafka.webPort" -}}
+{{- if dig "web" "enabled" false .Values.AsMap }}{{ dig "port" 8080 .Values.web }}{{ end }}
+{{- end }}
+
 {{/* Labels of everything but the pods: these have no versions, because each change of a label would restart them. */}}
 {{- define "statefun-kafka.labels" -}}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" }}
@@ -42,11 +47,16 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the chart creates the workers' service account. */}}
+{{- define "statefun-kafka.createsAccount" -}}
+{{- if and .Values.serviceAccount.create (not .Values.serviceAccountName) }}true{{ end }}
+{{- end }}
+
 {{- define "statefun-kafka.serviceAccount" -}}
-{{- if .Values.serviceAccount.create }}
+{{- if include "statefun-kafka.createsAccount" . }}
 {{- default (include "statefun-kafka.fullname" .) .Values.serviceAccount.name }}
 {{- else }}
-{{- default "default" .Values.serviceAccount.name }}
+{{- coalesce .Values.serviceAccountName .Values.serviceAccount.name "default" }}
 {{- end }}
 {{- end }}
 
@@ -87,8 +97,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and .autoscaling.enabled (gt (int .autoscaling.minReplicas) (int .autoscaling.maxReplicas)) }}
 {{- fail "\n\nautoscaling.minReplicas is larger than autoscaling.maxReplicas." }}
 {{- end }}
-{{- if and (include "statefun-kafka.hasFunctions" $) (not (and .functions.image.repository .functions.image.tag)) }}
+{{- if and (include "statefun-kafka.hasFunctions" $) (not (and .functions.image .functions.image.repository .functions.image.tag)) }}
 {{- fail "\n\nfunctions.enabled needs the image of your functions. Set functions.image.repository and functions.image.tag." }}
+{{- end }}
+{{- if and (include "statefun-kafka.webPort" $) .module (not (contains "statefun-kafka.v1/http-ingress" (toString .module))) }}
+{{- fail "\n\nweb.enabled needs a module with an HTTP ingress. In Python, give a function web= or read=, and generate the module again." }}
+{{- end }}
+{{- if eq (include "statefun-kafka.webPort" $) "9090" }}
+{{- fail "\n\nweb.port is 9090, which is the port of the admin address. Choose another one." }}
 {{- end }}
 {{- if and .admin.clientCertificates (not .admin.tlsSecret) }}
 {{- fail "\n\nadmin.clientCertificates needs admin.tlsSecret." }}
@@ -116,11 +132,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $units := dict "s" 1 "sec" 1 "secs" 1 "second" 1 "seconds" 1 "m" 60 "min" 60 "minute" 60 "minutes" 60 "h" 3600 "hour" 3600 "hours" 3600 }}
 {{- $longest := 0 }}
 {{- range $drains }}
-{{- $drain := regexFind `[0-9]+ ?[a-z]+$` . }}
-{{- $number := atoi (regexFind `[0-9]+` $drain) }}
-{{- $seconds := div $number 1000 }}
-{{- with get $units (regexFind `[a-z]+` $drain) }}
-{{- $seconds = mul $number . }}
+{{- $seconds := 0 }}
+{{- range regexFindAll `[0-9]+ ?[a-z]+` (regexFind `([0-9]+ ?[a-z]+)+$` .) -1 }}
+{{- $number := atoi (regexFind `[0-9]+` .) }}
+{{- with get $units (regexFind `[a-z]+` .) }}
+{{- $seconds = add $seconds (mul $number .) }}
+{{- else }}
+{{- $seconds = add $seconds (div $number 1000) }}
+{{- end }}
 {{- end }}
 {{- $longest = max $longest $seconds }}
 {{- end }}
@@ -134,13 +153,33 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- max .Values.terminationGracePeriodSeconds (add (atoi (include "statefun-kafka.drainSeconds" .)) 7) }}
 {{- end }}
 
-{{/* The keys of the ConfigMap that is mounted as the module's folder. */}}
+{{/* The keys of the ConfigMap that is mounted as the module's folder; nothing if moduleConfigMap has all files. */}}
 {{- define "statefun-kafka.moduleFiles" -}}
-{{- $files := dict "module.yaml" .Values.module }}
+{{- $files := dict }}
+{{- with .Values.module }}
+{{- $_ := set $files "module.yaml" . }}
+{{- end }}
 {{- if .Values.standbyReplicas }}
 {{- $_ := set $files "standbys.yaml" (printf "kind: statefun-kafka.v1/application\nspec:\n  standbyReplicas: %d\n" (int .Values.standbyReplicas)) }}
 {{- end }}
-{{- toYaml $files }}
+{{- with include "statefun-kafka.webPort" . }}
+{{- $override := dict "listen" (print "0.0.0.0:" .) }}
+{{- if $.Values.web.tokensSecret }}
+{{- $_ := set $override "tokens" "/run/web/tokens" }}
+{{- end }}
+{{- /* Workers refuse two overrides of one key, so leave out what the module says already. */}}
+{{- range $key, $value := $override }}
+{{- if regexMatch (printf `(?m)^([^#\n]*[ {,"])?%s"?: *["']?%s([\s"',}]|$)` $key (regexQuoteMeta $value)) (default "" $.Values.module) }}
+{{- $override = omit $override $key }}
+{{- end }}
+{{- end }}
+{{- with $override }}
+{{- $_ := set $files "web-from-chart.yaml" (toYaml (dict "kind" "statefun-kafka.v1/http-ingress" "override" .)) }}
+{{- end }}
+{{- end }}
+{{- with $files }}
+{{- toYaml . }}
+{{- end }}
 {{- end }}
 
 {{/* Environment, mounts and volumes that every command needs that reads the module. */}}
@@ -151,36 +190,42 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 - name: STATEFUN_LOG_LEVEL
   value: {{ .Values.logLevel }}
-{{- range $name, $value := .Values.env }}
-- name: {{ $name }}
-  value: {{ include "statefun-kafka.text" $value | quote }}
-{{- end }}
-{{- with .Values.extraEnv }}
-{{ toYaml . }}
-{{- end }}
 {{- end }}
 
 {{- define "statefun-kafka.moduleMounts" -}}
 - name: module
   mountPath: /etc/statefun-kafka
   readOnly: true
-{{- range $i, $name := .Values.secrets }}
-- name: secret-{{ $i }}
-  mountPath: /run/secrets/{{ $name }}
+{{- if and (include "statefun-kafka.webPort" .) .Values.web.tokensSecret }}
+- name: web-tokens
+  mountPath: /run/web
   readOnly: true
-{{- end }}
-{{- with .Values.extraVolumeMounts }}
-{{ toYaml . }}
 {{- end }}
 {{- end }}
 
+{{/* The arguments are root, and the suffix in the name of the ConfigMap that has moduleFiles. */}}
 {{- define "statefun-kafka.moduleVolumes" -}}
-{{- range $i, $name := .Values.secrets }}
-- name: secret-{{ $i }}
+{{- $own := printf "%s-%s" (include "statefun-kafka.fullname" .root) .suffix }}
+{{- with .root -}}
+- name: module
+  {{- if and .Values.moduleConfigMap (include "statefun-kafka.moduleFiles" .) }}
+  projected:
+    sources:
+      - configMap:
+          name: {{ .Values.moduleConfigMap }}
+      - configMap:
+          name: {{ $own }}
+  {{- else }}
+  configMap:
+    name: {{ default $own .Values.moduleConfigMap }}
+  {{- end }}
+{{- if and (include "statefun-kafka.webPort" .) .Values.web.tokensSecret }}
+- name: web-tokens
   secret:
-    secretName: {{ $name }}
+    secretName: {{ .Values.web.tokensSecret }}
+    items:
+      - key: tokens
+        path: tokens
 {{- end }}
-{{- with .Values.extraVolumes }}
-{{ toYaml . }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.module }}
+{{- if include "statefun-kafka.moduleFiles" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

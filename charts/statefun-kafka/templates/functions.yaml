@@ -1,6 +1,13 @@
 {{- if include "statefun-kafka.hasFunctions" . }}
 {{- $name := printf "%s-functions" (include "statefun-kafka.fullname" .) }}
 {{- $functions := .Values.functions }}
+{{- /* The defaults are here too, because an upgrade with --reuse-values does not read values.yaml. */}}
+{{- $port := dig "port" 8000 $functions }}
+{{- $probes := dict
+  "startupProbe" (dict "periodSeconds" 2 "timeoutSeconds" 5 "failureThreshold" 900)
+  "livenessProbe" (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 12)
+  "readinessProbe" (dict "periodSeconds" 2 "timeoutSeconds" 5 "failureThreshold" 3)
+}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -8,7 +15,7 @@ metadata:
   labels:
     {{- include "statefun-kafka.labels" . | nindent 4 }}
 spec:
-  replicas: {{ $functions.replicaCount }}
+  replicas: {{ dig "replicaCount" 2 $functions }}
   # An old server stops only when a new one is ready.
   strategy:
     rollingUpdate:
@@ -18,58 +25,32 @@ spec:
     matchLabels:
       {{- include "statefun-kafka.functionsSelector" . | nindent 6 }}
   template:
-    metadata:
-      labels:
-        {{- include "statefun-kafka.functionsSelector" . | nindent 8 }}
-        {{- with .Values.commonLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-    spec:
-      automountServiceAccountToken: false
-      {{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- if $value }}
-      {{ $key }}:
-        {{- toYaml $value | nindent 8 }}
-      {{- end }}
-      {{- end }}
-      {{- with .Values.podSecurityContext }}
-      securityContext:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      terminationGracePeriodSeconds: {{ include "statefun-kafka.gracePeriod" . }}
-      containers:
-        - name: functions
+    {{- /* The functions get neither the workers' identity nor their secrets, which give access to all state in Kafka. */}}
+    {{- $selector := include "statefun-kafka.functionsSelector" . }}
+    {{- $account := $functions.serviceAccountName | default "default" }}
+    {{- include "statefun-kafka.pod" (dict "root" . "kind" "functions" "selector" $selector "account" $account "values" $functions) | nindent 4 }}
           image: {{ printf "%s:%s" $functions.image.repository (include "statefun-kafka.text" $functions.image.tag) | quote }}
-          env:
-            {{- with include "statefun-kafka.drainSeconds" . }}
-            - name: STATEFUN_DRAIN
-              value: {{ . }}s
-            {{- end }}
-            {{- with $functions.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- range $key, $value := pick $functions "command" "args" }}
+          {{- if $value }}
+          {{ $key }}:
+            {{- toYaml $value | nindent 12 }}
+          {{- end }}
+          {{- end }}
           ports:
             - name: functions
-              containerPort: {{ $functions.port }}
-          # The SDKs have no common path for health checks.
-          readinessProbe:
+              containerPort: {{ $port }}
+          {{- /* The SDKs have no common path for health checks, and a wrong path would restart a healthy server. */}}
+          {{- range $probe, $times := $probes }}
+          {{ $probe }}:
+            {{- with $functions.healthPath }}
+            httpGet:
+              path: {{ . | quote }}
+            {{- else }}
             tcpSocket:
+            {{- end }}
               port: functions
-            periodSeconds: 2
-          {{- with $functions.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
+            {{- mergeOverwrite $times (get $functions $probe | default dict) | toYaml | nindent 12 }}
           {{- end }}
-          {{- with .Values.securityContext }}
-          securityContext:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            - name: tmp
-              mountPath: /tmp
-      volumes:
-        - name: tmp
-          emptyDir: {}
 ---
 apiVersion: v1
 kind: Service
@@ -82,8 +63,24 @@ spec:
     {{- include "statefun-kafka.functionsSelector" . | nindent 4 }}
   ports:
     - name: functions
-      port: {{ $functions.port }}
+      port: {{ $port }}
       targetPort: functions
+{{- $budget := $functions.podDisruptionBudget | default dict }}
+{{- if dig "enabled" .Values.podDisruptionBudget.enabled $budget }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "statefun-kafka.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: {{ dig "maxUnavailable" 1 $budget }}
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      {{- include "statefun-kafka.functionsSelector" . | nindent 6 }}
+{{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -106,4 +103,22 @@ spec:
             matchLabels:
               {{- include "statefun-kafka.selector" . | nindent 14 }}
 {{- end }}
+{{- end }}
+
+{{- define "statefun-kafka.functions.env" }}
+{{- $drain := include "statefun-kafka.drainSeconds" . }}
+{{- if and $drain (not (hasKey (.Values.functions.env | default dict) "STATEFUN_DRAIN")) }}
+- name: STATEFUN_DRAIN
+  value: {{ $drain }}s
+{{- end }}
+{{- end }}
+
+{{- define "statefun-kafka.functions.mounts" }}
+- name: tmp
+  mountPath: /tmp
+{{- end }}
+
+{{- define "statefun-kafka.functions.volumes" }}
+- name: tmp
+  emptyDir: {}
 {{- end }}

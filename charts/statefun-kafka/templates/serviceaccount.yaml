@@ -1,4 +1,4 @@
-{{- if .Values.serviceAccount.create }}
+{{- if include "statefun-kafka.createsAccount" . }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -35,3 +35,26 @@ spec:
     - name: admin
       port: 9090
       targetPort: admin
+{{- if include "statefun-kafka.webPort" . }}
+{{- $service := .Values.web.service | default dict }}
+---
+# Web clients have a Service of their own, so that publishing it does not publish the admin address.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-web
+  labels:
+    {{- include "statefun-kafka.labels" . | nindent 4 }}
+  {{- with $service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ dig "type" "ClusterIP" $service }}
+  selector:
+    {{- include "statefun-kafka.selector" . | nindent 4 }}
+  ports:
+    - name: web
+      port: {{ dig "port" 8080 $service }}
+      targetPort: web
+{{- end }}

@@ -35,34 +35,14 @@ spec:
     matchLabels:
       {{- include "statefun-kafka.selector" . | nindent 6 }}
   template:
-    metadata:
-      labels:
-        {{- include "statefun-kafka.selector" . | nindent 8 }}
-        {{- with merge (dict) .Values.podLabels .Values.commonLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- $annotations := merge (dict) .Values.podAnnotations }}
-      {{- if and .Values.restartOnChange .Values.module }}
-      {{- $_ := set $annotations "checksum/module" (include "statefun-kafka.moduleFiles" . | sha256sum) }}
-      {{- end }}
-      {{- with $annotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-    spec:
-      serviceAccountName: {{ include "statefun-kafka.serviceAccount" . }}
-      automountServiceAccountToken: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.podSecurityContext }}
-      securityContext:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      terminationGracePeriodSeconds: {{ include "statefun-kafka.gracePeriod" . }}
-      containers:
-        - name: worker
+    {{- $values := deepCopy .Values.AsMap }}
+    {{- if and .Values.restartOnChange .Values.module }}
+    {{- $checksum := dict "checksum/module" (include "statefun-kafka.moduleFiles" . | sha256sum) }}
+    {{- $_ := set $values "podAnnotations" (merge $checksum (.Values.podAnnotations | default dict)) }}
+    {{- end }}
+    {{- $selector := include "statefun-kafka.selector" . }}
+    {{- $account := include "statefun-kafka.serviceAccount" . }}
+    {{- include "statefun-kafka.pod" (dict "root" . "kind" "worker" "selector" $selector "account" $account "values" $values) | nindent 4 }}
           image: {{ include "statefun-kafka.image" . | quote }}
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
@@ -90,20 +70,13 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ . | quote }}
             {{- end }}
-          env:
-            - name: STATEFUN_WORKER_ID
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            {{- $limit := include "statefun-kafka.memoryLimit" . }}
-            {{- if and $limit (not (hasKey .Values.env "GOMEMLIMIT")) }}
-            - name: GOMEMLIMIT
-              value: {{ $limit }}
-            {{- end }}
-            {{- include "statefun-kafka.moduleEnv" . | trim | nindent 12 }}
           ports:
             - name: admin
               containerPort: 9090
+            {{- with include "statefun-kafka.webPort" . }}
+            - name: web
+              containerPort: {{ . }}
+            {{- end }}
           # /healthz does not wait for a restore, so a worker with much state is not restarted meanwhile.
           startupProbe:
             httpGet:
@@ -123,56 +96,8 @@ spec:
               port: admin
               scheme: {{ $scheme }}
             {{- toYaml .Values.readinessProbe | nindent 12 }}
-          {{- with .Values.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          {{- with .Values.securityContext }}
-          securityContext:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            - name: state
-              mountPath: /var/lib/statefun-kafka
-            {{- if .Values.admin.tokensSecret }}
-            - name: admin-tokens
-              mountPath: /run/admin/tokens
-              readOnly: true
-            {{- end }}
-            {{- if .Values.admin.tlsSecret }}
-            - name: admin-tls
-              mountPath: /run/admin/tls
-              readOnly: true
-            {{- end }}
-            {{- include "statefun-kafka.moduleMounts" . | trim | nindent 12 }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
-        {{- end }}
-      volumes:
-        - name: module
-          configMap:
-            name: {{ default (printf "%s-module" $name) .Values.moduleConfigMap }}
-        {{- with .Values.admin.tokensSecret }}
-        # Only the hashes: the same Secret may have tokens in plain text, for those who ask.
-        - name: admin-tokens
-          secret:
-            secretName: {{ . }}
-            items:
-              - key: tokens
-                path: tokens
-        {{- end }}
-        {{- with .Values.admin.tlsSecret }}
-        - name: admin-tls
-          secret:
-            secretName: {{ . }}
-        {{- end }}
-        {{- with include "statefun-kafka.moduleVolumes" . | trim }}
-        {{- . | nindent 8 }}
-        {{- end }}
-        {{- if not .Values.persistence.enabled }}
-        - name: state
-          emptyDir:
-            sizeLimit: {{ .Values.persistence.size }}
         {{- end }}
       {{- if .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
@@ -190,14 +115,6 @@ spec:
       {{- end }}
       {{- with .Values.affinity }}
       affinity:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.priorityClassName }}
@@ -224,3 +141,55 @@ spec:
           requests:
             storage: {{ .Values.persistence.size }}
   {{- end }}
+
+{{- define "statefun-kafka.worker.env" }}
+- name: STATEFUN_WORKER_ID
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+{{- $limit := include "statefun-kafka.memoryLimit" . }}
+{{- if and $limit (not (hasKey .Values.env "GOMEMLIMIT")) }}
+- name: GOMEMLIMIT
+  value: {{ $limit }}
+{{- end }}
+{{ include "statefun-kafka.moduleEnv" . | trim }}
+{{- end }}
+
+{{- define "statefun-kafka.worker.mounts" }}
+- name: state
+  mountPath: /var/lib/statefun-kafka
+{{- if .Values.admin.tokensSecret }}
+- name: admin-tokens
+  mountPath: /run/admin/tokens
+  readOnly: true
+{{- end }}
+{{- if .Values.admin.tlsSecret }}
+- name: admin-tls
+  mountPath: /run/admin/tls
+  readOnly: true
+{{- end }}
+{{ include "statefun-kafka.moduleMounts" . | trim }}
+{{- end }}
+
+{{- define "statefun-kafka.worker.volumes" }}
+{{ include "statefun-kafka.moduleVolumes" (dict "root" . "suffix" "module") }}
+{{- with .Values.admin.tokensSecret }}
+# Only the hashes: the same Secret may have tokens in plain text, for those who ask.
+- name: admin-tokens
+  secret:
+    secretName: {{ . }}
+    items:
+      - key: tokens
+        path: tokens
+{{- end }}
+{{- with .Values.admin.tlsSecret }}
+- name: admin-tls
+  secret:
+    secretName: {{ . }}
+{{- end }}
+{{- if not .Values.persistence.enabled }}
+- name: state
+  emptyDir:
+    sizeLimit: {{ .Values.persistence.size }}
+{{- end }}
+{{- end }}

@@ -1,7 +1,40 @@
 {{- /* A job, because topics are created once, before the workers start, and with rights that the workers may lack. */}}
 {{- if .Values.topics.create }}
 {{- $name := printf "%s-topics" (include "statefun-kafka.fullname" .) }}
-{{- if .Values.module }}
+{{- $account := .Values.topics.serviceAccountName | default (include "statefun-kafka.serviceAccount" .) }}
+{{- if and (include "statefun-kafka.createsAccount" .) (not .Values.topics.serviceAccountName) }}
+{{- /*
+Helm creates the workers' account only after this job, and clouds know an account by its name. So
+while the account is missing, a hook of the same name stands in for it. A hook must never replace
+the real account, because that would invalidate the tokens of running workers. helm template sees
+no cluster, not even an empty list, so there the hook has a name of its own.
+*/}}
+{{- $existing := lookup "v1" "ServiceAccount" .Release.Namespace $account }}
+{{- if or (not $existing) (dig "metadata" "annotations" "helm.sh/hook" "" $existing) }}
+{{- if not (lookup "v1" "ServiceAccount" .Release.Namespace "") }}
+{{- $account = $name }}
+{{- end }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $account }}
+  labels:
+    {{- include "statefun-kafka.labels" . | nindent 4 }}
+  annotations:
+    {{- with .Values.serviceAccount.annotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # If an interrupted install leaves this account behind, the next one may take it over.
+    meta.helm.sh/release-name: {{ .Release.Name | quote }}
+    meta.helm.sh/release-namespace: {{ .Release.Namespace | quote }}
+automountServiceAccountToken: false
+---
+{{- end }}
+{{- end }}
+{{- if include "statefun-kafka.moduleFiles" . }}
 # The workers' own ConfigMap is not there yet when this job runs.
 apiVersion: v1
 kind: ConfigMap
@@ -30,35 +63,17 @@ spec:
   backoffLimit: 3
   ttlSecondsAfterFinished: 600
   template:
-    metadata:
-      # Not the labels that select the workers.
-      labels:
-        app.kubernetes.io/name: {{ include "statefun-kafka.name" . }}-topics
-        app.kubernetes.io/instance: {{ .Release.Name }}
-        {{- with .Values.commonLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-    spec:
-      restartPolicy: Never
-      automountServiceAccountToken: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.podSecurityContext }}
-      securityContext:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      containers:
-        - name: topics
+    {{- /* The job logs in to Kafka as the workers do, so it has their values. It asks for no sidecar of a mesh, with which it would never end. */}}
+    {{- $values := deepCopy .Values.AsMap }}
+    {{- range list "podLabels" "podAnnotations" "env" }}
+    {{- $inherited := omit (get $values . | default dict) "sidecar.istio.io/inject" "linkerd.io/inject" }}
+    {{- $_ := set $values . (mergeOverwrite $inherited (get $.Values.topics . | default dict)) }}
+    {{- end }}
+    {{- range list "secrets" "envFrom" "extraEnv" "extraVolumes" "extraVolumeMounts" }}
+    {{- $_ := set $values . (get $.Values.topics . | default (get $values .) | default list) }}
+    {{- end }}
+    {{- $selector := toYaml (dict "app.kubernetes.io/name" (print (include "statefun-kafka.name" .) "-topics") "app.kubernetes.io/instance" .Release.Name) }}
+    {{- include "statefun-kafka.pod" (dict "root" . "kind" "topics" "selector" $selector "account" $account "values" $values) | nindent 4 }}
           image: {{ include "statefun-kafka.image" . | quote }}
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
@@ -76,23 +91,17 @@ spec:
             {{- if .Values.topics.replication }}
             - --replication={{ .Values.topics.replication }}
             {{- end }}
-          env:
-            {{- include "statefun-kafka.moduleEnv" . | trim | nindent 12 }}
-          {{- with .Values.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          {{- with .Values.securityContext }}
-          securityContext:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          volumeMounts:
-            {{- include "statefun-kafka.moduleMounts" . | trim | nindent 12 }}
-      volumes:
-        - name: module
-          configMap:
-            name: {{ default $name .Values.moduleConfigMap }}
-        {{- with include "statefun-kafka.moduleVolumes" . | trim }}
-        {{- . | nindent 8 }}
-        {{- end }}
+      restartPolicy: Never
+{{- end }}
+
+{{- define "statefun-kafka.topics.env" }}
+{{ include "statefun-kafka.moduleEnv" . }}
+{{- end }}
+
+{{- define "statefun-kafka.topics.mounts" }}
+{{ include "statefun-kafka.moduleMounts" . }}
+{{- end }}
+
+{{- define "statefun-kafka.topics.volumes" }}
+{{ include "statefun-kafka.moduleVolumes" (dict "root" . "suffix" "topics") }}
 {{- end }}
