@@ -31,4 +31,19 @@ jobs:
           python-version: | # the last is python3
             3.15
             3.11
+      - name: Get micromamba, which gets Helm and Kubernetes
+        if: matrix.target == 'test-deploy'
+        run: |
+          "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba==2.9.0
+          sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/micromamba
       - run: make history ${{ matrix.target }} # history fails where make test would leave out the released versions
+
+  # The only job that needs Docker: the images, Compose and the real Redpanda, with a killed worker.
+  demo:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: scripts/check-demo
