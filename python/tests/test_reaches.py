@@ -8,6 +8,8 @@ import textwrap
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.declarations import listing
+from statefun_kafka._app.module import Addresses, write
 from statefun_kafka._app.reaches import reaches
 from statefun_kafka.workflow import Workflow
 
@@ -152,6 +154,8 @@ def test_a_topic_can_say_what_it_reaches():
 
         return app
 
+    assert "reaches: [t/order]" in write(app_with(None), Addresses())
+    assert listing(app_with(None)) == listing(app_with([]))  # so a module from an earlier version still fits
     assert reaches(app_with([])) == {"in": []}
     assert reaches(app_with(["customer", sf.Function("bank/card")])) == {"in": ["t/customer", "bank/card"]}
     with pytest.raises(ValueError, match="reaches 'oder', which is no function"):

@@ -176,7 +176,7 @@ def test_the_module_has_all_keys_of_a_topic():
         "- topic: events valueFormat: registry targets: [shop/f] keyFormat: text id: header: who typeFrom: field: t "
         'types: "1": shop/Order "no": shop/Payment otherTypes: invalid tombstones: skip '
         "- topic: table valueType: shop/Order valueFormat: connect-json targets: [shop/f] keyFormat: connect-json id: keyField: id "
-        'tombstones: "null" first: true'
+        'tombstones: "null" first: true startupPosition: type: earliest'
     )
 
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from .app import App, Bound
 from .declarations import wiring
+from .reaches import reaches
 from .service import duration
 from .steps import MARGIN, Declaration, drain_for
 from .topics import ingress_topics
@@ -65,7 +66,7 @@ def _kafka(app: App, brokers: str) -> list[str]:
     if app.registry:
         documents.append(_document("statefun-kafka.v1/registry", {"url": app.registry}))
         formats = {"keyFormat": "registry" if app.registry_keys else "text", "valueFormat": "registry"}
-    topics = list(ingress_topics(app).values())
+    topics = _topics(app)
     # The line goes where it changes nothing: with a registry each topic has its own keyFormat, and without one the egress writes text.
     guard = _STOPS_OLDER_WORKERS if any(each.needs_new_worker() for bound in app.functions() for each in bound.topics.values()) else ""
     if topics:
@@ -80,6 +81,17 @@ def _kafka(app: App, brokers: str) -> list[str]:
         documents.append(_document("io.statefun.kafka.v1/ingress", ingress) + (guard if app.registry else ""))
     egress = _document("io.statefun.kafka.v1/egress", {"id": app.egress, "address": brokers, "application": app.namespace, **formats})
     return [*documents, egress + ("" if app.registry else guard)]
+
+
+def _topics(app: App) -> list[dict[str, Any]]:
+    """The topics, with two keys that a server does not list among its declarations: a module from before these keys still fits its code."""
+    topics, reached = ingress_topics(app), reaches(app)
+    for name, keys in topics.items():
+        if keys.get("first"):  # An override that starts the ingress at a date must not cut off the table.
+            keys["startupPosition"] = {"type": "earliest"}
+        if reached[name]:
+            keys["reaches"] = reached[name]
+    return list(topics.values())
 
 
 def _step(app: App, step: Declaration, endpoint: str) -> dict[str, Any]:
