@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -27,16 +27,17 @@ from ..workflow._definition import Definition
 from ..workflow._format.journal import Ended
 from . import _records, _web
 from ._answer import read_value
+from ._clock import Clock
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_message
 from ._runs import check_number
 from ._web import Response
-from ._worker import DEFAULT_TOPIC, Worker
+from ._worker import DEFAULT_TOPIC
 
 M = TypeVar("M")
 
 
-class TestKit(Worker):
+class TestKit(Clock):
     """Functions with all that a worker does for them: state, messages, timers and output.
 
     As with a worker, messages keep their order from one sender or topic to one receiver only, and a delayed message does not overtake an
@@ -129,7 +130,7 @@ class TestKit(Worker):
         The message is an object, or else a body in JSON, as a dict or as bytes. A function with web=WebRequest gets these as the body of
         its request. A function that raises makes this raise.
         """
-        bound = self._bound(to)
+        bound = self._for_web_client(to)
         if not bound.web:
             return _web.problem(405 if bound.inputs.read else 404, f"web clients cannot send messages to {bound.name}: give it web=[…]")
         if isinstance(message, dict | bytes):
@@ -152,7 +153,7 @@ class TestKit(Worker):
 
     def get(self, function: Function[Any] | str, id: str) -> Response:
         """Plays a web client that reads the states in read= of a function. States that have had only their default are missing."""
-        bound = self._bound(function)
+        bound = self._for_web_client(function)
         if not bound.inputs.read:
             return _web.problem(404, f"web clients cannot read states of {bound.name}: allow it with read=[…]")
         target = address(function_head(bound.name), id)
@@ -169,18 +170,6 @@ class TestKit(Worker):
         message_id = f"{bound.name}@{self.now.astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
         self._put(bound.name, bound.name.rpartition("/")[2] if id is None else id, tick, None, None, message_id)
         self._deliver()
-
-    def advance(self, time: timedelta) -> None:
-        """Lets time pass. Delayed messages arrive on the way, each at its time."""
-        if time < timedelta():
-            raise ValueError("the clock does not go back")
-        end = self.now + time
-        while self._waiting and (first := self._waiting[0]).due <= end:
-            self.now = max(self.now, first.due)
-            self._release(first)
-            if not self._waiting or self._waiting[0].due > self.now:
-                self._deliver()
-        self.now = end
 
     @contextmanager
     def hold(self, function: Function[Any] | StepFunction[..., Any] | str) -> Iterator[None]:
@@ -270,6 +259,11 @@ class TestKit(Worker):
             raise LookupError(f"{function} has no state here")
         target = address(head, id)
         return bound.layout.load({cell.name: self._stored(target, cell.name) for cell in bound.layout.cells})
+
+    def _for_web_client(self, function: Function[Any] | str) -> Bound:
+        if self._workers_are_down:
+            raise ConnectionRefusedError("no worker answers a web client during an outage")
+        return self._bound(function)
 
     def _bound(self, function: Function[Any] | str) -> Bound:
         bound = self._app._functions.get(self._app._head(function))

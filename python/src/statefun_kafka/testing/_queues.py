@@ -40,6 +40,7 @@ class Queued(NamedTuple):
     value: bytes
     due: datetime | None  # of a message that was delayed
     token: str  # of a delayed message to the sender's own id
+    time: datetime  # at which it would have come without a backlog
 
 
 class Queues:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from bisect import bisect_left, insort
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import partial
@@ -60,13 +61,22 @@ _STEP = b"step"
 DEFAULT_TOPIC = "test"
 
 
-class _Waiting(NamedTuple):
+class Waiting(NamedTuple):
     """A delayed message. The least one is due first."""
 
     due: datetime
     order: int
     sender: bytes
     message: Delayed
+    time: datetime  # its date, unless that had passed when it was sent
+
+
+class Unread(NamedTuple):
+    """A message of a backlog."""
+
+    time: datetime
+    way: Way
+    value: bytes
 
 
 @dataclass
@@ -95,10 +105,14 @@ class Worker:
         self._keeps_dead_letters = keep_dead_letters
         self._dead_letters: list[DeadLetter] = []
         self._held: set[bytes] = set()
+        self._workers_are_down = False
+        self._unread: list[Unread] = []
+        self._behind: set[bytes] = set()  # functions whose timers wait for a backlog
+        self._time: datetime | None = None  # of the message at hand
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
         self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
         self._queues = Queues(seed)
-        self._waiting: list[_Waiting] = []  # sorted
+        self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
         self._outputs = Outputs(deployment)
@@ -149,16 +163,29 @@ class Worker:
         target = address(head, id)
         self._queue(Way(target, address(function_head(sender.function), sender.id)) if sender else Way(target, topic=topic), value)
 
-    def _queue(self, way: Way, value: bytes, timer: _Waiting | None = None) -> None:
+    def _queue(self, way: Way, value: bytes, timer: Waiting | None = None) -> None:
+        time = self._time or self.now
         self._count += 1
+        if self._workers_are_down:
+            self._unread.append(Unread(time, way, value))
+            return
         token = timer.message.token if timer and read_address(way.sender)[1] == read_address(way.target)[1] else ""
-        self._queues.put(way, Queued(self._count, way.sender, value, timer.due if timer else None, token))
+        self._queues.put(way, Queued(self._count, way.sender, value, timer.due if timer else None, token, timer.time if timer else time))
 
-    def _release(self, waiting: _Waiting) -> None:
+    @contextmanager
+    def _at_time(self, time: datetime) -> Iterator[None]:
+        """Within it, state expires by this time, and new messages inherit it."""
+        self._time = time
+        try:
+            yield
+        finally:
+            self._time = None
+
+    def _release(self, waiting: Waiting) -> None:
         self._waiting.remove(waiting)
         self._route(waiting.sender, waiting.message.target, waiting.message.value, waiting)
 
-    def _route(self, sender: bytes, target: bytes, value: bytes, timer: _Waiting | None = None) -> None:
+    def _route(self, sender: bytes, target: bytes, value: bytes, timer: Waiting | None = None) -> None:
         """Queues a message, or keeps it for the test if the function is somebody else's."""
         function, id = read_address(target)
         head = function_head(function)
@@ -194,9 +221,19 @@ class Worker:
             target, batch = taken
             if batch[0].value.startswith(_STEP):
                 self._run_step(batch[0])
-            elif errors := self._process(target, [(each.sender, self._delivered(each)) for each in batch]):
+            elif errors := self._process_queued(target, batch):
                 raise errors[0]
         raise RecursionError(f"after {_MOST_CALLS} calls there are still messages: functions send to each other for ever")
+
+    def _process_queued(self, target: bytes, batch: list[Queued]) -> list[Exception]:
+        """As a worker does, the kit ends a call before the first message at whose time a state has expired."""
+        first = batch[0].time
+        states = (self._states.get((target, name)) for name in self._specs.get(head_of(target), ()))
+        expiry = min((each.expires for each in states if each and each.expires and each.expires > first), default=None)
+        call = list(takewhile(lambda each: expiry is None or each.time < expiry, batch))
+        with self._at_time(first):
+            errors = self._process(target, [(each.sender, self._delivered(each)) for each in call])
+        return errors + self._process_queued(target, rest) if (rest := batch[len(call) :]) else errors
 
     def _run_step(self, request: Queued) -> None:
         output = request.value.removeprefix(_STEP)
@@ -277,7 +314,7 @@ class Worker:
 
     def _stored(self, target: bytes, name: bytes) -> Stored | None:
         state = self._states.get((target, name))
-        if state is None or (state.expires is not None and state.expires <= self.now):
+        if state is None or (state.expires is not None and state.expires <= (self._time or self.now)):
             return None
         return state.value
 
@@ -303,12 +340,13 @@ class Worker:
         for message in answer.messages:
             self._route(target, message.target, message.value)
         for past in [each for each in takewhile(lambda each: each.due <= self.now, waiting) if _needs_no_advance(each.message)]:
-            self._release(past)
+            if head_of(past.message.target) not in self._behind:
+                self._release(past)
         for egress, output in answer.outputs:
             self._write(target, egress, output)
         self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
 
-    def _timers(self, target: bytes, answer: CallAnswer) -> list[_Waiting]:
+    def _timers(self, target: bytes, answer: CallAnswer) -> list[Waiting]:
         """The delayed messages after an answer."""
         if not answer.delayed:
             return self._waiting
@@ -326,7 +364,7 @@ class Worker:
                 )
             self._count += 1
             due = self.now + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
-            tokens[delayed.token] = _Waiting(due, self._count, target, delayed)
+            tokens[delayed.token] = Waiting(due, self._count, target, delayed, max(due, self._time or self.now))
             insort(waiting, tokens[delayed.token])
         return waiting
 
