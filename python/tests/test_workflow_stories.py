@@ -22,7 +22,10 @@ TESTS = Path(__file__).parent
 def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.States]]) -> None:
     for call, states in calls:
         if call.release == story.reference_of(name):
-            assert story.ask(server, states, call.messages) == call.answer, f"another answer to: {call.comment}"
+            answer = story.ask(server, states, call.messages)
+            if call.release == story.REFERENCE:  # which does not mark its new runs
+                answer = [each._replace(text=each.text.replace(',"suspends":true', "")) for each in answer]
+            assert answer == call.answer, f"another answer to: {call.comment}"
 
 
 @pytest.mark.usefixtures("each_call_replays")

@@ -247,11 +247,30 @@ def version(r: Recorder) -> None:
     r.succeed("room")
 
 
+def version_new(r: Recorder) -> None:
+    r.call("The start.", START)
+    r.succeed("timer")
+    r.call("An attempt fails after its timeout.", report(r.sent("slow"), error="OSError: down"))
+    r.call("The backoff ends, and the step is suspended.", success(r.sent("timer")))
+    r.call("The code awaits the step again.", success(r.sent("seat")))
+    r.succeed("slow")
+
+
+def version_fix(r: Recorder) -> None:
+    r.reference = REFERENCE  # the fix does not fit the run until it has failed
+    r.call("The start.", START)
+    r.fail("charge")
+    r.reference = r.release = FORMAT_3
+    r.call("A fix has named the step, which keeps its key. The record is not published again.", RETRY)
+    r.succeed("charge")
+
+
 def main(format_1: str, reference: str) -> None:
     scripts = [steps, attempts, branches, limits, compensation, cancels, restart, queue, inbox, revert, full, errors]
     stories = [(each.__name__, each, REFERENCE) for each in scripts]
     stories += [(f"{each.__name__}-format-1", each, FORMAT_1) for each in (steps, compensation, restart, inbox, upgrade, full, errors)]
     stories += [("version-format-1", version, FORMAT_1), ("version-format-2", version, REFERENCE)]
+    stories += [("version_new", version_new, FORMAT_3), ("version_fix", version_fix, REFERENCE)]
     factory, tests = "journals.workflows:app_of", Path(__file__).parents[1]
     with remote.serve(factory, Path(format_1), tests) as old, remote.serve(factory, Path(reference), tests) as new:
         for name, script, release in stories:

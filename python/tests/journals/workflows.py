@@ -14,6 +14,7 @@ from typing import Any
 import statefun_kafka as sf
 from statefun_kafka.workflow import Cancelled, Failed, Step, Timeout, Workflow
 
+HAS_VERSIONS = "version" in signature(sf.App.workflow).parameters
 HOUR = timedelta(hours=1)
 
 
@@ -212,13 +213,25 @@ async def version(wf: Workflow, start: Start, work: Any) -> None:
     await wf.gather(ask(wf, "room"), post(wf, "mail"))  # whose keys depend on the rules
 
 
+async def version_new(wf: Workflow, start: Start, work: Any) -> None:
+    with suppress(Timeout), wf.timeout(HOUR):
+        await (slow := wf.run(work, "slow"))
+    await ask(wf, "seat")
+    await slow
+
+
+async def version_fix(wf: Workflow, start: Start, work: Any) -> None:
+    wf.publish("log", "begun", key="k")
+    await wf.run(work.named("deposit") if HAS_VERSIONS else work, "charge")
+
+
 def app_of(story: str) -> sf.App:
     """A new application, of which the cache has no run. The stories steps and steps-format-1 have the same code."""
     app, name = sf.App("story"), story.partition("-")[0]
     app.service("bank", url="https://bank.example")
     step = app.step(work) if hasattr(app, "step") else None  # 0.4.0 has no step functions
     options = {"steps": {"keep_steps": True}, "queue": {"queue": True}}.get(story, {})
-    if name == "version" and "version" in signature(app.workflow).parameters:
+    if name.startswith("version") and HAS_VERSIONS:
         options = {"version": 2}
 
     @app.workflow("flow", signals=[Note], **options)

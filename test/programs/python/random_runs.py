@@ -9,6 +9,7 @@ import os
 import runpy
 import sys
 from collections.abc import Callable, Iterator
+from importlib import import_module
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -27,6 +28,7 @@ def replica_today(key: tuple[Any, ...]) -> Any:
     for name, module in sys.modules.items():
         if name.startswith("statefun_kafka.") and hasattr(module, "HEAD_BYTES"):
             vars(module).update(SMALL_PAGES)
+    vars(import_module("statefun_kafka.workflow._address.life_cycle"))["SUSPENDS"] = False  # see python/tests/journals/README.md
     return replica(key[0])
 
 

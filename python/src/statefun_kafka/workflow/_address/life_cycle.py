@@ -8,7 +8,7 @@ from ..._codec.invalid import InvalidMessage
 from .._format.failures import failure_of
 from .._format.journal import CANCEL, End, Ended, Inbox, Journal, Packed, digest
 from .._format.keys import key_of
-from .._format.rules import FORMAT
+from .._format.rules import FORMAT, SUSPENDS
 from .._format.values import pack
 from .._messages import Cancelled, Failed, Failure, Misfit
 from .._replay.resume import new_run
@@ -19,7 +19,7 @@ from .states import shown_json
 
 
 def new_journal(call: Call, start: Packed, asked: str) -> Journal:
-    journal = Journal(FORMAT, start.run, call.at, asked, replace(start, run="", caller=None))
+    journal = Journal(FORMAT, start.run, call.at, asked, replace(start, run="", caller=None), suspends=SUSPENDS)
     if start.caller:
         journal.waiting, journal.callers = start.caller.waiting, [start.caller]
     return journal
@@ -89,7 +89,7 @@ def conclude(call: Call, run: Run) -> None:
         _stop(call, journal)
         new = Journal(FORMAT, digest(journal.run.encode(), 12), call.at, journal.asked, run.restart, journal.waiting, journal.callers)
         new.epoch, new.first, new.cancelled = journal.epoch, journal.first or journal.run, journal.cancelled or run.cancellation.count > 0
-        begin(call, new)
+        begin(call, replace(new, suspends=SUSPENDS))
 
 
 def _stop(call: Call, journal: Journal) -> None:

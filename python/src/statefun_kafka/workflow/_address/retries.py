@@ -105,7 +105,9 @@ def _history(call: Call, message: Retry) -> Journal:
 
 
 def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
-    entries, answered = run.recorder.journal.steps, {each.index for each in results}
+    entries, answered = list(run.recorder.journal.steps), {each.index for each in results}
+    if results and results[0].kind() == "timeout":  # it comes first, so that the steps of its block make no attempt
+        run.finish(run.open[results[0].index], results[0].at)
     for index, entry in enumerate(entries):
         if index not in run.open:
             entry.left = not entry.done and (entry.asks() or entry.kind() in ("sleep", "timeout"))
@@ -117,7 +119,7 @@ def _begin_again(call: Call, run: Run, results: list[Entry]) -> None:
             run.timers.schedule(index, time, call.at)
         elif index not in answered:
             entry.held = index in run.attempts.held
-            if not entry.held:
+            if not entry.held and not run.attempts.suspend_if_abandoned(index):
                 _resend(run, index)
     for old in results:
         entries[old.index].failures, entries[old.index].took = old.failures, old.took

@@ -88,7 +88,7 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
     took: int = 0  # the duration of the last attempt
     key: str = ""  # the text from which the idempotency key is made, unless that is the name: see keys.py
     arguments: str = ""  # a digest of all arguments of wf.run, by which a run chooses among versions
-    held: bool = False  # the limit of a gather has postponed the first attempt
+    held: bool = False  # the limit of a gather has postponed the first attempt, or a time-out a later one
     retry: str = ""  # in a history, KEEP or REPEAT overrides the cut of a retry: see _replay/reuse.py
     uuid_checksum: int = msgspec.field(default=0, name="drawn")  # covers the ids of wf.uuid since the step before
     aside: dict[str, Entry] | None = None  # Journal.aside, in the line that has the start
@@ -119,6 +119,10 @@ class Entry(msgspec.Struct, omit_defaults=True, gc=False):
 
     def is_open(self) -> bool:
         return not self.done and not self.left
+
+    def is_suspended(self) -> bool:
+        """Whether its next attempt waits until the code awaits the step again."""
+        return self.held and self.round > 0
 
     def reopened(self) -> Entry:
         """The entry as it was when the step began."""
@@ -173,6 +177,8 @@ class Journal(msgspec.Struct, omit_defaults=True):
     aside: dict[str, Entry] | None = None  # by Entry.place, the steps that a retry has cut off, and that do not repeat
     version: int = 1  # the highest version= of the workflows whose code has written to it
     moved: dict[str, str] | None = None  # by Entry.place, the text for the key of a step that a fix has moved before a retry
+    # An expired time-out suspends the attempts of its steps. This is no rule of a format, so that the SDK of 0.5.0 can still take the run.
+    suspends: bool = False
 
     def tag(self, index: int) -> str:
         return Tag(self.run, index, self.epoch, self.steps[index].round).text()

@@ -4,6 +4,7 @@ import msgspec
 
 FORMAT = 2  # of new runs
 NEWEST_FORMAT = 3  # has no rules of its own: it keeps the SDKs that ignore Journal.version or Journal.moved from a run
+SUSPENDS = True  # Journal.suspends of new runs
 
 
 class Room(msgspec.Struct, frozen=True):

@@ -182,7 +182,10 @@ class Workflow:
 
     @contextmanager
     def timeout(self, time: timedelta | datetime) -> Iterator[None]:
-        """Raises Timeout if the block still waits then. Within the block, it is a Cancelled. The steps go on, and can be awaited again."""
+        """Raises Timeout if the block still waits then. Within the block, it is a Cancelled.
+
+        What the block has sent goes on. A wf.run of the block asks for no further attempt, unless the code awaits it again.
+        """
         run = self._run
         deadlines, timer = run.scheduler.current.deadlines, run.begin_timer("timeout", time)
         deadlines.append(Deadline(timer, run.cancellation.handling(), run.cancellation.finally_depth()))

@@ -39,6 +39,8 @@ class _Work(msgspec.Struct):
     argument_checksum: int
     cancels: int  # how many had come when the step began
     defers_cancel: bool
+    step: StepRecord
+    timeouts: list[StepRecord]  # the timers of the blocks in which the step began
 
 
 class Attempts(msgspec.Struct, eq=False):
@@ -53,7 +55,7 @@ class Attempts(msgspec.Struct, eq=False):
     open: dict[int, _Work] = {}
     argument_bytes: int = 0  # of all open steps, for the cache
     held: set[int] = set()  # the steps beyond the limit of a gather. Entry.held stays set until the request is made.
-    released: dict[int, None] = {}  # the steps that are held no longer, until request_released
+    released: dict[int, None] = {}  # the steps with Entry.held that no gather holds, until request_released
 
     def start(self, step: StepRecord, function: StepFunction[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         """Makes the first attempt of a step that has just begun. A replay only prepares the next attempt."""
@@ -69,7 +71,8 @@ class Attempts(msgspec.Struct, eq=False):
             raise self._scheduler.abort(error) from None
         # The key of a new step has told where the code stands, which saves a second walk over the stack.
         deferred = self._cancellation.is_deferred() if recorder.replaying else self._scheduler.current.defers_cancel or step.block != ""
-        self.open[index] = _Work(function, arguments, checksum, self._cancellation.count, deferred)
+        timeouts = [each.timer for each in self._scheduler.current.deadlines if not each.timer.done]
+        self.open[index] = _Work(function, arguments, checksum, self._cancellation.count, deferred, step, timeouts)
         self.argument_bytes += len(arguments)
         if not recorder.replaying:
             recorder.journal.raise_format()
@@ -78,7 +81,7 @@ class Attempts(msgspec.Struct, eq=False):
                 self._determinism.check_new_use(function.label, entry)
                 recorder.perform(step, partial(self._send, index))
         elif entry.held:  # the limit may have been edited, so the step is released unless a gather holds it again
-            self.released[index] = None
+            self.release(index)
 
     def close(self, step: StepRecord) -> None:
         step.reader = None
@@ -95,15 +98,21 @@ class Attempts(msgspec.Struct, eq=False):
     def end_hold(self, step: StepRecord, *, release: bool) -> None:
         self.held.discard(step.index)
         if release:
-            self.released[step.index] = None
+            self.release(step.index)
+
+    def release(self, index: int) -> None:
+        self.released[index] = None
 
     def request_released(self) -> None:
-        """Makes the first attempts of the steps whose turn in a gather has come."""
-        for index in self.released:
-            if index in self.open and self._recorder.journal.steps[index].held:
+        """Makes the attempts of the steps whose turn in a gather has come, and of suspended steps that the code awaits again."""
+        released, self.released = self.released, {}
+        for index in released:
+            entry = self._recorder.journal.steps[index]
+            if entry.is_suspended() and self._is_abandoned(index):
+                self.release(index)
+            elif index in self.open and entry.held:
                 self._recorder.change(index).held = False
                 self.request(index)
-        self.released.clear()
 
     def request(self, index: int) -> None:
         """Makes the present attempt. The result will belong to its arguments, so the entry gets their checksums."""
@@ -156,17 +165,36 @@ class Attempts(msgspec.Struct, eq=False):
     def end_backoff(self, index: int) -> Packed | None:
         """Begins the next attempt, or returns the result of a step whose run was cancelled meanwhile."""
         entry = self._recorder.change(index)
-        if not entry.due:  # a timer that was set again has come twice
+        if not entry.due and not entry.is_suspended():  # a timer that was set again has come twice
             return None
-        entry.due = 0
+        entry.due, entry.held = 0, False
         if self._is_cancelled(index):
             return self._failure(index, Outcome(error=entry.error.partition(_RAISED_AT)[0]))
-        self.request(index)
+        if not self.suspend_if_abandoned(index):
+            self.request(index)
         return None
+
+    def suspend_if_abandoned(self, index: int) -> bool:
+        """Postpones the next attempt of a step that has timed out. The code may have taken another way, and both must not take effect.
+
+        The entry is held, so the SDK of 0.5.0 makes the attempt at its next replay, and no run waits for ever after a rollback.
+        """
+        if is_abandoned := self._is_abandoned(index):
+            entry = self._recorder.change(index)
+            entry.held, entry.round = True, max(entry.round, 1)  # a retry counts the rounds anew
+            self.release(index)
+        return is_abandoned
+
+    def _is_abandoned(self, index: int) -> bool:
+        work = self.open.get(index)
+        if work is None or work.step.waiters or not self._recorder.journal.suspends:
+            return False
+        return work.step.has_timed_out or any(each.done for each in work.timeouts)
 
     def cancelled_backoffs(self) -> list[int]:
         """The steps that wait for an attempt which a Cancel has ruled out."""
-        return [index for index in self.open if self._recorder.journal.steps[index].due and self._is_cancelled(index)]
+        entries = self._recorder.journal.steps
+        return [index for index in self.open if (entries[index].due or entries[index].is_suspended()) and self._is_cancelled(index)]
 
     def _is_cancelled(self, index: int) -> bool:
         return self._cancellation.count > self.open[index].cancels and not self.open[index].defers_cancel

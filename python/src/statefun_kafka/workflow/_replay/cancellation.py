@@ -158,6 +158,8 @@ class Cancellation:
             if self.count > 1 and sum(isinstance(each, int) for each in branch.interrupted_by) > 1:
                 self._guards.setdefault(branch, _LoopGuard())
             since = error.timer.index if isinstance(error, Expired) else -1
+            for step in awaited:
+                step.has_timed_out |= isinstance(error, Expired)
             for step in *awaited, *(each for each in branch.children if each.index > since):
                 cancel, step.cancel_callee = step.cancel_callee, None
                 if cancel and not step.done:

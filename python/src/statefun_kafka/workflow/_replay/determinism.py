@@ -172,7 +172,7 @@ class Determinism:
     def _changed_use(self, label: str, arguments: str) -> str:
         """The name of a changed use whose last attempt had the arguments with this digest."""
         entries = (self._entries[index] for index in self._changed[label].indexes.get(arguments, ())) if label in self._changed else ()
-        return next((each.name for each in entries if each.arguments == arguments and not each.held), "")
+        return next((each.name for each in entries if each.arguments == arguments and (each.round or not each.held)), "")
 
     def _uses_aside(self, label: str, arguments: str) -> dict[str, str]:
         """The names, by their keys, of the uses with such arguments whose results a retry has put aside."""

@@ -37,7 +37,7 @@ async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -
         if (error := group.error()) is None:
             return [branch.end.value for branch in group.branches]
         for step in steps:  # code that awaits held steps in order to compensate them must not wait for ever
-            if step.index in run.open and run.recorder.journal.steps[step.index].held:
+            if step.index in run.open and (entry := run.recorder.journal.steps[step.index]).held and not entry.is_suspended():
                 run.give_up(step, Failed("the step has not begun, because its wf.gather was interrupted"))
         raise error
     finally:

@@ -25,6 +25,7 @@ class StepRecord(msgspec.Struct, eq=False):
     block: str = ""  # FINALLY or EXCEPT, for a new step whose key has a scope
     reader: Keeper | None = None  # for the result of a wf.run, while the step is open
     is_passive: bool = False  # a sleep or a receive, behind which no work is under way
+    has_timed_out: bool = False  # a time-out has interrupted a wait for it
     may_overlap: bool = False  # a request that need not wait for earlier requests of its address
     cancel_callee: Callable[[], None] | None = None  # for wf.call(cancel=True), until it is used
     done: int = 0  # Entry.done, or -1 for an end that the journal does not have

@@ -87,6 +87,8 @@ class Run:
                     return False
                 continue
             entries[index] = new
+            if new.is_suspended():
+                self.attempts.release(index)
             if new.done:
                 results.append(new)
         self.recorder.replace_journal(journal)

@@ -1,0 +1,13 @@
+package programs
+
+import (
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+)
+
+func TestAServerThatKnowsNoVersionsChangesNoResult(t *testing.T) {
+	python := pythonToday(t, releasedPackage(t, process.FifthRelease).write(t))
+	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "versions.py"))
+}
