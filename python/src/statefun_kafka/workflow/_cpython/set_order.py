@@ -62,8 +62,8 @@ class SetOrder:
     def __init__(self, roots: Iterable[Any]) -> None:
         found = _reachable(list(roots))
         functions = [each for each in found if type(each) is FunctionType]
-        has_sets = any(type(each) in (set, frozenset) for each in found) or any(_makes_sets(each.__code__) for each in functions)
-        self.functions = functions if has_sets else []
+        has_sets = any(type(each) in (set, frozenset) and has_unstable_order(each) for each in found)
+        self.functions = functions if has_sets or any(_makes_sets(each.__code__) for each in functions) else []
 
     @contextmanager
     def recompiled(self, *, reverse: bool) -> Iterator[dict[str, None]]:
