@@ -20,6 +20,7 @@ import math
 import sys
 from collections import defaultdict, deque
 from collections.abc import Container
+from contextvars import ContextVar
 from datetime import datetime, time
 from functools import cached_property
 from types import NoneType, UnionType
@@ -32,6 +33,7 @@ from .classes import compares_all_fields, declared, fields_of, has_hooks
 from .defaults import filler
 from .invalid import short
 from .leaves import MAPS, STANDARD, make_leaf, mismatch, read_leaf, write_leaf
+from .libraries import Inexact, as_declared, pandas_class
 from .objects import TYPE, folded
 from .round_trips import SCALARS, unbound
 from .sets import SortedFrozenSet, SortedSet, rank
@@ -42,6 +44,8 @@ _VALUE, _WITH, _UNSET, _EXTRA, _PRIVATE, _MORE = "@value", "@with", "@unset", "@
 _MARKS = frozenset((TYPE, _UNSET, _EXTRA, _PRIVATE, _MORE))
 _SORTED = {set: SortedSet, frozenset: SortedFrozenSet}
 _ABSENT: Any = dataclasses.MISSING
+
+_converting = ContextVar("converting", default=False)  # whether the present walk converts the scalars of libraries
 
 
 class Strict(enum.IntEnum):
@@ -55,8 +59,9 @@ class Strict(enum.IntEnum):
 class Keeper:
     """Writes and reads the values of one annotation. Its methods raise Unfit."""
 
-    def __init__(self, annotation: Any) -> None:
-        self._annotation = annotation
+    def __init__(self, annotation: Any, *, converts: bool = True) -> None:
+        """With converts, a library's scalar that cannot be stored as it is gets the declared type."""
+        self._annotation, self._converts = annotation, converts
         self._fill = filler(annotation)
         self._decode: Any = None  # for the annotations with which msgspec does the same as the walk, many times as fast
         self._has_times = any(each in (datetime, time) for each in declared(annotation))
@@ -86,11 +91,24 @@ class Keeper:
     def write(self, value: Any, came: bytes | None = None) -> bytes:
         """The kept form of a value."""
         try:
-            return (self._decode and self.usual(value, came)) or to_json(_write(value, self._slot))
+            return (self._decode and self.usual(value, came)) or to_json(self._walk(value))
         except Unfit:
             raise
         except WRITE_ERRORS as error:
             raise unwritable(value, error) from None
+
+    def _walk(self, value: Any) -> Any:
+        """Only a second walk converts, so each value that a release could store keeps its form, and so its digest."""
+        try:
+            return _write(value, self._slot)
+        except Unfit:
+            if not self._converts:
+                raise
+        token = _converting.set(True)
+        try:
+            return _write(value, self._slot)
+        finally:
+            _converting.reset(token)
 
     def read(self, data: bytes, strict: Strict = Strict.NO) -> Any:
         """The value of a kept form."""
@@ -166,6 +184,11 @@ def _write(value: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
             return {TYPE: known.__name__, _MORE: _write_attributes(vars(value), needed=True)}
         return _write_leaf(value if known is cls else str.__str__(value) if known is str else known(value), slot)
     except Unfit as fault:
+        try:
+            if _converting.get() and type(plain := as_declared(value, slot.classes)) is not cls:
+                return _write(plain, slot, step, place)
+        except Inexact as inexact:
+            raise Unfit(step.format(place), str(inexact)) from None
         raise Unfit(step.format(place) + fault.path, fault.cause) from None
 
 
@@ -308,7 +331,7 @@ class _Reading:
             return made
         if type(content) is int and setting is not None:
             return _member(classes or list(slot.classes), setting, content)
-        cls = classes[0] if classes else STANDARD.get(name)
+        cls = classes[0] if classes else STANDARD.get(name) or pandas_class(name, slot.classes)
         if cls is None:
             raise mismatch(name, slot)
         if issubclass(cls, SEQUENCES):

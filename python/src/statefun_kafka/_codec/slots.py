@@ -17,6 +17,7 @@ import msgspec
 from . import json_fields
 from .annotations import PYDANTIC_TYPES, bare
 from .classes import Field, fields_of, is_model
+from .libraries import is_mapped, name_of, new_mapped
 
 SEQUENCES = (list, tuple, set, frozenset, deque)
 
@@ -57,6 +58,8 @@ class Slot:
         elif cls in (Any, object) or not isinstance(cls, type):
             for each in _ANY:
                 self._add(each)
+        elif name_of(cls) == "sqlalchemy.Mapped":
+            self._add((*get_args(core), Any)[0])
         elif cls.__module__ == "pydantic.networks" and cls.__name__.startswith("IPvAny"):
             for version in "46":
                 self._add(getattr(ipaddress, cls.__name__.replace("Any", version)))
@@ -179,6 +182,7 @@ class Layout:
         self.tag: dict[str, Any] = {config.tag_field: config.tag} if config and config.tag_field else {}
         self.is_array = issubclass(cls, tuple) or bool(config and config.array_like)
         self.has_hook = bool(cls.__pydantic_post_init__ if self.is_model else hasattr(cls, "__post_init__"))
+        self._is_mapped = is_mapped(cls)
         self._is_root = self.is_model and cls.__pydantic_root_model__
         self._has_extra = self.is_model and cls.model_config.get("extra") == "allow"
         self._has_private = self.is_model and bool(cls.__private_attributes__)
@@ -236,7 +240,7 @@ class Layout:
         elif self.is_array:
             made = tuple.__new__(cls, [values[each.name] for each in self.members])
         else:
-            made = object.__new__(cls)
+            made = new_mapped(cls) if self._is_mapped else object.__new__(cls)
             for name, value in values.items():
                 object.__setattr__(made, name, value)
         return made

@@ -7,6 +7,8 @@ import math
 import re
 from collections import deque
 from collections.abc import Callable, Iterable, Set
+from datetime import date, timedelta
+from decimal import Decimal
 from functools import lru_cache, partial
 from itertools import combinations
 from types import UnionType
@@ -17,6 +19,7 @@ import msgspec
 from .classes import declared, fields_of, hints_of, is_model
 from .defaults import filler
 from .invalid import short
+from .libraries import Inexact, as_base
 from .sets import rank
 
 
@@ -51,6 +54,19 @@ to_json = msgspec.json.Encoder(enc_hook=_unknown_to_json).encode
 to_round_trip_json = msgspec.json.Encoder(enc_hook=partial(_unknown_to_json, round_trip=True)).encode
 """The same with the value of a pydantic.Json field as the text that the field reads."""
 
+
+def _subclass_to_json(value: Any) -> Any:
+    """Also writes the subclasses that a step's result keeps, such as the Timestamp of pandas."""
+    if not isinstance(value, date | timedelta | Decimal):
+        return _unknown_to_json(value)
+    try:
+        return as_base(value)
+    except Inexact as inexact:
+        raise ValueError(f"it {inexact}") from None
+
+
+_to_json_with_subclasses = msgspec.json.Encoder(enc_hook=_subclass_to_json).encode
+
 WRITE_ERRORS = (TypeError, ValueError, OverflowError, RecursionError)
 """What encoders raise over a value."""
 
@@ -62,7 +78,7 @@ def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True
     """
     fill, has_sets = _needs(value.__class__)
     try:
-        data = to_json(fill(value) if fill else value)
+        data = _to_json_with_subclasses(fill(value) if fill else value)
     except WRITE_ERRORS as error:
         raise unwritable(value, error) from error
     if data.find(b"null") >= 0 and _may_have_lost_numbers(value, data):
@@ -117,7 +133,7 @@ _DEEPEST = 16
 
 def _is_writable(value: Any) -> bool:
     try:
-        to_json(value)
+        _to_json_with_subclasses(value)
     except WRITE_ERRORS:
         return False
     return True

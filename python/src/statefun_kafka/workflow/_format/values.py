@@ -6,7 +6,7 @@ is in the journal of such a run, it also has the JSON of a message, for older ru
 
 import math
 import re
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import NoneType
 from typing import Any
 
@@ -31,7 +31,8 @@ from .rules import RULES, Rules
 WIRE = {kind.name: kind for kinds in SIMPLE.values() for kind in kinds}  # JSON in a journal, and something else in a message
 
 _types_of = lru_cache(maxsize=4096)(message_types)
-_keeper_of = lru_cache(maxsize=4096)(Keeper)
+# If a validator makes a library's scalar, each replay validates the message again and gets that very type.
+_keeper_of = lru_cache(maxsize=4096)(partial(Keeper, converts=False))
 _is_model = lru_cache(maxsize=4096)(is_model)
 
 # JSON that may be nested more deeply is stored as bytes, so that the journal around it can always be read.
