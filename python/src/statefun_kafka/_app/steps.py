@@ -19,9 +19,11 @@ import msgspec
 
 from .._codec.invalid import short
 from .._codec.kept import Keeper, Strict
+from .._codec.libraries import never_stored
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import field, function_head, header, value_head
 from .context import Context
+from .log import log
 from .messages import Answer
 from .service import duration, whole
 
@@ -183,9 +185,18 @@ class Declaration:
             result = hints.get("return", Any)
             if get_origin(result) in (Awaitable, Coroutine):  # The attempt awaits what a def returns.
                 result = (Any, *get_args(result))[-1]
+            self._warn_of_types(hints)
             return found | {"return": Keeper(result)}
         except (TypeError, NameError) as error:
             raise type(error)(f"the step {self.name}: {error} ({self.place})") from error
+
+    def _warn_of_types(self, hints: Mapping[str, Any]) -> None:
+        """Such a type is no error, because the step works as long as its values can be stored, as None can."""
+        for name, hint in hints.items():
+            if fault := never_stored(hint):
+                log.warning(
+                    "the step %s: in its %s, %s (%s)", self.name, "result" if name == "return" else f"argument {name}", fault, self.place
+                )
 
     @cached_property
     def has_fields(self) -> bool:
