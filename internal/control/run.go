@@ -17,7 +17,19 @@ type Runs interface {
 	RunGaps(ctx context.Context) ([]RunGap, error)
 	// StoredRuns lists the runs that the committed states of this worker's addresses know of, in the order of CompareAddresses.
 	StoredRuns(ctx context.Context, q RunQuery, after *protocol.Address) (StoredRunPage, error)
+	// OwnFailures lists the recent ends that this worker has committed: unexpected failures, and the
+	// ends of retried runs, which outdate failures.
+	OwnFailures(ctx context.Context) ([]workflow.Row, error)
+	// RecordedFailures lists such ends of all workers, from the history. With an error, the list may lack some.
+	RecordedFailures(ctx context.Context) ([]workflow.Row, error)
 }
+
+const (
+	// FailedRunsFor is for how long a failure is recent.
+	FailedRunsFor = time.Hour
+	// MostFailedRuns is how many recent failures of one workflow a worker lists.
+	MostFailedRuns = 1000
+)
 
 // RunQuery selects runs. What is empty selects all.
 type RunQuery struct {

@@ -36,6 +36,7 @@ func (w *runningWorker) newRuns() *runs.History {
 func newRunMetrics(f factory) runs.Metrics {
 	return runs.Metrics{
 		Runs:       f.counters("statefun_workflow_runs_total", "Runs of workflows whose end is committed.", "function", "state"),
+		Unexpected: f.counters("statefun_workflow_unexpected_failures_total", "Failed runs that the application has not ended with its own Failed.", "function"),
 		Unrecorded: f.counter("statefun_workflow_unrecorded_runs_total", "Runs that were left out of the topic of runs, because it took no records."),
 	}
 }

@@ -20,10 +20,11 @@ func sectionM() []Case {
 // seldom are the metrics that only a fault, a long wait, a restore, a second worker, an HTTP service, a web client, a log-in, a schedule
 // or a collector of traces brings; the tests of worker, outbox, httpout, httpin and traces show those.
 var seldom = map[string]bool{
-	"statefun_workflow_runs_total":            true, // needs a workflow
-	"statefun_worker_skipped_records_total":   true, // needs a topic with several types
-	"statefun_worker_throttled_seconds_total": true, // needs a quota
-	"statefun_http_ingress_waiting_reads":     true,
+	"statefun_workflow_unexpected_failures_total": true, // needs a workflow
+	"statefun_workflow_runs_total":                true, // needs a workflow
+	"statefun_worker_skipped_records_total":       true, // needs a topic with several types
+	"statefun_worker_throttled_seconds_total":     true, // needs a quota
+	"statefun_http_ingress_waiting_reads":         true,
 
 	"statefun_worker_transactions_aborted_total": true, "statefun_standby_lag_rows": true,
 	"statefun_outbox_failures_total": true, "statefun_outbox_refused_rows_total": true, "statefun_worker_truncated_logs_total": true,

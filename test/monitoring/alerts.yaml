@@ -114,6 +114,20 @@ tests:
               summary: 'shop: egress shop/mails waits for its cluster'
               description: 'The cluster of the egress shop/mails does not answer shop. Records wait, and nothing is lost.'
               runbook_url: 'docs/operate/troubleshooting.md#no-output-appears'
+  - name: only unexpected failures of runs count, also those of a worker that has stopped
+    interval: 1m
+    input_series:
+      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/declined", state="failed"}', values: '0+1x60'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/declined"}', values: '0x60'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/mended"}', values: '3x60'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/again"}', values: '1x55 2x5'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/stopped"}', values: '_x53 1 1 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, function) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/again"}', value: 1}
+          - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/stopped"}', value: 1}
   - name: runs of workflows fail, also the first one that ends
     interval: 1m
     input_series:

@@ -52,6 +52,7 @@ const historyTime = 5 * time.Second
 func (s *Server) addRuns() {
 	huma.Register(s.api, s.read("listEndedRuns", "/runs/ended", "The history of the runs of workflows, the newest first", access.View), s.endedRuns)
 	huma.Register(s.api, s.read("listStoredRuns", "/runs/stored", "The runs of workflows that the states of addresses know of", access.View), s.storedRuns)
+	huma.Register(s.api, s.read("listFailedRuns", "/runs/failed", "The unexpected failures of the last hour that nobody has retried", access.View), s.failedRuns)
 }
 
 // endedRuns is answered by the worker that is asked. The others only tell what they have left out of the history. They are asked first, because

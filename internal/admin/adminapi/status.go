@@ -26,7 +26,7 @@ type Status struct {
 
 // Trouble is something that is wrong.
 type Trouble struct {
-	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
+	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
 	What     string      `json:"what" doc:"One sentence, without a full stop"`
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`
@@ -51,6 +51,7 @@ const (
 	TroubleFailing        TroubleKind = "failing"          // addresses of a function fail
 	TroubleAddressPaused  TroubleKind = "address-paused"   // an operator has paused addresses
 	TroubleGivenUp        TroubleKind = "given-up"         // there are new dead letters
+	TroubleRunsFailed     TroubleKind = "runs-failed"      // runs of a workflow have failed unexpectedly
 	TroubleModuleRefused  TroubleKind = "module-refused"   // workers go on with a module that is not the one in their files
 	TroubleHeldBack       TroubleKind = "held-back"        // a topic of the application refuses what workers write there
 	TroubleGrown          TroubleKind = "partitions-added" // the mailbox topic has more partitions than the application
@@ -96,6 +97,7 @@ type findings struct {
 	functions   *body[FunctionList]
 	backlog     *body[Backlog]
 	paused      *body[AddressList]
+	failedRuns  *body[FailedRunList]
 	hindrances  []control.Hindrance
 	unasked     []Missing // for hindrances
 	letters     LetterList
@@ -119,6 +121,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*body[Status], error)
 	found.application, found.workers = a, workers
 	found.differing = s.differingModules(ctx, found.modules.Body.Workers)
 	troubles := found.troubles()
+	troubles = append(troubles, failedRunTroubles(&found.failedRuns.Body, len(troubles) == 0)...)
 	return &body[Status]{Status{
 		Healthy: len(troubles) == 0, Troubles: troubles, Application: a.ID, Version: s.version, Partitions: a.Partitions,
 		Workers: append([]control.Member{}, workers...), Backlog: found.backlog.Body, Schedules: schedulesOf(found.partitions.Body.Partitions),
@@ -135,6 +138,7 @@ func (s *Server) look(ctx context.Context) (found *findings, err error) {
 		func() (err error) { found.services, err = s.httpEgresses(ctx, nil); return },
 		func() (err error) { found.functions, err = s.functions(ctx, nil); return },
 		func() (err error) { found.hindrances, found.unasked, err = s.hindrances(ctx); return },
+		func() (err error) { found.failedRuns, err = s.failedRuns(ctx, nil); return },
 		func() (err error) { found.backlog, err = s.backlog(ctx, &BacklogInput{}); return },
 		func() (err error) {
 			found.paused, err = s.addresses(ctx, &AddressesInput{Status: string(control.StatusPaused), Limit: statusRows})

@@ -78,6 +78,8 @@ func troubleLink(t *adminapi.Trouble) link {
 		return link{"/function?" + url.Values{"name": {t.Function}}.Encode(), "The function"}
 	case adminapi.TroubleAddressPaused:
 		return link{"/addresses?status=paused", "Paused addresses"}
+	case adminapi.TroubleRunsFailed:
+		return link{"/workflows?" + of.Encode(), "Failed runs"}
 	case adminapi.TroubleGivenUp:
 		return link{"/dead-letters", "Dead letters"}
 	}

@@ -114,6 +114,10 @@ func (s *session) nextStep(t *adminapi.Trouble) string {
 		return s.nextCommand("resume", "--function", t.Function)
 	case adminapi.TroubleAddressPaused:
 		return s.nextCommand("addresses", "--status", "paused")
+	case adminapi.TroubleRunsFailed:
+		if t.Function != "" {
+			return t.Advice + ". To list the runs: " + s.nextCommand("workflows", "list", "--function", t.Function, "--state", "failed", "--since", "1h")
+		}
 	case adminapi.TroubleGivenUp:
 		return s.nextCommand("dead-letters", "--from", "1h")
 	case adminapi.TroubleModulesDiffer:

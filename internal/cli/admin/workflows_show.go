@@ -238,14 +238,16 @@ func (d *runDetails) resultOf(step *workflow.Span) string {
 	case step.Pending() && !step.Due.IsZero():
 		result = "due " + until(&step.Due)
 	}
-	switch remark := step.Remark(); {
-	case remark == "":
-		return brief(result)
-	case result == "":
-		return brief(remark)
-	default:
-		return brief(result) + "; " + brief(remark)
+	var parts []string
+	for _, text := range []string{result, step.Remark()} {
+		if text != "" {
+			parts = append(parts, brief(text))
+		}
 	}
+	if step.Place != "" {
+		parts = append(parts, "raised at "+cli.QuoteUnprintable(step.Place))
+	}
+	return strings.Join(parts, "; ")
 }
 
 func dateAndAge(t time.Time) string {

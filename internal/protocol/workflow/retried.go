@@ -34,3 +34,20 @@ func (all Retries) Mark(rows []Row) {
 		}
 	}
 }
+
+// LatestEnds has the latest end of each run.
+type LatestEnds map[RunKey]Row
+
+// Add takes ends in any order, and the same end more than once.
+func (all LatestEnds) Add(rows ...Row) {
+	for i := range rows {
+		if known, found := all[rows[i].RunKey()]; !found || NewestFirst(rows[i], known) < 0 {
+			all[rows[i].RunKey()] = rows[i]
+		}
+	}
+}
+
+// NewestFirst orders ends. The time counts before the epoch, which a restore can set back.
+func NewestFirst(a, b Row) int {
+	return cmp.Or(b.Time.Compare(a.Time), b.Epoch-a.Epoch, cmp.Compare(a.ID, b.ID))
+}

@@ -28,6 +28,8 @@ type Row struct {
 	Ended    time.Time `json:"ended,omitzero" required:"false" doc:"By the run's own time"`
 	Past     bool      `json:"past,omitempty" doc:"The address still knows of the run, but no longer has its result"`
 	Hidden   bool      `json:"hidden,omitempty" doc:"Reason, step and waits are left out, because the caller may not read payloads"`
+
+	Unexpected bool `json:"unexpected,omitempty" doc:"The run has failed, and not because the application has raised its own Failed"`
 }
 
 // Address returns the address of the run.
@@ -54,10 +56,12 @@ const (
 // Row returns the row of a run that has ended.
 func (e *End) Row(at protocol.Address) Row {
 	began, ended := Time(min(max(e.Began, 0), lastMilli)), Time(min(max(e.At, 0), lastMilli))
-	return Row{
+	row := Row{
 		Function: at.Type.String(), ID: at.ID, State: cut(e.State), Time: ended, Run: cut(e.Run), Epoch: e.Epoch, Version: cut(e.Version),
 		Reason: wording.Cut(e.Reason, longestListedReason), Step: cut(e.Step), Steps: e.Steps, Began: began, Ended: ended, First: cut(e.First),
 	}
+	row.Unexpected = row.FailedUnexpectedly()
+	return row
 }
 
 // ListedStates returns the names of the states that RowsOf needs to find the runs in one state, or in all states if that is empty.

@@ -34,6 +34,7 @@ type Span struct {
 	Attempts int    `json:"attempts,omitempty"`
 	TookMs   int64  `json:"lastAttemptMs,omitempty"`
 	Error    string `json:"lastError,omitempty"`
+	Place    string `json:"raisedAt,omitempty"` // the file and line of the last exception
 	// HasTimer says that Due is that of a delayed message which AddTimer was given.
 	HasTimer bool `json:"-"`
 }
@@ -120,8 +121,9 @@ func (r *Run) Timeline() []Span {
 		s := &j.Steps[i]
 		span := Span{
 			Number: i + 1, Name: s.Name, State: r.stateOf(s), Began: Time(turns[s.Turn]), Due: Time(s.Due), Result: s.Result,
-			Undo: s.Undo, Attempts: s.attempts(), TookMs: s.Took, Error: s.Error,
+			Undo: s.Undo, Attempts: s.attempts(), TookMs: s.Took,
 		}
+		span.Error, span.Place = s.lastError()
 		if due, found := r.timers[i]; found {
 			span.Due, span.HasTimer = due, true
 		}
@@ -154,6 +156,17 @@ func (r *Run) stateOf(s *Step) string {
 		return StepWaiting
 	}
 	return StepOpen
+}
+
+// lastError returns the error of the last attempt that was repeated, and the place of the last exception.
+func (s *Step) lastError() (text, place string) {
+	text, place, _ = strings.Cut(s.Error, "\nraised at ")
+	if !s.hasFailed() {
+		return text, place
+	}
+	var f struct{ Raised struct{ Place string } }
+	_ = json.Unmarshal(s.Result.Value, &f) // A function of another program may mean something else by raised.
+	return text, f.Raised.Place
 }
 
 // attempts counts the attempts of a step function that have ended.

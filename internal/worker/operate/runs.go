@@ -28,6 +28,22 @@ func (c *Control) RunGaps(context.Context) ([]control.RunGap, error) {
 	return c.app.Runs.Gaps(), nil
 }
 
+// OwnFailures answers from memory, so it needs neither the loop nor the brokers.
+func (c *Control) OwnFailures(context.Context) ([]workflow.Row, error) {
+	if err := c.started(); err != nil {
+		return nil, err
+	}
+	return c.app.Runs.OwnFailures(), nil
+}
+
+// RecordedFailures reads what is new in the topic of runs.
+func (c *Control) RecordedFailures(ctx context.Context) ([]workflow.Row, error) {
+	if err := c.started(); err != nil {
+		return nil, err
+	}
+	return c.app.Runs.RecordedFailures(ctx)
+}
+
 // StoredRuns searches the disk. It fails if partitions have come or gone meanwhile, because a replay writes old rows to the disk.
 func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *protocol.Address) (page control.StoredRunPage, err error) {
 	var before, since map[int32]any

@@ -34,6 +34,7 @@ type Config struct {
 // Metrics count committed ends.
 type Metrics struct {
 	Runs       *prometheus.CounterVec // by function and state
+	Unexpected *prometheus.CounterVec // by function
 	Unrecorded prometheus.Counter
 }
 
@@ -42,6 +43,9 @@ type History struct {
 	Config
 
 	looking chan struct{} // a lock that is held while the brokers are asked about the topic, so never by the loop
+
+	own      recentEnds
+	follower follower
 
 	mu      sync.Mutex
 	topic   topicState
@@ -58,9 +62,12 @@ type gap struct {
 	why      error
 }
 
-// New returns a History. It sends no request, so an application without workflows never touches the topic.
+// New returns a History. It sends no request, so an application without workflows never creates the topic.
 func New(c Config) *History {
-	return &History{Config: c, looking: make(chan struct{}, 1), since: time.Now().UTC().Truncate(time.Millisecond)}
+	return &History{
+		Config: c, looking: make(chan struct{}, 1), since: time.Now().UTC().Truncate(time.Millisecond),
+		follower: follower{reading: make(chan struct{}, 1)},
+	}
 }
 
 // Batch has the ends of one transaction. The zero value is empty.
@@ -130,11 +137,17 @@ func (h *History) Committed(b *Batch) {
 
 func (h *History) report(r *workflow.Row) {
 	h.Metrics.Runs.WithLabelValues(r.Function, r.State).Inc()
+	h.own.add(r)
+	unexpected := h.Metrics.Unexpected.WithLabelValues(r.Function) // Without this series, the alert counts all failed runs.
+	if r.Unexpected {
+		unexpected.Inc()
+	}
 	if r.State != workflow.Failed {
 		h.Metrics.Runs.WithLabelValues(r.Function, workflow.Failed) // Prometheus sees no increase in the first value of a series
 		return
 	}
-	h.Log.Warn("a run of a workflow has failed", "address", r.Function+"/"+r.ID, "reason", r.Reason, "step", r.Step, "version", r.Version)
+	h.Log.Warn("a run of a workflow has failed", "address", r.Function+"/"+r.ID, "reason", r.Reason, "step", r.Step, "version", r.Version,
+		"unexpected", r.Unexpected)
 }
 
 // Gaps lists the ends that this worker has left out, and that the topic does not tell of.

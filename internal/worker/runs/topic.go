@@ -23,6 +23,8 @@ const (
 // ErrRefused marks a transaction that was aborted because the topic has refused a record.
 var ErrRefused = errors.New("write the history of runs")
 
+var errOtherPurpose = errors.New("seems to serve another purpose")
+
 // topicState is what is known of the topic.
 type topicState struct {
 	usable     bool  // the topic needs no look before the next record
@@ -122,5 +124,5 @@ func (h *History) Aborted(b *Batch, err error, now time.Time) {
 }
 
 func (h *History) errTaken() error {
-	return fmt.Errorf("topic %s seems to serve another purpose: the history needs a topic of this name for itself, with one partition", h.Topic)
+	return fmt.Errorf("topic %s %w: the history needs a topic of this name for itself, with one partition", h.Topic, errOtherPurpose)
 }

@@ -52,6 +52,16 @@ func (w *Worker) EndedRuns(ctx context.Context, q control.RunQuery, after *int64
 	return page, nil
 }
 
+// OwnFailures returns nothing, as a worker does that has just started.
+func (w *Worker) OwnFailures(context.Context) ([]workflow.Row, error) { return nil, nil }
+
+// RecordedFailures returns the whole history, whatever its age.
+func (w *Worker) RecordedFailures(context.Context) ([]workflow.Row, error) {
+	w.application.mu.Lock()
+	defer w.application.mu.Unlock()
+	return slices.Clone(w.application.runs), nil
+}
+
 // StoredRuns implements control.Worker.
 func (w *Worker) StoredRuns(ctx context.Context, q control.RunQuery, after *protocol.Address) (page control.StoredRunPage, err error) {
 	if err := w.enter(ctx); err != nil {

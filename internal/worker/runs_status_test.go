@@ -1,0 +1,54 @@
+package worker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+const stepFailure = "the step save failed in attempt 3: OSError"
+
+func endedAs(state, reason string, epoch int) string {
+	return fmt.Sprintf(`{"state":%q,"run":"r","ends":[{"run":"r","state":%[1]q,"reason":%q,"epoch":%d}]}`, state, reason, epoch)
+}
+
+func (l *lab) expectRunProblems(want string) {
+	l.t.Helper()
+	got := ""
+	for _, trouble := range l.status().Troubles {
+		got += trouble.What + ": " + trouble.Why
+	}
+	if got != want {
+		l.t.Errorf("the status has %q, want %q", got, want)
+	}
+}
+
+func TestStatusReportsUnexpectedFailuresOfRunsUntilTheirRetry(t *testing.T) {
+	for name, hasTopic := range map[string]bool{"with the topic of runs": true, "without it": false} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				l := newLab(t, setting{}, writesEnded)
+				if !hasTopic {
+					l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics, kmsg.Metadata}, Topic: runsTopic, Err: kerr.TopicAuthorizationFailed, Count: -1})
+				}
+				l.shown()
+				l.endRun("declined", endedAs("failed", "the card is declined", 0))
+				l.endRun("cancelled", endedAs("cancelled", "it was cancelled", 0))
+				l.expectRunProblems("")
+				l.endRun("a", endedAs("failed", stepFailure, 0))
+				l.endRun("a", endedAs("failed", stepFailure, 1))
+				l.expectRunProblems("1 run of test/f has failed in the last hour: " + stepFailure)
+				l.endRun("a", endedAs("done", "", 2))
+				l.expectRunProblems("")
+				if n := l.countOf(l.worker.metrics.runs.Unexpected.WithLabelValues("test/f")); n != 2 {
+					t.Errorf("%v unexpected failures are counted", n)
+				}
+			})
+		})
+	}
+}
