@@ -19,6 +19,7 @@ from .tokens import Tokens
 
 _LISTENER = "_STATEFUN_LISTENER"  # the descriptor of the socket, which stays open so that no connection is refused
 _LOOK = 0.25  # seconds between two looks for a moment at which a restart cuts nothing off
+_QUIET = 3.0  # seconds without a long attempt. The gap between two long attempts of a queue is shorter.
 
 
 def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: str | None, drain: float | None) -> None:
@@ -34,7 +35,7 @@ def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: s
         signalled, stop = stop_on_signal(), asyncio.Event()
         listener = socket.socket(fileno=int(inherited)) if inherited else listen(host, port)
         serving = asyncio.create_task(run(handler, listener, stop, tokens, default_drain(handler) if drain is None else drain))
-        reasons = [asyncio.create_task(signalled.wait())]
+        reasons: list[asyncio.Task[object]] = [asyncio.create_task(signalled.wait())]
         if isinstance(handler, App) and os.name != "nt":
             reasons.append(asyncio.create_task(_until_restart(handler)))
         await asyncio.wait([serving, *reasons], return_when=asyncio.FIRST_COMPLETED)
@@ -52,14 +53,14 @@ def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: s
         asyncio.run(main())
 
 
-async def _until_restart(app: App) -> bool:
+async def _until_restart(app: App) -> None:
     """The other steps and the functions still work, so the restart waits until no long attempt runs."""
-    attempts = app._attempts_here()
-    while True:
+    attempts, quiet = app._attempts_here(), 0.0
+    while quiet < _QUIET:
         await attempts.until_stuck()
-        if not any(each.beats for each in attempts.running.values()):
-            return True
         await asyncio.sleep(_LOOK)
+        long_attempt = any(each.beats > 1 for each in attempts.running.values())
+        quiet = quiet + _LOOK if attempts.stuck() and not long_attempt else 0
 
 
 def _start_again(listener: socket.socket, folder: Path, environment: dict[str, str]) -> None:
