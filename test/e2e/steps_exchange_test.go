@@ -1,0 +1,210 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
+)
+
+const (
+	currentPackage = "../../python/src"
+	// proxyPatience is how long the proxies wait for the next byte of an answer.
+	proxyPatience = 10 * time.Second
+)
+
+func behindNginx(t *testing.T, server string) string {
+	return debian.RunProxy(t, debian.Nginx{Servers: []string{server}, Location: fmt.Sprintf("proxy_read_timeout %s;", proxyPatience)}).URL
+}
+
+func behindHAProxy(t *testing.T, server string) string {
+	return debian.RunProxy(t, debian.HAProxy{Servers: []string{server}, Settings: []string{fmt.Sprint("timeout server ", proxyPatience)}}).URL
+}
+
+func withoutProxy(_ *testing.T, server string) string { return "http://" + server + "/" }
+
+func TestStepsBehindAProxyOutlastItsTimeoutAreCancelledAndCountCrashes(t *testing.T) {
+	t.Parallel()
+	c := needBroker(t, embedded)
+	for name, route := range map[string]func(*testing.T, string) string{"nginx": behindNginx, "haproxy": behindHAProxy} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := newJobs(t, c, true)
+			j.serve(currentPackage, 2, route)
+			w := j.startReady("--drain", "0s")
+			j.begin("export", "long")
+			time.Sleep(proxyPatience + 2*time.Second)
+			j.allow()
+			j.expect("export", "done", 1)
+			if lost := w.metric("statefun_step_attempts_total", `outcome="lost"`); lost != 0 {
+				t.Errorf("the proxy has cut %v attempts", lost)
+			}
+
+			j.begin("model", "train")
+			w.stop()
+			wait.Until(t, "the attempt to end with its worker", func() bool { return j.count("model", "end") == 1 })
+			j.startReady()
+			j.expect("model", "done", 2)
+
+			j.begin("a", "crash")
+			j.begin("b", "crash")
+			j.expect("a", "failed", 2)
+			j.expect("b", "failed", 2)
+		})
+	}
+}
+
+// The module is always the one that the current package generates.
+func TestStepsWithTheWorkerOrTheServerOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	process.NeedHistory(t)
+	c := needBroker(t, embedded)
+	check := func(j *jobs) {
+		j.startReady()
+		j.begin("always", "crash") // It comes first, so only calls can tell the worker that the server is old.
+		j.expect("always", "failed", 5)
+		j.allow()
+		j.begin("export", "long")
+		j.expect("export", "done", 1)
+	}
+	t.Run("worker", func(t *testing.T) {
+		t.Parallel()
+		j := newJobs(t, c, false)
+		j.program = needRelease(t, process.FifthRelease)
+		j.serve(currentPackage, 2, behindNginx)
+		w := j.startReady()
+		j.begin("once", "crash") // If the server streamed, this worker would take the crash for an empty report.
+		j.expect("once", "done", 2)
+		w.stop()
+		check(j)
+	})
+	t.Run("server", func(t *testing.T) {
+		t.Parallel()
+		j, sources := newJobs(t, c, false), t.TempDir()
+		packed := filepath.Join(sources, "sources.tar")
+		j.output(exec.Command("git", "-C", "../..", "archive", "--output", packed, process.FifthRelease+":python/src"))
+		j.output(exec.Command("tar", "-xf", packed, "-C", sources))
+		j.serve(sources, 2, withoutProxy)
+		check(j)
+	})
+}
+
+func TestServeReplacesAStuckProcessAndCutsNoOtherStep(t *testing.T) {
+	t.Parallel()
+	c := needBroker(t, embedded)
+	for processes := 1; processes <= 2; processes++ {
+		t.Run(fmt.Sprint(processes), func(t *testing.T) {
+			t.Parallel()
+			j := newJobs(t, c, true)
+			server := j.serve(currentPackage, processes, withoutProxy)
+			j.startReady()
+			j.begin("export", "long")
+			for i := range processes {
+				j.begin(fmt.Sprint("hang", i), "hang")
+			}
+			wait.Until(t, "each thread to be stuck", func() bool { return server.Count("1 of 1 places are stuck") >= processes })
+			time.Sleep(5 * time.Second) // A replacement that does not wait has cut the long step by now.
+			j.allow()
+			j.expect("export", "done", 1)
+			for i := range processes {
+				j.expect(fmt.Sprint("hang", i), "done", 20)
+			}
+		})
+	}
+}
+
+// jobs is the application of testdata/jobs.py.
+type jobs struct {
+	*app
+	newOptions bool
+	events     string // the folder
+	results    *reader.Reader
+}
+
+func newJobs(t *testing.T, c *cluster, newOptions bool) *jobs {
+	j := &jobs{app: newApp(t, c), newOptions: newOptions, events: t.TempDir()}
+	c.createTopic(t, j.topic("jobs"), 1)
+	c.createTopic(t, j.topic("results"), 1)
+	j.results = c.read(t, j.topic("results"))
+	return j
+}
+
+// serve starts the functions on the package in the folder sources, and generates the module.
+func (j *jobs) serve(sources string, processes int, route func(*testing.T, string) string) *child {
+	address := realkafka.FreeAddress(j.t)
+	_, port, _ := net.SplitHostPort(address)
+	server := startCommand(j.t, "functions", j.python(sources, "serve", "--port", port, "--processes", fmt.Sprint(processes), "--drain", "1s"))
+	server.awaitLine(j.t, "at http://")
+	module := j.output(j.python(currentPackage, "module", "--brokers", j.cluster.addr(), "--url", route(j.t, address)))
+	j.setModule(module, "---\nkind: statefun-kafka.v1/application\nspec: {partitions: 1}\n")
+	j.setSession(wait.Patience)
+	return server
+}
+
+func (j *jobs) python(sources, command string, flags ...string) *exec.Cmd {
+	interpreter, err := sdks.PythonTools(j.t.Context())
+	if err != nil {
+		j.t.Fatal(err)
+	}
+	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, "testdata/jobs.py"}, flags...)...)
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+j.topic(""), "STEPS_FOLDER="+j.events, fmt.Sprint("NEW_OPTIONS=", j.newOptions))
+	return cmd
+}
+
+func (j *jobs) output(cmd *exec.Cmd) string {
+	cmd.Stderr = j.t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		j.t.Fatalf("%s: %v", cmd, err)
+	}
+	return string(out)
+}
+
+// begin returns when the step of a new run has begun, or when the crashes of another run have ended it.
+func (j *jobs) begin(run, step string) {
+	j.cluster.send(j.t, &kgo.Record{Topic: j.topic("jobs"), Key: []byte(run), Value: []byte(step)})
+	wait.Until(j.t, "the step of "+run, func() bool { return j.count(run, "begin") > 0 || j.result(run) != "" })
+}
+
+// allow lets the long step end.
+func (j *jobs) allow() {
+	if err := os.WriteFile(filepath.Join(j.events, "allowed"), nil, 0o644); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j *jobs) count(run, event string) int {
+	text, _ := os.ReadFile(filepath.Join(j.events, run))
+	return strings.Count(string(text), event)
+}
+
+func (j *jobs) result(run string) (result string) {
+	for _, r := range j.results.Of(j.topic("results"), run) {
+		result += string(r.Value)
+	}
+	return result
+}
+
+func (j *jobs) expect(run, result string, mostStarts int) {
+	j.t.Helper()
+	wait.WithProgress(j.t, "the end of "+run, func() (int, bool) {
+		starts := j.count(run, "begin")
+		return starts, j.result(run) != "" || starts > mostStarts
+	})
+	if got, starts := j.result(run), j.count(run, "begin"); got != result || starts > mostStarts {
+		j.t.Fatalf("the run %s has the result %q after %d starts, want %q after %d at most", run, got, starts, result, mostStarts)
+	}
+}
