@@ -136,10 +136,26 @@ groups:
           summary: '{{ $labels.job }}: worker {{ $labels.instance }} keeps losing its partitions'
           description: 'Worker {{ $labels.instance }} of {{ $labels.job }} lost all its partitions {{ $value | humanize }} times in the last 30 minutes. Nothing is lost, but processing stops for seconds each time.'
           runbook_url: docs/operate/troubleshooting.md#partitions-are-not-running
+      # A step may take minutes to fail. Losses and refusals count only while they go on, because a deployment has some.
+      - alert: StatefunStepFails
+        expr: |
+          sum by (namespace, job, step) (increase(statefun_step_attempts_total{outcome="error"}[15m])) >= 3
+              unless sum by (namespace, job, step) (increase(statefun_step_attempts_total{outcome=~"succeeded|failed"}[15m])) > 0
+            or sum by (namespace, job, step) (increase(statefun_step_attempts_total{outcome=~"error|refused|lost|unreachable"}[3m])) > 0
+              unless sum by (namespace, job, step) (increase(statefun_step_attempts_total{outcome=~"succeeded|failed"}[3m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }}: {{ $labels.step }} only fails'
+          description: 'The attempts of {{ $labels.step }} in {{ $labels.job }} fail, are lost or are refused, and none has a result. Its runs wait or fail. The command status has the last error.'
+          runbook_url: docs/reference/workflows.md#steps-in-production
+      # A healthy step, or its queue, may be of any age.
       - alert: StatefunOtherClusterAway
         expr: |
           max by (namespace, job, ingress) (statefun_worker_ingress_waits) > 0
             or max by (namespace, job, target) (statefun_outbox_oldest_row_age_seconds) > 300
+              unless on (namespace, job, target) label_replace(statefun_step_attempts_total, "target", "$1", "step", "(.+)")
         for: 5m
         labels:
           severity: warning

@@ -128,6 +128,27 @@ tests:
         exp_samples:
           - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/again"}', value: 1}
           - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/stopped"}', value: 1}
+  - name: steps only fail, or are long and healthy
+    interval: 1m
+    input_series:
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.broken", outcome="error"}', values: '0+5x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.broken", outcome="succeeded"}', values: '9x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.slow", outcome="error"}', values: '0x48 4x12'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.missing", outcome="refused"}', values: '0+9x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.flaky", outcome="error"}', values: '0+5x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.flaky", outcome="succeeded"}', values: '0+5x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.declined", outcome="failed"}', values: '0+5x60'}
+      - {series: 'statefun_step_attempts_total{job="shop", step="shop/step.long", outcome="lost"}', values: '0x50 60x10'}
+      - {series: 'statefun_outbox_oldest_row_age_seconds{job="shop", target="shop/step.long"}', values: '0+60x60'}
+      - {series: 'statefun_outbox_oldest_row_age_seconds{job="shop", target="shop/step.removed"}', values: '0+60x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname, step, target) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="StatefunStepFails", step="shop/step.broken"}', value: 1}
+          - {labels: '{alertname="StatefunStepFails", step="shop/step.slow"}', value: 1}
+          - {labels: '{alertname="StatefunStepFails", step="shop/step.missing"}', value: 1}
+          - {labels: '{alertname="StatefunOtherClusterAway", target="shop/step.removed"}', value: 1}
   - name: runs of workflows fail, also the first one that ends
     interval: 1m
     input_series:
