@@ -118,7 +118,8 @@ func (w *runningWorker) awaitEgress(d *drain, name string) {
 }
 
 func (d *drain) egressDrained(name string) {
-	if d.egresses[name]--; d.egresses[name] <= 0 {
+	d.egresses[name]--
+	if d.egresses[name] <= 0 {
 		delete(d.egresses, name)
 	}
 }
