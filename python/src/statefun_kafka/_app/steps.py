@@ -175,6 +175,9 @@ class Declaration:
         self.egress = f"{self.namespace}/step.{self.name}"
         self.head = function_head(self.egress)
         self.signature = inspect.signature(self.code)
+        # Most calls give each argument by position. They do without the binding of inspect, which is slow.
+        parameters = self.signature.parameters
+        self._positions = len(parameters) if all(each.kind < each.VAR_POSITIONAL for each in parameters.values()) else None
 
     @cached_property
     def codecs(self) -> dict[str, Keeper]:
@@ -213,7 +216,8 @@ class Declaration:
         """The JSON of the arguments, by the names of their parameters."""
         written: dict[str, Any] = {_BY_KEYWORD: list(kwargs)} if kwargs else {}
         try:
-            given = self.signature.bind(*args, **kwargs).arguments
+            plain = not kwargs and len(args) == self._positions
+            given = dict(zip(self.signature.parameters, args, strict=True)) if plain else self.signature.bind(*args, **kwargs).arguments
         except TypeError as error:
             raise TypeError(f"the step {self.name} cannot be run: {error}") from None
         for name, value in given.items():
@@ -259,7 +263,7 @@ class Declaration:
 
     def read_call(self, data: msgspec.Raw, fake: Callable[..., Any] | None) -> Callable[[], Any]:
         """The function, or its fake, with the arguments of a request. Misdirected says that they are for another version of the step."""
-        given, bound = _read_members(data), self.signature.bind_partial()
+        given, values = _read_members(data), {}
         keywords = _read_names(given.pop(_BY_KEYWORD, b"[]"))
         # A dict may have keys that no version declares. They must not hold up its step, so keys count only while the versions differ.
         strict = Strict.FIELDS if bytes(given.pop(_STRICT, self._keys_checksum)) == self._keys_checksum else Strict.KEYS
@@ -267,9 +271,13 @@ class Declaration:
             if name not in self.signature.parameters:
                 raise Misdirected(f"the step {self.name} has no parameter {short(name)} here")
             try:
-                bound.arguments[name] = self.codecs[name].read(bytes(value), strict)
+                values[name] = self.codecs[name].read(bytes(value), strict)
             except Unfit as fault:
                 raise Misdirected(f"the step {self.name} cannot read its arguments here: {fault.within(name)}") from None
+        if not keywords and len(values) == self._positions:
+            return partial(self.code if fake is None else fake, *[values[name] for name in self.signature.parameters])
+        bound = self.signature.bind_partial()
+        bound.arguments.update(values)
         bound.apply_defaults()
         if missing := self.signature.parameters.keys() - bound.arguments.keys():
             raise Misdirected(f"the step {self.name} needs the argument {min(missing)} here")
