@@ -25,6 +25,7 @@ const currentSDK = "../../python/src"
 // kiosk is the application of testdata/kiosk.py, with a generated module.
 type kiosk struct {
 	*app
+	file      string
 	functions *functionServers
 	web       string
 	receipts  *reader.Reader
@@ -37,7 +38,9 @@ func newKiosk(t *testing.T) *kiosk {
 	for _, topic := range []string{"items", "payments", "receipts"} {
 		c.createTopic(t, a.topic(topic), 2)
 	}
-	return &kiosk{app: a, functions: newFunctionServers(t, nil), web: realkafka.FreeAddress(t), receipts: c.read(t, a.topic("receipts"))}
+	return &kiosk{
+		app: a, file: "testdata/kiosk.py", functions: newFunctionServers(t, nil), web: realkafka.FreeAddress(t), receipts: c.read(t, a.topic("receipts")),
+	}
 }
 
 // releasedSDK unpacks the last Python package that sends no wiring.
@@ -57,7 +60,7 @@ func (s *kiosk) python(sdk string, env []string, command string, flags ...string
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, "testdata/kiosk.py"}, flags...)...)
+	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, s.file}, flags...)...)
 	cmd.Env = append(append(os.Environ(), "PYTHONPATH="+sdk, "APPLICATION="+s.id), env...)
 	return cmd
 }

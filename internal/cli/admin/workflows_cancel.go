@@ -159,6 +159,8 @@ func (c *cancellation) check(run *workflow.Run, address *control.Address) error 
 		return &cli.Failure{Title: "No such run", Detail: "the run of " + c.word() + " has not begun; only signals wait for it", ExitCode: cli.ExitNotFound}
 	case run.Journal == nil:
 		detail = fmt.Sprintf("the run of %s has ended already, as %s", c.word(), run.Outcome().State)
+	case waitsForNewerCode(address.Failure): // The Cancel waits too, and the newer code undoes the steps.
+		return nil
 	case !c.force && isMisfit(address.Failure): // The Cancel would fail too, and stand in the way of one with force.
 		detail = fmt.Sprintf("no version of the code fits the run of %s, so it cannot undo its steps: deploy the code that began it, or give --force", c.word())
 	default:
@@ -168,6 +170,10 @@ func (c *cancellation) check(run *workflow.Run, address *control.Address) error 
 }
 
 func isMisfit(f *control.Failure) bool { return f != nil && f.Status == misfitStatus }
+
+func waitsForNewerCode(f *control.Failure) bool {
+	return isMisfit(f) && workflow.WaitsForNewerCode(f.Error)
+}
 
 // watch looks at the run until it has ended or the time is up, and fills in the result. It returns why the last look has failed, if it has.
 func (c *cancellation) watch(ctx context.Context, before *workflow.Run, result *cancelResult) (unseen error) {
@@ -280,6 +286,8 @@ func (c *cancellation) advise(r *cancelResult) (text string) {
 		text += "\nThe Cancel waits behind " + cli.Count(r.Ahead, "message") + "."
 	}
 	switch {
+	case waitsForNewerCode(r.Failure) && !c.force:
+		return text + "\nThe run is cancelled when a server with the newer code answers. To follow it: " + c.nextCommand("workflows", "show", address)
 	case isMisfit(r.Failure) && !c.force:
 		return text + "\nDeploy the code that began this run. To end the run without undoing it: " + c.nextCommand("workflows", "cancel", address, "--force")
 	case isMisfit(r.Failure) && r.Ahead > 0:

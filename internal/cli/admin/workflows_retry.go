@@ -205,7 +205,9 @@ func (r *retrying) sendTo(ctx context.Context, run *retriedRun) {
 	}
 	if done, err := r.api.Change(ctx, run.send, client.How{DryRun: r.change.dryRun}); err != nil {
 		run.fail(err)
-	} else if !r.change.dryRun {
+	} else if r.change.dryRun {
+		run.Detail += "; a dry run does not check the code, so the function may still refuse the retry"
+	} else {
 		run.State, run.Transaction = retrySent, done.Transaction
 	}
 }

@@ -40,7 +40,7 @@ func TestRetryRefusesWhatTheRunWouldRefuse(t *testing.T) {
 		app.Run(clitest.ExitUsage, "workflows", "retry", "shop/cart/unwanted", "--force", "--new-key", "--yes") // It has no step.
 		app.Run(clitest.ExitOK, "workflows", "retry", "shop/cart/undone", "--force", "--dry-run")
 		out, _ := app.Run(clitest.ExitPartial, "workflows", "retry", "shop/cart/good", "shop/cart/undone", "shop/cart/good-too", "--dry-run")
-		clitest.HasInOrder(t, out, "shop/cart/good and 1 other run", "leave out 1 run", "shop/cart/undone: not retried")
+		clitest.HasInOrder(t, out, "shop/cart/good and 1 other run", "leave out 1 run", "does not check the code", "shop/cart/undone: not retried")
 		if made := app.Changes(); len(made) > 0 {
 			t.Errorf("changed are %+v", made)
 		}

@@ -106,6 +106,17 @@ func TestCancelSaysOnlyWhatItHasSeen(t *testing.T) {
 	}
 }
 
+func TestACancelWaitsWithARunThatWaitsForNewerCode(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		hasRun(app, "a", reserved, "receive Approve")
+		app.SendText("a", "approve")
+		app.FailWith(clitest.Cart("a"), 409, "status 409: the run waits for newer code: it has reached version=2")
+		out, _ := app.Run(clitest.ExitPartial, "workflows", "cancel", "shop/cart/a", "--yes", "--timeout", "1s")
+		clitest.HasInOrder(t, out, "is committed", "version=2", "is cancelled when a server with the newer code answers")
+	})
+}
+
 func TestCancelSaysHowToGetPastTheMessagesOfAMisfit(t *testing.T) {
 	virtual.Test(t, testCancelSaysHowToGetPastTheMessagesOfAMisfit)
 }

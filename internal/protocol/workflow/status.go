@@ -39,3 +39,9 @@ func StatusOfEnd(value []byte) ([]byte, error) {
 		Reason string          `json:"reason,omitempty"`
 	}{ended.State, since, ended.Shown, reason})
 }
+
+// WaitsForNewerCode reports whether the error of a call says that the server is older than the run:
+// its workflow has a lower version=, or its SDK does not know the format of the journal.
+func WaitsForNewerCode(failure string) bool {
+	return strings.Contains(failure, "the run waits for newer code") || strings.Contains(failure, "upgrade the package statefun-kafka")
+}
