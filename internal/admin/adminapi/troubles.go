@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -218,6 +219,9 @@ func functionTroubles(fn *control.Function) (list []Trouble) {
 		}
 		if fn.LastFailure != nil {
 			failing.Why = fn.LastFailure.Error
+		}
+		if workflow.WaitsForNewerCode(failing.Why) {
+			failing.Advice = "A run waits for newer code: finish the deployment. To roll back, deploy the old code with a higher version= and the newer SDK"
 		}
 		list = append(list, failing)
 	}

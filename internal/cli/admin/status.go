@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -107,7 +108,11 @@ func (s *session) printSchedules(schedules []control.Schedule) error {
 func (s *session) nextStep(t *adminapi.Trouble) string {
 	switch t.Kind {
 	case adminapi.TroubleFailing:
-		return s.nextCommand("addresses", "--function", t.Function, "--status", "failing")
+		list := s.nextCommand("addresses", "--function", t.Function, "--status", "failing")
+		if workflow.WaitsForNewerCode(t.Why) {
+			return t.Advice + ". To list the runs: " + list
+		}
+		return list
 	case adminapi.TroubleServiceDown, adminapi.TroubleServicePaused, adminapi.TroubleRequestsWait:
 		return t.Advice + ". To list the requests: " + s.nextCommand("requests", "--egress", t.Egress)
 	case adminapi.TroubleFunctionPaused:

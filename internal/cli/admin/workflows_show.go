@@ -31,6 +31,7 @@ type runDetails struct {
 	ID          string            `json:"id"`
 	State       string            `json:"state"` // not-started, running, undoing, done, failed or cancelled
 	Version     string            `json:"version,omitempty"`
+	MinVersion  int64             `json:"minVersion,omitempty"` // the lowest version= that may take the run
 	Began       time.Time         `json:"began,omitzero"`
 	Start       *workflow.Message `json:"start,omitempty"`
 	Waits       []string          `json:"waits,omitempty"`
@@ -148,6 +149,7 @@ func detailsOf(run *workflow.Run, address *control.Address) *runDetails {
 	d.EarlyCancel, d.Cancel = run.CancelWaits(), run.CancelNote()
 	if j := run.Current(); j != nil {
 		d.Began, d.Start, d.Retries, d.Version, d.LastStep = workflow.Time(j.Began), j.Start, j.Epoch, j.End.Version, j.End.Step
+		d.MinVersion = j.Version
 	}
 	if earlier := run.Earlier(); earlier != nil {
 		d.Earlier = earlier.State
@@ -188,7 +190,8 @@ func (s *session) printRun(at protocol.Address, d *runDetails) error {
 		failure = cli.FailureCause(d.Failure.Error)
 	}
 	for _, fact := range [][2]string{
-		{"version", d.Version}, {"began", dateAndAge(d.Began)}, {"start", d.Start.Text()}, {"waits for", strings.Join(d.Waits, ", ")},
+		{"version", d.Version}, {"needs version", cli.BlankIfZero(int(d.MinVersion))},
+		{"began", dateAndAge(d.Began)}, {"start", d.Start.Text()}, {"waits for", strings.Join(d.Waits, ", ")},
 		{"since", dateAndAge(d.Since)}, {"shows", string(d.Shown)}, {"ended", dateAndAge(d.Ended)}, {"result", d.Result.Text()},
 		{"ended at step", d.LastStep}, {"retries", cli.BlankIfZero(d.Retries)}, {"earlier run", earlier}, {"Cancel", d.Cancel},
 		{"unread signals", cli.BlankIfZero(d.Signals)}, {"queued starts", cli.BlankIfZero(d.Starts)},

@@ -106,6 +106,15 @@ func TestCancelSaysOnlyWhatItHasSeen(t *testing.T) {
 	}
 }
 
+func TestShowNamesTheVersionThatARunNeeds(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.SetState(clitest.Cart("a"), "journal", workflow.JournalType, []byte(`{"format":3,"run":"r","steps":[{"name":"run charge"}],"rules":2,"version":7}`))
+		out, _ := app.Run(clitest.ExitOK, "workflows", "show", "shop/cart/a")
+		clitest.HasInOrder(t, out, "needs version:  7", "run charge")
+	})
+}
+
 func TestACancelWaitsWithARunThatWaitsForNewerCode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		app := clitest.ServeApplication(t, access.Config{})
@@ -114,6 +123,8 @@ func TestACancelWaitsWithARunThatWaitsForNewerCode(t *testing.T) {
 		app.FailWith(clitest.Cart("a"), 409, "status 409: the run waits for newer code: it has reached version=2")
 		out, _ := app.Run(clitest.ExitPartial, "workflows", "cancel", "shop/cart/a", "--yes", "--timeout", "1s")
 		clitest.HasInOrder(t, out, "is committed", "version=2", "is cancelled when a server with the newer code answers")
+		out, _ = app.Run(clitest.ExitOK, "status")
+		clitest.Has(t, out, "A run waits for newer code: finish the deployment")
 	})
 }
 

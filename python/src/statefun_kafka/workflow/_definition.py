@@ -30,6 +30,10 @@ ADVICE = (
 )
 
 
+class _NewerRun(Misfit):
+    is_expected = True
+
+
 def no_version(causes: list[str]) -> Misfit:
     return Misfit(f"{_NO_VERSION}{'; '.join(dict.fromkeys(causes))}. {ADVICE}")
 
@@ -171,7 +175,7 @@ class Definition(Bound):
     def refuse_newer(self, journal: Journal) -> None:
         """A run never goes back to older code. internal/protocol/workflow knows the first words of this error."""
         if journal.version > self.version:
-            raise Misfit(
+            raise _NewerRun(
                 f"the run waits for newer code: it has reached version={journal.version}, and this code has version={self.version}. "
                 f"Finish the deployment. To roll back, deploy the old code with version={journal.version + 1} and the newer in earlier=[…]"
             )
