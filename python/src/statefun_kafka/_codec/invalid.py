@@ -28,7 +28,7 @@ class Conflict(Exception):
     With 500, a few such addresses would open the circuit for all others, and with 422 their messages would become dead letters.
     """
 
-    is_expected = False  # in each rolling deployment, so the log has a warning and no error
+    _is_expected = False  # in each rolling deployment, so the log has a warning and no error
 
 
 class WrongValue(ValueError):

@@ -123,7 +123,7 @@ def _failed(error: BaseException, body: bytes) -> Outcome:
     function, id, _, _ = read_call(body)
     if isinstance(cause, Conflict):
         if is_new_failure(read_address(function)[0], text):
-            say = log.warning if cause.is_expected else log.error
+            say = log.warning if cause._is_expected else log.error
             say("%s cannot go on for %r (repeats are hidden for up to a minute): %s", read_address(function)[0], id, text)
         return 409, text.encode(errors="replace"), 0
     name, text = read_address(function)[0], f"{type(cause).__name__}: {text}"

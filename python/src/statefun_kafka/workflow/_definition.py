@@ -31,7 +31,7 @@ ADVICE = (
 
 
 class _NewerRun(Misfit):
-    is_expected = True
+    _is_expected = True
 
 
 def no_version(causes: list[str]) -> Misfit:
