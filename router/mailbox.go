@@ -2,6 +2,7 @@ package router
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,8 +15,25 @@ import (
 //	key    the target's id, so that its partition is the one Kafka's default partitioner gives it
 //	value  the stored envelope
 //	header "delayed", without a value, if it is a delayed message whose time has come. Older workers ignore it
+//	header "t", last, with the message's time in 8 bytes, unless the record's timestamp will do. Likewise
 
-const delayedHeader = "delayed"
+const (
+	delayedHeader = "delayed"
+	timeHeader    = "t"
+)
+
+// timeHeaderOf returns the header for a time in milliseconds.
+func timeHeaderOf(millis int64) kgo.RecordHeader {
+	return kgo.RecordHeader{Key: timeHeader, Value: binary.BigEndian.AppendUint64(nil, uint64(millis))}
+}
+
+// TimeOf returns the time of the message in a record of the mailbox.
+func TimeOf(r *kgo.Record) int64 {
+	if n := len(r.Headers) - 1; n >= 0 && r.Headers[n].Key == timeHeader && len(r.Headers[n].Value) == 8 {
+		return int64(binary.BigEndian.Uint64(r.Headers[n].Value))
+	}
+	return max(r.Timestamp.UnixMilli(), 0)
+}
 
 // IsDelayed reports whether a record of the mailbox has a delayed message. After a take-over, its receiver reads the mailbox and the ingress topics in any
 // order, and has to keep the message behind the earlier records itself.

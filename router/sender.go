@@ -61,6 +61,10 @@ type Sender struct {
 	receivers map[int32]*receiver
 	switches  uint64 // that have begun
 	stopping  bool
+
+	// The records of a backlog come in runs with one time, which share their headers.
+	lastTime    int64
+	lastHeaders []kgo.RecordHeader
 }
 
 // receiver is a partition that runs on this worker, and how messages of its other partitions travel there.
@@ -82,6 +86,7 @@ type sent struct {
 	from int32
 	protocol.Envelope
 	delayed bool
+	late    bool // its time lies noticeably in the past
 }
 
 type way uint8
@@ -130,6 +135,7 @@ func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (by
 
 func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 	to := Partition(e.Target.ID, s.Partitions)
+	e.late = e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
 	switch {
 	case r != nil && (to == e.from || r.way == direct):
@@ -146,8 +152,14 @@ func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 func (s *Sender) write(to int32, e sent) {
 	r := &kgo.Record{Topic: s.Topic, Partition: to}
 	r.Key, r.Value = Encode(e.Envelope)
+	if e.late {
+		if e.Time != s.lastTime {
+			s.lastTime, s.lastHeaders = e.Time, []kgo.RecordHeader{timeHeaderOf(e.Time)}
+		}
+		r.Headers = s.lastHeaders
+	}
 	if e.delayed {
-		r.Headers = []kgo.RecordHeader{{Key: delayedHeader}}
+		r.Headers = append([]kgo.RecordHeader{{Key: delayedHeader}}, r.Headers...)
 	}
 	s.Collect(e.from, r)
 	s.Written.Inc()
@@ -211,6 +223,16 @@ func (s *Sender) Cut(now time.Time) (begun Switches) {
 func (s *Sender) Holds(now time.Time) bool {
 	for _, r := range s.receivers {
 		if len(r.held) > 0 && now.Sub(r.since) < HoldFor {
+			return true
+		}
+	}
+	return false
+}
+
+// InTransit reports whether messages are held, which are neither in a task nor in a transaction.
+func (s *Sender) InTransit() bool {
+	for _, r := range s.receivers {
+		if len(r.held) > 0 {
 			return true
 		}
 	}

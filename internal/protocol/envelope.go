@@ -13,6 +13,9 @@ import (
 type Envelope struct {
 	Target     Address
 	Invocation []byte
+	// Time is when the message would have come without a backlog, in milliseconds since 1970. With 0
+	// that is when it arrives. The stored form does not have it.
+	Time int64
 }
 
 // envelopeVersion is the first byte of every stored envelope.

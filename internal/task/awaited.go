@@ -1,6 +1,11 @@
 package task
 
-import "github.com/statefun-kafka/statefun-kafka/internal/protocol"
+import (
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
 
 // Awaited counts down the messages that tasks had at one moment, while new ones go on arriving.
 //
@@ -23,11 +28,14 @@ func NewAwaited() *Awaited {
 	}
 }
 
-// Add awaits the messages that a task has now. No earlier message of the task may be awaited. Add visits all addresses.
-func (a *Awaited) Add(t *Task) {
-	t.awaited = a
+// Add awaits the messages that a task has now for some functions, or with nil for all. No earlier
+// message of the task may be awaited. Add visits all addresses of those functions.
+func (a *Awaited) Add(t *Task, functions []protocol.TypeName) {
+	if !slices.Contains(t.awaited, a) {
+		t.awaited = append(t.awaited, a)
+	}
 	for fn, f := range t.functions {
-		if a.silent[fn] {
+		if a.silent[fn] || functions != nil && !slices.Contains(functions, fn) {
 			continue
 		}
 		for _, q := range f.queues {
@@ -37,6 +45,34 @@ func (a *Awaited) Add(t *Task) {
 			}
 		}
 	}
+}
+
+// A call is overdue after overdueCall and twice the time that the last calls of its function have
+// taken, or after overdueFirstCall if the function has not answered yet.
+const (
+	overdueCall      = time.Second
+	overdueFirstCall = 5 * time.Second
+)
+
+// inTrouble reports whether an address fails, is paused, or has a call that is overdue.
+func (q *Queue) inTrouble(now time.Time) bool {
+	patience := overdueCall + 2*q.longest
+	if q.took == 0 {
+		patience = overdueFirstCall
+	}
+	return q.attempts > 0 || q.paused || q.flight != nil && now.Sub(q.flight.Started) > patience
+}
+
+// LeaveOutTroubled ends the wait if only addresses in trouble are left, whose functions are not down
+// as a whole.
+func (a *Awaited) LeaveOutTroubled(now time.Time, down func(protocol.TypeName) bool) {
+	for q := range a.left {
+		if !q.inTrouble(now) || down(q.Type) {
+			return
+		}
+	}
+	clear(a.left)
+	a.messages = 0
 }
 
 // Left returns how many messages are awaited.

@@ -74,11 +74,12 @@ func (t *Task) delay(c *Call, d *Delayed, now time.Time) error {
 	if err := t.takeToken(c.Target.ID, d.Token); err != nil {
 		return err
 	}
-	t.addDelayed(due.UnixMilli(), state.Timer{Sender: c.Target.ID, Token: d.Token, Envelope: d.Envelope})
+	ref := t.addDelayed(due.UnixMilli(), state.Timer{Sender: c.Target.ID, Token: d.Token, Envelope: d.Envelope})
+	t.noteTick(c, ref, now.UnixMilli())
 	return nil
 }
 
-func (t *Task) addDelayed(fireAt int64, timer state.Timer) {
+func (t *Task) addDelayed(fireAt int64, timer state.Timer) delayRef {
 	ref := delayRef{fireAt: fireAt, seq: t.nextSeq()}
 	t.put(ref.key(), state.AppendTimer(nil, timer))
 	if timer.Token != "" {
@@ -88,6 +89,7 @@ func (t *Task) addDelayed(fireAt int64, timer state.Timer) {
 		heap.Push(&t.delays.near, ref)
 		t.delays.shorten(t.limits.delays)
 	}
+	return ref
 }
 
 // shorten lets go of the far half of the near ones once there are too many; their rows stay.
@@ -121,6 +123,7 @@ func (t *Task) cancel(id, token string) error {
 	if live {
 		t.put(state.TokenKey(id, token), nil)
 		t.put(ref.key(), nil)
+		delete(t.ticks, ref.seq)
 	}
 	return err
 }
@@ -215,6 +218,8 @@ func (f *firing) takeDue() error {
 }
 
 func (f *firing) fire(m *delayedMessage) error {
+	m.message.Time = max(m.ref.fireAt, UnknownTime)
+	delete(f.ticks, m.ref.seq)
 	f.fired = append(f.fired, m.message.Fired(m.ref.fireAt, f.now))
 	f.put(m.ref.key(), nil)
 	if m.Token == "" {
@@ -256,13 +261,13 @@ func (t *Task) Upcoming(byMillis int64) (fn protocol.TypeName, is bool, err erro
 	return fn, false, nil
 }
 
-// wasDelayed is the number of a message that was delayed. It came with no record, whose number would stand
-// there.
-const wasDelayed = math.MaxUint64
+// wasDelayed is a bit in the number of a message that was delayed, whose other bits are its date. It
+// came with no record, whose number would stand there.
+const wasDelayed = 1 << 63
 
 // Hasten marks the newest message of an address, which Deliver has just taken in, as a delayed message whose time has come. It
 // returns the queue when that waits for its turn already, with other messages: then it should come sooner.
-func (t *Task) Hasten(a protocol.Address) *Queue {
+func (t *Task) Hasten(a protocol.Address, dateMillis int64) *Queue {
 	q := t.find(a)
 	if q == nil || q.memory() == 0 {
 		return nil
@@ -272,14 +277,16 @@ func (t *Task) Hasten(a protocol.Address) *Queue {
 	if m.source != nil {
 		return nil
 	}
-	m.number = wasDelayed
+	m.number = wasDelayed | uint64(dateMillis)
 	if q.turn == noTurn || q.Waiting() == 1 || last > 0 && q.at(last-1).wasDelayed() {
 		return nil
 	}
 	return q
 }
 
-func (m *message) wasDelayed() bool { return m.source == nil && m.number == wasDelayed }
+func (m *message) wasDelayed() bool { return m.source == nil && m.number >= wasDelayed }
+
+func (m *message) date() int64 { return int64(m.number - wasDelayed) }
 
 // CarriesDelayed reports whether a call that is still in flight carries a delayed message whose time had come.
 func (c *Call) CarriesDelayed() bool {

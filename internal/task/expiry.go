@@ -3,6 +3,7 @@ package task
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +56,50 @@ func (k *known) expire(now time.Time) error {
 	k.present = now.Before(e.At)
 	k.expired = !k.present
 	return nil
+}
+
+// endAtExpiry ends a batch before the first message at whose time a state has expired. The loop
+// reads the store for that only if the messages differ in their times.
+func (c *Call) endAtExpiry(k *known) {
+	if !c.gated || k.spec.Mode == protocol.ExpireNone || c.latest-c.first <= Precision {
+		return
+	}
+	if !k.expiryKnown {
+		row, err := c.Task.Store.Get(c.expiryKeyOf(k))
+		k.expiryRow, k.expiryKnown = row, err == nil // Complete tries again, and reports an error
+	}
+	if k.expiryRow == nil {
+		return
+	}
+	e, err := state.ParseExpiry(k.expiryRow)
+	if at := e.At.UnixMilli(); err == nil && c.first < at && at <= c.latest {
+		c.keep(slices.IndexFunc(c.Queue.head, func(m message) bool { return m.time >= at }))
+	}
+}
+
+// NextExpiry returns when a state may expire next. Until the sweep has deleted the state, that time
+// lies in the past.
+func (t *Task) NextExpiry() (millis int64, is bool) {
+	return t.expiry.earliest, t.expiry.seen && t.expiry.earliest != math.MaxInt64
+}
+
+// Expiring visits the functions that are known to have state that expires.
+func (t *Task) Expiring(visit func(protocol.TypeName)) {
+	for fn, stamped := range t.expiry.functions {
+		if stamped && fn.Namespace != protocol.HTTPNamespace {
+			visit(fn)
+		}
+	}
+}
+
+// mayNeed reports whether a message may still come to a call whose time is before a state's expiry.
+func (t *Task) mayNeed(a protocol.Address, expiry time.Time) bool {
+	if t.gate == nil {
+		return false
+	}
+	t.expiry.note(a.Type, true)
+	q := t.find(a)
+	return expiry.UnixMilli() > t.settled[t.gate.Lane(a.Type)] || q != nil && q.unfinished() > 0
 }
 
 // sweeper remembers where the search for expired state goes on. The sweep only gives its space back: expire has kept it from all
@@ -200,6 +245,11 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 	}
 	if IsWebRequest(&address) {
 		t.sweepWeb(address, key)
+		return nil
+	}
+	if t.mayNeed(address, e.At) {
+		t.expiry.kept++
+		t.expiry.expect(e.At)
 		return nil
 	}
 	spec := t.Registry.expiresAs(address.Type, name)

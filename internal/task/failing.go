@@ -163,8 +163,8 @@ func (c *Call) Rest() {
 func (c *Call) SetAside() {
 	c.Rest()
 	c.Task.Hold(c.Queue)
-	if c.Task.awaited != nil {
-		c.Task.awaited.failed(c.Queue)
+	for _, a := range c.Task.awaited {
+		a.failed(c.Queue)
 	}
 }
 

@@ -81,7 +81,7 @@ func (f *firing) holdBack(m *delayedMessage) bool {
 		return false
 	}
 	lane := f.gate.Lane(m.message.Target.Type)
-	l, passes := f.heldIn(lane), f.gate.Horizon(lane, f.Partition, f.now).passes(m.ref)
+	l, passes := f.heldIn(lane), f.passes(f.gate.Horizon(lane, f.Partition, f.now), m.ref)
 	if l == nil && passes {
 		return false
 	}
@@ -161,15 +161,15 @@ func (f *firing) belongsToPass(l *heldLane, ref delayRef, row []byte) (bool, err
 	if err != nil || f.gate.Lane(m.message.Target.Type) != l.lane {
 		return false, err
 	}
-	if !l.upTo.passes(ref) {
+	if !f.passes(l.upTo, ref) {
 		l.first = firstOf(l.first, ref)
 		l.skipped++
 	}
-	return l.upTo.passes(ref), nil
+	return f.passes(l.upTo, ref), nil
 }
 
-// ForgetLanes lets the waiting messages become due anew. It must be called when the numbers of the lanes change, or the gate goes.
-func (t *Task) ForgetLanes() error {
+// forgetLanes lets the waiting messages become due anew. It must be called when the numbers of the lanes change, or the gate goes.
+func (t *Task) forgetLanes() error {
 	if len(t.held) == 0 {
 		return nil
 	}

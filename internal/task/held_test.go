@@ -81,7 +81,7 @@ func TestHeldMessagesFireOnceAndInOrderWhenTheirHorizonHasCome(t *testing.T) {
 			"send": m.send, "send two": func(t *rapid.T) { m.send(t); m.send(t) }, "fire": m.fire, "drain": m.drain,
 			"tick":  func(*rapid.T) { m.now = m.now.Add(time.Millisecond) },
 			"look":  func(*rapid.T) { m.moments = slices.Insert(m.moments, 0, Horizon{m.millis(), m.task.Seq()}) },
-			"reset": func(*rapid.T) { check(m.task.ForgetLanes()) },
+			"reset": func(*rapid.T) { check(m.task.forgetLanes()) },
 			"prove": func(t *rapid.T) {
 				h, to := &m.gate[rapid.IntRange(0, 1).Draw(t, "lane")], rapid.SampledFrom(m.moments).Draw(t, "moment")
 				*h = Horizon{max(h.Millis, to.Millis), max(h.Seq, to.Seq)}

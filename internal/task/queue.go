@@ -13,6 +13,7 @@ type message struct {
 	number     uint64  // of its record in source
 	seq        uint64  // of its pending row, 0: none
 	arrived    int64   // in this worker, in milliseconds; of a pending row: since
+	time       int64   // see time.go
 	origin     *Origin // of a message that has left its source; nil: it was no ingress record, or an older version took it in
 }
 
@@ -26,7 +27,7 @@ func (m *message) since() int64 {
 	if m.source == nil {
 		return m.arrived
 	}
-	return m.arrived - int64(m.source.entries[m.number-m.source.base].waited)
+	return m.arrived - int64(m.source.entry(m.number).waited)
 }
 
 // place is where the ingress record lies that the message was, nil if it was none or that is not known any more.

@@ -177,7 +177,7 @@ func (t *Task) rowsUpTo(q *Queue, n int) {
 		m.seq, m.origin, m.arrived = t.nextSeq(), m.place(), m.since()
 		t.countRow(q, m, 1)
 		target := q.Address()
-		t.put(pendingKey(target, m.seq), pendingRow(target, m.invocation, m.origin, m.arrived))
+		t.put(pendingKey(target, m.seq), pendingRow(target, m.invocation, m.origin, t.storedTime(m)))
 		if m.source == nil {
 			continue
 		}

@@ -253,7 +253,7 @@ func TestASecondTurnLeavesTheNextQueueAlone(t *testing.T) {
 	w, to := newWorld(), address("f/a")
 	w.task.Deliver(newMessage(to, nil, "1"), w.millis())
 	w.task.Deliver(newMessage(to, nil, "delayed"), w.millis())
-	first := w.task.Hasten(to)
+	first := w.task.Hasten(to, 1)
 	if err := must(w.task.Take(new(Call), first, 10, 1000, w.now)).Apply(&Effects{}, w.now); err != nil {
 		t.Fatal(err)
 	}

@@ -249,6 +249,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 		w.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 	since := c.Since()
+	w.gate.Answered(&c.Call.Call, &c.Effects)
 	w.accepted(&c.Call.Call)
 	if err := c.Apply(&c.Effects, w.now); err != nil {
 		w.shutdown.fail(err)

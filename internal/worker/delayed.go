@@ -4,9 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -19,41 +17,14 @@ const (
 	resumedAtOnce = 2000
 )
 
-func newTimerMetrics(f factory) horizon.Metrics {
-	return horizon.Metrics{
-		Waiting: f.gauge("statefun_timers_waiting_seconds", "How long delayed messages that are due have waited for earlier records; 0 if none waits."),
-		Ignored: f.gauge("statefun_timers_ignored_partitions", "Partitions for whose records delayed messages no longer wait, after timersWait."),
-	}
-}
-
 func (w *runningWorker) newGate() *horizon.Gate {
 	return horizon.New(horizon.Config{
-		Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions, Log: w.log, Dispatch: w.dispatcher.Hurry, Throttled: w.readers.Throttled, Look: w.look,
-		Direct: w.messages.Direct, Preview: w.readers.PreviewMailboxes, Metrics: w.metrics.timers,
+		Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions, Log: w.log, Dispatch: w.dispatcher.Hurry, Readers: w.readers,
+		Look: w.look, LookAtTables: w.lookAtTables, Sender: w.messages, Metrics: w.metrics.timers,
 	})
 }
 
-// resetGate must follow each change of the running partitions, of their tasks and of the module's topics.
-func (w *runningWorker) resetGate() {
-	m := w.module.get()
-	var topics []horizon.Topic
-	for i := range m.Ingresses {
-		in := &m.Ingresses[i]
-		for j := range in.Topics {
-			t := &in.Topics[j]
-			topics = append(topics, horizon.Topic{Name: in.SourceName(t.Topic), Feeds: reading.Targets(in, t), Table: t.First})
-		}
-	}
-	var tasks []*task.Task
-	for p := range w.partitions.running() {
-		tasks = append(tasks, p.task)
-	}
-	if err := w.gate.Reset(&m.Application, topics, tasks, w.now); err != nil {
-		w.shutdown.fail(err)
-	}
-}
-
-// look asks Kafka in the background for what the gate or the tables need to know.
+// look asks Kafka in the background for what the gate needs to know.
 func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
 	gone := func(name string) bool { return w.discoveries.GoneTopics.Gone(name) != nil }
 	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), gone) // no record of them will come
@@ -120,7 +91,7 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 			continue // the message went through the mailbox topic
 		}
 		if to := w.partitions[router.Partition(e.Target.ID, w.plan.Partitions)]; to.task != nil {
-			if m := to.task.Hasten(e.Target); m != nil {
+			if m := to.task.Hasten(e.Target, e.Time); m != nil {
 				w.dispatcher.Hurry(m)
 			}
 		}

@@ -82,7 +82,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 			Advice: "Correct the log-in, or start its token server; its calls and requests wait, and the worker tries again by itself",
 		})
 	}
-	list = slices.Concat(list, w.revokedLogins(), w.recorder.Hindrances(w.self.Name), w.calls.Hindrances(), w.httpEgresses.runs.hindrances(w.now), w.tables.Hindrances())
+	list = slices.Concat(list, w.revokedLogins(), w.recorder.Hindrances(w.self.Name), w.calls.Hindrances(), w.httpEgresses.runs.hindrances(w.now))
 	return slices.Concat(list, w.retries.Hindrances(w.self.Name, w.now), w.openTransactions.Hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
 		w.skipping(), w.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name), w.gate.Hindrances(w.self.Name))
 }

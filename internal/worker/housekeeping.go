@@ -162,7 +162,7 @@ func sweep(p *partition, now time.Time) error {
 
 // patience returns how long messages may wait in a topic before they are copied into the changelog: at most a quarter of the topic's retention.
 func (w *runningWorker) patience(topic string) time.Duration {
-	if w.tables.Watches(topic) {
+	if w.gate.MayHaveRows(topic) {
 		return horizon.TablePatience
 	}
 	if f := w.sources.SeparateOf(topic); f != nil {

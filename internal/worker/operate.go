@@ -30,7 +30,7 @@ func (w *Worker) Control() *operate.Control { return w.control }
 func (w *runningWorker) openControl() {
 	parts := operate.Parts{
 		Tasks: w.partitions.tasks(), Functions: maps.Keys(w.metrics.functions), Dispatcher: w.dispatcher, Failures: &w.failures, Recorder: w.recorder,
-		Messages: w.messages, Outbox: w.outbox, Web: w.web, Tables: w.tables.Awaited,
+		Messages: w.messages, Outbox: w.outbox, Web: w.web, Tables: w.gate.AwaitedTables,
 	}
 	w.control.Open(adminAdapter{w}, adminAdapter{w}, parts, w.application())
 }

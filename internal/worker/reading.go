@@ -27,7 +27,7 @@ func (w *runningWorker) newReaders() *reading.Readers {
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
 		Registries: w.registries, Log: w.log, Retries: w.retries.Note, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
 		Skipped: w.metrics.otherTypes, DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox,
-		LoadTables: w.tables.Load,
+		LoadTables: func(ended chan<- struct{}) { w.gate.Load(ended) },
 	})
 }
 
@@ -70,8 +70,9 @@ func (l *readingAdapter) Patience(topic string) time.Duration { return l.w.patie
 // start offset is committed, because after a crash another start offset could be found.
 func (w *runningWorker) replaceReaders() {
 	w.heedPauses()
-	w.resetGate()
-	w.tables.Reset(reading.Tables(w.module.get()), slices.Collect(w.partitions.runningTasks()))
+	if err := w.gate.Reset(w.module.get(), slices.Collect(w.partitions.runningTasks()), w.now); err != nil {
+		w.shutdown.fail(err)
+	}
 	w.housekeeping.leaving = true // a take-over under the previous module may have brought removed sources
 	if w.shutdown.stopping() {
 		w.readers.Replace(partitions{}.committedSources())
@@ -98,25 +99,13 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 		return
 	}
 	w.gate.Read(b.Feed.Task, b.Feed.Source, w.now)
-	b.Feed.Source.Behind = b.End < b.Readable
+	b.Feed.Source.Behind = b.Readable - b.End
 	overflowed := w.readers.TakeOverflow(b, w.deadLetterOverflow)
-	p, t, s := w.partitions[b.Feed.Task.Partition], b.Feed.Task, b.Feed.Source
-	now := w.now.UnixMilli()
-	rest := b.Envelopes
-	for i := range b.Records {
-		r := &b.Records[i]
-		envelopes := rest[:r.Messages]
-		rest = rest[r.Messages:]
-		if r.Delayed && r.Messages == 1 && w.gate.Holds(t, envelopes[0].Target, w.now) {
-			t.ArriveDelayed(s, r.Offset, envelopes[0], now)
-			continue
+	p, s, now := w.partitions[b.Feed.Task.Partition], b.Feed.Source, w.now.UnixMilli()
+	for r, envelopes := range b.Messages(now) {
+		if !w.gate.Admit(b.Feed, r, envelopes, now) {
+			w.cross(p, s, r, envelopes)
 		}
-		if r.Messages > 0 && r.Target == p.id {
-			t.Arrive(s, r.Offset, envelopes, now)
-			s.WaitsSince(r.Offset, r.Written, now)
-			continue
-		}
-		w.cross(p, s, r, envelopes)
 	}
 	if !b.Feed.IsMailbox() {
 		w.metrics.flows.arrived(s.Topic, b.Envelopes)

@@ -19,7 +19,7 @@ func (w *runningWorker) lookAtTables(q horizon.Question, done func(*horizon.Answ
 			}
 			done(a)
 		}
-		shrunk := w.tables.Shrunk(a)
+		shrunk := w.gate.Shrunk(a)
 		if len(shrunk) == 0 {
 			finish()
 			return

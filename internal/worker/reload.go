@@ -203,7 +203,7 @@ func (v *moduleVersion) Apply() {
 	v.applyIngresses()
 	v.applyRecording()
 	if before, after := &v.before.Application, &v.after.Application; before.TimersWait != after.TimersWait || before.TimersWaitFor != after.TimersWaitFor {
-		w.resetGate()
+		w.replaceReaders()
 	}
 	if v.before.Application.StandbyReplicas != v.after.Application.StandbyReplicas {
 		w.owned.member.Redistribute()

@@ -61,9 +61,8 @@ type loop struct {
 	discoveries  *discovery.Discoveries
 	httpEgresses *httpEgresses
 	outbox       *outbox.Partitions
-	messages     *router.Sender  // sends messages between partitions
-	gate         *horizon.Gate   // keeps delayed messages behind earlier records
-	tables       *horizon.Tables // keeps the records of other topics behind earlier rows
+	messages     *router.Sender // sends messages between partitions
+	gate         *horizon.Gate  // keeps delayed messages behind earlier records, and records behind earlier rows
 	epoch        epoch
 
 	next             nextTransaction
@@ -134,7 +133,6 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	}
 
 	w.connectTakeovers()
-	w.tables = horizon.NewTables(w.topics.Mailbox, w.plan.Partitions, w.lookAtTables, w.log)
 	w.readers = w.newReaders()
 	w.gate = w.newGate()
 	w.housekeeping = w.newHousekeeping()

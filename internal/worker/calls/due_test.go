@@ -40,7 +40,7 @@ func TestADateIsStoredAndItsHeaderIsNot(t *testing.T) {
 		d := a.Effects.Delayed[0]
 		e, err := protocol.ParseEnvelope(d.Envelope)
 		headers := metadataOf(e.Invocation)
-		if err != nil || !d.Due.Equal(c.want) || d.Delay != 500*time.Millisecond || len(headers) != 1 || timeOf(headers).UnixMilli() != 7000 {
+		if err != nil || !d.Due.Equal(c.want) || d.Delay != 500*time.Millisecond || len(headers) != 1 || timeOf(e.Invocation).UnixMilli() != 7000 {
 			t.Errorf("%s: due at %v or after %v, with the headers %s: %v", name, d.Due, d.Delay, headers, err)
 		}
 	}

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -43,7 +42,7 @@ func (c *Calls) identity(a *Call) *identity {
 	for _, invocation := range a.Invocations() {
 		metadata := metadataOf(invocation)
 		if id := protocol.MessageID(a.Target.Type, metadata); id != "" {
-			return &identity{call: a, id: id, at: timeOf(metadata)}
+			return &identity{call: a, id: id, at: timeOf(invocation)}
 		}
 	}
 	return nil
@@ -70,7 +69,7 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 		break
 	}
 	added := protocol.Identified(i.next(), i.at.Add(delay))
-	if i.at.IsZero() || !timeOf(own).IsZero() {
+	if _, stated := protocol.StatedTime(argument); stated || i.at.IsZero() {
 		added = added[:1]
 	}
 	return argument, added
@@ -129,14 +128,11 @@ func metadataOf(invocation []byte) []protocol.KafkaHeader {
 	return metadata
 }
 
-// timeOf is the time of a message: that of its record, or that for which it was sent. Zero: it has none.
-func timeOf(metadata []protocol.KafkaHeader) time.Time {
-	for i := range metadata {
-		if key := metadata[i].Key; key == protocol.TimestampKey || key == protocol.SentKey {
-			if ms, err := strconv.ParseInt(string(metadata[i].Value), 10, 64); err == nil {
-				return time.UnixMilli(ms)
-			}
-		}
+// timeOf is protocol.StatedTime for an Invocation. Zero: it has none.
+func timeOf(invocation []byte) time.Time {
+	_, argument, _ := protocol.ParseInvocation(invocation) // what cannot be read has no time
+	if millis, stated := protocol.StatedTime(argument); stated {
+		return time.UnixMilli(millis)
 	}
 	return time.Time{}
 }

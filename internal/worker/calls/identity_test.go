@@ -60,7 +60,7 @@ func sentForBatch(t *testing.T, forwards bool, batch [][]protocol.KafkaHeader, a
 	for _, e := range messages {
 		metadata := metadataOf(e.Invocation)
 		ids = append(ids, protocol.MessageID(e.Target.Type, metadata))
-		times = append(times, strconv.FormatInt(timeOf(metadata).UnixMilli(), 10))
+		times = append(times, strconv.FormatInt(timeOf(e.Invocation).UnixMilli(), 10))
 	}
 	return ids, times
 }

@@ -1,21 +1,26 @@
-// Package horizon keeps a delayed message from overtaking the records for its function that were in Kafka before it was due.
+// Package horizon keeps delayed messages and expiry behind the records for their function that were
+// in Kafka before them, and records behind the earlier rows of tables.
 //
 // The horizon of a function is the latest moment of which it is proven that all earlier records are in the queues of their addresses. A proof uses offsets
 // only, so the clocks of producers play no part. It begins with a look at the end offsets of the function's topics, and has these steps (proof.go):
 //
-//  1. The owner of each topic partition has read to that end, and has committed. Any record may be for an address of this worker, because nobody knows how
-//     producers partition. Owners tell beside the group's offsets how far they have read (reading.go). A worker that has all partitions skips this step.
-//  2. This worker has read its own topic partitions to their ends, and its mailboxes to the ends that they had after the first step.
+//  1. The owner of each topic partition has come to that end, and has committed. Any record may be for an address of this worker, because nobody knows how
+//     producers partition. Owners tell beside the group's offsets how far they have come (reading.go). A worker that has all partitions skips this step.
+//  2. For some rounds, the owners of all mailboxes come to the ends that those had after the step before.
+//  3. This worker has read its own topic partitions to their ends, and its mailboxes to the ends that they had after the second step.
+//
+// Lanes differ in what counts as having come to an offset, which is their measure:
+//
+//	read       for a topic that feeds the function. It needs no rounds
+//	processed  for a topic that reaches it through other functions, with a round for each (processed.go)
+//	stored     for the rows of tables, with one round and no third step (tables.go)
 //
 // A proof takes a round trip at least. So the looks begin shortly before a message is due, and a horizon that is younger than Margin counts as the present.
-// A worker without delayed messages makes no look.
+// A worker makes no look while no delayed message is due, and no state has expired (expiry.go).
 //
-// A topic partition that does not move is left out after timersWait (stalls.go). With timersWaitFor: application, a record counts as read only when it is
-// processed (processed.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
+// A topic partition that does not move is left out after timersWait (stalls.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
 //
-// Nothing is stored, and only the moment of firing changes. All methods of Gate belong to the worker's loop.
-//
-// Tables uses the same looks to keep records behind the earlier rows of topics with first: true (tables.go).
+// Nothing is stored. All methods of Gate belong to the worker's loop.
 package horizon
 
 import (
@@ -23,8 +28,6 @@ import (
 	"log/slog"
 	"slices"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -50,14 +53,11 @@ const (
 type Config struct {
 	Mailbox    string // the topic
 	Partitions int32  // of the application
-	// Look asks Kafka in the background, and calls done on the loop.
-	Look func(q Question, done func(*Answer))
-	// Direct reports whether the worker runs a partition, and its own messages go there without the mailbox.
-	Direct func(partition int32) bool
-	// Throttled returns the sources that wait only because the worker has enough to do.
-	Throttled func() map[*task.Source]bool
-	// Preview is reading.Readers.PreviewMailboxes.
-	Preview func(from map[int32]int64, found func(reading.Preview)) (stop func())
+	// Look asks Kafka in the background, and calls done on the loop. It leaves out the topics that
+	// are gone. LookAtTables gives those an unknown end.
+	Look, LookAtTables func(q Question, done func(*Answer))
+	Sender             Sender
+	Readers            Readers
 	// Dispatch gives an address an early turn.
 	Dispatch func(*task.Queue)
 
@@ -65,92 +65,68 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Metrics show for how many seconds messages have waited, and how many partitions are left out.
-type Metrics struct{ Waiting, Ignored prometheus.Gauge }
+// Sender has the methods of router.Sender that a Gate uses.
+type Sender interface {
+	Direct(partition int32) bool
+	InTransit() bool
+}
 
-// Topic is an ingress topic, by the name of its sources.
-type Topic struct {
-	Name  string
-	Feeds []protocol.TypeName // empty: only its records say which functions
-	Table bool                // it has first: true
+// Readers has the methods of reading.Readers that a Gate uses.
+type Readers interface {
+	Throttled() map[*task.Source]bool
+	PreviewMailboxes(from map[int32]int64, found func(reading.Preview)) (stop func())
+	IsDown(fn protocol.TypeName) bool
 }
 
 // Gate has the horizons of a worker.
 type Gate struct {
 	Config
-	wait      time.Duration // timersWait; 0: messages fire by the clock
-	processed *processed    // nil, unless timers wait for the whole application
-	tasks     []*task.Task
-	lanes     []*lane // the first is for the functions that no topic names
-	laneOf    map[protocol.TypeName]int
-	stalls    map[module.TopicPartition]*stall
-	telling   telling
-	preview   *preview // nil, unless a mailbox has a backlog
+	wait   time.Duration // timersWait; 0: messages fire by the clock
+	topics []topic
+	tasks  []*task.Task
+	lanes  []*lane // the first is for the functions that no topic names
+	laneOf map[protocol.TypeName]int
+	tables tables
+
+	processed []*processed // one for each set of functions in between
+	whole     *processed   // the only one, if timers wait for the whole application; else nil
+
+	stalls  map[module.TopicPartition]*stall
+	telling telling
+	preview *preview // nil, unless a mailbox has a backlog
+	ways    ways
 
 	now         time.Time
 	readAheadAt time.Time // when the next messages of the tasks were read last
 	dueSoon     time.Time // until then a message is about to be due
-}
-
-// lane has the horizon of the functions that the same topics feed.
-type lane struct {
-	topics []string
-	proofs []*proof // under way, the oldest first
-	proven *moment  // the horizon; nil: none yet
-
-	checked, open bool // in this step of the loop: the proofs were checked; the horizon counts as the present
-	looking       bool
-	failed        bool // the last look has had an error
-	ignores       bool // the last look has left out a partition
-
-	lookedAt, usedAt, heldSince time.Time
+	settledAt   time.Time // when the tasks were last told of the horizons; zero: one has moved since
+	expired     bool      // a state had expired then
 }
 
 // New returns a gate that holds nothing until Reset.
-func New(c Config) *Gate { return &Gate{Config: c, stalls: map[module.TopicPartition]*stall{}} }
+func New(c Config) *Gate {
+	return &Gate{Config: c, stalls: map[module.TopicPartition]*stall{}, tables: tables{loaded: map[module.TopicPartition]int64{}}}
+}
 
-// Reset forgets all proofs, and takes the tasks that run now. A new task reads records again that the former one had.
-func (g *Gate) Reset(a *module.Application, topics []Topic, tasks []*task.Task, now time.Time) error {
-	g.wait, g.tasks, g.processed = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), tasks, nil
-	if a.TimersWaitFor == module.TimersWaitForApplication && g.wait > 0 {
-		g.processed = &processed{unsettled: true, messages: task.NewAwaited()}
-	}
+// Reset forgets all proofs, and takes the tasks that run now. A new task reads records again that
+// the former one had. The readers must be replaced too, because their loads are forgotten.
+func (g *Gate) Reset(m *module.Module, tasks []*task.Task, now time.Time) error {
+	a := &m.Application
+	g.wait, g.topics, g.tasks = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), topicsOf(m), tasks
 	g.endPreview()
-	g.makeLanes(topics)
-	g.forgetStalls(topics)
-	g.telling = telling{untold: map[*task.Task]time.Time{}, tables: tablesWithoutOffsets(topics)}
+	g.makeLanes(a.TimersWaitFor == module.TimersWaitForApplication)
+	g.resetTables(reading.Tables(m))
+	g.forgetStalls()
+	g.resetWays(m)
+	g.telling = telling{untold: map[*task.Task]time.Time{}}
 	g.Waiting.Set(0)
 	for _, t := range tasks {
 		g.telling.note(t, now)
-		if err := t.ForgetLanes(); err != nil {
+		if err := t.UseGate(g.ForTasks(), len(g.lanes)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (g *Gate) makeLanes(topics []Topic) {
-	g.lanes, g.laneOf = nil, map[protocol.TypeName]int{}
-	functions := []protocol.TypeName{{}}
-	for _, t := range topics {
-		functions = append(functions, t.Feeds...)
-	}
-	for _, fn := range functions {
-		if _, known := g.laneOf[fn]; known {
-			continue
-		}
-		var names []string
-		for _, t := range topics {
-			if g.processed != nil || len(t.Feeds) == 0 || slices.Contains(t.Feeds, fn) {
-				names = append(names, t.Name)
-			}
-		}
-		number := slices.IndexFunc(g.lanes, func(l *lane) bool { return slices.Equal(l.topics, names) })
-		if number < 0 {
-			number, g.lanes = len(g.lanes), append(g.lanes, &lane{topics: names, ignores: len(g.stalls) > 0})
-		}
-		g.laneOf[fn] = number
-	}
 }
 
 // ForTasks returns the argument of Task.TakeDelayed.
@@ -167,8 +143,11 @@ func (g *Gate) Begin(now time.Time) {
 	for _, l := range g.lanes {
 		l.checked = false
 	}
-	if g.processed != nil {
-		g.settle()
+	for _, p := range g.processed {
+		g.follow(p)
+	}
+	if len(g.processed) > 0 {
+		g.countIgnored()
 	}
 }
 
@@ -192,15 +171,20 @@ func (g *Gate) Horizon(number int, partition int32, nowMillis int64) task.Horizo
 	case l.proven == nil:
 		return task.Horizon{}
 	}
-	age := g.now.Sub(l.proven.at) // by the monotonic clock, so that a clock which is set back lets nothing pass
-	return task.Horizon{Millis: time.UnixMilli(nowMillis).Add(-age).UnixMilli(), Seq: l.proven.seqs[partition]}
+	return task.Horizon{Millis: g.millisOf(l.proven, nowMillis), Seq: l.proven.seqs[partition]}
+}
+
+// millisOf returns the time of a moment by its age on the monotonic clock, so that a wall clock
+// which is set back lets nothing pass.
+func (g *Gate) millisOf(m *moment, nowMillis int64) int64 {
+	return time.UnixMilli(nowMillis).Add(-g.now.Sub(m.at)).UnixMilli()
 }
 
 // isBehind reports whether a backlog has appeared that the last proof may not know of.
 func (g *Gate) isBehind(l *lane) bool {
 	for _, t := range g.tasks {
 		for _, s := range t.Sources() {
-			if s.Behind && slices.Contains(l.topics, s.Topic) {
+			if s.Behind > 0 && slices.Contains(l.topics, s.Topic) {
 				return true
 			}
 		}
@@ -208,21 +192,44 @@ func (g *Gate) isBehind(l *lane) bool {
 	return false
 }
 
-// Holds reports whether a delayed message from the mailbox has to wait at its receiver. Its sender has seen that the earlier records were read, but that may
+// Admit gives a task a record for its own addresses. It reports false for a record that has to cross.
+func (g *Gate) Admit(f *reading.Feed, r *reading.Record, envelopes []protocol.Envelope, nowMillis int64) bool {
+	t, s := f.Task, f.Source
+	switch {
+	case r.Delayed && r.Messages == 1 && g.holds(t, envelopes[0].Target, nowMillis):
+		t.ArriveDelayed(s, r.Offset, envelopes[0], nowMillis)
+		return true
+	case r.Messages == 0 || r.Target != t.Partition:
+		return false
+	}
+	row := r.Row && s.Fresh(r.Offset)
+	t.Arrive(s, r.Offset, envelopes, nowMillis)
+	s.WaitsSince(r.Offset, r.Written, nowMillis)
+	if row {
+		s.Watch()
+	}
+	return true
+}
+
+// holds reports whether a delayed message from the mailbox has to wait at its receiver. Its sender has seen that the earlier records were read, but that may
 // have been by a former task of this partition.
-func (g *Gate) Holds(t *task.Task, to protocol.Address, now time.Time) bool {
-	return g.wait > 0 && (g.lanes[g.Lane(to.Type)].proven == nil || t.IsDelayedAhead(to, g.Lane(to.Type), now.UnixMilli()))
+func (g *Gate) holds(t *task.Task, to protocol.Address, nowMillis int64) bool {
+	return g.wait > 0 && (g.lanes[g.Lane(to.Type)].proven == nil || t.IsDelayedAhead(to, g.Lane(to.Type), nowMillis))
 }
 
 // Proceed begins the looks that are due, after delayed messages were fired. It returns when it has to be called again, or else latest.
 func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
-	if g.wait == 0 || len(g.tasks) == 0 {
+	if g.wait == 0 && len(g.tables.topics) == 0 || len(g.tasks) == 0 {
 		return latest, nil
 	}
 	if g.preview != nil && g.preview.isOver(g.now) {
 		g.endPreview()
 	}
-	again, err = g.readAhead(g.tell(latest))
+	again = g.proceedLoads(g.tell(latest))
+	if g.wait == 0 {
+		return again, nil
+	}
+	again, err = g.readAhead(g.watchExpiry(again))
 	var longest time.Duration
 	for number, l := range g.lanes {
 		l.heldSince = cmp.Or(l.heldSince, g.now)
@@ -232,7 +239,10 @@ func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
 		longest = max(longest, l.waited(g.now))
 	}
 	g.Waiting.Set(longest.Seconds())
-	return g.processed.wakeAt(g.beginLooks(again)), err
+	for _, p := range g.processed {
+		again = p.wakeAt(g.now, again)
+	}
+	return g.beginLooks(again), err
 }
 
 // beginLooks lets all lanes that want a look share the first one that is due. A lane looks apart if its topics could delay or spoil the answer for the others.
@@ -281,6 +291,7 @@ func (g *Gate) readAhead(again time.Time) (time.Time, error) {
 		}
 		g.readAheadAt, again = g.now, earlier(again, g.now.Add(lookEvery))
 		if is {
+			g.noteTimers(fn)
 			g.lanes[g.Lane(fn)].usedAt, g.dueSoon = g.now, g.now.Add(lookEvery)
 		}
 	}
@@ -290,11 +301,18 @@ func (g *Gate) readAhead(again time.Time) (time.Time, error) {
 func (g *Gate) nextLook(l *lane) (at time.Time, wanted bool) {
 	switch {
 	case !l.heldSince.IsZero():
-		return l.lookedAt.Add(min(max(l.waited(g.now)/20, lookEvery), slowestLooks)), true
+		return l.lookedAt.Add(pause(l.waited(g.now), lookEvery)), true
 	case g.now.Before(g.dueSoon) && g.now.Sub(l.usedAt) < activeFor:
 		return l.lookedAt.Add(lookEvery), true
+	case l.expires:
+		return l.lookedAt.Add(Margin), true
 	}
 	return l.lookedAt.Add(slowestLooks), l.ignores // so that operators learn when the partition works again
+}
+
+// pause returns the time between two looks, which grows with the wait that they are to end.
+func pause(waited, least time.Duration) time.Duration {
+	return min(max(waited/20, least), slowestLooks)
 }
 
 // waited returns how long the oldest message of the lane has waited at most.
@@ -310,7 +328,7 @@ func (l *lane) waited(now time.Time) time.Duration {
 
 // isAlone reports whether every record goes straight from its reader to its address.
 func (g *Gate) isAlone() bool {
-	return len(g.tasks) == int(g.Partitions) && !slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return !g.Direct(t.Partition) })
+	return len(g.tasks) == int(g.Partitions) && !slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return !g.Sender.Direct(t.Partition) })
 }
 
 func earlier(a, b time.Time) time.Time {

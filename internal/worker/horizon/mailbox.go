@@ -4,12 +4,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 )
 
 // All functions share the mailbox, so the backlog of one would hold the timers of all. While a mailbox has a backlog, a second reader therefore finds out
-// for which lanes it has messages.
+// for which functions it has messages, and whether it has rows of tables.
 
 const (
 	// mailboxBacklog is how many unread messages make a backlog, if no limit has stopped the reading before.
@@ -23,47 +24,68 @@ type preview struct {
 	began   time.Time
 	stop    func()
 	sources []*task.Source
-	ends    map[int32]int64  // how far each partition is known
-	needed  map[laneIn]int64 // the offset behind the last message for a lane
+	ends    map[int32]int64                       // how far each partition is known
+	needed  map[int32]map[protocol.TypeName]int64 // the offset behind the last message for a function
+	rows    map[int32]int64                       // the offset behind the last row of a table
 }
 
-type laneIn struct {
-	lane      *lane
-	partition int32
-}
-
-// clears reports whether a mailbox has no unread message for a lane below an end.
-func (p *preview) clears(l *lane, s *task.Source, end int64) bool {
-	return p != nil && p.ends[s.Partition] >= end && s.Next() >= p.needed[laneIn{l, s.Partition}]
-}
-
-// beginPreview does so if a look has found a backlog in one of the worker's mailboxes.
-func (g *Gate) beginPreview(mailboxes []goal, throttled map[*task.Source]bool) {
-	isBehind := func(to goal) bool {
-		s, _ := g.source(to.TopicPartition)
-		return to.end != UnknownEnd && (throttled[s] || s.Behind && to.end-s.Next() > mailboxBacklog)
+// readFor returns the offset below which a source has no unread message for some functions.
+func (p *preview) readFor(s *task.Source, wanted func(protocol.TypeName) bool) int64 {
+	if p == nil || s.Ingress {
+		return s.Next()
 	}
-	if g.preview != nil || g.processed != nil || !slices.ContainsFunc(mailboxes, isBehind) {
+	for fn, end := range p.needed[s.Partition] {
+		if end > s.Next() && wanted(fn) {
+			return s.Next()
+		}
+	}
+	return max(s.Next(), p.ends[s.Partition])
+}
+
+// beginPreview does so if one of the worker's mailboxes has a backlog.
+func (g *Gate) beginPreview(throttled map[*task.Source]bool) {
+	if g.preview != nil {
 		return
 	}
-	p := &preview{began: g.now, ends: map[int32]int64{}, needed: map[laneIn]int64{}}
-	for _, to := range mailboxes {
-		s, _ := g.source(to.TopicPartition)
-		p.sources, p.ends[s.Partition] = append(p.sources, s), s.Next()
+	var mailboxes []*task.Source
+	for _, t := range g.tasks {
+		mailboxes = append(mailboxes, g.mailboxOf(t))
 	}
-	p.stop = g.Preview(p.ends, func(found reading.Preview) {
-		p.ends[found.Partition] = found.End
-		for fn, offset := range found.Last {
-			at := laneIn{g.lanes[g.Lane(fn)], found.Partition}
-			p.needed[at] = max(p.needed[at], offset+1)
+	if !slices.ContainsFunc(mailboxes, func(s *task.Source) bool { return throttled[s] || s.Behind > mailboxBacklog }) {
+		return
+	}
+	p := &preview{began: g.now, sources: mailboxes, ends: map[int32]int64{}, needed: map[int32]map[protocol.TypeName]int64{}, rows: map[int32]int64{}}
+	for _, s := range mailboxes {
+		p.ends[s.Partition], p.needed[s.Partition] = s.Next(), map[protocol.TypeName]int64{}
+	}
+	p.stop = g.Readers.PreviewMailboxes(p.ends, func(found reading.Preview) {
+		if g.preview == p {
+			g.previewed(found)
 		}
 	})
 	g.preview = p
 }
 
+func (g *Gate) previewed(found reading.Preview) {
+	p, at := g.preview, found.Partition
+	p.ends[at], p.rows[at] = found.End, max(p.rows[at], found.RowsEnd)
+	for fn, offset := range found.Last {
+		if _, named := g.laneOf[fn]; !named { // functions may make names up
+			fn = protocol.TypeName{}
+		}
+		p.needed[at][fn] = max(p.needed[at][fn], offset+1)
+	}
+	i := slices.IndexFunc(p.sources, func(s *task.Source) bool { return s.Partition == at })
+	g.Read(g.tasks[i], p.sources[i], time.Now())
+}
+
+func (g *Gate) mailboxOf(t *task.Task) *task.Source {
+	return t.Sources()[slices.IndexFunc(t.Sources(), func(s *task.Source) bool { return s.Topic == g.Mailbox })]
+}
+
 // isOver reports whether the mailboxes' own reader has caught up.
 func (p *preview) isOver(now time.Time) bool {
-	return now.Sub(p.began) >= shortestPreview && !slices.ContainsFunc(p.sources, func(s *task.Source) bool { return s.Behind || s.Next() < p.ends[s.Partition] })
+	return now.Sub(p.began) >= shortestPreview && !slices.ContainsFunc(p.sources, func(s *task.Source) bool { return s.Behind > 0 || s.Next() < p.ends[s.Partition] })
 }
 
 func (g *Gate) endPreview() {

@@ -1,17 +1,26 @@
 package horizon
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
 
-// hops is through how many other functions a record is followed. There has to be a bound, because functions may send each other messages without end.
-const hops = 3
+// mostHops is through how many other functions a record is followed. There has to be a bound, because functions may send each other messages without end.
+const mostHops = 3
 
-// processed finds the offsets below which all records are processed, together with the messages that they have led to within the worker. It notes how far the
-// sources are read, and then waits for all messages that the tasks have, once for each hop. Messages to other workers are followed by the rounds of a proof.
+// processed finds the offsets below which some functions have processed all records, together with
+// the messages that these have led to within the worker. It notes how far the sources are read, and
+// then waits for the messages that the functions have, once for each hop. Messages to other workers
+// are followed by the rounds of a proof.
 type processed struct {
+	functions []protocol.TypeName // nil: all
+	measure   measure
+	hops      int
+
 	messages  *task.Awaited
 	done      map[*task.Source]int64
 	awaited   map[*task.Source]int64 // the next value of done; nil: nothing is awaited
@@ -19,41 +28,93 @@ type processed struct {
 	rounds    int                    // that have not begun
 	left      int                    // messages of this round
 
-	began, movedAt time.Time
+	began, movedAt, checkedAt time.Time
 }
 
-// wakeAt returns when the next wait begins, if that is before latest. Each wait visits all addresses, so waits do not follow each other at once.
-func (p *processed) wakeAt(latest time.Time) time.Time {
-	if p == nil || !p.unsettled || p.awaited != nil {
-		return latest
+// processedBy returns what follows a set of functions. Lanes with the same set share it.
+func (g *Gate) processedBy(functions []protocol.TypeName) *processed {
+	if i := slices.IndexFunc(g.processed, func(p *processed) bool { return slices.Equal(p.functions, functions) }); i >= 0 {
+		return g.processed[i]
 	}
-	return earlier(latest, p.began.Add(lookEvery))
+	p := &processed{functions: functions, measure: measure(fmt.Sprint(" processed by ", functions)), hops: mostHops, messages: task.NewAwaited(), unsettled: true}
+	if functions != nil {
+		p.hops = min(len(functions), mostHops)
+	}
+	g.processed = append(g.processed, p)
+	return p
 }
 
-// settle goes on as far as the tasks allow.
-func (g *Gate) settle() {
-	p := g.processed
-	defer g.countIgnored()
+func (p *processed) follows(fn protocol.TypeName) bool {
+	return p.functions == nil || slices.Contains(p.functions, fn)
+}
+
+// offset returns the offset below which the records of a source are processed. Without a
+// processed, it is enough that they are read.
+func (p *processed) offset(s *task.Source) int64 {
+	switch {
+	case s == nil:
+		return 0
+	case p == nil:
+		return s.Next()
+	}
+	if offset, is := p.done[s]; is {
+		return offset
+	}
+	return nothingYet
+}
+
+// wakeAt returns when the wait needs a look or the next one begins, if that is before latest. Each
+// wait visits all addresses, so waits do not follow each other at once.
+func (p *processed) wakeAt(now, latest time.Time) time.Time {
+	switch {
+	case p.awaited != nil:
+		return earlier(latest, now.Add(Margin))
+	case p.unsettled:
+		return earlier(latest, p.began.Add(lookEvery))
+	}
+	return latest
+}
+
+// follow goes on as far as the tasks allow.
+func (g *Gate) follow(p *processed) {
 	if p.awaited == nil {
-		if !p.unsettled && len(p.done) == g.countSources() || g.now.Sub(p.began) < lookEvery {
+		if g.now.Sub(p.began) < lookEvery || !p.unsettled && len(p.done) == g.countSources() {
 			return
 		}
-		*p = processed{messages: p.messages, done: p.done, awaited: map[*task.Source]int64{}, rounds: hops, began: g.now, movedAt: g.now}
-		for _, t := range g.tasks {
-			for _, s := range t.Sources() {
-				p.awaited[s] = s.Next()
-			}
-		}
+		p.awaited, p.unsettled, p.rounds, p.began, p.movedAt = g.offsetsRead(p), false, p.hops, g.now, g.now
 	}
-	for ; g.isRoundOver(); p.rounds-- {
+	for ; g.isRoundOver(p) && !g.Sender.InTransit(); p.rounds-- {
 		if p.rounds == 0 {
-			g.settled()
+			g.endWait(p, p.awaited)
 			return
 		}
 		for _, t := range g.tasks {
-			p.messages.Add(t)
+			p.messages.Add(t, p.functions)
+		}
+		p.checkedAt = time.Time{}
+	}
+}
+
+// followIdle needs no wait if the functions have no messages. The commit of their last answer then
+// tells that all is processed, and no further commit has to.
+func (g *Gate) followIdle(p *processed) {
+	hasWork := func(t *task.Task) bool {
+		return slices.ContainsFunc(p.functions, func(fn protocol.TypeName) bool { return t.BacklogOf(fn) > 0 })
+	}
+	if p.unsettled && p.functions != nil && !slices.ContainsFunc(g.tasks, hasWork) {
+		p.unsettled = false
+		g.endWait(p, g.offsetsRead(p))
+	}
+}
+
+func (g *Gate) offsetsRead(p *processed) map[*task.Source]int64 {
+	offsets := make(map[*task.Source]int64, len(p.done))
+	for _, t := range g.tasks {
+		for _, s := range t.Sources() {
+			offsets[s] = g.preview.readFor(s, p.follows)
 		}
 	}
+	return offsets
 }
 
 func (g *Gate) countSources() (n int) {
@@ -64,8 +125,12 @@ func (g *Gate) countSources() (n int) {
 }
 
 // isRoundOver gives up the addresses that are left when none of them has finished a message for timersWait.
-func (g *Gate) isRoundOver() bool {
-	p, left := g.processed, g.processed.messages.Left()
+func (g *Gate) isRoundOver(p *processed) bool {
+	if p != g.whole && g.now.Sub(p.checkedAt) >= lookEvery {
+		p.checkedAt = g.now
+		p.messages.LeaveOutTroubled(g.now, g.Readers.IsDown)
+	}
+	left := p.messages.Left()
 	if left != p.left {
 		p.left, p.movedAt = left, g.now
 	}
@@ -78,22 +143,22 @@ func (g *Gate) isRoundOver() bool {
 	return true
 }
 
-func (g *Gate) settled() {
-	p := g.processed
+func (g *Gate) endWait(p *processed, done map[*task.Source]int64) {
 	for _, t := range g.tasks {
 		for _, s := range t.Sources() {
-			if g.readTo(s) != p.awaited[s] {
+			if p.offset(s) != done[s] {
 				g.telling.note(t, g.now)
 			}
 		}
 	}
-	p.done, p.awaited = p.awaited, nil
+	p.done, p.awaited = done, nil
 }
 
 // givenUp counts the addresses whose messages are not awaited any more, and their partitions.
 func (g *Gate) givenUp() (addresses, partitions int) {
-	if g.processed == nil {
-		return 0, 0
+	for _, p := range g.processed {
+		a, in := p.messages.GivenUp()
+		addresses, partitions = max(addresses, a), max(partitions, in)
 	}
-	return g.processed.messages.GivenUp()
+	return addresses, partitions
 }

@@ -1,9 +1,11 @@
 package horizon
 
 import (
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -20,12 +22,16 @@ type moment struct {
 // goal is an offset up to which a topic partition has to be read.
 type goal struct {
 	module.TopicPartition
-	end int64
+	end      int64
+	indirect bool // it counts by the measure of its lane
 }
+
+func (to goal) isUnknown() bool { return to.end == UnknownEnd }
 
 // proof has what is left to show that all records from before a moment have arrived.
 type proof struct {
 	*moment
+	ofGroup   bool   // other workers may have partitions
 	committed []goal // for the group's offsets
 	rounds    int    // how often all mailboxes become such goals afterwards
 	own       []goal // for this worker's sources; its mailboxes are added when nothing is left for the group
@@ -37,7 +43,7 @@ func (g *Gate) look(lanes []*lane) {
 	for _, t := range g.tasks {
 		began.seqs[t.Partition] = t.Seq()
 	}
-	q := Question{Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: !g.isAlone(), Processed: g.processed != nil}
+	q := Question{Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: !g.isAlone(), Processed: g.whole != nil}
 	for _, l := range lanes {
 		if !q.OfGroup { // The group's offsets are not asked for any more.
 			l.proofs = slices.DeleteFunc(l.proofs, func(p *proof) bool { return len(p.committed) > 0 })
@@ -50,37 +56,48 @@ func (g *Gate) look(lanes []*lane) {
 		if !slices.Contains(g.lanes, lanes[0]) { // the gate was reset
 			return
 		}
-		goals := map[string][]goal{}
-		for tp, end := range a.Ends {
-			if _, own := began.seqs[tp.Partition]; tp.Topic == g.Mailbox && !own && !q.Processed {
-				delete(a.Ends, tp)
-				continue
-			}
-			goals[tp.Topic] = append(goals[tp.Topic], goal{tp, end})
+		maps.DeleteFunc(a.Ends, func(tp module.TopicPartition, _ int64) bool {
+			_, own := began.seqs[tp.Partition]
+			return tp.Topic == g.Mailbox && !own && !g.hasRounds()
+		})
+		goals, throttled := a.goals(), g.Readers.Throttled()
+		if g.whole == nil {
+			g.beginPreview(throttled)
 		}
-		throttled := g.throttled()
-		g.noteStalls(a, q, throttled, began.at)
-		g.beginPreview(goals[g.Mailbox], throttled)
+		g.noteStalls(a, q, g.withUnprocessed(throttled), began.at)
 		for _, l := range lanes {
-			g.looked(l, g.newProof(l, began, q, goals), a, goals[g.Mailbox])
+			g.looked(l, g.newProof(l, began, q.OfGroup, goals), a, goals[g.Mailbox])
 		}
 	})
 }
 
-func (g *Gate) newProof(l *lane, began *moment, q Question, goals map[string][]goal) *proof {
-	p := &proof{moment: began}
+// hasRounds reports whether timers wait for the mailboxes of other workers.
+func (g *Gate) hasRounds() bool { return len(g.processed) > 0 }
+
+// goals returns the ends of an answer by their topics.
+func (a *Answer) goals() map[string][]goal {
+	goals := map[string][]goal{}
+	for tp, end := range a.Ends {
+		goals[tp.Topic] = append(goals[tp.Topic], goal{TopicPartition: tp, end: end})
+	}
+	return goals
+}
+
+func (g *Gate) newProof(l *lane, began *moment, ofGroup bool, goals map[string][]goal) *proof {
+	p := &proof{moment: began, ofGroup: ofGroup}
 	for _, topic := range l.topics {
-		if q.OfGroup {
-			p.committed = append(p.committed, goals[topic]...)
-		}
 		for _, to := range goals[topic] {
+			to.indirect = slices.Contains(l.indirect, topic)
+			if ofGroup {
+				p.committed = append(p.committed, to)
+			}
 			if _, own := began.seqs[to.Partition%g.Partitions]; own {
 				p.own = append(p.own, to)
 			}
 		}
 	}
-	if q.OfGroup && q.Processed {
-		p.rounds = hops
+	if ofGroup {
+		p.rounds = l.rounds
 	}
 	return p
 }
@@ -94,10 +111,10 @@ func (g *Gate) looked(l *lane, p *proof, a *Answer, mailboxes []goal) {
 	l.proofs = slices.DeleteFunc(l.proofs, func(old *proof) bool { return !lower(old.committed, a) || !lower(old.own, a) })
 	for _, old := range l.proofs {
 		if len(old.committed) > 0 {
-			g.advance(old, a, mailboxes)
+			g.advance(l, old, a, mailboxes)
 		}
 	}
-	g.advance(p, a, mailboxes)
+	g.advance(l, p, a, mailboxes)
 	l.add(p)
 	g.complete(l)
 }
@@ -117,9 +134,9 @@ func lower(goals []goal, a *Answer) bool {
 
 // advance drops the goals that the group has reached. The ends of the mailboxes were listed AFTER the group's offsets, so they include what the owners
 // have sent with those commits.
-func (g *Gate) advance(p *proof, a *Answer, mailboxes []goal) {
+func (g *Gate) advance(l *lane, p *proof, a *Answer, mailboxes []goal) {
 	reached := func(to goal) bool {
-		return a.Read[to.TopicPartition].Offset >= to.end || g.isIgnored(to.TopicPartition)
+		return l.told(a, to) >= to.end || !l.patient && g.isIgnored(to.TopicPartition)
 	}
 	for {
 		p.committed = slices.DeleteFunc(p.committed, reached)
@@ -130,12 +147,24 @@ func (g *Gate) advance(p *proof, a *Answer, mailboxes []goal) {
 			break
 		}
 		p.committed, p.rounds = slices.Clone(mailboxes), p.rounds-1
+		for i := range p.committed {
+			p.committed[i].indirect = true
+		}
 	}
 	for _, to := range mailboxes {
 		if _, own := p.seqs[to.Partition]; own {
+			to.indirect = !p.ofGroup || g.whole != nil // else the rounds have followed its messages
 			p.own = append(p.own, to)
 		}
 	}
+}
+
+// told returns how far the owner of a goal's partition has come.
+func (l *lane) told(a *Answer, to goal) int64 {
+	if to.indirect {
+		return a.offsetBy(l.measure, to.TopicPartition)
+	}
+	return a.Read[to.TopicPartition].Offset
 }
 
 // add appends a proof. If there are too many, the one whose neighbours are closest in time goes.
@@ -163,14 +192,21 @@ func (g *Gate) complete(l *lane) {
 				return
 			}
 		}
-		l.proven, l.proofs = p.moment, l.proofs[1:]
+		l.proven, l.proofs, g.settledAt = p.moment, l.proofs[1:], time.Time{}
 	}
 }
 
 // hasRead reports whether this worker has reached a goal, as far as a lane is concerned.
 func (g *Gate) hasRead(l *lane, to goal) bool {
 	s, _ := g.source(to.TopicPartition)
-	return g.readTo(s) >= to.end || g.isIgnored(to.TopicPartition) || to.Topic == g.Mailbox && g.preview.clears(l, s, to.end)
+	var offset int64
+	if s != nil {
+		offset = g.preview.readFor(s, func(fn protocol.TypeName) bool { return g.lanes[g.Lane(fn)] == l })
+	}
+	if to.indirect && l.through != nil {
+		offset = min(offset, l.through.offset(s))
+	}
+	return offset >= to.end || g.isIgnored(to.TopicPartition)
 }
 
 // source returns the reading of a topic partition. It is nil if the partition is not this worker's, or the worker has not discovered it yet.
@@ -185,18 +221,4 @@ func (g *Gate) source(tp module.TopicPartition) (s *task.Source, own bool) {
 		}
 	}
 	return nil, true
-}
-
-// readTo returns the offset below which the records of a source count as read.
-func (g *Gate) readTo(s *task.Source) int64 {
-	switch {
-	case s == nil:
-		return 0
-	case g.processed == nil:
-		return s.Next()
-	}
-	if offset, is := g.processed.done[s]; is {
-		return offset
-	}
-	return nothingYet
 }

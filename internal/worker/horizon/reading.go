@@ -21,8 +21,22 @@ import (
 //	120t     likewise, and it is throttled: its owner commits now and then, to show that it lives
 //	none     nothing counts as read yet
 //
-// The group has no offsets for an ingress with a client of its own. Its texts follow that of the mailbox, as ",NAME:120". See nameOf. A table among them
-// also has its position there, under another name.
+// The group has no offsets for an ingress with a client of its own. Its texts follow that of the mailbox, as ",NAME:120". See nameOf.
+//
+// An offset by another measure is such an entry too, with the measure in its name. It is left out
+// where it equals what a reader assumes of an older worker: see offsetBy.
+
+// measure says when a record counts for an offset. Owners that have another module tell other
+// measures, because a measure names its functions or tables.
+type measure string
+
+const (
+	asRead measure = ""
+	// asPosition is the committed position of a table for which the group has no offsets.
+	asPosition measure = " position"
+	// asStored begins the measure by which a row counts when it is processed or a pending row.
+	asStored measure = " rows of "
+)
 
 const (
 	// nothingYet is the offset of a source of which nothing counts as read, not even if it is empty.
@@ -41,6 +55,9 @@ type Position struct {
 	Throttled bool
 	Restoring bool   // the owner is taking the partition over, or has not discovered it yet
 	Commit    string // the id of the owner's last transaction
+
+	entries string // the owner's text, with the offsets by other measures
+	unsure  bool   // the owner has told nothing since its take-over, or the look has failed
 }
 
 // telling has what the worker has yet to tell.
@@ -48,16 +65,7 @@ type telling struct {
 	untold    map[*task.Task]time.Time // since when a task has read on without a commit
 	throttled map[*task.Source]bool
 	checkedAt time.Time // when throttled was found
-	tables    []string  // whose positions are told
-}
-
-func tablesWithoutOffsets(topics []Topic) (names []string) {
-	for _, t := range topics {
-		if t.Table && module.HasIngressID(t.Name) {
-			names = append(names, t.Name)
-		}
-	}
-	return names
+	previewAt time.Time // when the mailboxes were checked for a backlog
 }
 
 func (n *telling) note(t *task.Task, now time.Time) {
@@ -68,22 +76,31 @@ func (n *telling) note(t *task.Task, now time.Time) {
 
 // Read is called when a task has got a batch of a source.
 func (g *Gate) Read(t *task.Task, s *task.Source, now time.Time) {
-	switch {
-	case g.processed != nil:
-		g.processed.unsettled = true
-	case s.Ingress:
+	for _, p := range g.processed {
+		p.unsettled = true
+	}
+	if s.Ingress && g.whole == nil && g.wait > 0 || !s.Ingress && len(g.tables.topics) > 0 {
 		g.telling.note(t, now)
 	}
 }
 
 // Cut is called when a task is cut. Its offsets then get the texts of Reading.
-func (g *Gate) Cut(t *task.Task) { delete(g.telling.untold, t) }
+func (g *Gate) Cut(t *task.Task) {
+	for _, p := range g.processed {
+		g.followIdle(p)
+	}
+	delete(g.telling.untold, t)
+}
 
 // tell has the tasks committed that have read on while all their calls are slow, and those with throttled sources.
 func (g *Gate) tell(again time.Time) time.Time {
 	n, every := &g.telling, max(g.wait/4, lookEvery)
-	if g.now.Sub(n.checkedAt) >= every {
-		n.checkedAt, n.throttled = g.now, g.throttled()
+	if g.now.Sub(n.previewAt) >= Margin && (len(g.tables.topics) > 0 || len(g.processed) > 0 && g.whole == nil && !g.isAlone()) {
+		n.previewAt = g.now // the worker that waits for these mailboxes may be another one
+		g.beginPreview(g.Readers.Throttled())
+	}
+	if g.wait > 0 && g.now.Sub(n.checkedAt) >= every {
+		n.checkedAt, n.throttled = g.now, g.withUnprocessed(g.Readers.Throttled())
 		for _, t := range g.tasks {
 			if slices.ContainsFunc(t.Sources(), func(s *task.Source) bool { return n.throttled[s] }) {
 				n.note(t, g.now)
@@ -96,76 +113,118 @@ func (g *Gate) tell(again time.Time) time.Time {
 			continue
 		}
 		delete(n.untold, t)
-		if !g.isAlone() {
+		if !g.isAlone() || len(g.tables.topics) > 0 {
 			t.Touch()
 		}
+	}
+	if g.wait == 0 {
+		return again
 	}
 	return earlier(again, n.checkedAt.Add(every))
 }
 
-// throttled returns the sources that do not move because their functions have work to do.
-func (g *Gate) throttled() map[*task.Source]bool {
-	all := g.Throttled()
-	if g.processed == nil || g.processed.awaited == nil {
-		return all
-	}
-	for _, t := range g.tasks {
-		for _, s := range t.Sources() {
-			all[s] = all[s] || g.readTo(s) < s.Next()
+// withUnprocessed adds the sources to the throttled ones whose records wait for their functions.
+func (g *Gate) withUnprocessed(throttled map[*task.Source]bool) map[*task.Source]bool {
+	for _, p := range g.processed {
+		for s := range p.awaited {
+			throttled[s] = throttled[s] || p.offset(s) < s.Next()
 		}
 	}
-	return all
+	return throttled
 }
 
 // Reading returns the text for the offset of a source that has just been cut. The records that it has passed on to other partitions are in the same transaction.
 func (g *Gate) Reading(t *task.Task, s *task.Source) (text string) {
-	if g.wait > 0 && (g.readTo(s) != s.Written() || g.telling.throttled[s]) {
+	if g.wait > 0 && (g.whole.offset(s) != s.Written() || g.telling.throttled[s]) {
 		text = g.textOf(s)
 	}
 	if s.Ingress {
-		return text
+		return g.appendMeasures(text, s)
+	}
+	if offset := g.rowsStored(s); offset > s.Written() {
+		text += entry(s, g.tables.measure, offsetText(offset))
 	}
 	for _, other := range t.Sources() { // first, because nothing ends the wait for a table that is left out
-		if slices.Contains(g.telling.tables, other.Topic) && len(text) < longestText {
-			text += nameOfPosition(other.Topic, other.Partition) + strconv.FormatInt(other.Written(), 10)
+		if module.HasIngressID(other.Topic) && slices.Contains(g.tables.topics, other.Topic) && len(text) < longestText {
+			text += entry(other, asPosition, offsetText(other.Written()))
 		}
 	}
+	text = g.appendMeasures(text, s)
 	for _, other := range t.Sources() {
 		if g.wait > 0 && module.HasIngressID(other.Topic) && len(text) < longestText {
-			text += nameOf(module.TopicPartition{Topic: other.Topic, Partition: other.Partition}) + g.textOf(other)
+			text = g.appendMeasures(text+entry(other, asRead, g.textOf(other)), other)
+		}
+	}
+	return text
+}
+
+// appendMeasures tells how far the functions in between have processed a source.
+func (g *Gate) appendMeasures(text string, s *task.Source) string {
+	for _, p := range g.processed {
+		if p != g.whole && p.offset(s) != s.Next() && len(text) < longestText {
+			text += entry(s, p.measure, offsetText(p.offset(s)))
 		}
 	}
 	return text
 }
 
 func (g *Gate) textOf(s *task.Source) string {
-	text := noneText
-	if offset := g.readTo(s); offset != nothingYet {
-		text = strconv.FormatInt(offset, 10)
-	}
 	if g.telling.throttled[s] {
-		text += throttledMark
+		return offsetText(g.whole.offset(s)) + throttledMark
 	}
-	return text
+	return offsetText(g.whole.offset(s))
 }
 
-// nameOf returns what precedes the text of a source without an offset. It has a hash, because the name may be long, and have any character.
-func nameOf(tp module.TopicPartition) string {
+func offsetText(offset int64) string {
+	if offset == nothingYet {
+		return noneText
+	}
+	return strconv.FormatInt(offset, 10)
+}
+
+func parseOffset(text string, otherwise int64) int64 {
+	if text == noneText {
+		return nothingYet
+	}
+	if offset, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return offset
+	}
+	return otherwise
+}
+
+func entry(s *task.Source, by measure, text string) string {
+	return nameOf(module.TopicPartition{Topic: s.Topic, Partition: s.Partition}, by) + text
+}
+
+// nameOf returns what precedes the text of an entry. It has a hash, because the name may be long, and have any character.
+func nameOf(tp module.TopicPartition, by measure) string {
 	hash := fnv.New64a()
-	_, _ = hash.Write([]byte(tp.Topic + " " + strconv.Itoa(int(tp.Partition))))
+	_, _ = hash.Write([]byte(tp.Topic + string(by) + " " + strconv.Itoa(int(tp.Partition))))
 	return "," + strconv.FormatUint(hash.Sum64(), 36) + ":"
 }
 
-func nameOfPosition(topic string, partition int32) string {
-	return nameOf(module.TopicPartition{Topic: topic + " position", Partition: partition})
+// entry returns the text that the owner has told by a measure, or "".
+func (p Position) entry(tp module.TopicPartition, by measure) string {
+	if !strings.Contains(p.entries, ",") {
+		return ""
+	}
+	_, text, _ := strings.Cut(p.entries, nameOf(tp, by))
+	text, _, _ = strings.Cut(text, ",")
+	return text
 }
 
-// toldPosition returns the position of a table without an offset, or 0.
-func toldPosition(owner *transaction.Metadata, tp module.TopicPartition) int64 {
-	_, text, _ := strings.Cut(owner.Reading, nameOfPosition(tp.Topic, tp.Partition))
-	text, _, _ = strings.Cut(text, ",")
-	position, _ := strconv.ParseInt(text, 10, 64)
-	return position
+// offsetBy returns how far the owner of a partition has come by a measure.
+func (a *Answer) offsetBy(by measure, tp module.TopicPartition) int64 {
+	switch p := a.Read[tp]; {
+	case by == asRead:
+		return p.Offset
+	case strings.HasPrefix(string(by), string(asStored)):
+		return max(p.Done, parseOffset(p.entry(tp, by), 0))
+	case p.unsure: // records below the offset may wait as pending rows
+		return nothingYet
+	default:
+		return parseOffset(p.entry(tp, by), p.Offset)
+	}
 }
 
 // positions reads the texts. Metadata of another program counts as empty.
@@ -178,23 +237,19 @@ func positions(q Question, all []module.TopicPartition, offsets map[module.Topic
 	for _, tp := range all {
 		owner := &owners[tp.Partition%q.Partitions]
 		own, ours, _ := transaction.ParseMetadata(offsets[tp].Metadata)
-		text := own.Reading
-		if module.HasIngressID(tp.Topic) {
-			_, text, _ = strings.Cut(owner.Reading, nameOf(tp))
-		}
-		text, _, _ = strings.Cut(text, ",")
 		p := Position{Offset: max(offsets[tp].At, 0), Restoring: owner.Guess || offsets[tp].At < 0, Commit: owner.Transaction}
+		p.entries, p.unsure = own.Reading, owner.Guess || offsets == nil
+		text, _, _ := strings.Cut(own.Reading, ",")
 		switch {
 		case module.HasIngressID(tp.Topic):
-			p.Done = toldPosition(owner, tp)
+			p.entries = owner.Reading
+			text, p.Done = p.entry(tp, asRead), parseOffset(p.entry(tp, asPosition), 0)
 		case ours && !own.Guess: // the offset of another program says nothing about where the owner begins
 			p.Done = p.Offset
 		}
 		text, p.Throttled = strings.CutSuffix(text, throttledMark)
-		if offset, err := strconv.ParseInt(text, 10, 64); err == nil {
-			p.Offset = offset
-		}
-		if text == noneText || q.Processed && (owner.Guess || offsets == nil) { // records below the offset may wait as pending rows
+		p.Offset = parseOffset(text, p.Offset)
+		if q.Processed && p.unsure { // as in offsetBy
 			p.Offset = nothingYet
 		}
 		found[tp] = p

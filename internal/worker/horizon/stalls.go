@@ -47,11 +47,11 @@ func (g *Gate) noteStalls(a *Answer, q Question, throttled map[*task.Source]bool
 	for tp, end := range a.Ends {
 		s, own := g.source(tp)
 		var read Position
-		seen := sighting{own: g.readTo(s)}
+		seen := sighting{own: g.whole.offset(s)}
 		behind := own && seen.own < end
-		if q.OfGroup && (tp.Topic != g.Mailbox || q.Processed) {
-			read = a.Read[tp]
-			seen.committed, behind = read.Offset, behind || read.Offset < end
+		if q.OfGroup && (tp.Topic != g.Mailbox || g.hasRounds()) {
+			read, seen.committed = a.Read[tp], g.leastTold(a, tp)
+			behind = behind || seen.committed < end
 		}
 		if read.Throttled {
 			seen.alive = read.Commit
@@ -83,6 +83,15 @@ func (g *Gate) noteStalls(a *Answer, q Question, throttled map[*task.Source]bool
 	g.countIgnored()
 }
 
+// leastTold returns how far the owner of a partition has come by all measures that timers wait for.
+func (g *Gate) leastTold(a *Answer, tp module.TopicPartition) int64 {
+	least := a.Read[tp].Offset
+	for _, p := range g.processed {
+		least = min(least, a.offsetBy(p.measure, tp))
+	}
+	return least
+}
+
 func (g *Gate) endStall(tp module.TopicPartition) {
 	if g.isIgnored(tp) {
 		g.Log.Info("timers wait for a partition again", "topic", tp.Topic, "partition", tp.Partition)
@@ -91,9 +100,9 @@ func (g *Gate) endStall(tp module.TopicPartition) {
 }
 
 // forgetStalls drops the stalls that no look will see again. The others outlive a reset, or frequent rebalances would let timers wait without end.
-func (g *Gate) forgetStalls(topics []Topic) {
+func (g *Gate) forgetStalls() {
 	maps.DeleteFunc(g.stalls, func(tp module.TopicPartition, _ *stall) bool {
-		return g.wait == 0 || len(g.tasks) == 0 || tp.Topic != g.Mailbox && !slices.ContainsFunc(topics, func(t Topic) bool { return t.Name == tp.Topic })
+		return g.wait == 0 || len(g.tasks) == 0 || tp.Topic != g.Mailbox && !slices.ContainsFunc(g.topics, func(t topic) bool { return t.name == tp.Topic })
 	})
 	g.countIgnored()
 }
@@ -119,8 +128,9 @@ func (st *stall) why() string {
 	return "it has records that are not read, and its reading stands still"
 }
 
-// Hindrances tells operators of timers that have waited for long, and of those that no longer wait.
+// Hindrances tells operators of topics and timers that have waited for long, and of timers that no longer wait.
 func (g *Gate) Hindrances(worker string) (list []control.Hindrance) {
+	list = g.tables.hindrances()
 	for _, l := range g.lanes {
 		waited, behind := l.waited(g.now), g.awaitedBy(l)
 		if waited < min(control.LongWait, g.wait/2) || waited == 0 || len(behind) == 0 {

@@ -1,6 +1,7 @@
 package reading
 
 import (
+	"iter"
 	"slices"
 	"sync"
 
@@ -33,6 +34,23 @@ func (b *Batch) Release() {
 	clear(b.Envelopes)
 	*b = Batch{Records: b.Records[:0], Envelopes: b.Envelopes[:0]}
 	spareBatches.Put(b)
+}
+
+// Messages yields each record with its envelopes, which get their time here. Only the loop calls it.
+func (b *Batch) Messages(nowMillis int64) iter.Seq2[*Record, []protocol.Envelope] {
+	return func(yield func(*Record, []protocol.Envelope) bool) {
+		rest, s := b.Envelopes, b.Feed.Source
+		for i := range b.Records {
+			r := &b.Records[i]
+			for j := 0; j < r.Messages && s.Ingress; j++ {
+				rest[j].Time = s.TimeOf(r.Written, nowMillis)
+			}
+			if !yield(r, rest[:r.Messages]) {
+				return
+			}
+			rest = rest[r.Messages:]
+		}
+	}
 }
 
 // weight is about what the batch will take of the read budget.
@@ -70,6 +88,7 @@ type Record struct {
 	Messages   int
 	Target     int32       // partition of all its envelopes, or ManyPartitions
 	Delayed    bool        // see router.IsDelayed
+	Row        bool        // it is in the mailbox, and may be a row of a table
 	DeadLetter *kgo.Record // that an invalid record becomes; nil: none
 }
 

@@ -128,6 +128,7 @@ func (b *Batch) decodeRecord(record *kgo.Record) (err error) {
 	if err != nil {
 		return &ingress.Invalid{Reason: ingress.Undecodable, Detail: err}
 	}
+	e.Time = router.TimeOf(record)
 	b.Envelopes = append(b.Envelopes, e)
 	return nil
 }
@@ -161,6 +162,7 @@ func (r *reader) accept(b *Batch, record *kgo.Record, before int, err error) boo
 	taken.Messages = len(b.Envelopes) - before
 	if taken.Messages > 0 {
 		taken.Target = sharedPartition(b.Envelopes[before:], rs.Partitions)
+		taken.Row = f.IsMailbox() && mayBeRow(b.Envelopes[before], r.tables)
 	}
 	b.Records = append(b.Records, taken)
 	b.Bytes += max(len(record.Key)+len(record.Value), decodedBytes(b.Envelopes[before:], taken.DeadLetter))

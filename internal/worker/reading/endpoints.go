@@ -35,3 +35,9 @@ func (rs *Readers) refusesAll(fn protocol.TypeName) bool {
 	e := rs.Dispatcher.Endpoint(fn)
 	return e != nil && e.RefusesAll()
 }
+
+// IsDown reports whether the endpoint of a function fails for all its addresses.
+func (rs *Readers) IsDown(fn protocol.TypeName) bool {
+	down, _ := rs.down(fn)
+	return down
+}

@@ -16,6 +16,7 @@ type Preview struct {
 	Partition int32
 	End       int64
 	Last      map[protocol.TypeName]int64 // the offset of the last message for each function
+	RowsEnd   int64                       // the offset behind the last row of a table; 0: there is none
 }
 
 // PreviewMailboxes reads partitions of the mailbox from the given offsets on, until stop is called. It keeps no message, and so waits for no limit.
@@ -32,12 +33,13 @@ func (rs *Readers) PreviewMailboxes(from map[int32]int64, found func(Preview)) (
 		return func() {}
 	}
 	ctx, stop := context.WithCancel(rs.ctx)
+	tables := rs.tables
 	rs.Spawn(func() {
 		defer kafka.CloseReader(client, start)
 		for ctx.Err() == nil {
 			fetches := client.PollFetches(ctx)
 			fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-				if preview := previewOf(p); preview.End > 0 {
+				if preview := previewOf(p, tables); preview.End > 0 {
 					rs.Post(func() { found(preview) })
 				}
 			})
@@ -49,11 +51,14 @@ func (rs *Readers) PreviewMailboxes(from map[int32]int64, found func(Preview)) (
 	return stop
 }
 
-func previewOf(p kgo.FetchTopicPartition) Preview {
+func previewOf(p kgo.FetchTopicPartition, tables []string) Preview {
 	preview := Preview{Partition: p.Partition, Last: map[protocol.TypeName]int64{}}
 	for _, r := range p.Records {
 		if e, err := protocol.ParseEnvelope(r.Value); err == nil && !r.Attrs.IsControl() {
 			preview.Last[e.Target.Type] = r.Offset
+			if mayBeRow(e, tables) {
+				preview.RowsEnd = r.Offset + 1
+			}
 		}
 		preview.End = r.Offset + 1
 	}

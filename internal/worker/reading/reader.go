@@ -60,6 +60,7 @@ type reader struct {
 	emptyEnds   []emptyEnd
 	endPoll     context.CancelFunc
 
+	tables        []string                  // the topics with first: true
 	followsTables bool                      // its records wait for the earlier rows of tables
 	loadBegan     atomic.Pointer[time.Time] // nil, unless they do so now
 
@@ -96,7 +97,7 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 		return nil
 	}
 	r := &reader{readers: rs, kind: k, cluster: c, feeds: feeds, valve: rs.Budget.Valve(), followsTables: len(rs.tables) > 0 && k != ofMailbox && !c.ofTables}
-	r.becameShort = make(chan struct{}, 1)
+	r.becameShort, r.tables = make(chan struct{}, 1), rs.tables
 	start := r.offsets(func(f *Feed) kgo.Offset {
 		f.reader = r
 		return f.begin()

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -32,6 +34,19 @@ func Tables(m *module.Module) (names []string) {
 // MayHaveRows reports whether the load of a table waits for a source.
 func (rs *Readers) MayHaveRows(f *Feed) bool {
 	return f.reader.cluster.ofTables || f.IsMailbox() && len(rs.tables) > 0
+}
+
+// mayBeRow reports whether a message of the mailbox may be a row of one of the tables. A record
+// lacks its origin if an old version has passed it on, or if its names are very long.
+func mayBeRow(e protocol.Envelope, tables []string) bool {
+	if len(tables) == 0 {
+		return false
+	}
+	if _, origin := task.CutOrigin(e.Invocation); origin != nil {
+		return slices.Contains(tables, origin.Topic)
+	}
+	caller, _, _ := protocol.ParseInvocation(e.Invocation)
+	return caller == nil
 }
 
 // clusterFor returns the cluster whose reader gets an ingress topic. Tables have a copy of their cluster, and so another reader.

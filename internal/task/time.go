@@ -1,0 +1,112 @@
+package task
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// Each message has a time: when it would have come without a backlog. A record has its timestamp, a
+// delayed message its date, and any other message the time of the one that has led to it. A call
+// sees the states that had not expired at that time.
+//
+// Timestamps can be wrong, so they have two floors. One is the time of the record before in the
+// partition. The other is the time up to which the function's lane is settled: the gate has proven
+// by offsets that all earlier records have arrived, so a record that comes now was written later.
+
+const (
+	// Precision is by how many milliseconds times may differ and still count as one.
+	Precision = 250
+	// UnknownTime is the time of a record that has neither a usable timestamp nor a floor.
+	UnknownTime = 1
+	// clockSkew is how many milliseconds a timestamp may lie ahead and still mean the present.
+	clockSkew = 1000
+)
+
+// TimeOf returns the time of the next record of an ingress, given its timestamp.
+func (s *Source) TimeOf(written, nowMillis int64) int64 {
+	if written <= nowMillis+clockSkew {
+		s.time = max(s.time, written)
+	}
+	s.time = max(min(s.time, nowMillis), UnknownTime)
+	return s.time
+}
+
+// UseGate gives the task the gate with that many lanes, of which none is settled. With a nil gate,
+// state expires by the clock.
+func (t *Task) UseGate(gate Gate, lanes int) error {
+	t.gate, t.settled, t.awaited = gate, make([]int64, lanes), nil
+	for _, f := range t.functions {
+		f.lane = t.laneOf(f.Type)
+	}
+	return t.forgetLanes()
+}
+
+func (t *Task) laneOf(fn protocol.TypeName) int {
+	if t.gate == nil {
+		return 0
+	}
+	return t.gate.Lane(fn)
+}
+
+// Settle notes that all records for a lane from before a time have arrived. The lane is settled up
+// to that time, or up to its first delayed message that is still to fire.
+func (t *Task) Settle(lane int, millis int64) {
+	t.settled[lane] = max(t.settled[lane], min(millis, t.firedUpTo(lane)))
+}
+
+// firedUpTo returns the date before which the task has handled the delayed messages of a lane.
+func (t *Task) firedUpTo(lane int) int64 {
+	upTo := int64(math.MaxInt64)
+	if at, is := t.delays.next(); is {
+		upTo = at
+	}
+	switch l := t.heldIn(lane); {
+	case l == nil:
+		return upTo
+	case l.pass != nil || l.missed:
+		return 0
+	default:
+		return min(upTo, max(l.upTo.Millis, l.first.fireAt))
+	}
+}
+
+// timeIn returns the time that a message has in the queue of its address.
+func (t *Task) timeIn(q *Queue, e *protocol.Envelope, nowMillis int64) int64 {
+	if t.gate == nil {
+		return nowMillis
+	}
+	return max(cmp.Or(e.Time, nowMillis), t.settled[q.lane])
+}
+
+// storedTime returns the time for the pending row of a message. A row has room for one time only.
+// Operators see it as the start of the wait, so it is the message's own only where results need it.
+func (t *Task) storedTime(m *message) int64 {
+	if t.gate == nil || !t.expiry.seen || m.time <= UnknownTime {
+		return m.arrived
+	}
+	return m.time
+}
+
+// Times returns the time of the call's first message, and the latest time of its messages.
+func (c *Call) Times() (first, latest int64) { return c.first, c.latest }
+
+// keep ends the batch of a call behind its first n messages.
+func (c *Call) keep(n int) {
+	clear(c.messages[n:])
+	c.messages, c.Bytes, c.first, c.latest = c.messages[:n], 0, c.Queue.head[0].time, 0
+	for i := range n {
+		m := &c.Queue.head[i]
+		c.Bytes, c.latest = c.Bytes+len(m.invocation), max(c.latest, m.time)
+	}
+}
+
+// judgedAt returns the time at which the states of a call must not have expired.
+func (c *Call) judgedAt(now time.Time) time.Time {
+	if c.gated {
+		return time.UnixMilli(c.first)
+	}
+	return now
+}
