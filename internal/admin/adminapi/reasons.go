@@ -1,8 +1,10 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -100,6 +102,61 @@ func (d discreet) Events(ctx context.Context, q control.EventQuery) (control.Eve
 	return page, err
 }
 
+// HTTPEgresses is control.Worker's.
+func (d discreet) HTTPEgresses(ctx context.Context) ([]control.HTTPEgress, error) {
+	all, err := d.Worker.HTTPEgresses(ctx)
+	if !hidesValues(ctx) {
+		return all, err
+	}
+	all = slices.Clone(all)
+	for i := range all {
+		e := &all[i]
+		e.Troubles = slices.Clone(e.Troubles)
+		for j, t := range e.Troubles {
+			if t.Failed {
+				e.Troubles[j].Detail = outcomeWithoutValues(e.Egress, t.Detail)
+			}
+		}
+	}
+	return all, err
+}
+
+// OpenRequests is control.Worker's.
+func (d discreet) OpenRequests(ctx context.Context, q control.RequestQuery) (control.RequestPage, error) {
+	page, err := d.Worker.OpenRequests(ctx, q)
+	page.Requests = slices.Clone(page.Requests)
+	for i := range page.Requests {
+		hideOutcome(ctx, &page.Requests[i])
+	}
+	return page, err
+}
+
+// OpenRequest is control.Worker's.
+func (d discreet) OpenRequest(ctx context.Context, id string) (control.OpenRequest, error) {
+	r, err := d.Worker.OpenRequest(ctx, id)
+	hideOutcome(ctx, &r)
+	return r, err
+}
+
+func hideOutcome(ctx context.Context, r *control.OpenRequest) {
+	if hidesValues(ctx) && r.Status == control.RequestEnded {
+		r.LastError = outcomeWithoutValues(r.Egress, r.LastError)
+	}
+}
+
+var statusOfAnswer = regexp.MustCompile(`\bstatus \d{3}\b`)
+
+// outcomeWithoutValues is what can be told of how a request has ended. The worker quotes only the server
+// of a step: the step's exception, or why its arguments were refused.
+func outcomeWithoutValues(egress, text string) string {
+	if text == "" || !strings.Contains(egress, "/step.") {
+		return text
+	}
+	return cmp.Or(statusOfAnswer.FindString(text), "the attempt failed") + textIsHidden
+}
+
+const textIsHidden = " (its text needs the role read-payloads)"
+
 func withoutValues(f *control.Failure) *control.Failure {
 	if f == nil {
 		return nil
@@ -123,7 +180,6 @@ var ownWords = map[string]bool{
 
 // reasonWithoutValues is what can be told of an error whatever it quotes. The kind may be left out if the text begins with it.
 func reasonWithoutValues(kind, text string) string {
-	const note = " (its text needs the role read-payloads)"
 	call, isCall := failedcall.Parse(text)
 	switch {
 	case isCall:
@@ -139,15 +195,15 @@ func reasonWithoutValues(kind, text string) string {
 	case kind == refused && failedcall.IsRefusal(text): // else a sink of the program has refused something, in its own words
 		return failedcall.WithoutQuotations(text)
 	case answer != nil:
-		return fmt.Sprintf("the function answered with status %d%s", answer.Status, note)
+		return fmt.Sprintf("the function answered with status %d%s", answer.Status, textIsHidden)
 	case kind == "function" || kind == "panic":
-		return "the function failed" + note
+		return "the function failed" + textIsHidden
 	case kind == "invalid-message":
-		return "the function calls the message invalid" + note
+		return "the function calls the message invalid" + textIsHidden
 	case kind == "undecodable":
-		return "the record cannot be read" + note
+		return "the record cannot be read" + textIsHidden
 	case kind == "":
-		return "it failed" + note
+		return "it failed" + textIsHidden
 	}
-	return kind + note
+	return kind + textIsHidden
 }

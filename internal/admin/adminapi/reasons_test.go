@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -58,6 +59,46 @@ func TestFailuresOfEndpointsWithoutValues(t *testing.T) {
 		all, err := worker.Endpoints(ctx)
 		if err != nil || strings.Contains(all[0].Failure.Error, "Ada") != shown || !strings.Contains(all[0].Failure.Error, "status 500") {
 			t.Errorf("%s is shown %+v, %v", role, all[0].Failure, err)
+		}
+	}
+}
+
+// failedRequest is a worker with one request, which has ended with an error.
+type failedRequest struct {
+	control.Worker
+	request control.OpenRequest
+}
+
+func (f failedRequest) HTTPEgresses(context.Context) ([]control.HTTPEgress, error) {
+	return []control.HTTPEgress{{Egress: f.request.Egress, Troubles: []control.ServiceTrouble{{Failed: true, Detail: f.request.LastError}}}}, nil
+}
+
+func (f failedRequest) OpenRequests(context.Context, control.RequestQuery) (control.RequestPage, error) {
+	return control.RequestPage{Requests: []control.OpenRequest{f.request}}, nil
+}
+
+func (f failedRequest) OpenRequest(context.Context, string) (control.OpenRequest, error) {
+	return f.request, nil
+}
+
+func TestErrorsOfStepsWithoutValues(t *testing.T) {
+	for _, c := range []struct{ egress, text, viewed string }{
+		{"shop/step.charge", "KeyError: 'Ada' (shop.py:3 in charge)", "the attempt failed" + textIsHidden},
+		{"shop/step.charge", "status 421 Misdirected Request: Ada is no int", "status 421" + textIsHidden},
+		{"shop/bank", "status 500 Internal Server Error", "status 500 Internal Server Error"},
+	} {
+		worker := discreet{failedRequest{request: control.OpenRequest{Egress: c.egress, Status: control.RequestEnded, LastError: c.text}}}
+		for role, want := range map[access.Role]string{access.View: c.viewed, access.ReadPayloads: c.text} {
+			ctx := context.WithValue(t.Context(), senderKey{}, sender{Caller: access.Caller{Role: role}})
+			all, allErr := worker.HTTPEgresses(ctx)
+			page, pageErr := worker.OpenRequests(ctx, control.RequestQuery{})
+			one, oneErr := worker.OpenRequest(ctx, "")
+			if err := errors.Join(allErr, pageErr, oneErr); err != nil {
+				t.Fatal(err)
+			}
+			if all[0].Troubles[0].Detail != want || page.Requests[0].LastError != want || one.LastError != want {
+				t.Errorf("%s is shown %+v, %+v and %+v, want %q", role, all, page, one, want)
+			}
 		}
 	}
 }
