@@ -11,7 +11,9 @@ from test_steps_served import AT_ONCE, PATIENCE, body, gated
 
 import statefun_kafka as sf
 from statefun_kafka._app import attempts, capacity
+from statefun_kafka._app.listeners import WholeAnswer
 from statefun_kafka._app.module import Addresses, write
+from statefun_kafka._serve import restart
 from statefun_kafka._serve.server import Server
 
 
@@ -54,12 +56,12 @@ class OwnServer(Request):
 
 
 class ASGI(Request):
-    def __init__(self, app, content=b"", method="POST"):
+    def __init__(self, app, content=b"", method="POST", middleware=lambda send: send):
         super().__init__()
         self.received = asyncio.Queue()
         self.received.put_nowait({"type": "http.request", "body": content})
         scope = {"type": "http", "method": method, "query_string": b"health", "headers": [(b"statefun-attempt", b"1")]}
-        self.task = asyncio.create_task(sf.asgi(app, open=True)(scope, self.received.get, self.send))
+        self.task = asyncio.create_task(sf.asgi(app, open=True)(scope, self.received.get, middleware(self.send)))
 
     async def send(self, event):
         await asyncio.sleep(0)  # as in a middleware
@@ -70,7 +72,14 @@ class ASGI(Request):
 
     async def leave(self):
         self.received.put_nowait({"type": "http.disconnect"})
-        await self.task
+        await until(self.received.empty)
+        await turns()
+
+
+async def turns():
+    """Lets all tasks run until they wait for a timer, a thread or the test."""
+    for _ in range(100):
+        await asyncio.sleep(0)
 
 
 async def until(condition):
@@ -78,13 +87,16 @@ async def until(condition):
         await asyncio.sleep(0.001)
 
 
-def in_both_servers(test):
-    @pytest.mark.parametrize("ask", [OwnServer, ASGI])
+def on_a_loop(test):
     @functools.wraps(test)
     def run(**fixtures):
         asyncio.run(asyncio.wait_for(test(**fixtures), PATIENCE))
 
     return run
+
+
+def in_both_servers(test):
+    return pytest.mark.parametrize("ask", [OwnServer, ASGI])(on_a_loop(test))
 
 
 @in_both_servers
@@ -102,7 +114,8 @@ async def test_the_start_is_sent_before_the_code_runs_and_heartbeats_follow(ask,
 
     request = ask(app, body("look"))
     head = (await request.report())["value"].split("\r\n")
-    assert {"statefun-started: within=610000", "statefun-attempt: 1", "x-accel-buffering: no", "\n"} <= set(head)
+    assert {"statefun-started: within=640000", "statefun-attempt: 1", "x-accel-buffering: no"} <= set(head)
+    assert set(head[-1]) == {"\n"}
     assert "declare a step that blocks with def" in caplog.text
 
 
@@ -198,6 +211,106 @@ async def test_another_version_refuses_without_a_start(ask):
     request = ask(gated()[0], body("newer"))
     await until(lambda: request.ended)
     assert (request.sent.split()[1], request.has_started()) == (b"421", False)
+
+
+@in_both_servers
+async def test_the_time_out_of_an_async_step_waits_for_its_thread_too(ask):
+    app, began, gate, cancelled = sf.App("t"), threading.Event(), threading.Event(), asyncio.Event()
+
+    @app.step(timeout=AT_ONCE)
+    async def book() -> None:
+        asyncio.get_running_loop().call_soon(began.wait, PATIENCE)  # The time-out must find the thread at work.
+        try:
+            await asyncio.to_thread(lambda: began.set() or gate.wait(PATIENCE))
+        finally:
+            cancelled.set()
+
+    request = ask(app, body("book"))
+    await cancelled.wait()
+    await turns()
+    has_overtaken = request.ended
+    gate.set()
+    assert not has_overtaken
+    assert "time-out of 1ms" in (await request.report())["error"]
+
+
+@on_a_loop
+async def test_a_thread_that_the_step_itself_gives_up_delays_nothing(monkeypatch):
+    monkeypatch.setattr(capacity, "GRACE", 2 * PATIENCE)
+    app, began, gate = sf.App("t"), threading.Event(), threading.Event()
+
+    @app.step
+    async def look() -> None:
+        job = asyncio.get_running_loop().run_in_executor(None, lambda: began.set() or gate.wait(2 * PATIENCE))
+        await until(began.is_set)
+        job.cancel()
+        raise OSError(await asyncio.to_thread(str.upper, "slow"))
+
+    report = await OwnServer(app, body("look")).report()
+    gate.set()
+    assert report["error"] == "OSError: SLOW"
+
+
+@on_a_loop
+async def test_the_start_passes_slow_middlewares_before_the_code_runs():
+    app, tasks = sf.App("t"), []
+
+    def middleware(send, _number):
+        """Passes the answer on from a task of its own, as that of FastAPI's decorator does."""
+        queue = asyncio.Queue()
+
+        async def forward():
+            while event := await queue.get():
+                queue.task_done()
+                await turns()
+                await send(event)
+
+        tasks.append(asyncio.create_task(forward()))
+        return lambda event: queue.put_nowait(event) or queue.join()
+
+    @app.step
+    async def look() -> bool:
+        return request.has_started()
+
+    request = ASGI(app, body("look"), middleware=lambda send: functools.reduce(middleware, range(5), send))
+    assert (await request.report())["value"] is True
+
+
+@pytest.mark.parametrize("at_once", [False, True])  # as from a middleware that has read the body and replays it
+@on_a_loop
+async def test_an_asgi_request_lasts_as_long_as_its_attempt_despite_a_disconnect(at_once):
+    app, began, gate = gated()
+    request = ASGI(app, body("slow"))
+    if not at_once:
+        await began.get()
+    await request.leave()
+    assert not request.task.done()
+    gate.set()
+    assert (await request.report())["value"] == "said"
+
+
+@on_a_loop
+async def test_a_request_that_leaves_before_its_task_runs_leaves_nothing_behind():
+    app, began, _ = gated()
+    leave = app._attempts_here().listen(body("slow"), WholeAnswer())
+    leave()
+    await turns()
+    assert (app._attempts.running, began.empty()) == ({}, True)
+
+
+@on_a_loop
+async def test_a_stuck_process_does_not_restart_just_after_an_attempt_has_begun(monkeypatch):
+    monkeypatch.setattr(restart, "_LOOK", 0.001)
+    monkeypatch.setattr(restart, "_QUIET", 0.001)
+    monkeypatch.setattr(attempts.Attempts, "stuck", lambda _: "another step")
+    app, began, gate = gated()
+    OwnServer(app, body("slow"))
+    await began.get()
+    restarts = asyncio.create_task(restart._until_restart(app))
+    await asyncio.sleep(0.05)
+    assert not restarts.done()
+    gate.set()
+    await restarts
 
 
 def test_losses_reach_the_module_and_wrong_options_are_refused():

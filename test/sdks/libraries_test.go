@@ -132,7 +132,7 @@ func TestStepsUseADatabaseThroughItsRestarts(t *testing.T) {
 	s := startDatabaseShop(t)
 	s.expect("orders", "asyncpg", "pay", `Payment\(id=UUID\('d41d8cd9-`)
 	s.expect("orders", "pandas", "total", `\b3\b`)
-	for _, c := range []struct{ topic, code string }{{"orders", "blocking"}, {"orders", "awaiting"}, {"questions", "plain"}} {
+	for _, c := range []struct{ topic, code string }{{"orders", "blocking"}, {"orders", "awaiting"}, {"orders", "threaded"}, {"questions", "plain"}} {
 		s.expect(c.topic, c.code+"-before", c.code, "True")
 		s.must(s.database.Restart(t.Context()))
 		s.expect(c.topic, c.code+"-after", c.code, "True")

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, MutableMapping
+from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
 
 from ._app.app import App
-from ._app.listeners import HEARTBEAT
+from ._app.listeners import CANCELLABLE, HEARTBEAT
 from ._app.log import log
 from ._app.steps import PREFIX
 from ._serve.calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
@@ -20,6 +21,8 @@ Headers = list[tuple[bytes, bytes]]
 Scope = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[MutableMapping[str, Any]]]
 Send = Callable[[MutableMapping[str, Any]], Awaitable[None]]
+
+_MIDDLEWARES = 8  # through so many the head of an attempt is pushed
 
 
 def asgi(handler: Handler, *, token_file: TokenFile | None = None, open: bool = False) -> Callable[[Scope, Receive, Send], Awaitable[None]]:
@@ -95,12 +98,14 @@ class _StreamedAttempt:
         self._send, self._common = send, common
         self._work: asyncio.Queue[Callable[[], Awaitable[None]] | None] = asyncio.Queue()  # None ends the request
         self._head_sent: asyncio.Future[None] | None = None
+        self._stays = False  # until the report, even without a worker. A server that stops waits only for requests.
 
     async def serve(self, app: App, body: bytes, receive: Receive) -> None:
         leave, watch = app._attempts_here().listen(body, self), asyncio.create_task(self._watch(receive))
         try:
             while work := await self._work.get():
-                await work()
+                with suppress(OSError):  # A server may say so that the worker has gone, which _watch hears too.
+                    await work()
         finally:
             watch.cancel()
             leave()
@@ -108,6 +113,7 @@ class _StreamedAttempt:
 
     def start(self, options: bytes, /) -> Awaitable[None]:
         self._head_sent = asyncio.get_running_loop().create_future()
+        self._stays = CANCELLABLE not in options
         self._work.put_nowait(partial(self._send_head, options))
         return self._head_sent
 
@@ -123,14 +129,24 @@ class _StreamedAttempt:
         self._work.put_nowait(None)
 
     async def _watch(self, receive: Receive) -> None:
-        if (await receive())["type"] == "http.disconnect":
+        if (await receive())["type"] == "http.disconnect" and not self._stays:
             self._work.put_nowait(None)
 
     async def _send_head(self, options: bytes) -> None:
         own = [(b"content-type", b"application/octet-stream"), (b"x-accel-buffering", b"no"), (b"statefun-started", options)]
-        await self._send({"type": "http.response.start", "status": 200, "headers": own + self._common})
-        await self._send_heartbeat()  # A server may keep the head until the body begins.
-        self._let_start()
+        has_waited = asyncio.Event()
+        asyncio.get_running_loop().call_soon(has_waited.set)
+        try:
+            await self._send({"type": "http.response.start", "status": 200, "headers": own + self._common})
+            await self._send_heartbeat()  # A server may keep the head until the body begins.
+            # A middleware with a task of its own may still have the head, and a crash would then look like
+            # an outage. It takes a part only after it has passed on the one before.
+            for _ in range(_MIDDLEWARES if has_waited.is_set() else 0):
+                await self._send_heartbeat()
+        except OSError:  # The worker has not heard of the start, so there must be none.
+            self._work.put_nowait(None)
+        else:
+            self._let_start()
 
     async def _send_heartbeat(self) -> None:
         await self._send({"type": "http.response.body", "body": HEARTBEAT, "more_body": True})

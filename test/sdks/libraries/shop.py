@@ -1,5 +1,6 @@
 """Steps that use a database, for libraries_test.go. A start names the step that its run takes."""
 
+import asyncio
 import os
 from uuid import UUID
 
@@ -38,6 +39,11 @@ def blocking() -> bool:
 @app.step(attempts=1)
 async def awaiting() -> bool:
     return await Database.objects.aexists()
+
+
+@app.step(attempts=1)
+async def threaded() -> bool:
+    return await asyncio.to_thread(Database.objects.exists)
 
 
 @app.step(attempts=1)

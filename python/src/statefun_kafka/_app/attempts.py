@@ -21,6 +21,7 @@ from .._codec.write import Unfit, to_json
 from .._wire.protobuf import RequestError
 from . import capacity
 from .capacity import Capacity
+from .executor_jobs import ExecutorJobs, watch_executors
 from .hooks import Hooks
 from .listeners import Listener, Listeners, WholeAnswer
 from .log import is_new_failure, log, shortened
@@ -68,6 +69,7 @@ class Attempts:
         self._heartbeat: asyncio.TimerHandle | None = None  # one for all attempts, because most end before it
         self._ended: OrderedDict[bytes, tuple[float, bytes]] = OrderedDict()  # reports with their times, the oldest first
         self._ended_bytes = 0
+        watch_executors(self.loop)
 
     async def answer(self, body: bytes) -> bytes:
         """Answers a request in one piece."""
@@ -112,6 +114,7 @@ class Attempts:
     async def _run_for(self, listeners: Listeners, digest: bytes, body: bytes) -> None:
         result: bytes | BaseException
         try:
+            listeners.enter()
             report = await self.run(body, {}, listeners)
             result, succeeded = to_json(report), not report.error
         except (Exception, asyncio.CancelledError) as error:
@@ -185,13 +188,13 @@ class Attempts:
         self, step: Declaration, call: Callable[[], Any], places: Capacity, listeners: Listeners | None
     ) -> tuple[Any, BaseException | None]:
         """What the function returns or raises within its time-out. The attempt has a place, which is released here."""
-        timeout, thread, is_async = asyncio.timeout(step.timeout.total_seconds()), None, inspect.iscoroutinefunction(call)
+        timeout, thread, jobs = asyncio.timeout(step.timeout.total_seconds()), None, ExecutorJobs()
         try:
             if listeners is not None:
-                within = (step.timeout + MARGIN).total_seconds() + (0 if is_async else capacity.GRACE)
+                within = (step.timeout + MARGIN).total_seconds() + capacity.GRACE
                 await listeners.start(within, cancellable=step.cancellable)
             async with timeout:
-                if is_async:
+                if inspect.iscoroutinefunction(call):
                     return await call(), None
                 thread = self._in_thread(call)
                 value, error = await asyncio.shield(thread)
@@ -207,8 +210,11 @@ class Attempts:
             raised = error
         finally:
             places.release(thread)
-        if thread is not None and listeners is not None and listeners.know_deadline():
-            await asyncio.wait([thread], timeout=capacity.GRACE)  # Neither the next attempt nor a compensation may overtake the thread.
+            left = jobs.close()
+        if timeout.expired() and listeners is not None and listeners.know_deadline():
+            threads: list[asyncio.Future[Any]] = [*map(asyncio.wrap_future, left), *([thread] if thread else [])]
+            if threads:  # Neither the next attempt nor a compensation may overtake them.
+                await asyncio.wait(threads, timeout=capacity.GRACE)
         return None, raised
 
     def _in_thread(self, call: Callable[[], Any]) -> asyncio.Future[list[Any]]:

@@ -12,6 +12,7 @@ from collections.abc import Awaitable
 from typing import Protocol
 
 HEARTBEAT = b"\n"
+CANCELLABLE = b", cancellable"  # among the options of an attempt
 
 
 class Listener(Protocol):
@@ -51,6 +52,7 @@ class Listeners:
     beats = 0
     _deadline: float | None = None  # None: the attempt has not started
     _cancellable = False
+    _entered = False
     _runs = False
 
     def __init__(self, first: Listener) -> None:
@@ -68,7 +70,14 @@ class Listeners:
         self.all.remove(listener)
         if not self.all and not self.cancelled and (self._cancellable or not self._runs):
             self.cancelled = True
-            self.task.cancel()
+            if self._entered:
+                self.task.cancel()
+
+    def enter(self) -> None:
+        """The task calls this first. A task that is cancelled before its first line would never clean up."""
+        self._entered = True
+        if self.cancelled:
+            raise asyncio.CancelledError
 
     async def start(self, within: float, *, cancellable: bool) -> None:
         """Returns when the listeners are told that a report follows within so many seconds."""
@@ -90,4 +99,4 @@ class Listeners:
         return not any(isinstance(each, WholeAnswer) for each in self.all)
 
     def _options(self, within: float) -> bytes:
-        return b"within=%d%b" % (max(within, 0) * 1000, b", cancellable" if self._cancellable else b"")
+        return b"within=%d%b" % (max(within, 0) * 1000, CANCELLABLE if self._cancellable else b"")

@@ -20,6 +20,7 @@ from .tokens import Tokens
 _LISTENER = "_STATEFUN_LISTENER"  # the descriptor of the socket, which stays open so that no connection is refused
 _LOOK = 0.25  # seconds between two looks for a moment at which a restart cuts nothing off
 _QUIET = 3.0  # seconds without a long attempt. The gap between two long attempts of a queue is shorter.
+_PATIENCE = 15.0  # such seconds, after which it stops looking for a moment without any attempt
 
 
 def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: str | None, drain: float | None) -> None:
@@ -56,7 +57,7 @@ def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: s
 async def _until_restart(app: App) -> None:
     """The other steps and the functions still work, so the restart waits until no long attempt runs."""
     attempts, quiet = app._attempts_here(), 0.0
-    while quiet < _QUIET:
+    while quiet < (_PATIENCE if attempts.running else _QUIET):  # An attempt that has just begun may be a long one.
         await attempts.until_stuck()
         await asyncio.sleep(_LOOK)
         long_attempt = any(each.beats > 1 for each in attempts.running.values())
