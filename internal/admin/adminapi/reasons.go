@@ -1,10 +1,8 @@
 package adminapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -144,15 +142,13 @@ func hideOutcome(ctx context.Context, r *control.OpenRequest) {
 	}
 }
 
-var statusOfAnswer = regexp.MustCompile(`\bstatus \d{3}\b`)
-
 // outcomeWithoutValues is what can be told of how a request has ended. The worker quotes only the server
 // of a step: the step's exception, or why its arguments were refused.
 func outcomeWithoutValues(egress, text string) string {
 	if text == "" || !strings.Contains(egress, "/step.") {
 		return text
 	}
-	return cmp.Or(statusOfAnswer.FindString(text), "the attempt failed") + textIsHidden
+	return "the last attempt has ended" + textIsHidden
 }
 
 const textIsHidden = " (its text needs the role read-payloads)"

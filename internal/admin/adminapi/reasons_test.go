@@ -83,8 +83,8 @@ func (f failedRequest) OpenRequest(context.Context, string) (control.OpenRequest
 
 func TestErrorsOfStepsWithoutValues(t *testing.T) {
 	for _, c := range []struct{ egress, text, viewed string }{
-		{"shop/step.charge", "KeyError: 'Ada' (shop.py:3 in charge)", "the attempt failed" + textIsHidden},
-		{"shop/step.charge", "status 421 Misdirected Request: Ada is no int", "status 421" + textIsHidden},
+		{"shop/step.charge", "KeyError: 'Ada' (shop.py:3 in charge)", "the last attempt has ended" + textIsHidden},
+		{"shop/step.charge", "status 421 Misdirected Request: Ada is no int", "the last attempt has ended" + textIsHidden},
 		{"shop/bank", "status 500 Internal Server Error", "status 500 Internal Server Error"},
 	} {
 		worker := discreet{failedRequest{request: control.OpenRequest{Egress: c.egress, Status: control.RequestEnded, LastError: c.text}}}
