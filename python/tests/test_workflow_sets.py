@@ -8,6 +8,7 @@ from statefun_kafka.testing import TestKit
 from statefun_kafka.workflow import Workflow
 
 STAFF = {"ada", "bob"}
+TEAMS = {"sales": [STAFF]}
 
 
 class Names:
@@ -16,6 +17,14 @@ class Names:
         rest = set(names)
         while rest:
             yield rest.pop()
+
+
+class Settings:
+    def __init__(self, staff):
+        self.staff = staff
+
+
+SETTINGS = Settings(STAFF)
 
 
 def sorted_later(names):
@@ -31,6 +40,10 @@ UNSTABLE = {
     "enumerate": lambda names: (each for _, each in enumerate(set(names))),
     "keys": lambda names: tuple(dict.fromkeys(names).keys() - ["eve"]),
     "constant": lambda names: dict.fromkeys(STAFF),
+    "table": lambda names: list(TEAMS["sales"][0]),
+    "setting": lambda names: list(SETTINGS.staff),
+    "default": lambda names, staff=STAFF: list(staff),
+    "literal": lambda names: [each.upper() for each in {"ada", "bob"}],
     "helper": lambda names: list(Names.popped(names)),
     "ties": lambda names: sorted(set(names), key=len),
     "long texts": lambda names: list({each * 100 for each in names}),

@@ -12,8 +12,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import cached_property, lru_cache, partial
+from itertools import islice
 from threading import RLock
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import UUID
 
@@ -26,6 +27,7 @@ _ITERATING = {"list", "tuple", "dict", "deque", "iter", "enumerate", "zip", "map
 _ITERATING |= {"chain", "islice", "batched", "product", "combinations", "permutations", "pairwise", "zip_longest"}
 _WITH_KEY = {"sorted", "min", "max"}
 _MAKING_SETS = {"set", "frozenset", "keys", "union", "intersection", "difference", "symmetric_difference"}
+_MOST_MEMBERS = 100  # that are searched in one dict, list or tuple
 _HOOK = f"<{__name__}>"  # a constant, which _reversed replaces after the compilation
 
 _places: ContextVar[dict[str, None] | None] = ContextVar("places", default=None)
@@ -87,7 +89,7 @@ def _reachable(waiting: list[Any]) -> list[Any]:
         each = waiting.pop()
         if id(each) not in found and not (issubclass(type(each), FunctionType | type) and _is_library(each, own)):
             found[id(each)] = each
-            waiting += _named_by(each)
+            waiting += [*_named_by(each), *_held_by(each, own)]
     return list(found.values())
 
 
@@ -116,6 +118,20 @@ def _named_by(value: Any) -> list[Any]:
     if cls in (MethodType, staticmethod, classmethod):
         return [value.__func__]
     return [value.fget if cls is property else value.func if cls in (partial, cached_property) else cls]
+
+
+def _held_by(value: Any, own: set[str]) -> Iterable[Any]:
+    """Sets and helpers are also found in tables, in settings, and among the defaults and constants of a function."""
+    cls = type(value)
+    if cls is FunctionType:
+        constants = (each for code in _nested(value.__code__) for each in code.co_consts if type(each) is frozenset)
+        return [value.__defaults__, value.__kwdefaults__, *constants]
+    if issubclass(cls, dict) or cls in (list, tuple):
+        return islice(dict.values(value) if issubclass(cls, dict) else value, _MOST_MEMBERS)
+    if cls is SimpleNamespace or not _is_library(cls, own):
+        with suppress(Exception):  # it has slots, or is a proxy
+            return [object.__getattribute__(value, "__dict__")]
+    return ()
 
 
 def _nested(code: CodeType) -> Iterator[CodeType]:
