@@ -117,6 +117,14 @@ def test_new_fields_in_the_same_step_do_not_hide_the_amount(kind, fields):
     assert bank.cancel() == [1000]
 
 
+@pytest.mark.parametrize(("fee", "warns"), [(2000, True), (1000, False)])
+def test_the_log_warns_if_a_shared_change_hides_which_version_has_the_amount(fee, warns, caplog):
+    bank = Bank([1000], prompt="EUR")
+    bank.deploy([fee], [1000], prompt="eur")
+    bank.cancel()
+    assert (f"takes pay_{fee}, but may belong to pay_1000" in caplog.text) == warns
+
+
 def test_a_cached_run_chooses_again_after_a_step_of_other_code():
     bank = Bank([1, 2, 1000])
     bank.go_on(new := bank.app([1, 2, 2000], [1, 2, 1000], version=1))

@@ -31,11 +31,11 @@ class Comparison:
         self._new_fields: dict[Declaration, Collection[str]] = {}  # the last guess that was right
         self._budget = _GUESSED_BYTES
         self._old: set[tuple[Declaration, str]] = set()  # the digests that differ
-        self._now: set[tuple[Declaration, str]] = set()
+        self.now: set[tuple[Declaration, str]] = set()
 
     def has_reordered(self) -> bool:
         """Whether a use of a step function has got the very arguments of another."""
-        return not self._old.isdisjoint(self._now)
+        return not self._old.isdisjoint(self.now)
 
     def difference(self, entry: Entry, step: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Difference:
         values = (*args, *kwargs.values())
@@ -46,7 +46,7 @@ class Comparison:
         if (now := digest(written)) == entry.arguments:
             return Difference.NONE
         self._old.add((step, entry.arguments))
-        self._now.add((step, now))
+        self.now.add((step, now))
         if written and step.has_fields and self._has_only_grown(step, values, written, entry.arguments):
             return Difference.NEW_FIELDS
         return Difference.LARGE_VALUES if argument_checksum(values) == entry.argument_checksum else Difference.SMALL_VALUES

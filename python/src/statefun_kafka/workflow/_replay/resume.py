@@ -3,6 +3,7 @@
 from collections.abc import Container, Sequence
 
 from ..._app.context import Effects
+from ..._app.log import is_new_failure, log
 from .._definition import Definition, Version, cause_of, no_version, version_for
 from .._format.journal import Journal
 from .._format.values import ValueMisfit, for_journal
@@ -63,21 +64,27 @@ def _best(definition: Definition, replays: "_Replays", unfit: Sequence[WouldRepe
     causes = [str(each) for each in unfit]
     versions = [version for version in definition.versions if all(each.version is not version for each in unfit)]
     best: tuple[Distance, Version] | None = None
+    tried: list[tuple[Distance, Version, object]] = []  # each with the digests of its arguments that differ
     for version in versions:
         if best and best[1].compares_values and not version.compares_values:  # same_steps is for a run that nothing else fits
             break
         try:
-            distance = replays.run(version).determinism.distance(unbound)
+            determinism = replays.run(version).determinism
         except Exception as error:
             causes.append(cause_of(error, version))
             replays.discard()
             continue
+        distance = determinism.distance(unbound)
+        tried.append((distance, version, determinism.comparison and determinism.comparison.now))
         if best is None or distance < best[0]:
             best = distance, version
         if not any(distance):
             break
     if best is None:
         raise no_version(causes)
+    (_, digests), *ties = [each[1:] for each in tried if each[0] == best[0]]
+    if best[0].differences and (rival := next((version for version, others in ties if others != digests), None)):
+        replays.warn_of_tie(best[1], rival)
     return best[1]
 
 
@@ -105,6 +112,13 @@ class _Replays:
             run.scheduler.close()
             for each, content in zip(self._stored, self._before, strict=True):
                 each.value, each.data, each.added = content
+
+    def warn_of_tie(self, taken: Version, rival: Version) -> None:
+        """A digest says only that arguments differ, so a change that all versions share can hide which of them has the run's amount."""
+        if is_new_failure(f"tie of {self._definition.name}", taken.name):
+            text = "%s/%r takes %s, but may belong to %s: they give a passed step different arguments, and neither gives those of the run"
+            advice = "Let the code in earlier=[…] keep its values, and the fields and defaults of its classes"
+            log.warning(f"{text}. {advice}", self._definition.name, self._id, taken.name, rival.name)
 
     def choose(self, version: Version) -> Run:
         run, journal = self._run if self._run and self._run.version is version else self.run(version), self._journal
