@@ -11,7 +11,10 @@ from statefun_kafka.workflow import Failed, Workflow
 
 
 class Shop:
-    """Runs a script, in which a tuple is a gather and "pay:card@deposit" is pay.named("deposit") of "card". The card fails at first."""
+    """Runs a script, in which a tuple is a gather and "pay:card@deposit" is pay.named("deposit") of "card". The card fails at first.
+
+    A function in a script makes a further script of the result of a step.
+    """
 
     def __init__(self, script):
         self.keys, self.is_down = defaultdict(list), True
@@ -33,12 +36,20 @@ class Shop:
                 raise Failed("no such customer")
             return Note(what)
 
+        @app.step
+        def look() -> list[int]:
+            return [0, 5]
+
         steps = {name: app.step(name)(work) for name in ("find", "create", "pay")}
 
         async def play(wf, script):
             for each in script.split() if isinstance(script, str) else script:
                 if isinstance(each, tuple):
                     await wf.gather(*(play(wf, branch) for branch in each))
+                elif callable(each):
+                    await play(wf, each(await wf.run(look)))
+                elif each == "stamp":
+                    wf.publish("out", str(wf.now()))
                 elif each in ("sleep", "receive"):
                     await (wf.sleep(MINUTE) if each == "sleep" else wf.receive(Note))
                 elif each.startswith("publish"):
@@ -137,3 +148,54 @@ def test_a_step_that_may_be_the_attempted_one_needs_a_new_key(old, new, step, ca
     assert "may be that step with another idempotency key" in caplog.text
     shop.kit.retry("t/w", "x", step=step, new_key=True)
     assert shop.state() == "done"
+
+
+def unpacks(rows):
+    _, second = rows
+    return second
+
+
+def takes_apart(rows):
+    for _ in range(100_000):
+        if not (rows := rows[1:]):
+            return True
+    pytest.fail("a while loop would never end")
+
+
+CHECKS = {
+    "false": lambda rows: not rows[0],
+    "sum": lambda rows: f"{round(100 + rows[1] * 1.2):.2f}",
+    "several": lambda rows: rows[1] > 1 and rows[0] == 0 and 5 in rows and len(rows) == 2,
+    "unpacks": unpacks,
+    "loop": takes_apart,
+}
+
+
+@pytest.mark.parametrize("keeps_old_code", [False, True])
+@pytest.mark.parametrize("rest", ["create pay:card", "create pay:card@deposit", "pay:create pay:card", [("create", "pay:card")]])
+@pytest.mark.parametrize("check", CHECKS)
+def test_a_fix_may_use_the_result_of_its_new_step(check, rest, keeps_old_code):
+    fix = [lambda rows: rest if CHECKS[check](rows) else ""]
+    assert Shop("pay:card").retry(fix, *["pay:card"] * keeps_old_code) == {"card": 2, "create": 1}
+
+
+@pytest.mark.parametrize("check", [lambda rows: rows[0], lambda rows: not rows[0], lambda rows: rows is None])
+def test_a_retry_is_refused_if_a_new_result_decides_which_use_is_the_attempted_one(check, caplog):
+    shop = Shop("pay:card")
+    with pytest.raises(ValueError, match="has refused"):
+        shop.retry([lambda rows: "pay:fee" if check(rows) else "", "pay:card"])
+    assert "each new use of its function a name" in caplog.text
+    assert shop.retry([lambda rows: "pay:fee@fee" if check(rows) else "", "pay:card"])["card"] == 2
+
+
+def test_a_new_step_does_not_repeat_a_passed_one_by_changing_its_time():
+    shop = Shop(old := "stamp pay:card")
+    shop.retry("create stamp pay:card", old)
+    assert len(out(shop.kit)) == 1
+
+
+@pytest.mark.parametrize(("earlier", "outcome"), [([], "it gets another key"), (["pay:card"], "it takes the earlier code")])
+def test_a_retry_says_if_it_finds_no_way_to_an_attempted_step(earlier, outcome, caplog):
+    Shop("pay:card").retry([lambda rows: "pay:card" if type(rows) is list else ""], *earlier)
+    assert 'no way through the changed code to "run pay"' in caplog.text
+    assert outcome in caplog.text

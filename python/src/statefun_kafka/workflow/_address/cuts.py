@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ..._app.log import log
 from .._definition import Version, version_for
 from .._format.journal import KEEP, REPEAT, Entry, Journal, Packed
 from .._format.keys import key_text, move_keys
@@ -45,10 +46,18 @@ def choose_cut(call: Call, history: Journal, message: Retry) -> Cut:
     if not message.new_key and (pair := preview.lookalike()):
         raise Refused(
             f'"{pair[0].name}" was attempted, and the code now has "{pair[1]}", which may be that step with another idempotency key: '
-            "give the step its old name and place, or ask for a new key"
+            "give the step its old name and place, and each new use of its function a name of its own, or ask for a new key"
         )
+    if preview.unreached:
+        _warn_of_unreached(call, preview, "if the code has that step under another name or in another place, it gets another key")
     move_keys(cut.journal, preview.moves)
     return cut
+
+
+def _warn_of_unreached(call: Call, preview: Preview, outcome: str) -> None:
+    """A preview cannot tell a removed step from one behind code that no placeholder passes."""
+    text = 'the retry of %s/%r finds no way through the changed code to "%s", which was attempted: %s'
+    log.warning(text, call.definition.name, call.id, preview.unreached[0].name, outcome)
 
 
 def _version(call: Call, cut: Cut) -> Version:
@@ -68,7 +77,9 @@ def _for_fix(call: Call, history: Journal, cut: Cut, fitting: Version | None) ->
         version = _version(call, earlier)
         if version in newer and all(each.version is not version for each in call.unfit) and not any(each.full for each in earlier.results):
             preview = Preview(call.definition, call.id, history, earlier.journal, version)
-            if passed <= preview.unchanged and not (fitting and preview.unreached):
+            if fitting and preview.unreached:
+                _warn_of_unreached(call, preview, f"it takes the earlier code {fitting.name}")
+            elif preview.keeps(passed):
                 return earlier, preview
     return None
 

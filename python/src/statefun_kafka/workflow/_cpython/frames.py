@@ -32,6 +32,12 @@ def call_site(frames: Iterable[FrameType]) -> CallSite:
     return tuple((id(each.f_code), each.f_lineno) for each in frames)
 
 
+def calling_instruction(depth: int) -> tuple[int, int] | None:
+    """Identifies the instruction that runs so many frames above the caller, unless it belongs to the SDK."""
+    frame = sys._getframe(depth + 1)
+    return None if package_of(frame) == PACKAGE else (id(frame.f_code), frame.f_lasti)
+
+
 def running_place(frame: FrameType | None = None) -> str:
     """The file and line of the user's code that has led to a frame, by default to the caller."""
     frame = frame or sys._getframe(1)

@@ -2,10 +2,13 @@
 
 A key comes of a step's name and place, which a fix can change. So the code runs ahead without any
 effect. It gets the results of the history, and a placeholder for each result that nobody knows yet.
+Where the code asks about a placeholder, the preview follows each answer.
 """
 
 from collections import defaultdict, deque
+from collections.abc import Hashable, Iterator
 from contextlib import suppress
+from functools import partial
 from heapq import heappop, heappush
 from typing import NamedTuple
 
@@ -15,28 +18,14 @@ from ..._app.context import Effects
 from .._definition import Definition, Version
 from .._format.journal import Entry, Journal, digest
 from .._format.names import BranchPath, StepName
+from .placeholders import Choices, Guesses
 from .resume import start_code
 from .run import Run
 
 _SPARE_RESULTS = 1000  # beyond twice those of the history. A loop may wait for a result that no placeholder is.
 _UNKNOWN, _SIGNAL, _TIMEOUT = 1 << 40, 1 << 41, 1 << 42  # the order of the results that the history lacks
-
-
-class _Placeholder(str):
-    """Lets most code go on to its next step. It is a text, because any argument can be written as one."""
-
-    __slots__ = ()
-
-    def __getattr__(self, name: str) -> "_Placeholder":
-        if name[0] == "_" or name == "get_secret_value":
-            raise AttributeError(name)
-        return self
-
-    def __getitem__(self, key: object) -> "_Placeholder":
-        return self
-
-    def __call__(self, *args: object, **kwargs: object) -> "_Placeholder":
-        return self
+_MOST_WAYS, _MOST_STEPS = 64, 20_000  # of one preview
+_LATER = 400 * 86_400_000 + 3_661_001  # milliseconds that change each part of a date and a time
 
 
 class _Use(NamedTuple):
@@ -51,16 +40,50 @@ class _Use(NamedTuple):
 
 
 class Preview:
-    """The way of one version from the cut of a retry. Its tables are by Entry.place."""
+    """The ways of one version from the cut of a retry. The way that comes to most of the attempted steps decides."""
 
     def __init__(self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version) -> None:
-        self._definition = definition
+        self._follow = partial(_Way, definition, id, history, journal, version)
+        self._ways: list[_Way] = []
+        waiting: list[Choices] = [{}]
+        while waiting and len(self._ways) < _MOST_WAYS and sum(each.steps for each in self._ways) < _MOST_STEPS:
+            self._ways.append(way := self._follow(waiting.pop()))
+            # A way that has ended early has most likely ended at its last question.
+            waiting = [*waiting, *way.forks()] if way.unreached else [*way.forks(), *waiting]
+        self._best = min(self._ways, key=lambda way: (len(way.unreached), -len(way.found)))
+        self.moves, self.unreached = self._best.moves, self._best.unreached
+
+    def keeps(self, places: set[str]) -> bool:
+        """Whether the code takes these steps with their old values, whatever the new steps return, and however late."""
+        if not places:
+            return True
+        return places <= self._follow(self._best.choices, _LATER).unchanged and all(places.isdisjoint(way.new) for way in self._ways)
+
+    def lookalike(self) -> tuple[Entry, str] | None:
+        """An attempted step, and a step of the code that may be the same one under another key."""
+        for way in self._ways:
+            for old, (entry, place) in way.found.items():
+                if place != (planned := self._best.found.get(old, (entry, old))[1]):
+                    return entry, planned if place == old else place
+        return next(filter(None, (way.lookalike(self.unreached) for way in self._ways)), None)
+
+
+class _Way:
+    """The way that the code takes with certain guesses. Its tables are by Entry.place."""
+
+    def __init__(
+        self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version, choices: Choices, delay: int = 0
+    ) -> None:
+        self._definition, self.choices, self._delay = definition, choices, delay
         self._old = {each.place(): each for each in history.steps}
         self._missing = _attempted(history, journal)  # that the code has not taken in their places, with their values
-        self._new: dict[str, _Use] = {}  # the steps that the history does not have in their places, with their values
+        self.new: dict[str, _Use] = {}  # the steps that the history does not have in their places, with their values
         self._functions: dict[str, StepName] = {}  # the names that those would have without .named(…)
         self._results: list[tuple[int, int]] = []  # a heap of the open steps
         self.unchanged: set[str] = set()
+        self._questions: dict[Hashable, int] = {}
+        self._asked: dict[str, int] = {}  # how many questions have come before a step
+        attempted = {place: each for place, each in self._missing.items() if each.kind() != "publish"}
         if self._missing:
             steps = [replace(each, result=each.result and replace(each.result)) for each in journal.steps]
             run = Run(definition, id, replace(journal, start=replace(journal.start), steps=steps, aside=None), version)
@@ -68,14 +91,27 @@ class Preview:
                 self._run_ahead(run)
             run.scheduler.close()
         self.moves = self._find_moves()  # the old place for each new one
-        self.unreached = [each for place, each in self._missing.items() if place not in self._new and each.kind() != "publish"]
+        self.unreached = [each for place, each in attempted.items() if place in self._missing and place not in self.new]
+        places = {place: place for place in self.unchanged} | {old: new for new, old in self.moves.items()}
+        self.found = {old: (each, places[old]) for old, each in attempted.items() if old in places}  # with the places that they have now
+        self.steps = len(self._asked)
+
+    def forks(self) -> Iterator[Choices]:
+        """The ways that leave this one after its last choice, and before it has come to all attempted steps."""
+        end = None if self._missing else max((self._asked[place] for place in (*self.unchanged, *self.moves)), default=0)
+        questions = list(self._questions)
+        start = max((index + 1 for index, each in enumerate(questions) if each in self.choices), default=0)
+        return (self.choices | {each: answer} for each in questions[start:end] for answer in range(1, self._questions[each]))
 
     def _run_ahead(self, run: Run) -> None:
         entries, seen, effects = run.recorder.journal.steps, 0, Effects(self._definition, {})
+        guesses = Guesses(self.choices, run.scheduler)
+        self._questions = guesses.questions
         run.scheduler.mute()
         if not entries:
             run.recorder.attach(effects)
         start_code(run)
+        later = run.recorder.now + self._delay
         for _ in range(2 * len(self._old) + _SPARE_RESULTS):
             for index in range(seen, seen := len(entries)):
                 self._note(run, index)
@@ -87,12 +123,13 @@ class Preview:
                 old = self._old[entries[index].place()]
                 run.finish(step, old.at, old.result and replace(old.result))
             elif step:
-                step.value = _Placeholder("0")
-                run.finish(step, run.recorder.now)
+                step.value = guesses.result(StepName.parse(entries[index].name)) if step.kinds else None
+                run.finish(step, later)
 
     def _note(self, run: Run, index: int) -> None:
         entry = run.recorder.journal.steps[index]
         place = entry.place()
+        self._asked[place] = len(self._questions)
         if work := run.attempts.open.get(index):
             entry.arguments = digest(work.arguments)  # as its next attempt will note
             self._functions[place] = StepName("run", work.function.declaration.name)
@@ -101,7 +138,7 @@ class Preview:
             self._missing.pop(place, None)
             self.unchanged.add(place)
         elif entry.has_effect():
-            self._new[place] = use
+            self.new[place] = use
         if index in run.open:
             # An unchanged step gets even its failure again, so that unchanged code goes its old way and needs no placeholder.
             known = old.done if old and (place in self.unchanged or not old.has_failed()) else 0
@@ -112,20 +149,20 @@ class Preview:
         moves, places = {}, defaultdict[_Use, deque[str]](deque)
         for place, entry in self._missing.items():
             places[_Use.of(entry)].append(place)
-        for place, use in list(self._new.items()):
+        for place, use in list(self.new.items()):
             if found := places[use] or places[_Use(self._functions.get(place, use.name), use.values)]:
                 moves[place] = found.popleft()
-                del self._missing[moves[place]], self._new[place]
+                del self._missing[moves[place]], self.new[place]
         return moves
 
-    def lookalike(self) -> tuple[Entry, str] | None:
+    def lookalike(self, unreached: list[Entry]) -> tuple[Entry, str] | None:
         """An attempted step that the code does not reach, and a new step that may be the same one under another key."""
-        new = {place: use for place, use in self._new.items() if place not in self._old}
+        new = {place: use for place, use in self.new.items() if place not in self._old}
         names = [(name, place) for place, use in new.items() for name in (use.name, self._functions.get(place))]
         # Branches often take the same steps, so a step of a branch is compared only within that branch.
         by_name = {(name, path): place for name, place in names for path in (BranchPath.parse(place), BranchPath())}
         by_values = {use.values: place for place, use in new.items()}
-        for entry in self.unreached:
+        for entry in unreached:
             name, values = _Use.of(entry)
             is_label = name.kind == "run" and name.target not in self._definition.app.steps  # so its function is unknown
             if place := by_name.get((name, entry.path())) or (is_label and by_values.get(values)):
