@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,15 +58,24 @@ func securityOf(properties []module.Property) map[string]string {
 // those of the application.
 func (k *Kafka) CompareWith(own OwnCluster) { k.toCompare = &own }
 
-// compare asks the brokers until they have answered once. The caller has the turn.
+// compareAgainAfter is the pause after brokers with the application's cluster id have not known its
+// mailbox. They may be another cluster from the same image, or their metadata may be stale.
+const compareAgainAfter = 10 * time.Second
+
+// compare asks the brokers until their answer is certain. The caller has the turn. The way of the
+// records changes only while the producer holds none, which later ones could overtake.
 func (k *Kafka) compare(ctx context.Context) error {
 	own := k.toCompare
-	if own == nil {
+	if own == nil || len(k.batches.filled) > 0 || time.Now().Before(k.compareAt) {
 		return nil
 	}
-	same, err := own.isReachedBy(ctx, k.client)
+	same, certain, err := own.isReachedBy(ctx, k.client)
 	if err != nil {
 		return fmt.Errorf("ask the brokers for their cluster id: %w", err)
+	}
+	if !certain {
+		k.compareAt = time.Now().Add(compareAgainAfter)
+		return nil
 	}
 	k.toCompare = nil
 	if same {
@@ -75,15 +85,19 @@ func (k *Kafka) compare(ctx context.Context) error {
 	return nil
 }
 
-func (o *OwnCluster) isReachedBy(ctx context.Context, client *kgo.Client) (bool, error) {
+func (o *OwnCluster) isReachedBy(ctx context.Context, client *kgo.Client) (same, certain bool, err error) {
 	// The first request names no topic, because another cluster would log the denied access.
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
 	answer, err := request.RequestWith(ctx, client)
 	if err != nil || answer.ClusterID == nil || *answer.ClusterID != o.ID || o.MailboxID == [16]byte{} {
-		return false, err
+		return false, true, err
 	}
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &o.Mailbox}}
 	answer, err = request.RequestWith(ctx, client)
-	return err == nil && len(answer.Topics) == 1 && answer.Topics[0].TopicID == o.MailboxID, err
+	if err != nil || len(answer.Topics) != 1 {
+		return false, false, err
+	}
+	id := answer.Topics[0].TopicID
+	return id == o.MailboxID, id != [16]byte{}, nil
 }

@@ -37,9 +37,10 @@ type Kafka struct {
 	spawn   func(work func(ctx context.Context))
 	turn    chan struct{} // full while a round is on its way
 
-	// Only the lane that has the turn touches these two.
+	// Only the lane that has the turn touches these three.
 	toCompare     *OwnCluster // nil once it is known whether this is that cluster
 	transactional bool        // it is
+	compareAt     time.Time
 
 	mu      sync.Mutex
 	refuses map[string]refusals // of topics
