@@ -77,6 +77,8 @@ type Options struct {
 	TimersWait time.Duration
 	// TimersWaitFor is function, the default, or application if records reach a function with timers through other functions.
 	TimersWaitFor string
+	// BacklogOrder is arrival, the default, or time to process a backlog in the order of its timestamps.
+	BacklogOrder string
 	// GroupProtocol is classic, the default, or consumer for KIP-848.
 	GroupProtocol string
 	// Limits bound memory and disk; of those that are 0 the default holds.
@@ -89,11 +91,11 @@ type Options struct {
 // document.
 func (o *Options) application(at module.Position) *module.Application {
 	if o.Partitions == 0 && o.StandbyReplicas == 0 && o.CommitInterval == 0 && o.GroupProtocol == "" && o.Limits == nil && o.Recording == nil &&
-		o.TimersWait == 0 && o.TimersWaitFor == "" {
+		o.TimersWait == 0 && o.TimersWaitFor == "" && o.BacklogOrder == "" {
 		return nil
 	}
 	a := &module.Application{
-		Partitions: o.Partitions, StandbyReplicas: o.StandbyReplicas, CommitInterval: o.CommitInterval,
+		Partitions: o.Partitions, StandbyReplicas: o.StandbyReplicas, CommitInterval: o.CommitInterval, BacklogOrder: o.BacklogOrder,
 		GroupProtocol: o.GroupProtocol, Recording: o.Recording, TimersWait: o.TimersWait, TimersWaitFor: o.TimersWaitFor, Position: at,
 	}
 	if o.Limits != nil {

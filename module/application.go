@@ -19,6 +19,7 @@ func (r *reader) application(o *object) {
 	a.CommitInterval = o.duration("commitInterval", 0)
 	a.TimersWait = read(o, "timersWait", 0, parseTimersWait)
 	a.TimersWaitFor = o.oneOf("timersWaitFor", "", timersWaitFor)
+	a.BacklogOrder = o.oneOf("backlogOrder", "", backlogOrders)
 	a.StandbyReplicas = int(o.number("standbyReplicas", 0))
 	a.GroupProtocol = o.oneOf("groupProtocol", GroupClassic, groupProtocols)
 	a.Drain = read(o, "drain", nil, parseDrain)
@@ -32,6 +33,25 @@ func (r *reader) application(o *object) {
 }
 
 var timersWaitFor = []string{TimersWaitForFunction, TimersWaitForApplication}
+
+var backlogOrders = []string{BacklogOrderArrival, BacklogOrderTime}
+
+// settleBacklogOrder gives an application without an order of its own the one that an ingress asks
+// for. A generated module has no application document, because the user may have one.
+func (r *reader) settleBacklogOrder() {
+	a := &r.module.Application
+	if a.BacklogOrder == "" && r.wantsTimeOrder {
+		a.BacklogOrder = BacklogOrderTime
+	}
+	switch {
+	case a.BacklogOrder != BacklogOrderTime:
+	case a.TimersWait < 0:
+		r.report(a.Position, "backlogOrder: time does not go with timersWait: 0s, because timers then wait for no record", "remove one of the two")
+	case a.TimersWaitFor == TimersWaitForApplication:
+		r.report(a.Position, "backlogOrder: time does not go with timersWaitFor: application, because it has to know the ways of the records",
+			"remove timersWaitFor, and give the topics the key reaches")
+	}
+}
 
 func parseTimersWait(text string) (time.Duration, error) {
 	wait, err := ParseDuration(text)
@@ -74,6 +94,7 @@ func (r *reader) programApplication(a Application) {
 	blame("standbyReplicas", CheckNumber("standbyReplicas", int64(a.StandbyReplicas)))
 	blame("commitInterval", checkTime(a.CommitInterval))
 	blame("timersWaitFor", checkWord(cmp.Or(a.TimersWaitFor, TimersWaitForFunction), timersWaitFor))
+	blame("backlogOrder", checkWord(cmp.Or(a.BacklogOrder, BacklogOrderArrival), backlogOrders))
 	a.GroupProtocol = cmp.Or(a.GroupProtocol, GroupClassic)
 	blame("groupProtocol", checkWord(a.GroupProtocol, groupProtocols))
 	if a.Drain != nil {

@@ -33,6 +33,7 @@ func (r *reader) check() {
 	r.checkLogins()
 	r.bindEgresses()
 	r.drainForEgresses()
+	r.settleBacklogOrder()
 	r.keepDeployed()
 	if len(r.module.Endpoints) > 0 && !r.lostEndpoints { // else a target may be that of one that is wrong
 		r.checkTargets()

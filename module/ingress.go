@@ -17,7 +17,12 @@ const (
 )
 
 // ingress reads io.statefun.kafka.v1/ingress.
-func (r *reader) ingress(o *object) { r.ingressOf(o, r.ingressTopics) }
+func (r *reader) ingress(o *object) {
+	if o.oneOf("backlogOrder", "", backlogOrders) == BacklogOrderTime {
+		r.wantsTimeOrder = true
+	}
+	r.ingressOf(o, r.ingressTopics)
+}
 
 // ingressOf reads what all kinds of ingresses have, and their topics with topics.
 func (r *reader) ingressOf(o *object, topics func(o *object, common IngressTopic) []IngressTopic) {

@@ -65,6 +65,8 @@ type Application struct {
 	TimersWait time.Duration
 	// TimersWaitFor is TimersWaitForFunction, which is the default, or TimersWaitForApplication.
 	TimersWaitFor string
+	// BacklogOrder is BacklogOrderArrival, which is the default, or BacklogOrderTime.
+	BacklogOrder string
 	// StandbyReplicas is how many workers beside its owner keep a copy of a partition's state on their disks.
 	StandbyReplicas int
 	// Drain is how long a worker waits for calls and HTTP requests under way before it stops or gives their partition away; nil: 8 s.
@@ -77,6 +79,12 @@ type Application struct {
 	Recording *Recording
 	Position
 }
+
+// The orders in which the records, timers and rows of a backlog reach an address.
+const (
+	BacklogOrderArrival = "arrival" // as they are read, with timers behind earlier records, and rows first
+	BacklogOrderTime    = "time"    // by their timestamps
+)
 
 // The earlier records for which a delayed message waits.
 const (

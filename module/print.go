@@ -137,6 +137,7 @@ type printedApplication struct {
 	CommitInterval  printed       `json:"commitInterval"`
 	TimersWait      printed       `json:"timersWait,omitempty"`
 	TimersWaitFor   printed       `json:"timersWaitFor,omitempty"`
+	BacklogOrder    printed       `json:"backlogOrder,omitempty"`
 	StandbyReplicas int           `json:"standbyReplicas"`
 	GroupProtocol   printed       `json:"groupProtocol"`
 	Drain           printed       `json:"drain,omitempty"`
@@ -177,6 +178,9 @@ func (m *Module) printApplication() Document {
 	}
 	if a.TimersWaitFor != TimersWaitForFunction {
 		spec.TimersWaitFor = printed(a.TimersWaitFor)
+	}
+	if a.BacklogOrder != BacklogOrderArrival {
+		spec.BacklogOrder = printed(a.BacklogOrder)
 	}
 	if a.TimersWait != 0 && a.TimersWait != durations.DefaultTimersWait { // a default is left out, so that older workers in the group print the same module
 		spec.TimersWait = printDuration(max(a.TimersWait, 0))

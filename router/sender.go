@@ -61,6 +61,7 @@ type Sender struct {
 	receivers map[int32]*receiver
 	switches  uint64 // that have begun
 	stopping  bool
+	sorted    func(protocol.Envelope) bool // see Sort; nil: no message is
 
 	// The records of a backlog come in runs with one time, which share their headers.
 	lastTime    int64
@@ -86,7 +87,7 @@ type sent struct {
 	from int32
 	protocol.Envelope
 	delayed bool
-	late    bool // its time lies noticeably in the past
+	timed   bool // the timestamp of its record will not do as its time
 }
 
 type way uint8
@@ -106,6 +107,10 @@ func NewSender(n SenderConfig) *Sender {
 	return &Sender{SenderConfig: n, receivers: map[int32]*receiver{}}
 }
 
+// Sort lets the messages that their receivers sort by time always go through the topic, also within a
+// partition: they wait there as unfinished records. So do delayed messages for another partition.
+func (s *Sender) Sort(sorted func(protocol.Envelope) bool) { s.sorted = sorted }
+
 // Open says that a partition runs from now on.
 func (s *Sender) Open(partition int32, t *task.Task, mailbox *task.Source) {
 	s.receivers[partition] = &receiver{task: t, source: mailbox}
@@ -123,7 +128,7 @@ func (s *Sender) Close(partition int32) {
 func (s *Sender) Drop(partition int32) { delete(s.receivers, partition) }
 
 // Send lets a message of one partition travel, and reports whether it goes through the topic. Within one partition it
-// always goes straight into the task.
+// goes straight into the task, unless it is sorted.
 func (s *Sender) Send(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
 	return s.send(sent{from: from, Envelope: e}, now)
 }
@@ -135,8 +140,11 @@ func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (by
 
 func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 	to := Partition(e.Target.ID, s.Partitions)
-	e.late = e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
+	e.timed = e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
+	if s.sorted != nil && (e.delayed && to != e.from || !e.delayed && s.sorted(e.Envelope)) {
+		r, e.timed = nil, e.Time != 0
+	}
 	switch {
 	case r != nil && (to == e.from || r.way == direct):
 		r.task.Deliver(e.Envelope, now.UnixMilli())
@@ -152,7 +160,7 @@ func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 func (s *Sender) write(to int32, e sent) {
 	r := &kgo.Record{Topic: s.Topic, Partition: to}
 	r.Key, r.Value = Encode(e.Envelope)
-	if e.late {
+	if e.timed {
 		if e.Time != s.lastTime {
 			s.lastTime, s.lastHeaders = e.Time, []kgo.RecordHeader{timeHeaderOf(e.Time)}
 		}

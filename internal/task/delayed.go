@@ -75,7 +75,11 @@ func (t *Task) delay(c *Call, d *Delayed, now time.Time) error {
 		return err
 	}
 	ref := t.addDelayed(due.UnixMilli(), state.Timer{Sender: c.Target.ID, Token: d.Token, Envelope: d.Envelope})
-	t.noteTick(c, ref, now.UnixMilli())
+	if t.order == nil {
+		t.noteTick(c, ref, now.UnixMilli())
+	} else if d.To == c.Target {
+		t.parkOwn(c, ref, now.UnixMilli())
+	}
 	return nil
 }
 
@@ -124,6 +128,7 @@ func (t *Task) cancel(id, token string) error {
 		t.put(state.TokenKey(id, token), nil)
 		t.put(ref.key(), nil)
 		delete(t.ticks, ref.seq)
+		t.wakeBehind(ref)
 	}
 	return err
 }
@@ -204,8 +209,8 @@ func (f *firing) takeDue() error {
 		if live {
 			f.left--
 		}
-		if live && !f.holdBack(&m) && !f.park(&m) {
-			err = f.fire(&m)
+		if live && !f.holdBack(&m) {
+			err = f.letPass(&m)
 		}
 		if err == nil {
 			err = f.nextDelay()
@@ -217,19 +222,39 @@ func (f *firing) takeDue() error {
 	return nil
 }
 
-func (f *firing) fire(m *delayedMessage) error {
-	m.message.Time = max(m.ref.fireAt, UnknownTime)
-	delete(f.ticks, m.ref.seq)
-	f.fired = append(f.fired, m.message.Fired(m.ref.fireAt, f.now))
-	f.put(m.ref.key(), nil)
-	if m.Token == "" {
+// letPass fires a message that has passed the gate, unless it has to wait for its address.
+func (f *firing) letPass(m *delayedMessage) error {
+	if f.order != nil {
+		if placed, err := f.interleave(m); placed {
+			return err
+		}
+	}
+	if f.park(m) {
 		return nil
 	}
-	ref, live, err := f.tokenRef(m.Sender, m.Token)
-	if live && ref == m.ref {
-		f.put(state.TokenKey(m.Sender, m.Token), nil)
-	}
+	return f.fire(m)
+}
+
+func (f *firing) fire(m *delayedMessage) error {
+	e, err := f.consume(m, f.now)
+	f.fired = append(f.fired, e)
 	return err
+}
+
+// consume deletes the rows of a delayed message, and returns the message as it is delivered.
+func (t *Task) consume(m *delayedMessage, nowMillis int64) (protocol.Envelope, error) {
+	e := m.message.Fired(m.ref.fireAt, nowMillis)
+	e.Time = max(m.ref.fireAt, UnknownTime)
+	delete(t.ticks, m.ref.seq)
+	t.put(m.ref.key(), nil)
+	if m.Token == "" {
+		return e, nil
+	}
+	ref, live, err := t.tokenRef(m.Sender, m.Token)
+	if live && ref == m.ref {
+		t.put(state.TokenKey(m.Sender, m.Token), nil)
+	}
+	return e, err
 }
 
 // nextDelay leaves the first of the near messages behind.

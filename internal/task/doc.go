@@ -5,6 +5,7 @@
 // One goroutine, the worker's loop, owns every Task. It goes round like this:
 //
 //	Arrive, Deliver           a message joins the queue of its address
+//	Buffer, Advance           with backlogOrder: time, a record first waits for the watermark
 //	TakeDelayed               gives the delayed messages whose time has come and which the Gate lets pass
 //	Take                      an address that is ready gives a Call: its first messages and what is known of its state
 //	Complete, Request         on the goroutine that carries the call: the rest of the state, the request's bytes

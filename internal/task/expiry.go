@@ -99,7 +99,7 @@ func (t *Task) mayNeed(a protocol.Address, expiry time.Time) bool {
 	}
 	t.expiry.note(a.Type, true)
 	q := t.find(a)
-	return expiry.UnixMilli() > t.settled[t.gate.Lane(a.Type)] || q != nil && q.unfinished() > 0
+	return expiry.UnixMilli() > t.settled[t.gate.Lane(a.Type)] || q != nil && (q.unfinished() > 0 || t.hasTimers(q))
 }
 
 // sweeper remembers where the search for expired state goes on. The sweep only gives its space back: expire has kept it from all

@@ -68,7 +68,9 @@ func (t *Task) HoldsDelayed() bool { return len(t.held) > 0 }
 // HoldsLane is HoldsDelayed for one lane.
 func (t *Task) HoldsLane(lane int) bool { return t.heldIn(lane) != nil }
 
-func (t *Task) hasOverdue() bool { return len(t.held) > 0 || len(t.parked.all) > 0 }
+func (t *Task) hasOverdue() bool {
+	return len(t.held) > 0 || len(t.parked.all) > 0 || t.order != nil
+}
 
 // releases reports whether TakeDelayed has more to do at once for messages that have waited.
 func (t *Task) releases() bool {
@@ -145,8 +147,8 @@ func (f *firing) continuePass(l *heldLane, limit int) (err error) {
 		f.left--
 		m, live, fault := f.readDelayed(heap.Pop(&l.pass.near).(delayRef))
 		err = fault
-		if live && !f.park(&m) {
-			err = f.fire(&m)
+		if live {
+			err = f.letPass(&m)
 		}
 	}
 	if len(l.pass.near) == 0 && l.pass.unread == l.end {
@@ -170,7 +172,7 @@ func (f *firing) belongsToPass(l *heldLane, ref delayRef, row []byte) (bool, err
 
 // forgetLanes lets the waiting messages become due anew. It must be called when the numbers of the lanes change, or the gate goes.
 func (t *Task) forgetLanes() error {
-	if len(t.held) == 0 {
+	if len(t.held) == 0 && t.order == nil {
 		return nil
 	}
 	t.held, t.delays = nil, delays{unread: delayRef{fireAt: -1}}
@@ -185,8 +187,12 @@ func (t *Task) IsDelayedAhead(a protocol.Address, lane int, nowMillis int64) boo
 
 // ArriveDelayed is Arrive for a delayed message of another partition that has to wait here. It becomes a delayed message of its receiver, and is due at once.
 func (t *Task) ArriveDelayed(s *Source, offset int64, e protocol.Envelope, nowMillis int64) {
+	fireAt := nowMillis
+	if t.order != nil {
+		fireAt = min(e.Time, nowMillis)
+	}
 	if s.Fresh(offset) {
-		t.addDelayed(nowMillis, state.Timer{Sender: e.Target.ID, Envelope: protocol.AppendEnvelope(nil, e)})
+		t.addDelayed(fireAt, state.Timer{Sender: e.Target.ID, Envelope: protocol.AppendEnvelope(nil, e)})
 	}
 	t.Arrive(s, offset, nil, nowMillis)
 }

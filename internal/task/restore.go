@@ -48,7 +48,7 @@ func (t *Task) Restore(position int64) error {
 			if q.stored == 0 {
 				q.storedSeq, q.storedSince = seq, p.Arrived.UnixMilli()
 			}
-			q.stored++
+			q.stored, t.restoredUpTo = q.stored+1, max(t.restoredUpTo, p.Arrived.UnixMilli())
 			t.rows.Stored++
 			return t.countCopied(p.Envelope)
 		}
@@ -59,7 +59,7 @@ func (t *Task) Restore(position int64) error {
 		if m.origin != nil {
 			t.copied[m.origin.Topic]++
 		}
-		q.head = append(q.head, m)
+		q.head, t.restoredUpTo = append(q.head, m), max(t.restoredUpTo, m.time)
 		held += m.cost()
 		q.hold(m.cost())
 		t.weigh(q, len(q.head) > 1)

@@ -64,7 +64,7 @@ func (t *Task) Committed() {
 // evictStored takes the committed rows of a queue out of memory, but for the first keep.
 func (t *Task) evictStored(q *Queue, keep int) *Queue {
 	before, had := q.stored, q.memory() > 0
-	q.hold(-q.evict(keep))
+	q.hold(-q.evict(max(keep, t.uncommittedFront(q))))
 	t.weigh(q, had)
 	t.rows.Stored += int(q.stored - before)
 	if q.stored > 0 && q.memory() == 0 {
@@ -175,6 +175,9 @@ func (t *Task) rowsUpTo(q *Queue, n int) {
 		}
 		t.unborn(m)
 		m.seq, m.origin, m.arrived = t.nextSeq(), m.place(), m.since()
+		if t.order != nil { // for storedSince
+			m.arrived = t.storedTime(m)
+		}
 		t.countRow(q, m, 1)
 		target := q.Address()
 		t.put(pendingKey(target, m.seq), pendingRow(target, m.invocation, m.origin, t.storedTime(m)))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // Each message has a time: when it would have come without a backlog. A record has its timestamp, a
@@ -21,18 +22,7 @@ const (
 	Precision = 250
 	// UnknownTime is the time of a record that has neither a usable timestamp nor a floor.
 	UnknownTime = 1
-	// clockSkew is how many milliseconds a timestamp may lie ahead and still mean the present.
-	clockSkew = 1000
 )
-
-// TimeOf returns the time of the next record of an ingress, given its timestamp.
-func (s *Source) TimeOf(written, nowMillis int64) int64 {
-	if written <= nowMillis+clockSkew {
-		s.time = max(s.time, written)
-	}
-	s.time = max(min(s.time, nowMillis), UnknownTime)
-	return s.time
-}
 
 // UseGate gives the task the gate with that many lanes, of which none is settled. With a nil gate,
 // state expires by the clock.
@@ -67,7 +57,7 @@ func (t *Task) firedUpTo(lane int) int64 {
 	case l == nil:
 		return upTo
 	case l.pass != nil || l.missed:
-		return 0
+		return NoTime
 	default:
 		return min(upTo, max(l.upTo.Millis, l.first.fireAt))
 	}
@@ -78,13 +68,13 @@ func (t *Task) timeIn(q *Queue, e *protocol.Envelope, nowMillis int64) int64 {
 	if t.gate == nil {
 		return nowMillis
 	}
-	return max(cmp.Or(e.Time, nowMillis), t.settled[q.lane])
+	return max(cmp.Or(e.Time, nowMillis), t.settled[q.lane], UnknownTime)
 }
 
 // storedTime returns the time for the pending row of a message. A row has room for one time only.
 // Operators see it as the start of the wait, so it is the message's own only where results need it.
 func (t *Task) storedTime(m *message) int64 {
-	if t.gate == nil || !t.expiry.seen || m.time <= UnknownTime {
+	if t.gate == nil || !t.expiry.seen && t.order == nil || m.time <= UnknownTime {
 		return m.arrived
 	}
 	return m.time
@@ -92,6 +82,12 @@ func (t *Task) storedTime(m *message) int64 {
 
 // Times returns the time of the call's first message, and the latest time of its messages.
 func (c *Call) Times() (first, latest int64) { return c.first, c.latest }
+
+// ByTime reports whether delays, expiry and the timestamps of output count from the times of the
+// call's messages. Workflows keep the clock: their steps take real time.
+func (c *Call) ByTime() bool {
+	return c.ordered && c.first > UnknownTime && !c.HasStateOf(workflow.JournalType)
+}
 
 // keep ends the batch of a call behind its first n messages.
 func (c *Call) keep(n int) {

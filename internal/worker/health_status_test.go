@@ -185,6 +185,12 @@ var holds = map[string]hold{
 		l.put("in", 0, "A", "sale")
 		return l.shown()
 	}},
+	"time-order": {control.HindranceTimersWait, "topic pay partition 0", func(t *testing.T) *lab {
+		s := newShop(t, byTime)
+		s.block("pay", 0)
+		s.put("in", 0, "A", "order")
+		return s.shown()
+	}},
 	"schema": {control.HindranceLimit, "registry", func(t *testing.T) *lab {
 		l := newRegistryLab(t, echo, "      targets: [test/f]", readsSchemas)
 		l.status.Store(http.StatusUnauthorized)

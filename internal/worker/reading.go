@@ -27,7 +27,7 @@ func (w *runningWorker) newReaders() *reading.Readers {
 		Module: w.config.Module, Routes: w.config.Routes, Router: w.router, Sizes: w.recordSize, Mailbox: w.topics.Mailbox, Partitions: w.plan.Partitions,
 		Registries: w.registries, Log: w.log, Retries: w.retries.Note, Invalid: w.metrics.invalid, Traces: w.config.Tracer.Propagates(), Loop: seen,
 		Skipped: w.metrics.otherTypes, DeadLetters: w.deadLetters.Topic, Tasks: w.partitions.tasks(), Dispatcher: w.dispatcher, Outbox: w.outbox,
-		LoadTables: func(ended chan<- struct{}) { w.gate.Load(ended) },
+		LoadTables: func(ended chan<- struct{}, written time.Time) { w.gate.Load(ended, written) },
 	})
 }
 
@@ -98,7 +98,10 @@ func (w *runningWorker) arrive(b *reading.Batch) {
 	if b.Dropped() {
 		return
 	}
-	w.gate.Read(b.Feed.Task, b.Feed.Source, w.now)
+	if err := w.gate.Read(b.Feed.Task, b.Feed.Source, w.now); err != nil {
+		w.shutdown.fail(err)
+		return
+	}
 	b.Feed.Source.Behind = b.Readable - b.End
 	overflowed := w.readers.TakeOverflow(b, w.deadLetterOverflow)
 	p, s, now := w.partitions[b.Feed.Task.Partition], b.Feed.Source, w.now.UnixMilli()

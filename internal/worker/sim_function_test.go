@@ -72,6 +72,9 @@ func (s *sim) function(ctx context.Context, fn protocol.TypeName, request []byte
 	if fn.Namespace == timed.Namespace {
 		return s.timed.call(ctx, request)
 	}
+	if fn.Namespace == "line" {
+		return serveTimeline(ctx, fn, request)
+	}
 	call, err := parseCall(request)
 	if err != nil {
 		return nil, err

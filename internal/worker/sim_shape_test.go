@@ -35,6 +35,7 @@ type shape struct {
 	gaps     bool // but not by all workers, or not all the time
 	timed    bool // there are deadlines and windows
 	whole    bool // timers wait for the records of all functions
+	ordered  bool // backlogOrder: time, with a timeline
 }
 
 func shapeOf(seed uint64) shape {
@@ -48,6 +49,7 @@ func shapeOf(seed uint64) shape {
 	s.ticks = (seed%6 == 3 || seed%6 == 5) && virtual.Enabled() // such a world lasts for minutes
 	s.timed = !s.ticks && seed%5 < 3
 	s.whole = s.timed && seed%5 == 0
+	s.ordered = !s.ticks && !s.timed && seed > 40 // the planted bugs are found with earlier seeds
 	switch seed % 8 {
 	case 1, 6:
 		s.kind, s.workers = "one worker", 1
@@ -123,6 +125,9 @@ func (s shape) String() string {
 	}
 	if s.whole {
 		also = append(also, "timers that wait for the application")
+	}
+	if s.ordered {
+		also = append(also, "in the order of time")
 	}
 	if s.recorded {
 		also = append(also, "recorded calls")

@@ -33,7 +33,7 @@ func (m *mail) addRecord(from int32, r *kgo.Record) {
 		m.next.addRecord(r)
 		return
 	}
-	m.held.Put(p.id, p.outbox, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value}))
+	m.held.Put(p.id, p.outbox, senderOf(r.Value), outbox.AppendRecord(nil, &kgo.Record{Key: r.Key, Value: r.Value, Headers: r.Headers}))
 }
 
 // senderOf returns the id of the function that sent a message, or "" if no function sent it. The id keeps held-back messages in order across a rescale.

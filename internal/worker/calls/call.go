@@ -47,6 +47,8 @@ type Result struct {
 	checked  time.Time      // when its records were held against their topics: the clock costs as much as the check
 	verdict  egress.Verdict // on the last record
 	written  time.Time      // when the first record was written with a schema
+
+	outputTime time.Time // for records without a timestamp; zero: when they are written
 }
 
 // Asks reports whether the function asks for states that it was not sent. They are in Answer.Missing.

@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"time"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
@@ -9,9 +11,31 @@ import (
 // it. For other SDKs, and where it makes no difference, it is the time of the call's first message.
 func (c *Call) timeOfSent(argument []byte) int64 {
 	first, latest := c.Times()
-	if latest-first <= task.Precision {
+	if latest-first <= task.Precision && (latest == first || !c.ByTime()) {
 		return first
 	}
 	stated, _ := protocol.StatedTime(argument)
 	return min(max(stated, first), latest)
+}
+
+// dueAfter returns the end of a delay that counts from the time of the message at hand. If the SDK
+// does not state that time, the delay counts from the call's last message, and so is never too short.
+func (c *Call) dueAfter(delay time.Duration, argument []byte) time.Time {
+	first, from := c.Times()
+	if stated, is := protocol.StatedTime(argument); is && stated-delay.Milliseconds() >= first {
+		from = min(from, stated-delay.Milliseconds())
+	}
+	return time.UnixMilli(from).Add(delay)
+}
+
+// timeOfOutput returns the timestamp for the records of a call. The time that the function was told
+// goes before the call's own, which has a floor, so that a record keeps its time through all stages.
+func (c *Call) timeOfOutput() time.Time {
+	first, _ := c.Times()
+	messages := c.Invocations()
+	told := timeOf(messages[0])
+	if told.IsZero() || told.After(c.Ended) || len(messages) > 1 && timeOf(messages[len(messages)-1]).Sub(told).Abs().Milliseconds() > task.Precision {
+		return time.UnixMilli(first)
+	}
+	return told
 }

@@ -253,7 +253,7 @@ func (ws *Waits) blameForTopic(f *reading.Feed, reason string) (c culprit, probl
 		c.refused = e.Refused()
 	}
 	switch reason {
-	case reading.FarEnough.String(), reading.TableLoads.String(): // horizon.Gate reports a long load
+	case reading.FarEnough.String(), reading.TableLoads.String(), reading.AheadOfTime.String(): // horizon.Gate reports the last two
 		return c, false
 	case reading.WindowFull.String(), reading.BudgetUsed.String():
 		return c, c.slow(ws.now) || ws.refuses(name)

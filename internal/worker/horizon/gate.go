@@ -20,6 +20,9 @@
 //
 // A topic partition that does not move is left out after timersWait (stalls.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
 //
+// With backlogOrder: time, the same proofs carry a watermark (watermark.go) through a graph of the
+// lanes (flow.go), and records wait for it too (order.go).
+//
 // Nothing is stored. All methods of Gate belong to the worker's loop.
 package horizon
 
@@ -69,6 +72,7 @@ type Config struct {
 type Sender interface {
 	Direct(partition int32) bool
 	InTransit() bool
+	Sort(sorted func(protocol.Envelope) bool)
 }
 
 // Readers has the methods of reading.Readers that a Gate uses.
@@ -76,6 +80,7 @@ type Readers interface {
 	Throttled() map[*task.Source]bool
 	PreviewMailboxes(from map[int32]int64, found func(reading.Preview)) (stop func())
 	IsDown(fn protocol.TypeName) bool
+	Realign(partitions int)
 }
 
 // Gate has the horizons of a worker.
@@ -87,6 +92,7 @@ type Gate struct {
 	lanes  []*lane // the first is for the functions that no topic names
 	laneOf map[protocol.TypeName]int
 	tables tables
+	ordering
 
 	processed []*processed // one for each set of functions in between
 	whole     *processed   // the only one, if timers wait for the whole application; else nil
@@ -114,15 +120,19 @@ func (g *Gate) Reset(m *module.Module, tasks []*task.Task, now time.Time) error 
 	a := &m.Application
 	g.wait, g.topics, g.tasks = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), topicsOf(m), tasks
 	g.endPreview()
-	g.makeLanes(a.TimersWaitFor == module.TimersWaitForApplication)
 	g.resetTables(reading.Tables(m))
+	if g.now = now; a.BacklogOrder == module.BacklogOrderTime {
+		g.resetOrdering(a.Limits.ReadBudgetBytes)
+	} else {
+		g.makeLanes(a.TimersWaitFor == module.TimersWaitForApplication)
+	}
 	g.forgetStalls()
 	g.resetWays(m)
 	g.telling = telling{untold: map[*task.Task]time.Time{}}
 	g.Waiting.Set(0)
 	for _, t := range tasks {
 		g.telling.note(t, now)
-		if err := t.UseGate(g.ForTasks(), len(g.lanes)); err != nil {
+		if err := g.attach(t); err != nil {
 			return err
 		}
 	}
@@ -140,7 +150,7 @@ func (g *Gate) ForTasks() task.Gate {
 // Begin is called in each step of the loop, before delayed messages are fired.
 func (g *Gate) Begin(now time.Time) {
 	g.now = now
-	for _, l := range g.lanes {
+	for _, l := range g.proving() {
 		l.checked = false
 	}
 	for _, p := range g.processed {
@@ -151,6 +161,14 @@ func (g *Gate) Begin(now time.Time) {
 	}
 }
 
+// proving returns all lanes that have proofs, but for that of the tables.
+func (g *Gate) proving() []*lane {
+	if g.byTime() {
+		return g.watermarks
+	}
+	return g.lanes
+}
+
 // Lane is task.Gate's.
 func (g *Gate) Lane(fn protocol.TypeName) int { return g.laneOf[fn] }
 
@@ -159,6 +177,9 @@ func (g *Gate) Hurry(q *task.Queue) { g.Dispatch(q) }
 
 // Horizon is task.Gate's.
 func (g *Gate) Horizon(number int, partition int32, nowMillis int64) task.Horizon {
+	if g.byTime() {
+		return task.Open(min(g.passing(g.flows[number].records, nowMillis), g.passing(g.flows[number].timers, nowMillis)))
+	}
 	l := g.lanes[number]
 	if !l.checked {
 		g.complete(l)
@@ -201,9 +222,13 @@ func (g *Gate) Admit(f *reading.Feed, r *reading.Record, envelopes []protocol.En
 		return true
 	case r.Messages == 0 || r.Target != t.Partition:
 		return false
+	case g.byTime() && (f.FansOut() || r.Messages > 1): // a buffered message needs a record of its own, and no other may overtake it
+		return false
 	}
 	row := r.Row && s.Fresh(r.Offset)
-	t.Arrive(s, r.Offset, envelopes, nowMillis)
+	if !g.byTime() || !g.buffer(f, r, &envelopes[0], nowMillis) {
+		t.Arrive(s, r.Offset, envelopes, nowMillis)
+	}
 	s.WaitsSince(r.Offset, r.Written, nowMillis)
 	if row {
 		s.Watch()
@@ -214,7 +239,7 @@ func (g *Gate) Admit(f *reading.Feed, r *reading.Record, envelopes []protocol.En
 // holds reports whether a delayed message from the mailbox has to wait at its receiver. Its sender has seen that the earlier records were read, but that may
 // have been by a former task of this partition.
 func (g *Gate) holds(t *task.Task, to protocol.Address, nowMillis int64) bool {
-	return g.wait > 0 && (g.lanes[g.Lane(to.Type)].proven == nil || t.IsDelayedAhead(to, g.Lane(to.Type), nowMillis))
+	return g.byTime() || g.wait > 0 && (g.lanes[g.Lane(to.Type)].proven == nil || t.IsDelayedAhead(to, g.Lane(to.Type), nowMillis))
 }
 
 // Proceed begins the looks that are due, after delayed messages were fired. It returns when it has to be called again, or else latest.
@@ -229,7 +254,11 @@ func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
 	if g.wait == 0 {
 		return again, nil
 	}
-	again, err = g.readAhead(g.watchExpiry(again))
+	if g.byTime() {
+		g.release()
+	} else {
+		again, err = g.readAhead(g.watchExpiry(again))
+	}
 	var longest time.Duration
 	for number, l := range g.lanes {
 		l.heldSince = cmp.Or(l.heldSince, g.now)
@@ -249,7 +278,7 @@ func (g *Gate) Proceed(latest time.Time) (again time.Time, err error) {
 func (g *Gate) beginLooks(again time.Time) time.Time {
 	var sharing []*lane
 	due := false
-	for _, l := range g.lanes {
+	for _, l := range g.proving() {
 		at, wanted := g.nextLook(l)
 		if !wanted || l.looking {
 			continue
@@ -300,6 +329,8 @@ func (g *Gate) readAhead(again time.Time) (time.Time, error) {
 
 func (g *Gate) nextLook(l *lane) (at time.Time, wanted bool) {
 	switch {
+	case g.byTime():
+		return g.nextWatermark(l), true
 	case !l.heldSince.IsZero():
 		return l.lookedAt.Add(pause(l.waited(g.now), lookEvery)), true
 	case g.now.Before(g.dueSoon) && g.now.Sub(l.usedAt) < activeFor:
@@ -320,6 +351,8 @@ func (l *lane) waited(now time.Time) time.Duration {
 	switch {
 	case l.heldSince.IsZero():
 		return 0
+	case !l.movedAt.IsZero(): // it has a watermark
+		return min(now.Sub(l.heldSince), now.Sub(time.UnixMilli(max(l.watermark, 0))))
 	case l.proven != nil && l.proven.at.After(l.heldSince):
 		return now.Sub(l.proven.at)
 	}
@@ -328,7 +361,7 @@ func (l *lane) waited(now time.Time) time.Duration {
 
 // isAlone reports whether every record goes straight from its reader to its address.
 func (g *Gate) isAlone() bool {
-	return len(g.tasks) == int(g.Partitions) && !slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return !g.Sender.Direct(t.Partition) })
+	return !g.byTime() && len(g.tasks) == int(g.Partitions) && !slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return !g.Sender.Direct(t.Partition) })
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -49,6 +49,8 @@ type member struct {
 }
 
 func (*member) Direct(int32) bool                                        { return true }
+func (*member) Sort(func(protocol.Envelope) bool)                        {}
+func (*member) Realign(int)                                              {}
 func (*member) InTransit() bool                                          { return false }
 func (*member) IsDown(protocol.TypeName) bool                            { return false }
 func (*member) Get([]byte) ([]byte, error)                               { return nil, nil }
@@ -76,7 +78,10 @@ func (p *pair) join(partition int32, of *module.Module) *member {
 	}
 	m.Gate = New(Config{
 		Mailbox: "mailbox", Partitions: 2, Look: p.answer, LookAtTables: p.answer, Sender: m, Readers: m, Log: slog.New(slog.DiscardHandler),
-		Metrics: NewMetrics(func(name, _ string) prometheus.Gauge { return prometheus.NewGauge(prometheus.GaugeOpts{Name: name}) }),
+		Metrics: NewMetrics(func(name, _ string) prometheus.Gauge { return prometheus.NewGauge(prometheus.GaugeOpts{Name: name}) },
+			func(name, _ string) prometheus.Counter {
+				return prometheus.NewCounter(prometheus.CounterOpts{Name: name})
+			}),
 	})
 	p.check(m.Reset(of, []*task.Task{m.task}, p.now))
 	m.commit()
@@ -160,7 +165,7 @@ func (m *member) hasHorizon(fn protocol.TypeName) func() bool {
 }
 
 func (m *member) hasLoaded() func() bool {
-	m.Load(make(chan struct{}))
+	m.Load(make(chan struct{}), time.Time{})
 	return func() bool { m.step(); return len(m.tables.loads) == 0 }
 }
 
@@ -211,4 +216,30 @@ func TestALoadWaitsOnlyForTheRowsOfAMailbox(t *testing.T) {
 		func() { p.far.read("mailbox", audit); p.far.commit() },
 		func() { p.far.process(audit) },
 		p.far.commit)
+}
+
+func TestAWatermarkWaitsForTheSendersOfAnotherWorker(t *testing.T) {
+	m := shop()
+	m.Application.BacklogOrder, m.Application.Limits.ReadBudgetBytes = module.BacklogOrderTime, 1<<20
+	p := newPair(t, m)
+	p.far.write("payments")
+	written := p.now.UnixMilli()
+	hasPassed := func() bool {
+		for range 3 {
+			p.far.commit()
+			p.near.commit()
+		}
+		return p.near.lanes[p.near.Lane(order)].watermark > written
+	}
+	p.endsWith(hasPassed, func() { p.far.read("payments", till) }, func() { p.far.process(till) })
+}
+
+func TestAPartitionWithoutTimestampsThatIsAlwaysBehindMovesWithTheLooks(t *testing.T) {
+	r := reached{millis: task.NoTime}
+	for look := int64(1); look <= 5; look++ {
+		r.update(10*(look-1), task.UnknownTime, 10*look, 1000*look)
+	}
+	if r.millis != 4000 {
+		t.Errorf("it has reached the time %d", r.millis)
+	}
 }

@@ -54,6 +54,11 @@ type lane struct {
 	expires       bool // state has expired by the clock, and waits for the horizon
 
 	lookedAt, usedAt, heldSince time.Time
+
+	// With backlogOrder: time.
+	senders   []int // the lanes whose unfinished messages hold it
+	watermark int64
+	movedAt   time.Time
 }
 
 // functions returns those that the topics name, behind one that stands for all others.

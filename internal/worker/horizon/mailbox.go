@@ -44,7 +44,7 @@ func (p *preview) readFor(s *task.Source, wanted func(protocol.TypeName) bool) i
 
 // beginPreview does so if one of the worker's mailboxes has a backlog.
 func (g *Gate) beginPreview(throttled map[*task.Source]bool) {
-	if g.preview != nil {
+	if g.preview != nil || g.byTime() { // by time, readers keep pace with the mailboxes
 		return
 	}
 	var mailboxes []*task.Source
@@ -76,7 +76,7 @@ func (g *Gate) previewed(found reading.Preview) {
 		p.needed[at][fn] = max(p.needed[at][fn], offset+1)
 	}
 	i := slices.IndexFunc(p.sources, func(s *task.Source) bool { return s.Partition == at })
-	g.Read(g.tasks[i], p.sources[i], time.Now())
+	g.moved(g.tasks[i], p.sources[i], time.Now())
 }
 
 func (g *Gate) mailboxOf(t *task.Task) *task.Source {

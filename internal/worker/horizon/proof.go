@@ -17,6 +17,11 @@ const mostProofs = 32
 type moment struct {
 	at   time.Time
 	seqs map[int32]uint64 // Task.Seq of each of the worker's partitions
+
+	// With backlogOrder: time: the watermark, and the partition or the sender that keeps it from being later.
+	millis int64
+	last   module.TopicPartition
+	sender *flow
 }
 
 // goal is an offset up to which a topic partition has to be read.
@@ -39,7 +44,7 @@ type proof struct {
 
 // look begins a proof in each of the lanes.
 func (g *Gate) look(lanes []*lane) {
-	began := &moment{at: g.now, seqs: make(map[int32]uint64, len(g.tasks))}
+	began := &moment{at: g.now, millis: g.now.UnixMilli(), seqs: make(map[int32]uint64, len(g.tasks))}
 	for _, t := range g.tasks {
 		began.seqs[t.Partition] = t.Seq()
 	}
@@ -53,7 +58,7 @@ func (g *Gate) look(lanes []*lane) {
 	slices.Sort(q.Topics)
 	q.Topics = slices.Compact(q.Topics)
 	g.Look(q, func(a *Answer) {
-		if !slices.Contains(g.lanes, lanes[0]) { // the gate was reset
+		if !slices.Contains(g.proving(), lanes[0]) { // the gate was reset
 			return
 		}
 		maps.DeleteFunc(a.Ends, func(tp module.TopicPartition, _ int64) bool {
@@ -65,14 +70,22 @@ func (g *Gate) look(lanes []*lane) {
 			g.beginPreview(throttled)
 		}
 		g.noteStalls(a, q, g.withUnprocessed(throttled), began.at)
-		for _, l := range lanes {
-			g.looked(l, g.newProof(l, began, q.OfGroup, goals), a, goals[g.Mailbox])
+		if !g.byTime() {
+			for _, l := range lanes {
+				g.looked(l, g.newProof(l, began, q.OfGroup, goals), a, goals[g.Mailbox])
+			}
+			return
 		}
+		g.noteReached(a, q, began.millis)
+		for _, l := range lanes {
+			g.looked(l, g.newWatermark(l, began, goals), a, goals[g.Mailbox])
+		}
+		g.align()
 	})
 }
 
 // hasRounds reports whether timers wait for the mailboxes of other workers.
-func (g *Gate) hasRounds() bool { return len(g.processed) > 0 }
+func (g *Gate) hasRounds() bool { return len(g.processed) > 0 || g.byTime() }
 
 // goals returns the ends of an answer by their topics.
 func (a *Answer) goals() map[string][]goal {
@@ -143,6 +156,9 @@ func (g *Gate) advance(l *lane, p *proof, a *Answer, mailboxes []goal) {
 		if len(p.committed) > 0 {
 			return
 		}
+		if p.rounds < l.rounds {
+			g.awaitSenders(l, p, a, mailboxes)
+		}
 		if p.rounds == 0 {
 			break
 		}
@@ -193,6 +209,9 @@ func (g *Gate) complete(l *lane) {
 			}
 		}
 		l.proven, l.proofs, g.settledAt = p.moment, l.proofs[1:], time.Time{}
+		if g.byTime() && (p.millis > l.watermark || l.watermark > p.at.UnixMilli()) { // or the clock was set back
+			l.watermark, l.movedAt = p.millis, g.now
+		}
 	}
 }
 

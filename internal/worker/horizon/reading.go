@@ -74,12 +74,21 @@ func (n *telling) note(t *task.Task, now time.Time) {
 	}
 }
 
-// Read is called when a task has got a batch of a source.
-func (g *Gate) Read(t *task.Task, s *task.Source, now time.Time) {
+// Read is called before a task gets a batch of a source.
+func (g *Gate) Read(t *task.Task, s *task.Source, now time.Time) error {
+	g.moved(t, s, now)
+	if g.byTime() && slices.Contains(g.tables.topics, s.Topic) {
+		return t.SortAsTable(s)
+	}
+	return nil
+}
+
+// moved notes that there is news to tell of a source.
+func (g *Gate) moved(t *task.Task, s *task.Source, now time.Time) {
 	for _, p := range g.processed {
 		p.unsettled = true
 	}
-	if s.Ingress && g.whole == nil && g.wait > 0 || !s.Ingress && len(g.tables.topics) > 0 {
+	if s.Ingress && g.whole == nil && g.wait > 0 || !s.Ingress && len(g.tables.topics) > 0 || g.byTime() {
 		g.telling.note(t, now)
 	}
 }
@@ -102,13 +111,17 @@ func (g *Gate) tell(again time.Time) time.Time {
 	if g.wait > 0 && g.now.Sub(n.checkedAt) >= every {
 		n.checkedAt, n.throttled = g.now, g.withUnprocessed(g.Readers.Throttled())
 		for _, t := range g.tasks {
-			if slices.ContainsFunc(t.Sources(), func(s *task.Source) bool { return n.throttled[s] }) {
+			if g.told[t] != "" || slices.ContainsFunc(t.Sources(), func(s *task.Source) bool { return n.throttled[s] }) {
 				n.note(t, g.now)
 			}
 		}
 	}
+	patience := lookEvery
+	if g.byTime() && slices.ContainsFunc(g.lanes, g.isInBacklog) { // readers wait for this news
+		patience = backlogLooks
+	}
 	for t, since := range n.untold {
-		if at := since.Add(lookEvery); at.After(g.now) {
+		if at := since.Add(patience); at.After(g.now) {
 			again = earlier(again, at)
 			continue
 		}
@@ -149,7 +162,10 @@ func (g *Gate) Reading(t *task.Task, s *task.Source) (text string) {
 			text += entry(other, asPosition, offsetText(other.Written()))
 		}
 	}
-	text = g.appendMeasures(text, s)
+	if g.byTime() {
+		g.told[t] = g.earliestText(t)
+	}
+	text = g.appendMeasures(text+g.told[t], s)
 	for _, other := range t.Sources() {
 		if g.wait > 0 && module.HasIngressID(other.Topic) && len(text) < longestText {
 			text = g.appendMeasures(text+entry(other, asRead, g.textOf(other)), other)
@@ -158,8 +174,11 @@ func (g *Gate) Reading(t *task.Task, s *task.Source) (text string) {
 	return text
 }
 
-// appendMeasures tells how far the functions in between have processed a source.
+// appendMeasures tells how far the functions in between have processed a source, or its time.
 func (g *Gate) appendMeasures(text string, s *task.Source) string {
+	if g.byTime() && s.Time() != task.NoTime {
+		return text + entry(s, asTime, timeText(s.Time()))
+	}
 	for _, p := range g.processed {
 		if p != g.whole && p.offset(s) != s.Next() && len(text) < longestText {
 			text += entry(s, p.measure, offsetText(p.offset(s)))
@@ -238,7 +257,7 @@ func positions(q Question, all []module.TopicPartition, offsets map[module.Topic
 		owner := &owners[tp.Partition%q.Partitions]
 		own, ours, _ := transaction.ParseMetadata(offsets[tp].Metadata)
 		p := Position{Offset: max(offsets[tp].At, 0), Restoring: owner.Guess || offsets[tp].At < 0, Commit: owner.Transaction}
-		p.entries, p.unsure = own.Reading, owner.Guess || offsets == nil
+		p.entries, p.unsure = own.Reading, owner.Guess || owner.Transaction == ""
 		text, _, _ := strings.Cut(own.Reading, ",")
 		switch {
 		case module.HasIngressID(tp.Topic):

@@ -53,6 +53,9 @@ func (g *Gate) noteStalls(a *Answer, q Question, throttled map[*task.Source]bool
 			read, seen.committed = a.Read[tp], g.leastTold(a, tp)
 			behind = behind || seen.committed < end
 		}
+		if g.holdsWatermarks(a, tp) {
+			behind, read.Throttled = true, !read.unsure
+		}
 		if read.Throttled {
 			seen.alive = read.Commit
 		}
@@ -130,10 +133,10 @@ func (st *stall) why() string {
 
 // Hindrances tells operators of topics and timers that have waited for long, and of timers that no longer wait.
 func (g *Gate) Hindrances(worker string) (list []control.Hindrance) {
-	list = g.tables.hindrances()
+	list = append(g.tables.hindrances(), g.watermarkHindrances(worker)...)
 	for _, l := range g.lanes {
 		waited, behind := l.waited(g.now), g.awaitedBy(l)
-		if waited < min(control.LongWait, g.wait/2) || waited == 0 || len(behind) == 0 {
+		if waited < min(control.LongWait, g.wait/2) || waited == 0 || len(behind) == 0 || g.byTime() {
 			continue
 		}
 		list = append(list, control.Hindrance{

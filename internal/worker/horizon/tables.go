@@ -32,7 +32,7 @@ const (
 	quickestLooks = 5 * time.Millisecond
 	// probeAfter is how long a load stands still before Kafka is asked whether any record is left.
 	probeAfter = time.Second
-	// recommitEvery is how often idle partitions commit, so that no load waits for long for an offset that Kafka has lost.
+	// recommitEvery is how often idle partitions commit, so that no load or watermark waits for long for an offset that Kafka has lost.
 	recommitEvery = 30 * time.Second
 	// logLoadEvery is how often a long load is logged.
 	logLoadEvery = time.Minute
@@ -56,7 +56,7 @@ type load struct {
 	listed bool   // ends has no UnknownEnd, and stays as it is
 	behind int64  // offsets that are left in the present step
 
-	movedAt, loggedAt time.Time
+	written, movedAt, loggedAt time.Time
 }
 
 func (g *Gate) resetTables(names []string) {
@@ -92,19 +92,23 @@ func (g *Gate) MayHaveRows(topic string) bool {
 }
 
 // Load closes a channel when all rows that the tables have now are ahead of any later message.
-func (g *Gate) Load(ended chan<- struct{}) {
+// Written is the latest timestamp of the records that wait.
+func (g *Gate) Load(ended chan<- struct{}, written time.Time) {
 	now := time.Now()
-	g.tables.loads = append(g.tables.loads, &load{ended: ended, proof: proof{moment: &moment{at: now}}, movedAt: now})
+	g.tables.loads = append(g.tables.loads, &load{ended: ended, proof: proof{moment: &moment{at: now}}, written: written, movedAt: now})
 }
 
 // proceedLoads begins a look if one is due. It returns when it has to be called again, or else latest.
 func (g *Gate) proceedLoads(latest time.Time) time.Time {
 	ts, now := &g.tables, g.now
-	if len(ts.topics) > 0 && now.Sub(ts.touchedAt) >= recommitEvery {
+	if (len(ts.topics) > 0 || g.byTime()) && now.Sub(ts.touchedAt) >= recommitEvery {
 		ts.touchedAt = now
 		for _, t := range g.tasks {
 			t.Touch()
 		}
+	}
+	if g.byTime() {
+		g.endLateLoads()
 	}
 	if len(ts.loads) == 0 || ts.looking {
 		return latest

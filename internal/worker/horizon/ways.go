@@ -41,6 +41,9 @@ func (g *Gate) Answered(c *task.Call, e *task.Effects) {
 	if g.wait == 0 || g.whole != nil {
 		return
 	}
+	if g.byTime() {
+		g.ageInCycles(c, e.Messages)
+	}
 	for i := range e.Messages {
 		if w := (way{c.Origin(0).Topic, c.Target.Type, e.Messages[i].Target.Type}); w != g.ways.last {
 			g.noteWay(w)
@@ -77,11 +80,11 @@ func (g *Gate) noteTimers(fn protocol.TypeName) {
 
 func (g *Gate) reportWays() {
 	g.ways.unreported = slices.DeleteFunc(g.ways.unreported, func(w way) bool {
-		if !g.ways.timers[w.to] {
+		if merges := g.byTime() && g.Lane(w.to) > 0; !g.ways.timers[w.to] && !merges {
 			return false
 		}
 		g.Undeclared.Inc()
-		g.Log.Warn("records reach a function on a way that the module does not declare, so its timers may overtake them after an outage",
+		g.Log.Warn("records reach a function on a way that the module does not declare, so they may be overtaken after an outage",
 			"topic", w.topic, "through", w.from.String(), "function", w.to.String(), "remedy", "add "+w.to.String()+" to reaches of the topic")
 		return true
 	})

@@ -42,8 +42,11 @@ func (b *Batch) Messages(nowMillis int64) iter.Seq2[*Record, []protocol.Envelope
 		rest, s := b.Envelopes, b.Feed.Source
 		for i := range b.Records {
 			r := &b.Records[i]
-			for j := 0; j < r.Messages && s.Ingress; j++ {
-				rest[j].Time = s.TimeOf(r.Written, nowMillis)
+			if s.Ingress {
+				at := s.TimeOf(r.Offset, r.Written, nowMillis)
+				for j := range r.Messages {
+					rest[j].Time = at
+				}
 			}
 			if !yield(r, rest[:r.Messages]) {
 				return

@@ -22,11 +22,12 @@ const (
 	SchemaMissing               // its next record needs a schema that the registry has not given yet
 	FarEnough                   // its functions have enough to do, and more records would make no batches or be left to the next owner; this is no limit
 	TableLoads                  // a topic with first: true has earlier records
+	AheadOfTime                 // with backlogOrder: time, other partitions have earlier records
 )
 
 // String is the reason as metrics and logs name it.
 func (r Reason) String() string {
-	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema", "read-ahead", "table"}[r]
+	return [...]string{"none", "window", "read-budget", "outbox", "pending", "function-down", "schema", "read-ahead", "table", "time-order"}[r]
 }
 
 const (
@@ -50,6 +51,9 @@ func (rs *Readers) Hold(b *Batch) {
 	f.brought += b.Bytes
 	rs.noteFull(b)
 	rs.HoldForSchema(b)
+	if rs.byTime() && !f.IsMailbox() {
+		rs.holdForTime(b)
+	}
 	if f.waits != NoReason {
 		return
 	}
@@ -182,6 +186,8 @@ func (rs *Readers) mustWait(f *Feed, part float64) Reason {
 		if rs.awaitedTask(f, part) != nil {
 			return DiskFull
 		}
+	case rs.isAheadOfTime(f, part):
+		return AheadOfTime
 	case rs.Outbox.Full(part):
 		return OutboxFull
 	case rs.awaitedTask(f, part) != nil:

@@ -116,6 +116,9 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 	if k != ofMailbox { // which is never compacted
 		options = append(options, kgo.WithHooks(r))
 	}
+	if k != ofMailbox && rs.byTime() {
+		options = append(options, kgo.FetchMaxPartitionBytes(alignedFetchBytes), kgo.FetchMaxWait(alignedFetchWait))
+	}
 	client, err := c.Settings.Open(options...)
 	if err != nil {
 		rs.Fail(fmt.Errorf("open a client to read: %w", err))
@@ -284,7 +287,13 @@ func (r *reader) setBack(topic string, partition int32) {
 }
 
 // share is the weight at which a batch is full.
-func (r *reader) share() int64 { return max(r.readers.Budget.Limit()/pollShare, 1) }
+func (r *reader) share() int64 {
+	share := max(r.readers.Budget.Limit()/pollShare, 1)
+	if ahead := r.readers.mostAhead.Load(); ahead > 0 && r.kind != ofMailbox {
+		return min(share, ahead/2)
+	}
+	return share
+}
 
 // atOnce is how many records the next poll takes.
 func (r *reader) atOnce() int {

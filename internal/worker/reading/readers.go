@@ -18,6 +18,7 @@
 //	a partition at limits.pending          stops the sources that bring records for it, and at last its mailbox (pending.go)
 //	a record whose schema is not known     stops its partition, and no other (schemas.go)
 //	a topic with first: true               holds all other topics until its earlier records are loaded (tables.go)
+//	a partition that is ahead in time      waits for the others, with backlogOrder: time (align.go)
 package reading
 
 import (
@@ -68,7 +69,7 @@ type Config struct {
 	Tasks      iter.Seq[*task.Task] // those of the partitions that run or are being revoked
 	Dispatcher *dispatch.Dispatcher
 	Outbox     *outbox.Partitions
-	LoadTables func(ended chan<- struct{}) // closes the channel when the rows that the tables have now are loaded
+	LoadTables func(ended chan<- struct{}, written time.Time) // see horizon.Gate.Load
 }
 
 // Loop is the worker with its loop, as far as its readers need it. Any goroutine may call its first three methods.
@@ -120,6 +121,8 @@ type Readers struct {
 	batches chan *Batch
 	advised sync.Map // of advice
 
+	mostAhead atomic.Int64 // see shareAhead; 0 without backlogOrder: time
+
 	shares *Shares
 	aheads map[string]*readAhead // by the targets of their sources
 	now    []*reader             // that read now
@@ -145,6 +148,9 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 		r.cancel()
 	}
 	rs.now, rs.tables = nil, Tables(rs.Module)
+	if rs.byTime() && rs.mostAhead.Load() == 0 { // a guess until Realign
+		rs.shareAhead(aheadShare * int(rs.Partitions))
+	}
 	clear(rs.aheads) // records that are read again would pass for ids that repeat
 	mailboxes, ingresses := map[module.TopicPartition]*Feed{}, map[*Cluster]map[module.TopicPartition]*Feed{}
 	for t, s := range sources {

@@ -65,10 +65,14 @@ func (rs *Readers) clusterFor(topic string) *Cluster {
 // records that a partition had at the time of the fetch, so a backlog does not wait again with each poll.
 func (r *reader) awaitTables(ctx context.Context, fetches kgo.Fetches) bool {
 	needed, ends := false, map[*Feed]int64{}
+	var written time.Time
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		if len(p.Records) > 0 {
 			f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(p.Topic), Partition: p.Partition})
 			needed, ends[f] = needed || p.Records[len(p.Records)-1].Offset >= f.cleared, p.HighWatermark
+			if at := p.Records[len(p.Records)-1].Timestamp; at.After(written) {
+				written = at
+			}
 		}
 	})
 	if !needed {
@@ -79,7 +83,7 @@ func (r *reader) awaitTables(ctx context.Context, fetches kgo.Fetches) bool {
 	defer r.loadBegan.Store(nil)
 	r.readers.Post(func() {
 		if !r.replaced {
-			r.readers.LoadTables(ended)
+			r.readers.LoadTables(ended, written)
 		}
 	})
 	select {

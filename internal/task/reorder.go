@@ -1,0 +1,228 @@
+package task
+
+import (
+	"container/heap"
+	"math"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// With backlogOrder: time, records wait in a reorder buffer before the queues of their addresses,
+// until the watermark of their lane has reached their time. The buffer merges streams, and never
+// reorders one: so no timestamp can let a record pass an earlier one of its partition.
+//
+// A buffered message is an unfinished record of its source, so a crash reads it again. It does not
+// count in the read budget or in its source's window. Otherwise it could keep the reader from the
+// earlier record for which it waits.
+
+const (
+	// NoTime lies before the time of every message.
+	NoTime = math.MinInt64
+	// MostBuffered bounds the messages in the buffer of a task, each of which may add to a progress row.
+	MostBuffered = 1 << 17
+)
+
+// order is what a task needs to go by time.
+type order struct {
+	lanes    []orderedLane
+	streams  map[streamKey]*stream
+	messages int
+	bytes    int64
+
+	timers   map[*Queue][]timer // see interleave.go
+	parkedAt map[delayRef]*Queue
+	overflow func() // counts a message that a limit has taken out of its order
+}
+
+type orderedLane struct {
+	streams    streamHeap
+	released   int64 // the messages up to this time have left the buffer
+	interleave bool  // later records wait for its timers
+}
+
+// streamKey names the messages for a function that come from one topic partition, or one address.
+type streamKey struct {
+	to        protocol.TypeName
+	from      string // a topic, or an id
+	partition int32
+}
+
+type stream struct {
+	streamKey
+	messages []buffered
+}
+
+type buffered struct {
+	message
+	id string
+}
+
+func (b *buffered) cost() int64 { return b.message.cost() + int64(len(b.id)) }
+
+// streamHeap has the stream with the earliest first message on top. No stream in it is empty.
+type streamHeap []*stream
+
+func (h streamHeap) Len() int           { return len(h) }
+func (h streamHeap) Less(i, j int) bool { return h[i].messages[0].time < h[j].messages[0].time }
+func (h streamHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+
+// Push is heap.Interface's.
+func (h *streamHeap) Push(x any) { *h = append(*h, x.(*stream)) }
+
+// Pop is heap.Interface's.
+func (h *streamHeap) Pop() any {
+	n := len(*h) - 1
+	last := (*h)[n]
+	(*h)[n], *h = nil, (*h)[:n]
+	return last
+}
+
+// next returns the time of the earliest message.
+func (h streamHeap) next() int64 {
+	if len(h) == 0 {
+		return math.MaxInt64
+	}
+	return h[0].messages[0].time
+}
+
+// OrderByTime must follow each UseGate if the application has backlogOrder: time. Interleave says
+// for each lane whether its timers take their places among its records, or only wait for them.
+func (t *Task) OrderByTime(interleave []bool, overflow func()) error {
+	first := t.order == nil
+	if first {
+		t.order = &order{streams: map[streamKey]*stream{}, timers: map[*Queue][]timer{}, parkedAt: map[delayRef]*Queue{}, overflow: overflow}
+	}
+	o := t.order
+	o.lanes = make([]orderedLane, len(interleave))
+	for i := range o.lanes {
+		o.lanes[i] = orderedLane{released: NoTime, interleave: interleave[i]}
+	}
+	for _, s := range o.streams {
+		heap.Push(&o.lanes[t.laneOf(s.to)].streams, s)
+	}
+	if first {
+		return t.parkRestored()
+	}
+	return nil
+}
+
+// Buffer is Arrive for a record with one message that has to wait for its time. Sender is the id of
+// the address that has sent it, or empty.
+func (t *Task) Buffer(s *Source, offset int64, e *protocol.Envelope, sender string, nowMillis int64) {
+	number, fresh := s.read(offset, 1)
+	if !fresh {
+		return
+	}
+	s.arrived(number, nowMillis)
+	b := buffered{message{invocation: e.Invocation, source: s, number: number, time: min(e.Time, nowMillis)}, e.Target.ID}
+	o, key := t.order, streamKey{e.Target.Type, s.Topic, s.Partition}
+	if !s.Ingress {
+		key.from, key.partition = sender, -1
+		if b.invocation, b.origin = CutOrigin(b.invocation); b.origin != nil {
+			key.from, key.partition = b.origin.Topic, b.origin.Partition
+		}
+	}
+	s.buffered, o.messages, o.bytes = s.buffered+1, o.messages+1, o.bytes+b.cost()
+	if st := o.streams[key]; st != nil {
+		st.messages = append(st.messages, b)
+		return
+	}
+	o.streams[key] = &stream{key, []buffered{b}}
+	heap.Push(&o.lanes[t.laneOf(key.to)].streams, o.streams[key])
+}
+
+// Buffered returns the number of messages in the reorder buffer, and the heap that they take.
+func (t *Task) Buffered() (messages int, bytes int64) { return t.order.messages, t.order.bytes }
+
+// Advance lets the messages of a lane up to a watermark into their queues. It stops at the first
+// delayed message that TakeDelayed has yet to handle.
+func (t *Task) Advance(lane int, watermark, nowMillis int64) {
+	if t.order.lanes[lane].interleave {
+		watermark = min(watermark, t.firedUpTo(lane))
+	}
+	t.releaseUpTo(lane, watermark, nowMillis)
+}
+
+// Released returns the time up to which the messages of a lane have left the buffer.
+func (t *Task) Released(lane int) int64 { return t.order.lanes[lane].released }
+
+func (t *Task) releaseUpTo(lane int, millis, nowMillis int64) {
+	l := &t.order.lanes[lane]
+	l.released = max(l.released, millis)
+	for l.streams.next() <= l.released {
+		t.releaseNext(l, nowMillis)
+	}
+}
+
+// Overflow lets the earliest message of a buffer that is too full go before its time.
+func (t *Task) Overflow(nowMillis int64) {
+	earliest := &t.order.lanes[0]
+	for i := range t.order.lanes {
+		if l := &t.order.lanes[i]; l.streams.next() < earliest.streams.next() {
+			earliest = l
+		}
+	}
+	t.order.overflow()
+	t.releaseNext(earliest, nowMillis)
+}
+
+func (t *Task) releaseNext(l *orderedLane, nowMillis int64) {
+	o, s := t.order, l.streams[0]
+	b := s.messages[0]
+	s.messages[0], s.messages = buffered{}, s.messages[1:]
+	switch {
+	case len(s.messages) == 0:
+		heap.Pop(&l.streams)
+		delete(o.streams, s.streamKey)
+	case s.messages[0].time > b.time:
+		heap.Fix(&l.streams, 0)
+	}
+	b.source.buffered, o.messages, o.bytes = b.source.buffered-1, o.messages-1, o.bytes-b.cost()
+	q := t.queue(protocol.Address{Type: s.to, ID: b.id})
+	b.arrived, b.time = nowMillis, max(b.time, t.settled[q.lane], UnknownTime)
+	t.push(q, b.message)
+}
+
+// scannedPerMilli sets the pause between two searches for the earliest message of a function, which
+// then take about 2 % of the loop's time.
+const scannedPerMilli = 1000
+
+// Earliest returns a time before which a lane has no unfinished message, so that it will send none
+// with an earlier time. Addresses in trouble count only if their whole function is down.
+func (t *Task) Earliest(lane int, now time.Time, down func(protocol.TypeName) bool) int64 {
+	earliest := t.order.lanes[lane].streams.next()
+	for _, f := range t.functions {
+		if f.lane != lane || len(f.queues) == 0 {
+			continue
+		}
+		if !now.Before(f.scanAt) {
+			f.findEarliest(now, down(f.Type))
+		}
+		earliest = min(earliest, f.earliest)
+	}
+	return earliest
+}
+
+func (f *function) findEarliest(now time.Time, down bool) {
+	o, scanned := f.Task.order, 0
+	f.earliest = math.MaxInt64
+	for _, q := range f.queues {
+		scanned += 1 + len(q.head)/8
+		if q.inTrouble(now) && !down {
+			continue
+		}
+		for i := range q.head {
+			if m := &q.head[i]; !m.wasDelayed() || o.lanes[f.lane].interleave { // in a cycle, each tick would hold up the next
+				f.earliest = min(f.earliest, m.time)
+			}
+		}
+		if q.stored > 0 {
+			f.earliest = min(f.earliest, q.storedSince)
+		}
+		if timers := o.timers[q]; len(timers) > 0 {
+			f.earliest = min(f.earliest, timers[0].time)
+		}
+	}
+	f.scanAt = now.Add(time.Duration(scanned/scannedPerMilli) * time.Millisecond)
+}

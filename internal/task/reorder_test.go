@@ -1,0 +1,74 @@
+package task
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+func TestACompactedSourceKnowsWhatIsFinished(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := NewSource("in", 0, [16]byte{}, state.Progress{})
+		s.buffered = 1
+		var open []uint64 // here a record's number is its offset
+		t.Repeat(map[string]func(*rapid.T){
+			"read": func(t *rapid.T) {
+				number, _ := s.read(s.next, 1)
+				open = append(open, number)
+				for range rapid.IntRange(0, 12).Draw(t, "finished ones") {
+					s.read(s.next, 0)
+				}
+			},
+			"finish": func(t *rapid.T) {
+				if i := rapid.IntRange(0, len(open)).Draw(t, "which"); i < len(open) {
+					s.finish(open[i])
+					open = slices.Delete(open, i, i+1)
+				}
+			},
+			"cut": func(t *rapid.T) {
+				s.advance()
+				again := NewSource("in", 0, [16]byte{}, s.progress("", newWorld().now))
+				for offset := range s.next {
+					if again.Fresh(offset) != slices.Contains(open, uint64(offset)) || len(s.entries) > entriesPerOpen*len(open) {
+						t.Fatalf("offset %d is wrong, or there are too many entries: %v for %v", offset, s.entries, open)
+					}
+				}
+			},
+		})
+	})
+}
+
+// The timer gets its row while a transaction runs, whose end takes the failing address out of memory.
+func TestATimerStaysInFrontOfPendingRows(t *testing.T) {
+	w, to, gate := newWorld(), address("f/a"), &twoLanes{}
+	check := func(errs ...error) {
+		t.Helper()
+		if slices.ContainsFunc(errs, func(err error) bool { return err != nil }) {
+			t.Fatal(errs)
+		}
+	}
+	check(w.task.UseGate(gate, 2), w.task.OrderByTime([]bool{true, true}, func() {}))
+	w.task.addDelayed(w.millis()+1, state.Timer{Sender: "a", Envelope: protocol.AppendEnvelope(nil, newMessage(to, nil, "takes the first number"))})
+	w.task.Deliver(newMessage(to, nil, "record"), w.millis())
+	q := w.task.find(to)
+	w.task.spill(q)
+	check(w.cut(nil))
+	w.task.pushFront(q, []message{{invocation: newMessage(to, nil, "timer").Invocation, number: wasDelayed}})
+	must(w.task.Take(new(Call), q, 1, 1, w.now)).Failed(w.now)
+	for range 2 {
+		check(w.committed(nil))
+		var texts []string
+		for _, m := range must(w.task.Messages(to, 3)) {
+			texts = append(texts, textOf(m.Invocation))
+		}
+		if fmt.Sprint(texts) != "[timer record]" {
+			t.Fatalf("the queue has %v", texts)
+		}
+		check(w.cut(nil))
+	}
+}

@@ -1,0 +1,126 @@
+package horizon
+
+import (
+	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+)
+
+// With backlogOrder: time, each function that a topic names has a lane of its own, and the keys
+// reaches make a graph of these lanes. A lane waits for the lanes before it, so the graph must have
+// no cycle: each step through a backlog would take a round trip. A way that would close a cycle holds
+// only the timers of its receiver.
+
+// flow is the place of a lane in that graph, with its watermarks.
+type flow struct {
+	function  protocol.TypeName
+	senders   []int    // the lanes before it, also through others. Their messages are sorted like records
+	returning []int    // the lanes whose ways to it close a cycle
+	awaited   bool     // another lane waits for this one
+	paced     []string // the topics that lead to it, and pause for it
+
+	records *lane // its records up to this watermark have arrived
+	timers  *lane // so have the returning messages. It is records, if there are none
+	aligned *lane // the records have arrived on all workers
+}
+
+func (g *Gate) makeFlows() {
+	g.lanes, g.laneOf, g.flows = nil, map[protocol.TypeName]int{}, nil
+	for i, fn := range g.functions() {
+		g.laneOf[fn], g.flows = i, append(g.flows, &flow{function: fn})
+	}
+	for _, t := range g.topics {
+		g.connectTargets(t)
+	}
+	for _, t := range g.topics { // a function in reaches may send to those that are listed behind it
+		for i := 1; i < len(t.reaches); i++ {
+			g.connect(g.Lane(t.reaches[i-1]), g.Lane(t.reaches[i]))
+		}
+	}
+	for _, f := range g.flows {
+		f.records = g.laneAfter(f, f.senders)
+		f.timers, f.aligned = f.records, f.records
+		if len(f.returning) > 0 {
+			f.timers = g.laneAfter(f, slices.Concat(f.senders, f.returning))
+			f.timers.rounds = min(len(f.returning), mostHops)
+		}
+		if len(f.senders) == 0 {
+			f.aligned = g.laneAfter(f, nil)
+			f.aligned.rounds = 1
+		}
+		g.lanes = append(g.lanes, f.records)
+	}
+}
+
+func (g *Gate) connectTargets(t topic) {
+	targets := t.targets
+	if len(targets) == 0 {
+		targets = []protocol.TypeName{{}}
+	}
+	for _, to := range t.reaches {
+		for _, from := range targets {
+			if g.connect(g.Lane(from), g.Lane(to)) {
+				continue
+			}
+			f := g.flows[g.Lane(to)]
+			for _, between := range g.between(to) {
+				f.returning = appendNew(f.returning, g.Lane(between))
+			}
+		}
+	}
+}
+
+// connect lets a lane, and all behind it, wait for another. It reports false if that would close a cycle.
+func (g *Gate) connect(from, to int) bool {
+	if from == to || slices.Contains(g.flows[from].senders, to) {
+		return false
+	}
+	for number, f := range g.flows {
+		if number == to || slices.Contains(f.senders, to) {
+			f.senders = appendNew(appendNew(f.senders, from), g.flows[from].senders...)
+		}
+	}
+	return true
+}
+
+// laneAfter returns a lane that waits for the topics of a function and for some senders. Like every
+// reader, it also waits for all tables.
+func (g *Gate) laneAfter(f *flow, senders []int) *lane {
+	l := &lane{topics: slices.Clone(g.tables.topics), senders: senders, rounds: min(len(senders), 1), watermark: task.NoTime, movedAt: g.now}
+	for _, number := range senders {
+		g.flows[number].awaited = true
+	}
+	for _, t := range g.topics {
+		if t.feeds(f.function) || slices.ContainsFunc(senders, func(number int) bool { return t.feeds(g.flows[number].function) }) {
+			l.topics = appendNew(l.topics, t.name)
+		}
+		if t.leadsTo(f.function) {
+			f.paced = appendNew(f.paced, t.name)
+		}
+	}
+	return l
+}
+
+// sortedSender reports whether a message is sorted by its time: it is a record, or comes from a lane
+// before its own. It returns the id of the address that has sent it, if any.
+func (g *Gate) sortedSender(e *protocol.Envelope) (id string, sorted bool) {
+	caller, _, err := protocol.ParseInvocation(e.Invocation)
+	switch {
+	case err != nil || task.IsWebRequest(&e.Target):
+		return "", false
+	case caller == nil:
+		return "", e.Time != 0
+	}
+	return caller.ID, !task.IsWebRequest(caller) && slices.Contains(g.flows[g.Lane(e.Target.Type)].senders, g.Lane(caller.Type))
+}
+
+// ageInCycles gives the messages a later time that functions in a cycle send for other messages.
+// Otherwise an exchange that goes on and on would keep its time, and hold the timers for as long.
+func (g *Gate) ageInCycles(c *task.Call, messages []protocol.Envelope) {
+	for i := range messages {
+		if e := &messages[i]; slices.Contains(g.flows[g.Lane(e.Target.Type)].returning, g.Lane(c.Target.Type)) && c.Origin(0).Topic == "" {
+			e.Time = min(e.Time+task.Precision+g.now.Sub(c.Started).Milliseconds(), g.now.UnixMilli())
+		}
+	}
+}

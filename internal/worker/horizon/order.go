@@ -1,0 +1,162 @@
+package horizon
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// This file lets the tasks and the readers follow the watermarks of backlogOrder: time.
+
+const (
+	// liveLooks is the time between two looks while the watermark counts as the present.
+	liveLooks = 2 * lookEvery
+	// backlogLooks is that time while it moves through a backlog, where each look lets readers go on.
+	backlogLooks = 10 * time.Millisecond
+	// logOverflowEvery is how often a full buffer is logged.
+	logOverflowEvery = time.Minute
+)
+
+// ordering is what a Gate has only with backlogOrder: time.
+type ordering struct {
+	flows      []*flow // by the numbers of the lanes
+	watermarks []*lane // of all flows
+	reached    map[module.TopicPartition]*reached
+	told       map[*task.Task]string // the last result of earliestText that was cut
+	room       int64                 // bytes of all reorder buffers
+	overflowAt time.Time             // when an overflow was logged
+}
+
+func (g *Gate) byTime() bool { return g.flows != nil }
+
+func (g *Gate) resetOrdering(room int64) {
+	g.ordering = ordering{reached: map[module.TopicPartition]*reached{}, told: map[*task.Task]string{}, room: room}
+	g.makeFlows()
+	for _, f := range g.flows {
+		g.watermarks = appendNew(g.watermarks, f.records, f.timers, f.aligned)
+	}
+	g.Lag.Set(0)
+	g.Buffered.Set(0)
+	g.Sender.Sort(func(e protocol.Envelope) bool { _, sorted := g.sortedSender(&e); return sorted })
+}
+
+// attach lets a task follow the gate.
+func (g *Gate) attach(t *task.Task) error {
+	if err := t.UseGate(g.ForTasks(), len(g.lanes)); err != nil || !g.byTime() {
+		return err
+	}
+	var interleave []bool
+	for _, f := range g.flows {
+		interleave = append(interleave, f.timers == f.records)
+	}
+	return t.OrderByTime(interleave, g.noteOverflow)
+}
+
+func (g *Gate) noteOverflow() {
+	g.Overflow.Inc()
+	if g.now.Sub(g.overflowAt) >= logOverflowEvery {
+		g.overflowAt = g.now
+		g.Log.Warn("too many messages wait for their time, so some are processed before their turn",
+			"metric", "statefun_reorder_overflow_total", "remedy", "raise limits.readBudget, and correct functions that fail")
+	}
+}
+
+// buffer puts a record into the reorder buffer, and reports false if it does not belong there.
+func (g *Gate) buffer(f *reading.Feed, r *reading.Record, e *protocol.Envelope, nowMillis int64) bool {
+	sender, sorted := "", true
+	if !f.Source.Ingress {
+		sender, sorted = g.sortedSender(e)
+	}
+	if sorted {
+		f.Task.Buffer(f.Source, r.Offset, e, sender, nowMillis)
+	}
+	return sorted
+}
+
+// release lets the messages into their queues that the watermarks have reached.
+func (g *Gate) release() {
+	now, last := g.now.UnixMilli(), g.now.UnixMilli()
+	for number, f := range g.flows {
+		upTo := g.passing(f.records, now)
+		for _, t := range g.tasks {
+			t.Advance(number, upTo, now)
+			t.Settle(number, min(f.records.watermark, f.timers.watermark))
+		}
+		if upTo > task.UnknownTime {
+			last = min(last, upTo)
+		}
+	}
+	g.Lag.Set(float64(now-last) / 1000)
+	g.Buffered.Set(float64(g.limitBuffers(now)))
+}
+
+// limitBuffers returns the bytes that stay in the reorder buffers. A mailbox must never wait for room
+// there, because the message for which all others wait may lie further on in it.
+func (g *Gate) limitBuffers(nowMillis int64) (all int64) {
+	bytesOf := func(t *task.Task) int64 { _, bytes := t.Buffered(); return bytes }
+	for _, t := range g.tasks {
+		for n, _ := t.Buffered(); n > task.MostBuffered; n-- {
+			t.Overflow(nowMillis)
+		}
+		all += bytesOf(t)
+	}
+	for all > g.room {
+		fullest := slices.MaxFunc(g.tasks, func(a, b *task.Task) int { return cmp.Compare(bytesOf(a), bytesOf(b)) })
+		all -= bytesOf(fullest)
+		fullest.Overflow(nowMillis)
+		all += bytesOf(fullest)
+	}
+	return all
+}
+
+// align follows each look. It lets readers go on, and has the tasks committed that have news to tell.
+func (g *Gate) align() {
+	for _, t := range g.tasks {
+		for _, s := range t.Sources() {
+			least := int64(math.MaxInt64)
+			for _, f := range g.flows {
+				if slices.Contains(f.paced, s.Topic) {
+					least = min(least, f.aligned.watermark)
+				}
+			}
+			s.Align(least)
+		}
+		if g.earliestText(t) != g.told[t] {
+			g.telling.note(t, g.now)
+		}
+	}
+	g.Readers.Realign(len(g.reached))
+}
+
+// nextWatermark returns when a lane wants its next look. It always wants one, because another worker
+// may fall behind at any moment.
+func (g *Gate) nextWatermark(l *lane) time.Time {
+	switch {
+	case g.isPresent(l):
+		return l.lookedAt.Add(liveLooks)
+	case g.isInBacklog(l):
+		return l.lookedAt.Add(pause(g.now.Sub(l.movedAt), backlogLooks))
+	}
+	return l.lookedAt.Add(lookEvery)
+}
+
+func (g *Gate) isInBacklog(l *lane) bool { return l.watermark < g.now.Add(-time.Second).UnixMilli() }
+
+// endLateLoads ends the loads that have taken Margin. No watermark counts as the present that is
+// older than their records, so these now come behind the earlier rows by their times. A longer wait
+// might never end, because a row may be waiting for the records before it.
+func (g *Gate) endLateLoads() {
+	g.tables.loads = slices.DeleteFunc(g.tables.loads, func(l *load) bool {
+		late := g.now.Sub(l.at) > Margin || g.now.Sub(l.written) > Margin && slices.ContainsFunc(g.lanes, g.isInBacklog)
+		if late {
+			close(l.ended)
+		}
+		return late
+	})
+}

@@ -1,0 +1,201 @@
+package horizon
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// With backlogOrder: time, a proof is of a watermark in place of a moment: of a time before which
+// no further message will come for a lane. Its first step waits for nothing, and takes the least of
+// the times that the partitions have reached. Its round, if the lane has senders, lowers the
+// watermark to their earliest unfinished message. Its last step reads the worker's mailboxes, as ever.
+//
+// A partition has reached the time of its last record that was read, or the moment of a look whose
+// end offset it has reached. The second needs no timestamp, so no producer's clock can stall a lane.
+
+const (
+	// asTime is the time of the last record that the owner has read.
+	asTime measure = " time"
+	// asEarliest, followed by a function, is the time of its earliest unfinished message in a partition.
+	asEarliest measure = " earliest of "
+)
+
+// reached is how far the reading of an ingress partition has come in time.
+type reached struct {
+	millis     int64
+	end, endAt int64 // an end offset that it has yet to reach, and the moment of that look; 0: there is none
+}
+
+// noteReached takes in what a look has found of the ingress partitions.
+func (g *Gate) noteReached(a *Answer, q Question, lookedAt int64) {
+	maps.DeleteFunc(g.reached, func(tp module.TopicPartition, _ *reached) bool {
+		_, listed := a.Ends[tp]
+		return !listed && slices.Contains(q.Topics, tp.Topic)
+	})
+	for tp, end := range a.Ends {
+		if tp.Topic == g.Mailbox {
+			continue
+		}
+		told := a.Read[tp]
+		offset, millis := told.Offset, parseTime(told.entry(tp, asTime), task.NoTime)
+		switch s, own := g.source(tp); {
+		case told.unsure && !g.isIgnored(tp):
+			offset, millis = nothingYet, task.NoTime
+		case s != nil: // the former owner may have told more, of records that this worker reads again
+			offset, millis = min(offset, s.Next()), min(millis, s.Time())
+			if end != UnknownEnd {
+				s.Listed(end, lookedAt)
+			}
+		case own:
+			offset, millis = 0, task.NoTime
+		}
+		if g.reached[tp] == nil {
+			g.reached[tp] = &reached{millis: task.NoTime}
+		}
+		g.reached[tp].update(offset, millis, end, lookedAt)
+	}
+}
+
+func (r *reached) update(offset, millis, end, lookedAt int64) {
+	switch {
+	case offset >= end:
+		millis, r.endAt = lookedAt, 0
+	case r.endAt != 0 && offset >= r.end:
+		millis, r.endAt = max(millis, r.endAt), 0
+	}
+	if r.endAt == 0 && offset < end && end != UnknownEnd {
+		r.end, r.endAt = end, lookedAt
+	}
+	r.millis = min(max(r.millis, millis), lookedAt)
+}
+
+func (g *Gate) newWatermark(l *lane, began *moment, goals map[string][]goal) *proof {
+	p := &proof{moment: new(*began), ofGroup: true, rounds: l.rounds}
+	for _, topic := range l.topics {
+		for _, to := range goals[topic] {
+			counts := !g.isIgnored(to.TopicPartition) || slices.Contains(g.tables.topics, topic)
+			if r := g.reached[to.TopicPartition]; counts && r.millis < p.millis {
+				p.millis, p.last = r.millis, to.TopicPartition
+			}
+		}
+	}
+	return p
+}
+
+// awaitSenders lowers a watermark at the end of a round. The senders have all their earlier messages
+// by then, and the mailboxes have what they have sent for those that are finished.
+func (g *Gate) awaitSenders(l *lane, p *proof, a *Answer, mailboxes []goal) {
+	for _, number := range l.senders {
+		for _, to := range mailboxes {
+			if at := a.earliest(g.flows[number], to.TopicPartition); at < p.millis && !g.isIgnored(to.TopicPartition) {
+				p.millis, p.sender = at, g.flows[number]
+			}
+		}
+	}
+}
+
+func (f *flow) measure() measure { return asEarliest + measure(f.function.String()) }
+
+// earliest returns what the owner of a mailbox has told of a sender's unfinished messages.
+func (a *Answer) earliest(f *flow, mailbox module.TopicPartition) int64 {
+	if a.Read[mailbox].unsure {
+		return task.NoTime
+	}
+	return parseTime(a.Read[mailbox].entry(mailbox, f.measure()), math.MaxInt64)
+}
+
+// holdsWatermarks reports whether watermarks wait for the owner of a partition, however far it has read.
+func (g *Gate) holdsWatermarks(a *Answer, tp module.TopicPartition) bool {
+	return slices.ContainsFunc(g.flows, func(f *flow) bool {
+		return a.Read[tp].unsure || f.awaited && tp.Topic == g.Mailbox && a.earliest(f, tp) != math.MaxInt64
+	})
+}
+
+// earliestText tells of the unfinished messages that the senders have in a task. An idle task tells
+// nothing, and so needs no commits.
+func (g *Gate) earliestText(t *task.Task) (text string) {
+	for number, f := range g.flows {
+		if !f.awaited {
+			continue
+		}
+		var at int64
+		switch {
+		case !slices.Contains(g.tasks, t): // it is being handed over
+			at = task.NoTime
+		case g.isPresent(f.records):
+			at = t.Earliest(number, g.now, g.Readers.IsDown)
+		default:
+			at = min(t.Earliest(number, g.now, g.Readers.IsDown), t.Released(number))
+		}
+		if at != math.MaxInt64 && len(text) < longestText {
+			text += entry(g.mailboxOf(t), f.measure(), timeText(at))
+		}
+	}
+	return text
+}
+
+// timeText writes no sign, because released versions split the metadata at hyphens.
+func timeText(millis int64) string { return strconv.FormatUint(uint64(millis), 36) }
+
+func parseTime(text string, otherwise int64) int64 {
+	if text == "" {
+		return otherwise
+	}
+	if millis, err := strconv.ParseUint(text, 36, 64); err == nil {
+		return int64(millis)
+	}
+	return otherwise
+}
+
+// isPresent reports whether a watermark counts as the present, so that live records do not wait.
+func (g *Gate) isPresent(l *lane) bool {
+	return l.watermark >= g.now.Add(-Margin).UnixMilli() && g.now.Sub(l.proven.at) <= Margin
+}
+
+// passing returns the time up to which a lane lets messages pass.
+func (g *Gate) passing(l *lane, nowMillis int64) int64 {
+	if !l.checked {
+		g.complete(l)
+		l.checked, l.open = true, g.isPresent(l)
+	}
+	if l.open {
+		return nowMillis
+	}
+	return l.watermark
+}
+
+// watermarkHindrances tells operators of the functions whose watermarks stand still.
+func (g *Gate) watermarkHindrances(worker string) (list []control.Hindrance) {
+	for _, f := range g.flows {
+		l := f.timers
+		if g.now.Sub(l.movedAt) < min(control.LongWait, g.wait/2) || len(g.tasks) == 0 {
+			continue
+		}
+		var awaited string
+		switch behind := g.awaitedBy(l); {
+		case len(behind) > 0 && g.now.Sub(l.proofs[0].at) > time.Second:
+			awaited = "records in " + name(behind)
+		case l.proven == nil:
+			continue
+		case l.proven.sender != nil:
+			awaited = "messages of " + l.proven.sender.function.String()
+		case l.proven.last.Topic != "":
+			awaited = "records in " + name([]module.TopicPartition{l.proven.last})
+		default: // the looks do not come back, which other problems report
+			continue
+		}
+		list = append(list, control.Hindrance{
+			Kind: control.HindranceTimersWait, What: fmt.Sprintf("records and timers on worker %s wait for earlier %s", worker, awaited),
+			Why: "the application has backlogOrder: time", Since: new(l.movedAt), Advice: "See the other problems; statefun-kafka backlog shows what waits",
+		})
+	}
+	return list
+}
