@@ -87,7 +87,8 @@ type sent struct {
 	from int32
 	protocol.Envelope
 	delayed bool
-	timed   bool // the timestamp of its record will not do as its time
+	timed   bool      // the timestamp of its record will not do as its time
+	at      time.Time // that timestamp. The commit may come much later
 }
 
 type way uint8
@@ -140,7 +141,7 @@ func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (by
 
 func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 	to := Partition(e.Target.ID, s.Partitions)
-	e.timed = e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
+	e.at, e.timed = now, e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
 	if s.sorted != nil && (e.delayed && to != e.from || !e.delayed && s.sorted(e.Envelope)) {
 		r, e.timed = nil, e.Time != 0
@@ -158,7 +159,7 @@ func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 }
 
 func (s *Sender) write(to int32, e sent) {
-	r := &kgo.Record{Topic: s.Topic, Partition: to}
+	r := &kgo.Record{Topic: s.Topic, Partition: to, Timestamp: e.at}
 	r.Key, r.Value = Encode(e.Envelope)
 	if e.timed {
 		if e.Time != s.lastTime {

@@ -64,15 +64,16 @@ func (q *Queue) inTrouble(now time.Time) bool {
 }
 
 // LeaveOutTroubled ends the wait if only addresses in trouble are left, whose functions are not down
-// as a whole.
-func (a *Awaited) LeaveOutTroubled(now time.Time, down func(protocol.TypeName) bool) {
+// as a whole. It returns how many it has left out.
+func (a *Awaited) LeaveOutTroubled(now time.Time, down func(protocol.TypeName) bool) (addresses int) {
 	for q := range a.left {
 		if !q.inTrouble(now) || down(q.Type) {
-			return
+			return 0
 		}
 	}
+	addresses, a.messages = len(a.left), 0
 	clear(a.left)
-	a.messages = 0
+	return addresses
 }
 
 // Left returns how many messages are awaited.

@@ -47,7 +47,8 @@ func (t *Task) parkTimer(q *Queue, one timer) bool {
 func (t *Task) unpark(q *Queue) {
 	o := t.order
 	delete(o.parkedAt, o.timers[q][0].delayRef)
-	if o.timers[q] = o.timers[q][1:]; len(o.timers[q]) == 0 {
+	o.timers[q] = o.timers[q][1:]
+	if len(o.timers[q]) == 0 {
 		delete(o.timers, q)
 	}
 }
@@ -100,7 +101,8 @@ func (f *firing) interleave(m *delayedMessage) (placed bool, err error) {
 	if o.parkedAt[m.ref] == nil && (!o.lanes[lane].interleave || m.Sender != to.ID || IsWebRequest(&to)) {
 		return false, nil
 	}
-	q, one := f.queue(to), timer{m.ref, max(m.ref.fireAt, f.settled[lane], UnknownTime)}
+	q := f.queue(to)
+	one := timer{m.ref, f.bounded(q, m.ref.fireAt, f.now)}
 	busy := q.unfinished() > 0 || f.hasTimers(q)
 	if o.parkedAt[m.ref] != nil || busy && f.parkTimer(q, one) {
 		f.ready(q)
@@ -133,7 +135,8 @@ func (t *Task) admitTimers(q *Queue, most int, now time.Time) (callable bool, er
 			break
 		}
 		m, live, err := t.readDelayed(next.delayRef)
-		if waits = live && next.fireAt > released; waits { // interleave is yet to come to it
+		waits = live && next.fireAt > released
+		if waits { // interleave is yet to come to it
 			break
 		}
 		if live {
@@ -185,11 +188,16 @@ func (t *Task) uncommittedFront(q *Queue) (n int) {
 // the call sets comes before later records. A slow function needs more, or it would never catch up.
 func (f *function) span() int64 { return max(Precision, 4*f.took.Milliseconds()) }
 
-// withinSpan returns how many of the first n messages of a queue one call takes.
+// withinSpan returns how many of the first n messages of a queue one call takes. The call also ends
+// at the next parked timer, unless timers are so dense that a call for each would never catch up.
 func (q *Queue) withinSpan(n int) int {
 	first, span := q.head[0].time, q.span()
+	last := first + span
+	if timers := q.Task.order.timers[q]; len(timers) > 0 && (len(timers) < 3 || timers[2].time > last) {
+		last = min(last, max(timers[0].time, first))
+	}
 	for i := 1; i < n; i++ {
-		if at := q.head[i].time; at > first+span || at < first-span {
+		if at := q.head[i].time; at > last || at < first-span {
 			return i
 		}
 	}

@@ -44,7 +44,7 @@ type orderedLane struct {
 // streamKey names the messages for a function that come from one topic partition, or one address.
 type streamKey struct {
 	to        protocol.TypeName
-	from      string // a topic, or an id
+	from      string // a topic, or an address
 	partition int32
 }
 
@@ -107,8 +107,8 @@ func (t *Task) OrderByTime(interleave []bool, overflow func()) error {
 	return nil
 }
 
-// Buffer is Arrive for a record with one message that has to wait for its time. Sender is the id of
-// the address that has sent it, or empty.
+// Buffer is Arrive for a record with one message that has to wait for its time. Sender is the
+// address that has sent it, or empty.
 func (t *Task) Buffer(s *Source, offset int64, e *protocol.Envelope, sender string, nowMillis int64) {
 	number, fresh := s.read(offset, 1)
 	if !fresh {
@@ -119,7 +119,8 @@ func (t *Task) Buffer(s *Source, offset int64, e *protocol.Envelope, sender stri
 	o, key := t.order, streamKey{e.Target.Type, s.Topic, s.Partition}
 	if !s.Ingress {
 		key.from, key.partition = sender, -1
-		if b.invocation, b.origin = CutOrigin(b.invocation); b.origin != nil {
+		b.invocation, b.origin = CutOrigin(b.invocation)
+		if b.origin != nil {
 			key.from, key.partition = b.origin.Topic, b.origin.Partition
 		}
 	}
@@ -180,7 +181,7 @@ func (t *Task) releaseNext(l *orderedLane, nowMillis int64) {
 	}
 	b.source.buffered, o.messages, o.bytes = b.source.buffered-1, o.messages-1, o.bytes-b.cost()
 	q := t.queue(protocol.Address{Type: s.to, ID: b.id})
-	b.arrived, b.time = nowMillis, max(b.time, t.settled[q.lane], UnknownTime)
+	b.arrived, b.time = nowMillis, t.bounded(q, b.time, nowMillis)
 	t.push(q, b.message)
 }
 

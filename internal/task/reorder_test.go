@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -70,5 +71,25 @@ func TestATimerStaysInFrontOfPendingRows(t *testing.T) {
 			t.Fatalf("the queue has %v", texts)
 		}
 		check(w.cut(nil))
+	}
+}
+
+func TestAClockThatIsSetBackEndsNoStateEarly(t *testing.T) {
+	w, to := newWorld(), address("f/a")
+	if err := w.task.UseGate(&twoLanes{}, 2); err != nil {
+		t.Fatal(err)
+	}
+	w.task.Settle(0, w.millis()+3_600_000)
+	w.task.Deliver(newMessage(to, nil, "duplicate"), w.millis())
+	if at := must(w.task.Take(new(Call), w.task.find(to), 1, 1, w.now)).judgedAt(w.now); at.After(w.now) {
+		t.Errorf("expiry is judged %v ahead", at.Sub(w.now))
+	}
+}
+
+func TestTheCallOfASlowFunctionEndsAtAParkedTimer(t *testing.T) {
+	q := &Queue{Target: Target{function: &function{Task: &Task{}, took: time.Second}}, head: []message{{time: 3000}, {time: 4000}, {time: 6000}}}
+	q.Task.order = &order{timers: map[*Queue][]timer{q: {{time: 4500}}}}
+	if n := q.withinSpan(3); n != 2 {
+		t.Errorf("the call has %d messages", n)
 	}
 }

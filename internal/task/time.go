@@ -68,7 +68,23 @@ func (t *Task) timeIn(q *Queue, e *protocol.Envelope, nowMillis int64) int64 {
 	if t.gate == nil {
 		return nowMillis
 	}
-	return max(cmp.Or(e.Time, nowMillis), t.settled[q.lane], UnknownTime)
+	return t.bounded(q, cmp.Or(e.Time, nowMillis), nowMillis)
+}
+
+// bounded keeps a time between its floor and the present. Both the time and the floor may lie in the
+// future: another worker's clock may be fast, or this one's was set back.
+func (t *Task) bounded(q *Queue, millis, nowMillis int64) int64 {
+	return min(max(millis, t.settled[q.lane], UnknownTime), nowMillis)
+}
+
+// expiryTime returns the time at which the next call of a queue judges expiry. A message that no
+// watermark has held, such as a web request, must not end a state that the backlog still needs.
+func (t *Task) expiryTime(q *Queue) int64 {
+	m := &q.head[0]
+	if t.order == nil || m.source != nil || m.origin != nil || m.wasDelayed() || m.time <= t.restoredUpTo {
+		return m.time
+	}
+	return min(m.time, max(t.Released(q.lane), UnknownTime))
 }
 
 // storedTime returns the time for the pending row of a message. A row has room for one time only.
@@ -102,7 +118,7 @@ func (c *Call) keep(n int) {
 // judgedAt returns the time at which the states of a call must not have expired.
 func (c *Call) judgedAt(now time.Time) time.Time {
 	if c.gated {
-		return time.UnixMilli(c.first)
+		return time.UnixMilli(min(c.expiryTime, now.UnixMilli()))
 	}
 	return now
 }

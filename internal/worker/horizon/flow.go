@@ -103,8 +103,8 @@ func (g *Gate) laneAfter(f *flow, senders []int) *lane {
 }
 
 // sortedSender reports whether a message is sorted by its time: it is a record, or comes from a lane
-// before its own. It returns the id of the address that has sent it, if any.
-func (g *Gate) sortedSender(e *protocol.Envelope) (id string, sorted bool) {
+// before its own. It returns the address that has sent it, if any.
+func (g *Gate) sortedSender(e *protocol.Envelope) (sender string, sorted bool) {
 	caller, _, err := protocol.ParseInvocation(e.Invocation)
 	switch {
 	case err != nil || task.IsWebRequest(&e.Target):
@@ -112,7 +112,7 @@ func (g *Gate) sortedSender(e *protocol.Envelope) (id string, sorted bool) {
 	case caller == nil:
 		return "", e.Time != 0
 	}
-	return caller.ID, !task.IsWebRequest(caller) && slices.Contains(g.flows[g.Lane(e.Target.Type)].senders, g.Lane(caller.Type))
+	return caller.String(), !task.IsWebRequest(caller) && slices.Contains(g.flows[g.Lane(e.Target.Type)].senders, g.Lane(caller.Type))
 }
 
 // ageInCycles gives the messages a later time that functions in a cycle send for other messages.

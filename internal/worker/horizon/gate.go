@@ -121,7 +121,8 @@ func (g *Gate) Reset(m *module.Module, tasks []*task.Task, now time.Time) error 
 	g.wait, g.topics, g.tasks = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), topicsOf(m), tasks
 	g.endPreview()
 	g.resetTables(reading.Tables(m))
-	if g.now = now; a.BacklogOrder == module.BacklogOrderTime {
+	g.now = now
+	if a.BacklogOrder == module.BacklogOrderTime {
 		g.resetOrdering(a.Limits.ReadBudgetBytes)
 	} else {
 		g.makeLanes(a.TimersWaitFor == module.TimersWaitForApplication)

@@ -243,3 +243,25 @@ func TestAPartitionWithoutTimestampsThatIsAlwaysBehindMovesWithTheLooks(t *testi
 		t.Errorf("it has reached the time %d", r.millis)
 	}
 }
+
+func TestAHorizonDoesNotWaitForTheFunctionsBehindItsOwn(t *testing.T) {
+	m, mailer := shop(), function("mailer")
+	m.Ingresses[0].Topics[1].Reaches = []protocol.TypeName{order, mailer}
+	p := newPair(t, m)
+	p.far.write("mailbox")
+	p.endsWith(p.near.hasHorizon(order), func() { p.far.read("mailbox", mailer) }, p.far.commit)
+}
+
+func TestTwoSendersWithOneIDAreMerged(t *testing.T) {
+	m := shop()
+	m.Application.BacklogOrder = module.BacklogOrderTime
+	g, streams := newPair(t, m).near, map[string]bool{}
+	for _, fn := range []protocol.TypeName{till, audit} {
+		invocation := protocol.AppendInvocation(nil, &protocol.Address{Type: fn, ID: "a"}, nil)
+		sender, _ := g.sortedSender(&protocol.Envelope{Target: protocol.Address{Type: order, ID: "a"}, Invocation: invocation})
+		streams[sender] = true
+	}
+	if len(streams) != 2 {
+		t.Errorf("they share a stream: %v", streams)
+	}
+}

@@ -123,9 +123,10 @@ func (g *Gate) between(fn protocol.TypeName) (all []protocol.TypeName) {
 		case !slices.Contains(t.reaches, fn):
 		case len(t.targets) == 0:
 			return nil
-		default:
-			others := slices.DeleteFunc(slices.Clone(t.reaches), func(other protocol.TypeName) bool { return other == fn })
-			all = appendNew(appendNew(all, t.targets...), others...)
+		case t.feeds(fn): // any function behind it may send back
+			all = appendNew(appendNew(all, t.targets...), t.reaches...)
+		default: // those behind it must not hold its timers
+			all = appendNew(appendNew(all, t.targets...), t.reaches[:slices.Index(t.reaches, fn)]...)
 		}
 	}
 	return all

@@ -119,19 +119,24 @@ func (g *Gate) limitBuffers(nowMillis int64) (all int64) {
 func (g *Gate) align() {
 	for _, t := range g.tasks {
 		for _, s := range t.Sources() {
-			least := int64(math.MaxInt64)
-			for _, f := range g.flows {
-				if slices.Contains(f.paced, s.Topic) {
-					least = min(least, f.aligned.watermark)
-				}
-			}
-			s.Align(least)
+			s.Align(g.alignedUpTo(s.Topic))
 		}
 		if g.earliestText(t) != g.told[t] {
 			g.telling.note(t, g.now)
 		}
 	}
 	g.Readers.Realign(len(g.reached))
+}
+
+// alignedUpTo returns the time up to which the records of a topic can leave all reorder buffers.
+func (g *Gate) alignedUpTo(topic string) int64 {
+	least := int64(math.MaxInt64)
+	for _, f := range g.flows {
+		if slices.Contains(f.paced, topic) {
+			least = min(least, f.aligned.watermark)
+		}
+	}
+	return least
 }
 
 // nextWatermark returns when a lane wants its next look. It always wants one, because another worker

@@ -12,6 +12,9 @@ import (
 // mostHops is through how many other functions a record is followed. There has to be a bound, because functions may send each other messages without end.
 const mostHops = 3
 
+// restPerTroubled puts the next wait off for each address in trouble, which every wait visits again.
+const restPerTroubled = 5 * time.Microsecond
+
 // processed finds the offsets below which some functions have processed all records, together with
 // the messages that these have led to within the worker. It notes how far the sources are read, and
 // then waits for the messages that the functions have, once for each hop. Messages to other workers
@@ -128,7 +131,7 @@ func (g *Gate) countSources() (n int) {
 func (g *Gate) isRoundOver(p *processed) bool {
 	if p != g.whole && g.now.Sub(p.checkedAt) >= lookEvery {
 		p.checkedAt = g.now
-		p.messages.LeaveOutTroubled(g.now, g.Readers.IsDown)
+		p.began = p.began.Add(restPerTroubled * time.Duration(p.messages.LeaveOutTroubled(g.now, g.Readers.IsDown)))
 	}
 	left := p.messages.Left()
 	if left != p.left {
