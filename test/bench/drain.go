@@ -119,7 +119,7 @@ func (r *run) follow(ctx context.Context, by drainer, patience time.Duration) (p
 		}
 		// The markers of transactions have offsets too, so a few outputs may be still to come.
 		if r.reader == nil && sum >= inputs {
-			if r.reader, err = startReader(r.lab.brokers, r.out, r.work); err != nil {
+			if r.reader, err = startReader(r.lab.uncounted, r.out, r.work); err != nil {
 				return nil, err
 			}
 		}

@@ -24,8 +24,11 @@ const newTopicRetries = 100
 
 // lab is what all runs share: the broker, the programs, the folder.
 type lab struct {
-	broker          *realkafka.Broker // nil when the broker was given
-	brokers         string
+	cluster         []*realkafka.Broker // nil when the broker was given
+	network         network
+	brokers         string // the address for the measured systems
+	uncounted       string // the address for the load and the checker
+	threads         []int  // that Kafka Streams is tried with
 	version         string
 	dir             string
 	keep            bool   // leave the folder and its logs
@@ -61,7 +64,7 @@ func openLab(ctx context.Context, o options) (*lab, error) {
 	l := &lab{
 		dir: dir, keep: o.Keep, worker: o.Worker, earlier: o.Earlier, embedded: o.Embedded, earlierEmbedded: o.EarlierEmbedded,
 		profile: o.Profile, brokers: o.Brokers, version: "given", workloads: map[string]string{}, startUps: map[string]measuredStart{},
-		residents: map[string]*resident{},
+		residents: map[string]*resident{}, uncounted: o.Brokers, threads: o.Threads,
 	}
 	if err := l.open(ctx, o); err != nil {
 		return nil, errors.Join(err, l.close())
@@ -74,15 +77,12 @@ func (l *lab) open(ctx context.Context, o options) error {
 		return err
 	}
 	if l.brokers == "" {
-		soon := map[string]string{"log.segment.delete.delay.ms": "200"} // The files of a deleted topic go before the next run is measured.
-		b, err := realkafka.Start(ctx, realkafka.Options{Version: o.Kafka, Dir: filepath.Join(l.dir, "kafka"), Sustained: true, Properties: soon})
-		if err != nil {
+		if err := l.startCluster(ctx, o); err != nil {
 			return err
 		}
-		l.broker, l.brokers, l.version = b, b.Addr(), b.Version()
 	}
 	cl, err := kgo.NewClient(
-		kgo.SeedBrokers(l.brokers),
+		kgo.SeedBrokers(l.uncounted),
 		kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(500*time.Millisecond), // The client remembers for this long that a new topic was unknown, and cannot follow a drain meanwhile.
 		kgo.UnknownTopicRetries(newTopicRetries),
@@ -134,10 +134,8 @@ func (l *lab) close() error {
 	if l.client != nil {
 		l.client.Close()
 	}
-	var err error
-	if l.broker != nil {
-		err = l.broker.Stop()
-	}
+	err := l.eachBroker((*realkafka.Broker).Kill) // Nothing of their data is needed again.
+	l.network.close()
 	if l.keep {
 		fmt.Fprintln(os.Stderr, "kept:", l.dir)
 		return err
@@ -145,9 +143,9 @@ func (l *lab) close() error {
 	return errors.Join(err, os.RemoveAll(l.dir))
 }
 
-// createTopic makes a topic of the benchmark.
+// createTopic makes a topic of the benchmark, with the cluster's replication.
 func (l *lab) createTopic(ctx context.Context, topic string, partitions int) error {
-	if _, err := l.admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil {
+	if _, err := l.admin.CreateTopic(ctx, int32(partitions), -1, nil, topic); err != nil {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	return nil
@@ -167,22 +165,6 @@ func (l *lab) backlog(ctx context.Context, name string, w *workload) (string, er
 	}
 	l.workloads[name] = topic
 	return topic, nil
-}
-
-// brokerCPU is the processor time that the broker has used so far; 0 when it is not ours.
-func (l *lab) brokerCPU() time.Duration {
-	if l.broker == nil {
-		return 0
-	}
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.broker.PID()))
-	if err != nil {
-		return 0
-	}
-	_, cpu, err := parseStat(string(b))
-	if err != nil {
-		return 0
-	}
-	return cpu
 }
 
 // firstError keeps the first error of many promises.

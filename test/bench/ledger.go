@@ -16,6 +16,7 @@ type ledger struct {
 	compiler                        time.Duration // the part of process that a JVM has compiled in
 	brokerCompiler                  time.Duration // the same part of broker
 	peakRSS                         int64         // of the process
+	requests                        requestCounts
 }
 
 // ledger reads the books of a run. Before the process starts, its share is 0.
@@ -40,10 +41,8 @@ func (r *run) ledger() (ledger, error) {
 		return l, fmt.Errorf("read what this process used: %w", err)
 	}
 	l.self = time.Duration(self.Utime.Nano() + self.Stime.Nano())
-	l.broker = r.lab.brokerCPU()
-	if r.lab.broker != nil {
-		l.brokerCompiler = compiling(r.lab.broker.PID())
-	}
+	l.broker, l.brokerCompiler = r.lab.brokerCPU()
+	l.requests = r.lab.network.counted()
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return l, err
@@ -88,6 +87,7 @@ func (l ledger) enter(res *result, before ledger, n int, startUp time.Duration) 
 	res.FunctionMicros = micros(function)
 	res.BrokerMicros = micros(broker)
 	res.ClientMicros = micros(self)
+	res.Requests = l.requests.ratesSince(before.requests)
 	res.PeakRSSMiB = float64(l.peakRSS) / (1 << 20)
 	if all := l.all - before.all; all > 0 {
 		res.Busy = float64(l.busy-before.busy) / float64(all)

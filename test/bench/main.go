@@ -33,6 +33,8 @@ type options struct {
 	States, WarmUp, RecurringIDs   int
 	LatencyFor                     time.Duration
 	Strict, Keep                   bool
+	Threads                        []int
+	clusterOptions
 	ringOptions
 	fleetOptions
 	pressureOptions
@@ -121,6 +123,12 @@ func parseFlags() (options, error) {
 	flag.DurationVar(&o.LatencyFor, "latency-for", 20*time.Second, "how long each latency is measured, after the warm-up")
 	flag.BoolVar(&o.Keep, "keep", false, "leave the temporary folder with all logs, and say where it is")
 	flag.BoolVar(&o.Strict, "strict", false, "exit 1 when a goal is missed, or not proven because the machine was busy or a run was not steady")
+	o.Threads = []int{1, 2, 4, partitions}
+	flag.Func("streams-threads", "threads to try Kafka Streams with; the best count is measured (default 1,2,4,8)", func(list string) (err error) {
+		o.Threads, err = threadCounts(list)
+		return err
+	})
+	o.clusterOptions.add()
 	o.ringOptions.add()
 	o.fleetOptions.add()
 	o.pressureOptions.add()
@@ -148,7 +156,8 @@ func parseFlags() (options, error) {
 	if o.wants(earlier, earlierOfficial) != (o.Earlier != "") || o.wants(earlierInProcess) != (o.EarlierEmbedded != "") {
 		return o, fmt.Errorf("the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
 	}
-	return o, errors.Join(o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check())
+	return o, errors.Join(o.clusterOptions.check(o.Brokers),
+		o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check())
 }
 
 // wants tells whether one of the systems with these names is to be measured.
@@ -217,6 +226,9 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
 	rep := report{Time: time.Now().UTC(), Machine: machine(), Kafka: l.version}
+	if l.cluster != nil {
+		rep.Replicas, rep.RoundTrip = o.Replicas, o.RoundTrip.Seconds()*1000
+	}
 	missing := buildPeers(ctx, log, split(o.Peers+","+o.Systems))
 	if err := l.warm(ctx, o.WarmUp); err != nil && ctx.Err() == nil {
 		return false, err
@@ -229,6 +241,7 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 			return false, err
 		}
 	}
+	l.network.roundTrip.Store(int64(o.RoundTrip))
 	for _, q := range questions {
 		rep.Results = append(rep.Results, ask(ctx, l, q, missing, q.turns(o.Repeat, split(o.Once)))...)
 		if ctx.Err() != nil {
@@ -242,6 +255,14 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 
 // ask puts one question to its systems, in the order of turns. If ctx ends, ask returns the results of the runs that were complete by then.
 func ask(ctx context.Context, l *lab, q question, missing map[string]string, turns []int) []result {
+	for i, s := range q.systems {
+		if s.Name == streams && q.Name != "start" {
+			q.systems[i].threads = bestThreads(l.threads, func(threads int) result {
+				s.threads = threads
+				return measure(ctx, l, q.scenario, s, missing[s.Name])
+			})
+		}
+	}
 	all := make([][]result, len(q.systems))
 	for _, i := range turns {
 		s, began := q.systems[i], time.Now()
@@ -269,7 +290,7 @@ func measure(ctx context.Context, l *lab, q scenario, s system, missing string) 
 			res = result{Problems: []string{err.Error()}}
 		}
 	}
-	res.Scenario, res.System, res.Title = q.Name, s.Name, s.Title
+	res.Scenario, res.System, res.Title, res.Threads = q.Name, s.Name, s.Title, s.threads
 	res.Missing = cmp.Or(res.Missing, missing)
 	if s.Remote {
 		res.SDK = cmp.Or(res.SDK, s.sdk)

@@ -24,6 +24,9 @@ func merge(files []string) (report, error) {
 			all = one
 			continue
 		}
+		if max(one.Replicas, 1) != max(all.Replicas, 1) || one.RoundTrip != all.RoundTrip {
+			return all, fmt.Errorf("%s has other replicas or another round trip than %s: their results cannot be compared", path, files[0])
+		}
 		all.Incomplete = cmp.Or(all.Incomplete, one.Incomplete)
 		all.Results = append(all.Results, one.Results...)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 // timersName is the scenario of delayed messages, whose functions are in the worker's process.
@@ -167,7 +168,7 @@ func measureTimers(ctx context.Context, l *lab, s system, messages int) (res res
 const stopBacklog = 300_000
 
 func measureStop(ctx context.Context, l *lab, s system, stalled bool) (res result, err error) {
-	if stalled && l.broker == nil {
+	if stalled && l.cluster == nil {
 		return result{Missing: "the broker is not the benchmark's own"}, nil
 	}
 	work, target := newWorkload(1, 1), "bench/hang"
@@ -200,10 +201,10 @@ func measureStop(ctx context.Context, l *lab, s system, stalled bool) (res resul
 		return res, err
 	}
 	if stalled {
-		if err := l.broker.Stall(); err != nil {
+		if err := l.eachBroker((*realkafka.Broker).Stall); err != nil {
 			return res, err
 		}
-		defer func() { err = errors.Join(err, l.broker.Resume()) }()
+		defer func() { err = errors.Join(err, l.eachBroker((*realkafka.Broker).Resume)) }()
 		if err := rest(ctx, 100*time.Millisecond); err != nil { // in which a commit begins
 			return res, err
 		}

@@ -20,6 +20,9 @@ type report struct {
 	Kafka   string    `json:"kafka"`
 	Results table     `json:"results"`
 	Goals   []goal    `json:"goals"`
+	// Replicas is also the number of brokers. RoundTrip is in milliseconds.
+	Replicas  int     `json:"replicas,omitempty"`
+	RoundTrip float64 `json:"roundTripMs,omitempty"`
 	// Incomplete says why the report lacks results that were asked for. It is empty after a whole run.
 	Incomplete string `json:"incomplete,omitempty"`
 }
@@ -60,6 +63,9 @@ func (r *report) writeJSON(w io.Writer) error {
 // writeText writes the report for people: one table a scenario, then the goals.
 func (r *report) writeText(w io.Writer, all []scenario) error {
 	fmt.Fprintf(w, "\n%s; Kafka %s on the same machine\n", r.Machine, r.Kafka)
+	if r.Replicas > 1 || r.RoundTrip > 0 {
+		fmt.Fprintf(w, "brokers and replicas: %d; round trip: %v ms\n", r.Replicas, r.RoundTrip)
+	}
 	for _, s := range all {
 		if err := r.writeScenario(w, s); err != nil {
 			return err
@@ -101,6 +107,14 @@ func (r *report) writeScenario(w io.Writer, s scenario) error {
 	fmt.Fprintln(t, s.view.head+"\t  system\t  SDK\t")
 	for _, row := range rows {
 		fmt.Fprintln(t, s.view.line(r.Results, &row)+"\t  "+row.Title+"\t  "+cmp.Or(row.SDK, "–")+"\t  "+verdict(row)+"\t")
+	}
+	for _, row := range rows {
+		if row.Threads > 0 {
+			fmt.Fprintf(t, "threads of %s: %d\n", row.Title, row.Threads)
+		}
+		if len(row.Requests) > 0 {
+			fmt.Fprintf(t, "requests a second of %s: %s\n", row.Title, row.Requests)
+		}
 	}
 	return t.Flush()
 }

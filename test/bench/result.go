@@ -50,6 +50,10 @@ type result struct {
 	Reads       *readCosts    `json:"reads,omitempty"`
 	Replay      *replayCosts  `json:"replayMicros,omitempty"`
 	Steps       *stepCosts    `json:"steps,omitempty"`
+	// Requests are those of the system to Kafka, if they were counted.
+	Requests requestRates `json:"requestsPerSecond,omitempty"`
+	// Threads are those that Kafka Streams has run with.
+	Threads int `json:"threads,omitempty"`
 	// Problems is what the checker found, or why there is no figure; empty when all is right.
 	Problems []string `json:"problems,omitempty"`
 	// Missing says why the system was not measured at all, for example a toolchain that is not here.

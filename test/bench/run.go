@@ -67,7 +67,7 @@ func (l *lab) newRun(ctx context.Context, s system, j job) (*run, error) {
 		return r, nil
 	}
 	var err error
-	if r.reader, err = startReader(l.brokers, r.out, j.work); err != nil {
+	if r.reader, err = startReader(l.uncounted, r.out, j.work); err != nil {
 		return nil, errors.Join(err, r.end())
 	}
 	return r, nil

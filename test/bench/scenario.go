@@ -16,6 +16,8 @@ const (
 	startRuns = 3
 	// warmUp is dropped from every latency.
 	warmUp = 2 * time.Second
+	// warmRoundTrips are dropped with a network: the first commits also open connections to all brokers.
+	warmRoundTrips = 250
 	// startPatience bounds the wait for a first output; Flink takes ten seconds.
 	startPatience = 90 * time.Second
 )
@@ -36,6 +38,7 @@ func scenarios(o options) []scenario {
 	latencies := []scenario{
 		{"latency-2000", "record in to committed record out at 2,000/s", false, latencyView, latency("latency-2000", 2000, o)},
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
+		{"latency-10", "record in to committed record out at 10/s", false, latencyView, latency("latency-10", 10, o)},
 	}
 	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
 	return slices.Concat(start, drains(o), latencies, formats(o), crossings(o), webs(o), reads(o), disruptions(o), scalings(o),
@@ -109,7 +112,7 @@ func (l *lab) oneStart(ctx context.Context, s system, in string, w *workload) (u
 // latency measures how long one record takes when records come at a steady pace.
 func latency(name string, perSecond int, o options) func(context.Context, *lab, system) (result, error) {
 	return func(ctx context.Context, l *lab, s system) (res result, err error) {
-		warmFor := max(warmUp, s.warmFor)
+		warmFor := max(warmUp, s.warmFor, warmRoundTrips*o.RoundTrip)
 		cold := 1 + int(float64(perSecond)*warmFor.Seconds())
 		inputs := cold + max(1, int(float64(perSecond)*o.LatencyFor.Seconds()))
 		w := newWorkload(inputs, o.IDs)

@@ -119,7 +119,7 @@ func (l *lab) steps(ctx context.Context, s system, c chains) (res result, err er
 	name := stepsName(c.length)
 	j := job{scenario: name, in: fmt.Sprintf("bench-in-%s-%d", name, l.runs), target: "steps/chain", work: c.workload(), partitions: partitions}
 	if s.Peer == "" {
-		if l.broker == nil {
+		if l.cluster == nil {
 			return result{Missing: "the broker's processor time counts, and is unknown with --brokers"}, nil
 		}
 		interpreter, err := sdks.PythonTools(ctx)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,6 +34,8 @@ type system struct {
 	warmFor time.Duration
 	// resides: its JVM is a resident.
 	resides bool
+	// threads are those of Kafka Streams; 0 stands for defaultThreads.
+	threads int
 	command func(*run) (*exec.Cmd, error)
 }
 
@@ -82,10 +85,11 @@ func systems() []system {
 	return []system{
 		{Name: plain, Title: "bare loop", Remote: true, patience: minutes, most: unbatched, skip: slow, command: floorCommand(1, 1_000)},
 		{Name: "floor-10k", Title: "bare loop, 10,000 read ahead", Remote: true, patience: minutes,
-			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200"}, command: floorCommand(1000, 10_000)},
+			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200", "latency-10"}, command: floorCommand(1000, 10_000)},
 		{Name: "floor-100k", Title: "bare loop, 100,000 read ahead", Remote: true, patience: minutes,
-			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200"}, command: floorCommand(1000, 100_000)},
-		{Name: limit, Title: "Kafka's limit", patience: minutes, skip: []string{"hops", "latency-2000", "latency-200"}, command: limitCommand},
+			most: batched, skip: []string{"start", "recurring", "latency-2000", "latency-200", "latency-10"}, command: floorCommand(1000, 100_000)},
+		{Name: limit, Title: "Kafka's limit", patience: minutes,
+			skip: []string{"hops", "latency-2000", "latency-200", "latency-10"}, command: limitCommand},
 		{Name: "worker", Title: "statefun-kafka", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
 		{Name: official, Title: "statefun-kafka, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes,
 			most: batched, skip: slow, command: workerCommand},
@@ -93,7 +97,7 @@ func systems() []system {
 		{Name: recorded, Title: "statefun-kafka, recording", Remote: true, patience: minutes, command: recordingCommand},
 		{Name: "statefun", Title: "Flink StateFun 3.3", Remote: true, Peer: "statefun", patience: minutes, warmFor: 25 * time.Second,
 			most: map[string]int{"drain": 1_000_000, "distinct": 700_000, "hops": 200_000}, skip: slow, command: peerCommand},
-		{Name: streams, Title: "Kafka Streams 4.1", Peer: "streams", patience: minutes, warmFor: 20 * time.Second, resides: true,
+		{Name: streams, Title: "Kafka Streams 4.4", Peer: "streams", patience: minutes, warmFor: 20 * time.Second, resides: true,
 			skip: []string{"hops"}, command: peerCommand},
 		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, warmFor: 5 * time.Second,
 			most: map[string]int{"drain": 20_000, sagaAsWorkflow: 5000}, skip: []string{"distinct", "recurring", "hops", "latency-2000"}, command: peerCommand},
@@ -207,7 +211,7 @@ func (r *run) peerSettings() []string {
 		aim = "latency"
 	}
 	return []string{"BENCH_BROKERS=" + r.lab.brokers, "BENCH_IN=" + r.in, "BENCH_OUT=" + r.out, "BENCH_DIR=" + r.dir, "BENCH_APP=" + r.name,
-		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim}
+		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim, fmt.Sprint("BENCH_THREADS=", cmp.Or(r.system.threads, defaultThreads))}
 }
 
 // manyInputs is how many inputs one call may carry where nothing else is asked.
