@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,11 +16,11 @@ import (
 func lateRequests(h *hazard) {
 	keys := []kmsg.Key{kmsg.JoinGroup, kmsg.SyncGroup, kmsg.InitProducerID, kmsg.Produce}
 	if !h.run.cluster.kind.sharesEpochs() { // otherwise they would act on the next transaction, which the manual names as a limit
-		keys = append(keys, kmsg.TxnOffsetCommit, kmsg.EndTxn)
+		keys = append(keys, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn)
 	}
 	h.withWorker(func(f *fleet, s *slot) {
 		defer h.run.cluster.disturb()()
-		f.kill(s)
+		h.killBeforeRecords(f, s)
 		starting := delayNext(s, keys)
 		f.start(s)
 		f.awaitReady(h.ctx, s)
@@ -40,6 +41,20 @@ func lateRequests(h *hazard) {
 		}
 		h.pause(time.Second, 2*time.Second)
 	})
+}
+
+// killBeforeRecords kills a worker whose next records have not reached a broker. Their transaction
+// may have been announced, and is then open at its coordinator alone.
+func (h *hazard) killBeforeRecords(f *fleet, s *slot) {
+	var seen atomic.Bool
+	defer s.proxies.intercept(func(r proxy.Request) bool {
+		if r.Key == kmsg.Produce {
+			seen.Store(true)
+		}
+		return r.Key != kmsg.Produce
+	})()
+	h.note("%s is killed before its records arrive: %v", s.name, h.pauseUntil(commitWait, seen.Load))
+	f.kill(s)
 }
 
 // delayNext takes a worker's next request of each kind from its connection, which breaks. end returns the requests that were taken.

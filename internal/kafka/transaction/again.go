@@ -3,7 +3,6 @@ package transaction
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,8 +69,13 @@ func (f *Finisher) endAgain(ctx context.Context, s cluster.Status, open []cluste
 	if err := addOffsets(ctx, client, s, f.group); err != nil { // always, because few users may look into the topic of offsets
 		return err
 	}
+	partitions := map[string][]int32{}
+	for _, h := range open {
+		partitions[h.Topic] = append(partitions[h.Topic], h.Partition)
+	}
+	delete(partitions, topics.OffsetsTopic)
 	// The transaction is ended also if its partitions are in doubt, so that it is not left to its time-out.
-	added := addPartitions(ctx, client, s, slices.DeleteFunc(slices.Clone(open), func(h cluster.Hanging) bool { return h.Topic == topics.OffsetsTopic }))
+	added := addPartitions(ctx, client, s, partitions)
 	ended := endTransaction(ctx, client, s, commit)
 	for tries := 1; isBusy(ended) && tries <= endTries && backoff.Sleep(ctx, backoff.After(tries, time.Millisecond, 100*time.Millisecond)); tries++ {
 		ended = endTransaction(ctx, client, s, commit)
@@ -120,13 +124,9 @@ func initializeWithin(ctx context.Context, to kmsg.Requestor, request func(limit
 	return s, err
 }
 
-func addPartitions(ctx context.Context, client *kgo.Client, s cluster.Status, open []cluster.Hanging) error {
-	if len(open) == 0 {
+func addPartitions(ctx context.Context, client *kgo.Client, s cluster.Status, partitions map[string][]int32) error {
+	if len(partitions) == 0 {
 		return nil
-	}
-	partitions := map[string][]int32{}
-	for _, h := range open {
-		partitions[h.Topic] = append(partitions[h.Topic], h.Partition)
 	}
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch = s.ID, s.Producer, s.Epoch

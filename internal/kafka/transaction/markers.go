@@ -26,7 +26,7 @@ const (
 	answerPatience = 30 * time.Second
 	// deniedFor is how long a topic is not asked about after the brokers have refused to describe its producers. They log each refusal.
 	deniedFor = 10 * time.Second
-	// checkDelay is the time between a commit and the first look at its markers, if no transaction follows sooner.
+	// checkDelay is the least time between a commit and the first look at its markers, if no transaction follows sooner.
 	checkDelay = 20 * time.Millisecond
 	// offsetsCheckDelay is how long an id must be unused before the marker of the group's offsets is looked at.
 	offsetsCheckDelay = time.Second
@@ -236,10 +236,11 @@ func (p *Producer) checkOffsetsMarker(unused context.Context) error {
 	}
 }
 
-// begin follows a commit.
-func (c *markerCheck) begin() {
+// begin follows a commit. Its markers take about as long again as its EndTxn took, and a look that
+// comes too early is repeated until they are written.
+func (c *markerCheck) begin(endTook time.Duration) {
 	c.begun = true
-	c.records.Reset(checkDelay)
+	c.records.Reset(min(checkDelay+3*endTook, markersPatience))
 }
 
 // hurry starts the look at the last commit, unless it has started.

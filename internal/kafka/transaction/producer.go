@@ -2,6 +2,7 @@
 //
 //	producer.go    a transactional id and its client: begin, produce, flush, end
 //	sender.go      a producer for records of any size, which is replaced where it failed
+//	announce.go    adds the partitions of several leaders to a transaction in one request
 //	results.go     what became of the records
 //	offsets.go     the group's offsets, committed with a transaction
 //	whole.go       keeps the second half of an aborted transaction from being committed
@@ -27,11 +28,8 @@
 // the next one under the same id until then. The second transaction begins when the end of the first is acknowledged: only
 // one runs at a time, and their order is kept. Offsets of both may be pending in the group for a moment; Kafka keeps those that were written later.
 // Redpanda may not, so a worker uses only one id there.
-// To produce one transaction while the other ends would pay off only if the brokers are far away.
 //
-// Three more ways to a shorter transaction were measured on Kafka 4.4, and gain nothing. Records that linger until the flush: they share one request
-// in nine transactions of ten anyway. Four ids in turn: the same median. Offsets beside the records: some transactions then take
-// five seconds, probably because the coordinator adds partitions for one request at a time.
+// docs/internals/commits.md counts the round trips of a commit, and says which shorter orders are not safe.
 package transaction
 
 import (

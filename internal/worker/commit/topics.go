@@ -15,6 +15,7 @@ type Topics struct {
 	Runs                           string // the topic of the runs of workflows, which need not exist
 	IDs                            *cluster.TopicIDs
 
+	audit        string
 	generationID [16]byte
 }
 
@@ -24,6 +25,7 @@ func TopicsOf(plan *topics.Plan) *Topics {
 	return &Topics{
 		Mailbox: plan.MailboxName(), Changelog: plan.ChangelogName(), DeadLetter: deadLetter.Name, Recorded: plan.RecordedCallsName(),
 		Runs: topics.RunsName(plan.ApplicationID), IDs: cluster.NewTopicIDs(plan.IDs()), generationID: state.GenerationID(plan.Generation()),
+		audit: topics.AuditName(plan.ApplicationID),
 	}
 }
 
