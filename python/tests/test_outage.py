@@ -1,13 +1,16 @@
 """The test kit plays an outage with the results of a worker."""
 
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Annotated
 
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.declarations import wiring
+from statefun_kafka._app.module import Addresses, write
 from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Workflow
 
 MINUTE = timedelta(minutes=1)
 
@@ -81,3 +84,45 @@ def test_no_worker_answers_a_web_client():
     kit = TestKit(shop())
     with kit.outage(), pytest.raises(ConnectionRefusedError):
         kit.get("t/order", "a")
+
+
+@pytest.mark.parametrize(("before", "during"), [each[:2] for each in BACKLOGS])
+def test_in_the_order_of_time_a_backlog_has_the_results_of_live_processing(before, during):
+    live, held, stopped = (TestKit(shop(backlog_order="time")) for _ in range(3))
+    assert play(live, before) == play(held, before)
+    with held.hold("t/order"):
+        assert play(held, during) == ""
+    assert play(live, during) == play(held, "") == after_outage(stopped, before, during)
+    assert live.now == held.now == stopped.now
+
+
+@pytest.mark.parametrize(("year", "is_stated"), [(2000, True), (3000, False)])
+def test_in_the_order_of_time_output_keeps_the_time_of_its_input(year, is_stated, monkeypatch):
+    written, app, answers = datetime(year, 1, 1, tzinfo=UTC), shop(backlog_order="time"), []
+    monkeypatch.setattr(app, "call", lambda body: answers.append(sf.App.call(app, body)) or answers[-1])
+    kit = TestKit(app, now=written)
+    with kit.outage():
+        play(kit, "place . . . .")
+    assert [each.timestamp for each in kit.published("out")] == [written, written + MINUTE]
+    assert (b"statefun.kafka/timestamp" in answers[-1]) == is_stated  # Kafka would refuse a time in the future
+
+
+def test_a_workflow_keeps_the_clock():
+    app = sf.App("t", backlog_order="time")
+
+    @app.workflow(topic="in")
+    async def flow(wf: Workflow, word: str) -> None:
+        await wf.sleep(MINUTE)
+        wf.publish("out", word)
+
+    kit = TestKit(app)
+    assert after_outage(kit, "", "go . . .") == ""
+    assert play(kit, ". . .") == "go"
+
+
+def test_the_order_is_a_key_of_the_module():
+    assert "backlogOrder: time" in write(shop(backlog_order="time"), Addresses())
+    assert wiring(shop(backlog_order="time")) != wiring(shop())  # so workers notice a module from before the setting
+    assert "backlogOrder" not in write(shop(), Addresses())
+    with pytest.raises(ValueError, match='write "arrival" or "time"'):
+        shop(backlog_order="event")

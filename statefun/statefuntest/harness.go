@@ -38,7 +38,8 @@ type Harness struct {
 	now     time.Time
 	random  *rand.Rand // nil: first come first served
 
-	down, catchingUp bool // see Outage
+	down, catchingUp bool      // see Outage
+	present          time.Time // the clock, while now goes through the times of a backlog
 
 	deployment  Deployment
 	keepInvalid bool
@@ -137,7 +138,7 @@ func (h *Harness) SendAll(to statefun.Address, values ...statefun.TypedValue) {
 func (h *Harness) Try(to statefun.Address, v statefun.TypedValue) error { return h.deliver(nil, to, v) }
 
 // Now is the time of the harness' clock.
-func (h *Harness) Now() time.Time { return h.now }
+func (h *Harness) Now() time.Time { return later(h.now, h.present) }
 
 // Advance turns the clock on by d. Delayed messages are delivered on the way, each at its time.
 func (h *Harness) Advance(d time.Duration) {

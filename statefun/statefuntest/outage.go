@@ -1,6 +1,7 @@
 package statefuntest
 
 import (
+	"errors"
 	"slices"
 	"time"
 )
@@ -9,16 +10,33 @@ import (
 // and [Harness.Advance] delivers nothing. Then the backlog is delivered as a worker does it: the rows
 // of tables, the other records, and then the timers that are due. Each record sees the state that
 // had not expired when the record was sent. [Deployment] has the keys of the module that matter.
+// With BacklogByTime, everything comes in the order of its time, and only the clock is late.
 func (h *Harness) Outage(meanwhile func()) {
 	h.t.Helper()
 	if h.down {
 		h.t.Fatalf("statefuntest: the workers are down already")
 	}
+	began := h.now
 	h.down = true
 	meanwhile()
 	backlog := h.queue
 	h.down, h.queue = false, nil
-	h.must(h.catchUp(backlog))
+	if h.deployment.BacklogByTime {
+		h.must(h.replay(backlog, began))
+	} else {
+		h.must(h.catchUp(backlog))
+	}
+}
+
+// replay goes through the time of an outage again.
+func (h *Harness) replay(backlog []message, began time.Time) (err error) {
+	h.present, h.now = h.now, began
+	for _, in := range backlog {
+		err = errors.Join(err, h.TryAdvance(in.time.Sub(h.now)))
+		h.queue = append(h.queue, in)
+		err = errors.Join(err, h.run())
+	}
+	return errors.Join(err, h.TryAdvance(h.present.Sub(h.now)))
 }
 
 func (h *Harness) catchUp(backlog []message) error {

@@ -76,3 +76,17 @@ func TestAnOutageHasTheResultsOfAWorker(t *testing.T) {
 		}
 	}
 }
+
+func TestInTheOrderOfTimeAnOutageHasTheResultsOfLiveProcessing(t *testing.T) {
+	byTime := statefuntest.Deployment{Tables: []string{"row"}, Reached: []statefun.TypeName{"t/order"}, BacklogByTime: true}
+	for during, want := range map[string]string{
+		"place . relayed . . late":        "place relayed deadline late",
+		"place . . .":                     "place deadline",
+		"once . once . . once . . . once": "once duplicate once once",
+		"sale . row":                      "sale row",
+	} {
+		if got := playOutage(t, 1, byTime, "", during); got != want {
+			t.Errorf("%q: got %q, want %q", during, got, want)
+		}
+	}
+}

@@ -36,6 +36,8 @@ type Deployment struct {
 	Tables []string
 	// Reached are the functions that the key reaches of the topics lists, for [Harness.Outage].
 	Reached []statefun.TypeName
+	// BacklogByTime stands for backlogOrder: time, for [Harness.Outage].
+	BacklogByTime bool
 }
 
 // Deployed makes the harness refuse what a worker refuses in that deployment.

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from .._wire.protobuf import Call, Nest, function_head, missing_states, read_address, read_call, text, value_head
 from .attempts import Attempts
@@ -57,12 +57,18 @@ class App:
         registry: str | None = None,
         registry_keys: bool = False,
         origins: str | Iterable[str] = (),
+        backlog_order: Literal["arrival", "time"] = "arrival",
     ) -> None:
         """The namespace begins the names of functions and types. Records are written by the egress NAMESPACE/kafka, or by another one.
 
         With the URL of a schema registry, the values of all topics have schemas, and with registry_keys their keys too.
         Web pages of the origins, such as "https://shop.example.com", may be web clients.
+
+        With backlog_order="time", a backlog reaches each address in the order of its timestamps, and output keeps the time of its input.
         """
+        if backlog_order not in ("arrival", "time"):
+            raise ValueError(f'backlog_order={backlog_order!r} is unknown: write "arrival" or "time"')
+        self.backlog_order = backlog_order
         if registry_keys and not registry:
             raise ValueError("registry_keys needs a schema registry: give its URL as registry")
         self.origins = several(origins)

@@ -223,6 +223,8 @@ class Context(Generic[S]):
             record += encode_headers(headers)
         if timestamp is not None:
             record += header(TIMESTAMP, b"%d" % milliseconds(timestamp))
+        elif app.backlog_order == "time" and not self._bound.takes_batches:  # Workflows keep the clock.
+            record += self.message._time_of_output()
         effects.outputs.append((app._output if egress is None else app._output_to(egress)).around(record))
 
     def request(self, service: Service | str, request: Request) -> None:

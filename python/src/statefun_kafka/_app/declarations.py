@@ -36,13 +36,14 @@ _URL = re.compile(r"(?:(\w+://)(?:[^/?#]*@)?([^/?#]*))?(.*?)/*", re.DOTALL | re.
 
 
 def wiring(app: App) -> str:
-    """A digest of the types that reach each function from outside, and of the names of steps and services.
+    """A digest of the types that reach each function from outside, of the names of steps and services, and of the backlog order.
 
     Failed messages wait while the module has another digest. So the digest covers only what needs a new module anyway, and nothing that
     depends on the environment, such as the names of topics. Later versions of this package must compute the same digest.
     """
     inputs = sorted({(bound.name, *each) for bound in app.functions() for each in _inputs(bound)})
-    return "w" + _digest(json.dumps([inputs, sorted(app.steps), sorted(app.services)]), 16)  # With a letter, YAML reads a text.
+    parts = [inputs, sorted(app.steps), sorted(app.services), *(["time"] if app.backlog_order == "time" else [])]
+    return "w" + _digest(json.dumps(parts), 16)  # With a letter, YAML reads a text.
 
 
 def _inputs(bound: Bound) -> list[tuple[str, str]]:

@@ -59,6 +59,8 @@ class Address(NamedTuple):
 # An id grows with each message that comes of another. From this length on, a hash takes its place.
 _LONGEST_ID = 120
 
+_CLOCK_SKEW = 1000  # A time that is so many milliseconds ahead still means the present.
+
 _ID, _SENT = Header(ID), Header(SENT)
 
 
@@ -135,6 +137,11 @@ class MessageInfo:
         if id is None or moment is None:
             return headers
         return headers + exact_time(moment + delay) + _SENT.of(b"%d" % ((moment + delay) // 1000))
+
+    def _time_of_output(self) -> bytes:
+        """The header that gives a record the time of this message. The worker replaces a time in the future, which Kafka may refuse."""
+        moment = self._moment()
+        return header(TIMESTAMP, moment.encode()) if moment and 0 <= int(moment) <= time.time_ns() // 1_000_000 + _CLOCK_SKEW else b""
 
     def passed_on(self) -> bytes:
         """All headers of the message, for another address: with an id of its own."""

@@ -76,6 +76,7 @@ def _kafka(app: App, brokers: str) -> list[str]:
             "consumerGroupId": app.namespace,
             "startupPosition": {"type": "earliest"},
             "forwardHeaders": True,
+            **({"backlogOrder": "time"} if app.backlog_order == "time" else {}),
             "topics": topics,
         }
         documents.append(_document("io.statefun.kafka.v1/ingress", ingress) + (guard if app.registry else ""))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from .._app.reaches import reaches
 from .._app.topics import ingress_topics
@@ -38,17 +38,49 @@ class Clock(Worker):
         """Within it, all workers are down: records wait in their topics, and advance fires no timer.
 
         At the end, the kit works off the backlog as a worker does: the rows of tables, the other records, and then the timers that are
-        due. Each record sees the state that had not expired when the record was written.
+        due. Each record sees the state that had not expired when the record was written. With backlog_order="time", all of these
+        come in the order of their times.
         """
         if self._workers_are_down:
             raise RuntimeError("the workers are down already")
-        self._workers_are_down = True
+        began, self._workers_are_down = self.now, True
         try:
             yield
         finally:
             self._workers_are_down = False
         backlog, self._unread = self._unread, []
-        self._catch_up(backlog)
+        if self._app.backlog_order == "time":
+            self._replay(backlog, began)
+        else:
+            self._catch_up(backlog)
+
+    @contextmanager
+    def _holding(self, head: bytes) -> Iterator[None]:
+        """Keeps messages from a function or a step. In the order of time, those of a function become a backlog."""
+        held = self._behind if self._app.backlog_order == "time" and head in self._own else self._held
+        began = self.now
+        held.add(head)
+        try:
+            yield
+        finally:
+            held.discard(head)
+        if held is self._behind:
+            backlog, self._unread = self._unread, []
+            self._replay(backlog, began)
+        self._deliver()
+
+    def _replay(self, backlog: list[Unread], began: datetime) -> None:
+        """Goes through the time of a backlog again. Messages for a function that is still held become a backlog once more."""
+        end = self._present = self.now
+        self.now = began
+        try:
+            for each in sorted(backlog, key=lambda each: each.time):
+                self.advance(max(each.time - self.now, timedelta()))
+                self._read([each])
+                self._deliver()
+            self.advance(end - self.now)
+        finally:
+            self.now, self._present = end, None
 
     def _catch_up(self, backlog: list[Unread]) -> None:
         tables = {name for name, keys in ingress_topics(self._app).items() if keys.get("first")}

@@ -175,12 +175,8 @@ class TestKit(Clock):
     def hold(self, function: Function[Any] | StepFunction[..., Any] | str) -> Iterator[None]:
         """Within it, the function gets no messages, or the step does not begin, as if its server was down. They go on at the end."""
         head = function.declaration.head if isinstance(function, StepFunction) else self._app._head(function)
-        self._held.add(head)
-        try:
+        with self._holding(head):
             yield
-        finally:
-            self._held.discard(head)
-        self._deliver()
 
     def mock(self, step: StepFunction[..., Any], fake: Callable[..., Any]) -> None:
         """Runs the fake, a def or an async def, in place of a step. It gets all arguments of the step, also those with defaults.

@@ -61,8 +61,8 @@ class Outputs:
         self.records: dict[str, list[Record]] = {}
         self.requests: dict[str, list[SentRequest]] = {}
 
-    def write(self, sender: bytes, egress: str, output: bytes) -> None:
-        """Reads an output as its egress would."""
+    def write(self, sender: bytes, egress: str, output: bytes, time: datetime | None) -> None:
+        """Reads an output as its egress would. A record without a timestamp gets the time."""
         typename, value = read_value(output)
         if (content := request_in(self._deployment, egress, output)) is not None:
             members = msgspec.json.decode(content, type=dict[str, msgspec.Raw])
@@ -80,7 +80,7 @@ class Outputs:
             key.decode(),
             _text_or_bytes(content),
             [each for each in headers if not each[0].startswith(RESERVED)],
-            EPOCH + int(moment) * MILLISECOND if moment else None,
+            EPOCH + int(moment) * MILLISECOND if moment else time,
         )
         self.records.setdefault(topic, []).append(record)
 

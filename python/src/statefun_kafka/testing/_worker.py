@@ -109,6 +109,7 @@ class Worker:
         self._unread: list[Unread] = []
         self._behind: set[bytes] = set()  # functions whose timers wait for a backlog
         self._time: datetime | None = None  # of the message at hand
+        self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
         self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
         self._queues = Queues(seed)
@@ -166,7 +167,7 @@ class Worker:
     def _queue(self, way: Way, value: bytes, timer: Waiting | None = None) -> None:
         time = self._time or self.now
         self._count += 1
-        if self._workers_are_down:
+        if self._workers_are_down or (self._app.backlog_order == "time" and head_of(way.target) in self._behind):
             self._unread.append(Unread(time, way, value))
             return
         token = timer.message.token if timer and read_address(way.sender)[1] == read_address(way.target)[1] else ""
@@ -352,6 +353,7 @@ class Worker:
             return self._waiting
         waiting, id, named = list(self._waiting), read_address(target)[1], {each.token for each in answer.delayed if each.token}
         tokens = {each.message.token: each for each in waiting if each.message.token in named and read_address(each.sender)[1] == id}
+        sent = self._present if self._present and self._is_workflow(target) else self.now  # Workflows keep the clock.
         for delayed in answer.delayed:
             if not delayed.target:
                 if delayed.token in tokens:
@@ -363,7 +365,7 @@ class Worker:
                     "waits: a worker rejects the call. Cancel the token first"
                 )
             self._count += 1
-            due = self.now + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
+            due = sent + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
             tokens[delayed.token] = Waiting(due, self._count, target, delayed, max(due, self._time or self.now))
             insort(waiting, tokens[delayed.token])
         return waiting
@@ -372,7 +374,12 @@ class Worker:
         if egress in self._steps:  # Each request has an address of its own, because steps run side by side.
             self._queue(Way(address(function_head(egress), str(self._count)), sender), _STEP + output)
         else:
-            self._outputs.write(sender, egress, output)
+            keeps_time = self._app.backlog_order == "time" and not self._is_workflow(sender)
+            self._outputs.write(sender, egress, output, self.now if keeps_time else None)
+
+    def _is_workflow(self, target: bytes) -> bool:
+        bound = self._app._functions.get(head_of(target))
+        return bound is not None and bound.takes_batches
 
 
 def _date(due: int, value: bytes) -> datetime:
