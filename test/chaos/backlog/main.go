@@ -1,0 +1,96 @@
+// Command backlog is the part of make chaos that tests backlogOrder: time. Three workers run a join
+// with prices, a deduplication, a last status and a flushed buffer.
+//
+// With kills and outages, each id must have the output that it has in the undisturbed run. With wrong
+// clocks the results may differ, but nothing may stall, be lost, or pass an earlier record of its
+// partition.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
+)
+
+type options struct {
+	seed                         uint64
+	worker, brokers, order, only string
+	dir                          string
+}
+
+// A trial is one kind of run.
+type trial struct {
+	name                string
+	faults, wrongClocks bool
+}
+
+var trials = []trial{{name: "undisturbed"}, {name: "faults", faults: true}, {name: "clocks", faults: true, wrongClocks: true}}
+
+func main() {
+	var o options
+	flag.Uint64Var(&o.seed, "seed", 0, "seed of partitions, clocks and faults; 0 takes one from the clock")
+	flag.StringVar(&o.worker, "worker", "", "the worker's program; default: built from this repository")
+	flag.StringVar(&o.brokers, "brokers", "", "address of a broker; default: a Kafka of its own")
+	flag.StringVar(&o.order, "order", "time", "backlogOrder; with arrival, the run with faults fails")
+	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults or clocks")
+	flag.Parse()
+	o.seed = cmp.Or(o.seed, uint64(time.Now().UnixMilli()))
+	if err := o.play(); err != nil {
+		fmt.Fprintf(os.Stderr, "backlog: %v\n  repeat: go run ./test/chaos/backlog --seed %d\n  logs: %s\n", err, o.seed, o.dir)
+		os.Exit(1)
+	}
+	_ = os.RemoveAll(o.dir)
+}
+
+func (o *options) play() (err error) {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	if o.dir, err = os.MkdirTemp("", "statefun-backlog-"); err != nil {
+		return err
+	}
+	if o.worker == "" {
+		o.worker = filepath.Join(o.dir, "statefun-kafka")
+		if err := process.Build(ctx, o.worker); err != nil {
+			return err
+		}
+	}
+	if o.brokers == "" {
+		kafka, err := realkafka.StartCluster(ctx, realkafka.Options{Version: realkafka.Version4, Dir: filepath.Join(o.dir, "kafka")})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = kafka.Kill() }()
+		o.brokers = kafka.Addr()
+	}
+	var results []error
+	for _, t := range trials {
+		if o.only == "" || o.only == t.name {
+			results = append(results, o.playTrial(ctx, t))
+		}
+	}
+	if len(results) == 0 {
+		return fmt.Errorf("no run is called %q", o.only)
+	}
+	return errors.Join(results...)
+}
+
+func (o *options) playTrial(ctx context.Context, t trial) error {
+	began := time.Now()
+	r := &run{options: o, trial: t, application: fmt.Sprintf("%s-%d", t.name, began.UnixMilli()), outputs: map[string][]string{}}
+	if err := r.play(ctx); err != nil {
+		return fmt.Errorf("%s: %w", t.name, err)
+	}
+	fmt.Printf("backlog in the order of time, %s, seed %d: good, %d ids of each function, %d of them written on time, %v\n",
+		t.name, o.seed, r.groups*groupSize, r.punctualGroups()*groupSize, time.Since(began).Round(time.Second))
+	return nil
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+)
+
+// topicPartitions differs from the application's partitions, so most records cross to another worker.
+const topicPartitions = 4
+
+// A run is one application with its workers.
+type run struct {
+	*options
+	trial
+	application string
+	client      *kgo.Client
+	workers     [3]*process.Worker
+	calm        atomic.Bool // no further fault comes
+
+	groups  int                 // of ids; one begins in each round
+	late    []bool              // for each round, whether Kafka got its records too long after their time
+	outputs map[string][]string // by function and id
+}
+
+func (r *run) path(name string) string { return filepath.Join(r.dir, r.application+"-"+name) }
+
+func (r *run) play(ctx context.Context) error {
+	handler, err := newHandler(r.application)
+	if err != nil {
+		return err
+	}
+	functions := httptest.NewServer(handler)
+	defer functions.Close()
+	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeTopics(r.application+"-out"))
+	if err != nil {
+		return err
+	}
+	defer r.client.Close()
+	module := strings.NewReplacer("APP", r.application, "URL", functions.URL, "BROKERS", r.brokers, "ORDER", r.order).Replace(moduleText)
+	if err := errors.Join(r.createTopics(ctx), os.WriteFile(r.path("module.yaml"), []byte(module), 0o644)); err != nil {
+		return err
+	}
+	defer func() { _ = r.each(kill) }()
+	if err := r.startAll(ctx); err != nil {
+		return err
+	}
+	both, running := errgroup.WithContext(ctx)
+	both.Go(func() error { return r.produce(running) })
+	both.Go(func() error { return r.disturb(running) })
+	if err := both.Wait(); err != nil {
+		return err
+	}
+	r.awaitOutputs(ctx)
+	if err := r.each((*process.Worker).Stop); err != nil {
+		return err
+	}
+	r.read(ctx) // Duplicates may follow the last output that was awaited.
+	return r.check()
+}
+
+func (r *run) createTopics(ctx context.Context) error {
+	topics := []string{r.application + "-out", r.application + "-prices"}
+	for _, s := range stories {
+		topics = append(topics, r.application+"-"+s.name)
+	}
+	created, err := kadm.NewClient(r.client).CreateTopics(ctx, topicPartitions, 1, nil, topics...)
+	return cmp.Or(err, created.Error())
+}
+
+func kill(w *process.Worker) error {
+	if w.Ended() {
+		return fmt.Errorf("a worker has ended by itself:\n%s", w.Tail(10))
+	}
+	w.Kill()
+	return nil
+}
+
+// each does something to all workers at once.
+func (r *run) each(do func(*process.Worker) error) error {
+	var all errgroup.Group
+	for _, w := range r.workers {
+		if w != nil {
+			all.Go(func() error { return do(w) })
+		}
+	}
+	return all.Wait()
+}
+
+// startAll starts the workers that are down, and waits until all are ready.
+func (r *run) startAll(ctx context.Context) (err error) {
+	for i, w := range r.workers {
+		if w != nil {
+			continue
+		}
+		name := fmt.Sprint("worker-", i)
+		cmd := exec.Command(r.worker, "run", "--module", r.path("module.yaml"), "--state-dir", r.path(name), "--worker-id", name, "--admin-addr", "127.0.0.1:0")
+		if r.workers[i], err = process.StartWorker(name, process.LogFile(r.dir, r.application+"-"+name), cmd); err != nil {
+			return err
+		}
+	}
+	return r.each(func(w *process.Worker) error { return w.AwaitReady(ctx) })
+}
+
+// disturb makes three outages: a clean stop of all workers, a kill of all, and a kill of one. The
+// next one may begin while the workers still catch up.
+func (r *run) disturb(ctx context.Context) error {
+	defer r.calm.Store(true)
+	if !r.faults {
+		return nil
+	}
+	random := rand.New(rand.NewPCG(r.seed, 1))
+	victim := &r.workers[random.IntN(len(r.workers))]
+	outages := []func() error{
+		func() error { defer clear(r.workers[:]); return r.each((*process.Worker).Stop) },
+		func() error { defer clear(r.workers[:]); return r.each(kill) },
+		func() error { w := *victim; *victim = nil; return kill(w) },
+	}
+	process.Pause(ctx, round)
+	for _, i := range random.Perm(len(outages)) {
+		process.Pause(ctx, time.Duration(random.Int64N(int64(round)))>>random.IntN(4))
+		if err := outages[i](); err != nil {
+			return err
+		}
+		process.Pause(ctx, 3*round)
+		if err := r.startAll(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
