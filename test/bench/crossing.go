@@ -17,10 +17,11 @@ import (
 const (
 	idFromKey   = "id-key"
 	idFromField = "id-field"
+	idByTime    = "id-field-time"
 )
 
-// crossings ask what an id from a field costs at worst. Two workers drain the same values twice. With keys, each record lies in the partition of its id.
-// Without keys, each lies in a partition of the other worker.
+// crossings ask what an id from a field costs at worst. Two workers drain the same values. With keys, each record lies in the partition of its id.
+// Without keys, each lies in a partition of the other worker. The third drain also sorts them by time.
 func crossings(o options) []scenario {
 	records := (o.Records + 3) / 4
 	one := func(name, how string) scenario {
@@ -29,20 +30,27 @@ func crossings(o options) []scenario {
 			return l.drainByTwo(ctx, s, name, newWorkload(records, o.IDs))
 		}}
 	}
-	return []scenario{one(idFromKey, "with keys"), one(idFromField, "with the id from a field, all crossing to the other worker")}
+	return []scenario{
+		one(idFromKey, "with keys"), one(idFromField, "with the id from a field, all crossing to the other worker"),
+		one(idByTime, "all crossing, with backlogOrder: time"),
+	}
 }
 
 func (l *lab) drainByTwo(ctx context.Context, s system, name string, w *workload) (res result, err error) {
 	const valueType = "valueType: bench/record"
 	keys, crossing := valueType+"\n      valueFormat: json", 0
-	if name == idFromField {
+	if name != idFromKey {
 		keys, crossing = keys+"\n      id: {field: id}", len(w.ids)
+	}
+	renamed := []string{valueType, keys}
+	if name == idByTime {
+		renamed = append(renamed, "application\nspec:", "application\nspec:\n  backlogOrder: time")
 	}
 	in := fmt.Sprintf("bench-in-%s-%d", name, l.runs)
 	if err := l.createTopic(ctx, in, partitions); err != nil {
 		return res, err
 	}
-	f, err := l.newFleet(ctx, s, job{scenario: name, in: in, target: "bench/order", work: w, readLater: true, renamed: []string{valueType, keys}},
+	f, err := l.newFleet(ctx, s, job{scenario: name, in: in, target: "bench/order", work: w, readLater: true, renamed: renamed},
 		fleetPlan{workers: 2, partitions: partitions, batch: manyInputs})
 	if err != nil {
 		return res, err
@@ -87,7 +95,7 @@ func (f *fleet) writeOrders(ctx context.Context) error {
 	for seq, number := range f.work.ids {
 		id := record.ID(number)
 		r := &kgo.Record{Topic: f.in, Partition: router.Partition(id, partitions), Key: []byte(id), Value: record.OrderWithID(uint64(seq), id)}
-		if f.scenario == idFromField {
+		if f.scenario != idFromKey {
 			r.Key, r.Partition = nil, opposite[r.Partition]
 		}
 		cl.Produce(ctx, r, first.promise)
