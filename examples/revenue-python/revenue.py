@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import statefun_kafka as sf
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="time")  # also after an outage, a sale gets the price of its time
 
 
 @dataclass

@@ -5,14 +5,13 @@ from datetime import datetime, timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("debounce")
+app = sf.App("debounce", backlog_order="time")
 QUIET = timedelta(seconds=30)
-GRACE = timedelta(seconds=5)
 
 
 @dataclass
 class Save:
-    due: datetime
+    pass
 
 
 @dataclass
@@ -23,18 +22,10 @@ class Draft:
 
 @app.function(topic="edits")
 async def document(ctx: sf.Context[Draft], message: str | Save) -> None:
-    if isinstance(message, Save):
-        if message.due == ctx.state.due:  # a cancelled timer may still arrive
-            save(ctx)
-        return
-    if ctx.state.due and ctx.state.due <= ctx.now():  # this edit has overtaken the timer
-        save(ctx)
-    due = ctx.now() + QUIET
-    ctx.state = Draft(message, due)
-    ctx.cancel("save")
-    ctx.send(document, ctx.id, Save(due), at=due + GRACE, token="save")
-
-
-def save(ctx: sf.Context[Draft]) -> None:
-    ctx.publish("saved", ctx.state.text)
-    ctx.state = Draft()
+    if isinstance(message, str):
+        ctx.state = Draft(message, ctx.now() + QUIET)
+        ctx.cancel("save")
+        ctx.send(document, ctx.id, Save(), at=ctx.state.due, token="save")
+    elif ctx.now() == ctx.state.due:  # a cancelled timer may still arrive
+        ctx.publish("saved", ctx.state.text)
+        ctx.state = Draft()

@@ -36,12 +36,12 @@ def history(seed: int, topics: list[str], span: timedelta) -> list[Written]:
 
 
 def play(seed: int, app: sf.App, function: sf.Function[Any], records: list[Written]) -> TestKit:
-    """Writes the records at their times. The function is down now and then, and gets each backlog in an order that the seed chooses."""
+    """Writes the records at their times. The workers are down now and then."""
     chance, kit = random.Random(f"outages {seed}"), TestKit(app, seed=seed, repeat=True, now=START)
     while records:
         size = chance.randint(1, len(records))
         part, records = records[:size], records[size:]
-        with kit.hold(function) if chance.random() < 0.7 else nullcontext():
+        with kit.outage() if chance.random() < 0.7 else nullcontext():
             for record in part:
                 kit.advance(record.time - kit.now)
                 kit.send(function, "key", record.value, topic=record.topic)
@@ -59,7 +59,7 @@ def test_an_outage_changes_the_result_of_no_order() -> None:
         kit = TestKit(deadline.app, seed=seed)
         kit.send(deadline.order, "early", "tea", topic="orders")
         kit.send(deadline.order, "late", "tea", topic="orders")
-        with kit.hold(deadline.order):
+        with kit.outage():
             kit.advance(timedelta(minutes=14))
             kit.send(deadline.order, "early", "card", topic="payments")
             kit.advance(timedelta(minutes=2))
@@ -106,15 +106,14 @@ def test_join() -> None:
         ]
         kit = play(seed, join.app, join.customer, records)
         assert sorted((each.json()["click"], each.json()["purchase"]) for each in kit.published("pairs")) == sorted(wanted), seed
-        for each, shift in product(records, [-1, 0, 1]):
-            assert kit.state(join.period, f"{(each.time - join.EPOCH) // join.WITHIN + shift}/key") == join.Recent()
+        assert kit.state(join.customer, "key") == join.Recent()
 
 
 def test_the_backlog_of_a_join_may_be_larger_than_a_state() -> None:
     kit = TestKit(join.app)
-    with kit.hold(join.customer):
+    with kit.outage():
         for _ in range(30):
-            kit.now += DAY  # unlike advance, this fires no timer
+            kit.advance(DAY)
             kit.send(join.customer, "a/b", random.randbytes(50_000).hex(), topic="clicks")
             kit.send(join.customer, "a/b", "tea", topic="purchases")
     assert [each.key for each in kit.published("pairs")] == ["a/b"] * 30

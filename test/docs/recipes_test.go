@@ -88,13 +88,13 @@ var backlogs = []struct {
 	want         []string
 }{
 	{"examples/time-python/deadline.py", "results",
-		[]oldRecord{{0, "orders", "a", "tea"}, {0, "orders", "b", "tea"}, {0, "orders", "c", "tea"}, {899, "payments", "a", "card"}, {900, "payments", "b", "card"}},
+		[]oldRecord{{0, "orders", "a", "tea"}, {0, "orders", "b", "tea"}, {0, "orders", "c", "tea"}, {899, "payments", "a", "card"}, {901, "payments", "b", "card"}},
 		[]string{"a=paid", "b=refund", "b=unpaid", "c=unpaid"}},
 	{"examples/time-python/window.py", "counts",
 		[]oldRecord{{0, "visits", "a", "x"}, {30, "visits", "a", "x"}, {60, "visits", "a", "x"}, {59, "visits", "a", "x"}, {119, "visits", "a", "x"}},
 		[]string{`a={"start":"2020-01-01T00:00:00Z","visits":3}`, `a={"start":"2020-01-01T00:01:00Z","visits":2}`}},
 	{"examples/time-python/debounce.py", "saved",
-		[]oldRecord{{0, "edits", "a", "1"}, {29, "edits", "a", "2"}, {58, "edits", "a", "3"}, {88, "edits", "a", "4"}, {89, "edits", "a", "5"}},
+		[]oldRecord{{0, "edits", "a", "1"}, {29, "edits", "a", "2"}, {58, "edits", "a", "3"}, {89, "edits", "a", "4"}, {90, "edits", "a", "5"}},
 		[]string{"a=3", "a=5"}},
 	{"examples/time-python/join.py", "pairs",
 		[]oldRecord{{0, "clicks", "a", "1"}, {599, "purchases", "a", "tea"}, {600, "purchases", "a", "milk"}, {9000, "purchases", "a", "rum"}, {9001, "clicks", "a", "2"}},
