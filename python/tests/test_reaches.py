@@ -137,7 +137,11 @@ def test_the_signals_of_a_workflow_reach_its_caller():
     async def parent(wf: Workflow, start: str) -> None:
         pass
 
-    assert reaches(app) == {"votes": ["t/parent"], "starts": ["t/child"]}
+    @app.workflow
+    async def grandparent(wf: Workflow, start: str) -> None:
+        await wf.call(parent, "x", start)
+
+    assert reaches(app) == {"votes": ["t/parent", "t/grandparent"], "starts": ["t/child", "t/grandparent"]}
 
 
 def test_a_topic_can_say_what_it_reaches():

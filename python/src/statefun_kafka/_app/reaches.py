@@ -19,11 +19,15 @@ def reaches(app: App) -> dict[str, list[str]]:
     A function that reads the topic is listed only if the records also come to it as messages.
     """
     receivers = _receivers(app)
+    # A signal can end the run of a workflow, whose result goes to its caller, and so on.
+    callers = {
+        bound.name: {caller for caller, called in receivers.items() if bound.takes_batches and bound.name in called}
+        for bound in app.functions()
+    }
     found: dict[str, dict[str, None]] = {}
     for bound in app.functions():
         derived = _along_the_ways(receivers[bound.name], receivers)
-        if bound.takes_batches:  # A signal can end the run of a workflow, whose result goes to its caller.
-            derived += [caller for caller, called in receivers.items() if bound.name in called]
+        derived += _along_the_ways(callers[bound.name], callers)
         for topic, subscription in bound.topics.items():
             given = subscription.reaches
             names = derived if given is None else [_full_name(app, topic, each) for each in given]

@@ -56,7 +56,7 @@ class Topic:
     first: bool = False
     """Whether the topic is a table: a record of another topic waits for the rows that were written before it."""
     reaches: Sequence[Function[Any] | str] | None = dataclasses.field(default=None, compare=False)
-    """All functions to which the records are passed on. Their timers wait for the topic. By default they are those that the code names."""
+    """All functions to which the records are passed on, senders first. Their timers wait for the topic. By default the code says it."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.name, str):
