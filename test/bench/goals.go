@@ -147,6 +147,7 @@ func (t table) comparisons() (out []goal) {
 	}
 	add(t.find("distinct-python-own", "worker"), t.find("distinct-python", "worker"), "records/s", "× official SDK", perSecond, 18, true)
 	add(t.find(idFromField, "worker"), t.find(idFromKey, "worker"), "records/s", "× with keys", perSecond, 0.6, true)
+	add(t.find(idByTime, "worker"), t.find(idFromField, "worker"), "records/s", "× unsorted", perSecond, 0.8, true)
 	add(t.find("latency-200", "worker"), t.find("latency-200", plain), "p99", "× bare", tailLatency, 2.5, false)
 	for _, r := range t {
 		now, before := t.find(r.Scenario, r.System), t.find(r.Scenario, earlierOf[r.System])

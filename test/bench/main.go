@@ -76,7 +76,7 @@ func (o *fleetOptions) check() error {
 
 // usualScenarios are those of make bench.
 const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
-	"id-key,id-field,saga-all,steps-all,promises-all," + distinctRestart
+	"id-key,id-field,id-field-time,saga-all,steps-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
