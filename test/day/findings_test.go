@@ -23,7 +23,7 @@ func (d *day) report() {
 	d.findings.judgeAttempts(d.effects())
 	letters, _ := d.deadLetters.All()
 	for _, r := range letters {
-		d.findings.add("dead-letter", "the valid message %q for %s was given up", r.Value, r.Key)
+		d.findings.add("dead-letter", "the valid message %.60q for %s was given up", r.Value, r.Key)
 	}
 	for _, key := range d.astray.Keys("out") {
 		d.findings.add("output-in-staging", "%s went to the cluster in the module, not to that of --brokers", key)

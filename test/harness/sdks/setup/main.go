@@ -24,7 +24,7 @@ type need func(ctx context.Context) (string, error)
 var tiers = map[string][]need{
 	"core":     {sdks.PythonTools},
 	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.UV, sdks.Schemathesis},
-	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient},
+	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient, sdks.DataLibraries},
 	"sdks":     {allLanguages, sdks.DataLibraries},
 	"deploy":   {sdks.Axe, sdks.PythonTools, sdks.Wheels},
 }
