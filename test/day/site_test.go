@@ -185,7 +185,8 @@ func (s *site) supervise() {
 			s.t.Fatalf("%s has ended by itself:\n%s", w.Name, w.Tail(20))
 		}
 	}
-	for i, p := range s.servers {
+	for i := range s.servers {
+		p := s.servers[i] // read only now: the wait for the server before it may have replaced this one
 		if p == nil || !p.Ended() {
 			continue
 		}
