@@ -77,10 +77,11 @@ func (r *run) punctualGroups() (n int) {
 	return n
 }
 
-// read takes the next outputs, and returns their number.
+// read takes the outputs that have come, and returns their number.
 func (r *run) read(ctx context.Context) int {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
+	if r.client.BufferedFetchRecords() == 0 {
+		return 0
+	}
 	records := r.client.PollFetches(ctx).Records()
 	for _, record := range records {
 		r.outputs[string(record.Key)] = append(r.outputs[string(record.Key)], string(record.Value))

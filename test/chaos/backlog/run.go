@@ -71,7 +71,9 @@ func (r *run) play(ctx context.Context) error {
 	if err := r.each((*process.Worker).Stop); err != nil {
 		return err
 	}
-	r.read(ctx) // Duplicates may follow the last output that was awaited.
+	for r.read(ctx) > 0 { // Duplicates may follow the last output that was awaited.
+		process.Pause(ctx, tolerance)
+	}
 	return r.check()
 }
 
