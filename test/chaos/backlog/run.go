@@ -82,7 +82,8 @@ func (r *run) createTopics(ctx context.Context) error {
 	for _, s := range stories {
 		topics = append(topics, r.application+"-"+s.name)
 	}
-	created, err := kadm.NewClient(r.client).CreateTopics(ctx, topicPartitions, 1, nil, topics...)
+	keepAll := map[string]*string{"retention.ms": new("-1")} // Retention would take records with wrong clocks for old ones.
+	created, err := kadm.NewClient(r.client).CreateTopics(ctx, topicPartitions, 1, keepAll, topics...)
 	return cmp.Or(err, created.Error())
 }
 
