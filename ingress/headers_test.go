@@ -74,7 +74,7 @@ func TestWithoutForwardingARecordWithHeadersIsByteForByteOneWithout(t *testing.T
 	}
 	got, err := decoder(0, greeter).Decode(withHeaders(kgo.RecordHeader{Key: "a", Value: []byte("b")}))
 	if err != nil || !reflect.DeepEqual(got, plain) {
-		t.Errorf("%q, %v; want %q", got, err, plain)
+		t.Errorf("%+v, %v; want %+v", got, err, plain)
 	}
 	r := withHeaders(kgo.RecordHeader{Key: "a", Value: []byte("b")})
 	d, dst := decoder(0, greeter), make([]protocol.Envelope, 0, 1)
@@ -91,7 +91,7 @@ func TestARecordWithoutATimestampTellsWhereItLiesOnly(t *testing.T) {
 		{Key: "statefun.kafka/topic", Value: []byte("names")}, {Key: "statefun.kafka/partition", Value: []byte("3")}, {Key: "statefun.kafka/offset", Value: []byte("41")},
 	}...)
 	if err != nil || !bytes.Equal(got[0].Invocation, want) {
-		t.Errorf("got  %q, %v\nwant %q", got, err, want)
+		t.Errorf("got  %+v, %v\nwant %+v", got, err, want)
 	}
 }
 

@@ -64,7 +64,9 @@ func (e effect) show() string {
 // statesIDs reports whether each message of an answer has an id. Some SDKs leave ids and times to
 // the worker, and a change to an SDK that states them is no change of the function.
 func statesIDs(a *protocol.Answer) bool {
-	lacksID := func(argument []byte) bool { return len(protocol.WithoutMetadata(argument, protocol.IDKey)) == len(argument) }
+	lacksID := func(argument []byte) bool {
+		return len(protocol.WithoutMetadata(argument, protocol.IDKey)) == len(argument)
+	}
 	return !slices.ContainsFunc(a.Messages, func(m protocol.Message) bool { return lacksID(m.Argument) }) &&
 		!slices.ContainsFunc(a.Delayed, func(m protocol.DelayedMessage) bool { return !m.Cancel && lacksID(m.Argument) })
 }
