@@ -94,11 +94,6 @@ func complete(cmd *exec.Cmd) error {
 	return nil
 }
 
-// URL is the connection string for libpq, psycopg and asyncpg.
-func (p *Postgres) URL() string {
-	return fmt.Sprintf("postgresql://postgres@127.0.0.1:%d/postgres", p.Port)
-}
-
 // Start starts a stopped server, and waits until it accepts connections.
 func (p *Postgres) Start(ctx context.Context) (err error) {
 	cmd := p.command("postgres", "-D", "data", "-h", "127.0.0.1", "-p", strconv.Itoa(p.Port), "--unix_socket_directories=", "--fsync=off", "--jit=off")
