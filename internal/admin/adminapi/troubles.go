@@ -279,7 +279,8 @@ func (f *findings) tableTroubles() (troubles []Trouble) {
 		named[l.Origin.Topic] = true
 		troubles = append(troubles, Trouble{
 			Kind: TroubleGivenUp, Why: l.Detail,
-			What:   fmt.Sprintf("table %s has lost a row as a dead letter, so functions may use an outdated row or none; a replay could replace a newer row", l.Origin.Topic),
+			What: fmt.Sprintf("table %s has lost a row as a dead letter, so functions may use an outdated row or none; a replay could replace a newer row",
+				l.Origin.Topic),
 			Advice: "Fix the cause, write the current row to the table again, and drop the letter",
 		})
 	}
