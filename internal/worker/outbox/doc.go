@@ -11,7 +11,8 @@
 //	removed          tombstone put                  in a later transaction
 //
 // A crash between the last two delivers the row again, by whoever owns the partition then: at least once. Every copy
-// carries the row's id, by which a reader can make it once.
+// carries the row's id, by which a reader can make it once. If the target turns out to be the
+// application's own cluster, the last two steps are one transaction: see alias.go.
 //
 // There is one lane for each partition of the application and target. It holds no rows but those of one round, so what
 // waits for a target that is down lies on disk; the worker stops reading ingresses when that has reached its limit.
