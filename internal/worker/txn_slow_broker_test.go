@@ -151,9 +151,16 @@ func TestAStartDoesNotWaitForTheLeaderOfAnUnknownTopic(t *testing.T) {
 		l, lag := lagLab(t, "", "out")
 		l.describeCommits()
 		l.kill()
-		l.cluster.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { // it answers probes, and no ListOffsets
+		// The leader answers probes at once, and ListOffsets only after the worker has given up. A worker
+		// that waited would keep its ids. The answer has to come, because the client looks for the new
+		// id's coordinator at a random broker, and that request may be queued behind ListOffsets.
+		answers := time.Now().Add(4 * time.Second)
+		l.cluster.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 			l.cluster.KeepControl()
-			return nil, nil, l.brokers[l.cluster.CurrentNode()] == lag.Address
+			if l.brokers[l.cluster.CurrentNode()] == lag.Address && time.Now().Before(answers) {
+				l.cluster.SleepControl(func() { time.Sleep(time.Until(answers)) })
+			}
+			return nil, nil, false
 		})
 		l.start()
 		l.says("continuing under another transactional id")
