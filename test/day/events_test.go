@@ -163,7 +163,14 @@ func (d *day) crashingStep() {
 	crashes := func() int { return len(d.effects().of("scan")) - before }
 	defer d.steer("scanner-crashes")()
 	receipts := d.customers.giveBack(d.customers.place("scan", 1), d.customers.place("scan", 2))
-	d.until("the crashing steps to fail", func() bool { return d.missing(receipts) == 0 || crashes() > allowed })
+	// Each crash counts as progress, because it costs a restart and a time-out of nginx.
+	d.await("the crashing steps to fail", func() int {
+		missing, crashesLeft := d.missing(receipts), allowed-crashes()
+		if missing == 0 || crashesLeft < 0 {
+			return 0
+		}
+		return missing + crashesLeft
+	})
 	d.t.Logf("status after %d crashes: %v", crashes(), d.status())
 	if n := crashes(); n == 0 || n > allowed {
 		d.findings.add("crashes-miscounted", "two steps with attempts=1 and losses=2 began %d times", n)
