@@ -42,7 +42,7 @@ def test_a_part_imports_only_those_before_it():
         part = name.parts[0].removesuffix(".py")
         assert part in ORDER, f"move {name} into one of the folders"
         against |= {(name.as_posix(), each) for each in imported_parts(file) if ORDER.index(each) > ORDER.index(part)}
-    assert against == {("_app/app.py", "workflow")}  # for App.workflow
+    assert against == {("_app/app.py", "workflow"), ("_app/workflows.py", "workflow")}  # for App.workflow
 
 
 @pytest.mark.parametrize("name", ["Address", "Answer", "Request", "Tick", "WebRequest", "Value"])

@@ -2,11 +2,11 @@
 
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import assert_type
+from typing import Any, Never, assert_type
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Workflow
+from statefun_kafka.workflow import Cancel, Done, Result, Status, Workflow
 
 app = sf.App("example")
 
@@ -167,3 +167,69 @@ async def agent(wf: Workflow, name: str) -> None:
     wf.run(describe, 5)  # type: ignore[arg-type]
     wf.run(look_up)  # type: ignore[call-arg]
     look_up(5)  # type: ignore[arg-type]
+
+
+@app.workflow
+async def count(wf: Workflow, n: int) -> int:
+    if n < 3:
+        return wf.restart(n + 1)
+    return n
+
+
+@app.workflow(signals=(Refund, TooLate), queue=True)
+async def pay(wf: Workflow, charge: Charge) -> Charged | TooLate:
+    return wf.restart(charge)
+
+
+@app.workflow(signals=[Refund])
+async def reserve(wf: Workflow, place: Place) -> Reserved | None:
+    return wf.restart(place)
+
+
+async def old_code(wf: Workflow, name: str) -> str:
+    return wf.restart(name)
+
+
+async def new_code(wf: Workflow, place: Place) -> Reserved:
+    return wf.restart(place)
+
+
+async def untyped_code(wf: Workflow, place: Place) -> Any:
+    return wf.restart(place)
+
+
+async def mistakes_with_workflows(wf: Workflow, ctx: sf.Context, kit: TestKit) -> None:
+    await wf.call(count, "a", "no number", int)  # type: ignore[arg-type]
+    await wf.call(count, "a", 1, str)  # type: ignore[arg-type]
+    await wf.call(pay, "a", Result(), Reserved)  # type: ignore[arg-type]
+    wf.send(pay, "a", Reminder())  # type: ignore[arg-type]
+    ctx.send(reserve, "a", TooLate())  # type: ignore[arg-type]
+    kit.send(saga, "a", Refund())  # type: ignore[arg-type]
+
+
+async def right_uses_of_workflows(wf: Workflow, classes: list[type], options: dict[str, Any]) -> sf.Function[Charge]:
+    assert_type(count, sf.WorkflowFunction[int, int, Never])
+    assert_type(pay, sf.WorkflowFunction[Charge, Charged | TooLate, Refund | TooLate])
+    assert_type(reserve, sf.WorkflowFunction[Place, Reserved | None, Refund])
+    assert_type(await wf.call(count, "a", 1, int), int)
+    assert_type(await wf.call(count, "a", 1, float), float)
+    assert_type(await wf.call(count, "a", sf.Value("a/b", b""), sf.Value), sf.Value)
+    assert_type(await wf.call(pay, "a", Result(), Charged), Charged)
+    assert_type(await wf.call(pay, "a", Status(), Status), Status)
+    assert_type(await wf.call(app.workflow(untyped_code), "a", Place("tea"), Item), Item)
+    await wf.call(pay, "a", Charge("k"), Charged | TooLate)
+    await wf.call(pay, "a", Refund(), None)
+    await wf.call(pay, "a", Cancel(), Done)
+    for each in [count, pay, reserve]:
+        wf.send(each, "a", Cancel())
+    changed = app.workflow(earlier=[old_code])(new_code)
+    assert_type(await wf.call(changed, "a", "tea", str), str)
+    listed = app.workflow(signals=[Refund, Item])(new_code)
+    computed = app.workflow(signals=classes)(new_code)
+    unpacked = app.workflow(**options)(new_code)
+    subscribed = app.workflow(signal_topics={"items": Item})(new_code)
+    wf.send(listed, "a", Item("tea"))
+    wf.send(computed, "a", Item("tea"))
+    wf.send(unpacked, "a", Item("tea"))
+    wf.send(subscribed, "a", Item("tea"))
+    return pay

@@ -29,6 +29,7 @@ from ._app.state import State
 from ._app.steps import StepFunction
 from ._app.topics import Topic
 from ._app.types import Value, typename
+from ._app.workflows import WorkflowFunction
 from ._codec.invalid import InvalidMessage
 from ._serve.server import serve
 from .asgi import asgi
@@ -52,6 +53,7 @@ __all__ = [
     "Topic",
     "Value",
     "WebRequest",
+    "WorkflowFunction",
     "asgi",
     "serve",
     "step_key",

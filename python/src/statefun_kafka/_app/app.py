@@ -8,7 +8,7 @@ import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, overload
+from typing import TYPE_CHECKING, Any, Literal, Never, Unpack, overload
 
 from .._wire.protobuf import Call, Nest, function_head, missing_states, read_address, read_call, text, value_head
 from .attempts import Attempts
@@ -22,19 +22,20 @@ from .state import Layout
 from .steps import PREFIX, AsyncStep, Backoff, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
 from .topics import Topic, Topics, topics_in
 from .types import Type, Value, check_name, is_record, members, message_types
+from .workflows import WorkflowDecorator, WorkflowFunction, WorkflowOptions
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
     S = TypeVar("S", default=None)
     M = TypeVar("M", default=Any)
+    A = TypeVar("A", default=Any)
+    B = TypeVar("B", default=Any)
+    C = TypeVar("C", default=Any)
 
     from ..workflow import Workflow
 else:
     from typing import TypeVar
-
-    S = TypeVar("S")
-    M = TypeVar("M")
 
 H = TypeVar("H", bound=Callable[..., Any])
 
@@ -136,10 +137,34 @@ class App:
             layout = None if state is None else Layout(state, self.namespace, lambda cls: hints_in(cls, scope))
             return Bound(self, name, call, inputs, layout, members(message))
 
-        return self._declare(name, bind)
+        return self._declare(Function, name, bind)
 
     @overload
-    def workflow(self, name: Callable[[Workflow, Any], Awaitable[object]], /) -> Function[Any]: ...
+    def workflow(self, name: Callable[[Workflow, M], Awaitable[T]], /) -> WorkflowFunction[M, T, Never]: ...
+
+    @overload
+    def workflow(self, name: str | None = None, /, **options: Unpack[WorkflowOptions]) -> WorkflowDecorator[Never, Never]: ...
+
+    # mypy knows each class of a tuple, but not of a list with several.
+    @overload
+    def workflow(
+        self, name: str | None = None, /, *, signals: tuple[type[A], type[B]], **options: Unpack[WorkflowOptions]
+    ) -> WorkflowDecorator[A | B, Never]: ...
+
+    @overload
+    def workflow(
+        self, name: str | None = None, /, *, signals: tuple[type[A], type[B], type[C]], **options: Unpack[WorkflowOptions]
+    ) -> WorkflowDecorator[A | B | C, Never]: ...
+
+    @overload
+    def workflow(
+        self, name: str | None = None, /, *, signals: type[A], **options: Unpack[WorkflowOptions]
+    ) -> WorkflowDecorator[A, Never]: ...
+
+    @overload
+    def workflow(
+        self, name: str | None = None, /, *, signals: Iterable[type[A]], **options: Unpack[WorkflowOptions]
+    ) -> WorkflowDecorator[A, Never]: ...
 
     @overload
     def workflow(
@@ -147,21 +172,11 @@ class App:
         name: str | None = None,
         /,
         *,
-        topic: Topics = (),
         signals: type | Iterable[type] = (),
         signal_topics: Mapping[str, Any] | Topic | Iterable[Topic] | None = None,
-        web: type | Iterable[type] = (),
-        read: str | Iterable[str] = (),
         earlier: Sequence[Callable[[Workflow, Any], Awaitable[object]]] = (),
-        version: int = 1,
-        queue: bool = False,
-        keep: timedelta = ...,
-        keep_failed: timedelta = ...,
-        keep_steps: bool = False,
-        cron: str | None = None,
-        zone: str | None = None,
-        missed: Missed | None = None,
-    ) -> Callable[[Callable[[Workflow, Any], Awaitable[object]]], Function[Any]]: ...
+        **options: Unpack[WorkflowOptions],
+    ) -> WorkflowDecorator[Any, Any]: ...
 
     def workflow(
         self,
@@ -197,21 +212,21 @@ class App:
         The steps of a failed or cancelled run stay for keep_failed, and with keep_steps also those of a run that is done. With cron, each
         Tick starts a run, whose id is its time in UTC. With queue too, these runs have one id, and so never overlap.
         """
-        from ..workflow._address.routing import WorkflowFunction  # which imports this module
+        from ..workflow._address.routing import BoundWorkflow  # which imports this module
         from ..workflow._definition import Options
 
         inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
         options = Options(several(signals), topics_in(signal_topics or ()), tuple(earlier), queue, keep, keep_failed, keep_steps, version)
-        return self._declare(name, lambda name, code, scope: WorkflowFunction(self, name, code, inputs, scope, options))
+        return self._declare(WorkflowFunction, name, lambda name, code, scope: BoundWorkflow(self, name, code, inputs, scope, options))
 
-    def _declare(self, name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:
+    def _declare(self, cls: type[Function[Any]], name: Any, bind: Callable[[str, Any, Mapping[str, Any]], Bound]) -> Any:
         """The decorator for a function or a workflow, or its result if name is the Python function."""
         frame = sys._getframe(2)
         place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
         def decorate(call: Callable[..., Any]) -> Function[Any]:
             short = name if isinstance(name, str) else call.__name__
-            function = Function[Any](short if "/" in short else f"{self.namespace}/{short}")
+            function = cls(short if "/" in short else f"{self.namespace}/{short}")
             if function.name in self.places:
                 raise ValueError(f"there are two functions {function.name}")
 

@@ -30,15 +30,17 @@ else:
 
     M = TypeVar("M")
 
+Reply = TypeVar("Reply", contravariant=True)
+
 _TICK = b"statefun.schedule/Tick"
 _BYTES_REMEDY = "set val_json_bytes and ser_json_bytes of the model to 'base64', or to 'utf8' to keep the text"
 
 
-class Accepted:
-    """What tells a Function from all else that can be called, for type checkers."""
+class Accepted(Generic[Reply]):
+    """What tells a Function from all else that can be called, for type checkers. A caller may expect any class within Reply."""
 
 
-Target = Callable[[M], Accepted]
+Target = Callable[[M], Accepted[Any]]
 """A Function that takes a message. With Function[M] in its place, mypy would not tell what a function takes that gets another one."""
 
 
@@ -61,7 +63,7 @@ class Function(Generic[M]):
 
     if TYPE_CHECKING:
 
-        def __call__(self, message: M, /) -> Accepted: ...  # see Target
+        def __call__(self, message: M, /) -> Accepted[object]: ...  # see Target
 
 
 class Bound:

@@ -134,7 +134,7 @@ class References:
             return False
         if [to, rest[0]] == [ctx, "function"]:
             to, rest = self._function, rest[1:]
-        elif type(scope.get(to)) is Function:
+        elif issubclass(type(scope.get(to)), Function):
             to = scope[to].name
         return bool(to == self._function) and rest[:2] != [ctx, "id"]
 

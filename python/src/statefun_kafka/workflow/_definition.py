@@ -126,7 +126,7 @@ class _StepInfo(MessageInfo):
 
 
 class Definition(Bound):
-    """What @app.workflow has declared. WorkflowFunction adds the answering of calls."""
+    """What @app.workflow has declared. BoundWorkflow adds the answering of calls."""
 
     def __init__(self, app: App, name: str, code: Code, inputs: Inputs, scope: Mapping[str, Any], options: Options) -> None:
         if type(options.version) is not int or not 1 <= options.version < 1 << 63:

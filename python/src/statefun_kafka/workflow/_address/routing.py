@@ -27,7 +27,7 @@ from .states import Undeclared
 _WAKE = "statefun.workflow/Wake"
 
 
-class WorkflowFunction(Definition):
+class BoundWorkflow(Definition):
     """A workflow as the worker sees it: a function with states."""
 
     takes_batches = True

@@ -8,13 +8,14 @@ from contextlib import contextmanager
 from datetime import datetime, timedelta
 from functools import partial
 from types import UnionType
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Never, ParamSpec, TypeAlias, TypeVar, overload
 from uuid import UUID
 
 from msgspec.structs import replace
 
 from ..._app.app import Function, Target
 from ..._app.context import Context
+from ..._app.functions import Accepted
 from ..._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
 from ..._app.service import Service
 from ..._app.steps import StepFunction
@@ -23,7 +24,7 @@ from .._definition import Code, Definition, SameSteps
 from .._format.journal import AGAIN, digest
 from .._format.names import StepName
 from .._format.values import kinds_of, name_of, pack
-from .._messages import Cancel, Timeout
+from .._messages import Cancel, Status, Timeout
 from .cancellation import Expired
 from .gather import gather
 from .records import Deadline, StepRecord
@@ -36,7 +37,10 @@ M = TypeVar("M")
 if TYPE_CHECKING:
     import typing_extensions
 
-    R = typing_extensions.TypeVar("R", default=None)  # the result of the workflow, which mypy does not infer if it is None
+    # The result of the workflow. mypy infers a lone variable from arguments only, but one in a
+    # union also from the place of the call. Without the alias, it would drop Never too early.
+    R = typing_extensions.TypeVar("R", default=None)
+    Restarted: TypeAlias = R | Never  # noqa: RUF020
 
 # A call names so many characters of the addresses that wait for it. A circle of more than fifty workflows is not found.
 _CHAIN = 50 * 17
@@ -89,7 +93,17 @@ class Workflow:
         self._run.show(value)
 
     @overload
-    def call(self, to: Target[M] | str, id: str, message: M, reply: type[T], *, again: bool = False, cancel: bool = False) -> Step[T]: ...
+    def call(  # type: ignore[overload-overlap]
+        self, to: Callable[[M], Accepted[T]] | str, id: str, message: M, reply: type[T], *, again: bool = False, cancel: bool = False
+    ) -> Step[T]: ...
+    @overload
+    def call(
+        self, to: Callable[[M], Accepted[int]], id: str, message: M, reply: type[float], *, again: bool = False, cancel: bool = False
+    ) -> Step[float]: ...
+    @overload
+    def call(
+        self, to: Target[Status], id: str, message: Status, reply: type[Status], *, again: bool = False, cancel: bool = False
+    ) -> Step[Status]: ...
     @overload
     def call(self, to: Target[M] | str, id: str, message: M, reply: None, *, again: bool = False, cancel: bool = False) -> Step[None]: ...
     @overload
@@ -232,7 +246,7 @@ class Workflow:
         await self._run.cancellation.wait(tuple(map(record_of, steps)))
         return min((each for each in steps if record_of(each).done), key=lambda each: record_of(each).done)
 
-    def restart(self, message: Any) -> R:  # type: ignore[type-var]
+    def restart(self, message: Any) -> Restarted[R]:
         """``return wf.restart(message)`` begins anew with an empty journal. Signals, and those who wait for the result, stay."""
         run = self._run
         run.cancellation.interrupt(run.scheduler.exception())  # as a step does, so that the code can compensate
