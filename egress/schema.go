@@ -38,7 +38,7 @@ func WriteSchemas(ctx context.Context, r *kgo.Record, e *module.Egress, w Schema
 			return &SchemaError{"key", err}
 		}
 	}
-	if e.Format.Value == module.ValueRegistry {
+	if e.Format.Value == module.ValueRegistry && value != nil { // A tombstone needs no schema.
 		if value, err = w.Value(ctx, e.ValueSubject.Of(r.Topic), e.ValueMessage, value); err != nil {
 			return &SchemaError{"value", err}
 		}

@@ -19,6 +19,7 @@ const (
 	kindRegistry    = ownKinds + "registry"
 	kindSchedule    = ownKinds + "schedule"
 	kindLogin       = ownKinds + "login"
+	kindRequires    = ownKinds + "requires"
 
 	// ownKinds begins the kinds that StateFun does not have.
 	ownKinds = "statefun-kafka.v1/"
@@ -36,6 +37,7 @@ var kinds = map[string]func(*reader, *object){
 	kindRegistry:    (*reader).schemaRegistry,
 	kindSchedule:    (*reader).schedule,
 	kindLogin:       (*reader).login,
+	kindRequires:    (*reader).requires,
 }
 
 // A component is a document of a known kind whose spec, or override, is a map.

@@ -38,6 +38,8 @@ func identityOf(kind string) identity {
 		return identity{key: "listen", changeable: true}
 	case kindLogin:
 		return identity{key: "for", changeable: true}
+	case kindRequires:
+		return identity{key: "features", changeable: true}
 	case kindApplication:
 		return identity{key: "id", changeable: true}
 	case kindRegistry:

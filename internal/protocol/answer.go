@@ -83,13 +83,16 @@ type Message struct {
 }
 
 // A DelayedMessage is sent after Delay, unless it is a cancellation: then Token names the delayed
-// message to cancel and nothing else is set. A Token is not empty on a cancellation.
+// message to cancel and nothing else is set. A Token is not empty on a cancellation, unless Forget is set.
 type DelayedMessage struct {
 	Delay    time.Duration
 	Target   Address
 	Argument []byte
 	Cancel   bool
 	Token    string
+	// Forget marks the cancellation of all delayed messages that the address has sent to itself so
+	// far. All states of the address are deleted too, before the mutations of the answer.
+	Forget bool
 }
 
 // An EgressMessage leaves the application. Argument is the encoded TypedValue, a view of the answer's body.

@@ -101,6 +101,9 @@ func (m *Message) append(dst []byte) []byte {
 }
 
 func (m *DelayedMessage) size() int {
+	if m.Forget {
+		return sizeNumber(10, 1) + sizeNumber(forgetField, 1)
+	}
 	if m.Cancel {
 		return sizeNumber(10, 1) + sizeText(11, m.Token)
 	}
@@ -109,6 +112,9 @@ func (m *DelayedMessage) size() int {
 
 func (m *DelayedMessage) append(dst []byte) []byte {
 	dst = appendHead(dst, 3, m.size())
+	if m.Forget {
+		return appendNumber(appendNumber(dst, 10, 1), forgetField, 1)
+	}
 	if m.Cancel {
 		return appendText(appendNumber(dst, 10, 1), 11, m.Token)
 	}

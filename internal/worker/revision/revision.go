@@ -55,6 +55,7 @@ func Compare(before, after *module.Module, partitions int32) []Change {
 	c.registries()
 	c.schedules()
 	c.logins()
+	c.keys(requires)
 	for i := range c.changes {
 		one := &c.changes[i]
 		one.Part, one.Before, one.After = after.Hide(before.Hide(one.Part)), before.Hide(one.Before), after.Hide(one.After)
@@ -120,6 +121,7 @@ const (
 	registry    = "schema registry "
 	schedule    = "schedule "
 	login       = "log-in for "
+	requires    = "requires"
 )
 
 // partsOf takes a module apart. Settings has the parts in this order. A topic of an ingress is a part of its own, and so is a function of
@@ -166,6 +168,9 @@ func partsOf(m *module.Module) parts {
 	for i := range m.Logins {
 		name := loginName(&m.Logins[i])
 		names, p.logins[name] = append(names, name), &m.Logins[i]
+	}
+	if len(m.Requires) > 0 {
+		names = append(names, requires)
 	}
 	for i, document := range m.Settings() {
 		spec := map[string]any{}

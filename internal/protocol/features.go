@@ -1,0 +1,52 @@
+package protocol
+
+import (
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A feature is an effect that StateFun's protocol lacks. A module can require a feature, and a
+// worker offers its features with each request. Each effect is also encoded so that a worker
+// without the feature refuses the answer, because some functions never see the request's headers.
+const (
+	// FeatureForget is DelayedMessage.Forget.
+	FeatureForget = "forget"
+	// FeatureTombstones is a message of the type TombstoneType to a Kafka egress.
+	FeatureTombstones = "tombstones"
+
+	// Features lists all features, as the value of FeaturesHeader.
+	Features = FeatureForget + "," + FeatureTombstones
+	// FeaturesHeader is the HTTP header of the offer. The offer is no field of the request, because
+	// released Python SDKs refuse a field that they do not know.
+	FeaturesHeader = "Statefun-Features"
+)
+
+// forgetField is the field of a DelayedInvocation that turns a cancellation without a token into
+// DelayedMessage.Forget.
+const forgetField protowire.Number = 100
+
+// TombstoneType is the type name of a TypedValue that holds a KafkaProducerRecord without a value.
+const TombstoneType = "statefun.kafka/Tombstone"
+
+// IsKafkaOutput reports whether a value of the type is a record or a tombstone.
+func IsKafkaOutput(typename string) bool {
+	return IsKafkaProducerRecord(typename) || typename == TombstoneType
+}
+
+// TombstoneArgument returns the TypedValue of a tombstone.
+func TombstoneArgument(r *KafkaProducerRecord) []byte {
+	return r.append(slices.Grow(AppendTypedValue(nil, TombstoneType, nil), sizeMessage(3, r.size())))
+}
+
+// CheckTombstone says why a record cannot be a tombstone.
+func CheckTombstone(r *KafkaProducerRecord) error {
+	switch {
+	case r.Key == "":
+		return errors.New("a tombstone needs the key that it deletes")
+	case len(r.Value) > 0:
+		return errors.New("a tombstone cannot have a value")
+	}
+	return nil
+}
