@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -27,14 +28,16 @@ type oldRecord struct {
 const backlogCopies = 100
 
 // writeBacklog writes many large records, so that a worker cannot read all of them before the first timers are due.
-func (r *reader) writeBacklog(records []oldRecord) {
+func (r *reader) writeBacklog(records []oldRecord, output string) {
 	r.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(r.ports.Replace("127.0.0.1:9092")))
 	r.must(err)
 	defer client.Close()
+	r.keepOldRecords(client, output)
 	padding := []kgo.RecordHeader{{Key: "padding", Value: make([]byte, 96<<10)}}
 	_, _ = rand.Read(padding[0].Value) // it never fails
 	for _, each := range records {
+		r.keepOldRecords(client, each.topic)
 		var copies []*kgo.Record
 		for i := range backlogCopies {
 			copies = append(copies, &kgo.Record{Topic: each.topic, Key: fmt.Appendf(nil, "%d-%s", i, each.key), Value: []byte(each.value), Headers: padding,
@@ -42,6 +45,14 @@ func (r *reader) writeBacklog(records []oldRecord) {
 		}
 		r.must(client.ProduceSync(r.t.Context(), copies...).FirstErr())
 	}
+}
+
+// keepOldRecords turns a topic's retention off, which would delete the records of 2020 once a minute.
+func (r *reader) keepOldRecords(client *kgo.Client, topic string) {
+	r.t.Helper()
+	changed, err := kadm.NewClient(client).AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("-1")}}, topic)
+	r.must(err)
+	r.must(changed[0].Err)
 }
 
 // timedPrograms has workflows whose signals race with timers, and a timer whose date has microseconds.
@@ -115,7 +126,7 @@ func TestResultsThatDependOnTimeAreRightInABacklog(t *testing.T) {
 			r.enter("statefun-kafka serve " + c.file + " --port=8000")
 			r.enter("statefun-kafka module " + c.file + " --url http://127.0.0.1:8000/ --brokers kafka:9092 > module.yaml")
 			r.enter("bin/statefun-kafka topics --module module.yaml --create --create-ingress --topic " + c.output)
-			r.writeBacklog(c.records)
+			r.writeBacklog(c.records, c.output)
 			r.enter("bin/statefun-kafka run --module module.yaml --state-dir /var/lib/statefun --worker-id worker-0")
 			r.enter(fmt.Sprintf("bin/statefun-kafka tail --module module.yaml --topic %s --from-start --max %d", c.output, backlogCopies*len(c.want)))
 			got := map[string]int{}
