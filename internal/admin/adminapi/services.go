@@ -42,6 +42,7 @@ func stoppedService(views []WorkerHTTPEgress, late bool, now time.Time) (list []
 		switch {
 		case e.Paused: // nobody tries whether it is still down
 			paused = paused || e.OpenRequests > 0
+		case e.OpenRequests == 0: // only a request can show this worker that the service is back
 		case e.Down != nil && (late || now.Sub(e.Down.Since) >= briefly) && (down == nil || e.Down.Since.Before(down.Since)):
 			down = e.Down
 		}

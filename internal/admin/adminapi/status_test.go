@@ -112,6 +112,22 @@ func TestTheStatusNamesAServiceThatTakesNoRequests(t *testing.T) {
 	})
 }
 
+// The requests of worker a have moved away during an outage, so it never learns that the service is back.
+func TestAWorkerWithoutRequestsDoesNotCallAServiceDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app := controltest.New(2)
+		idle, busy := app.Join("a", 0), app.Join("b", 1)
+		idle.Services = []control.HTTPEgress{{Egress: "shop/bank", Down: &control.ServiceDown{Since: time.Now().Add(-time.Hour)}}}
+		busy.Services = []control.HTTPEgress{{Egress: "shop/bank", OpenRequests: 2}}
+		serve(t, idle, adminapi.Config{}, access.Config{})
+		var found adminapi.Status
+		ask(t, http.MethodGet, serve(t, busy, adminapi.Config{}, access.Config{})+"/status", "").into(t, &found)
+		if !found.Healthy {
+			t.Errorf("%+v", found.Troubles)
+		}
+	})
+}
+
 // Nobody tries a paused service, so it is not called down, whatever it was before.
 func TestTheStatusNamesAPausedServiceForWhichRequestsWait(t *testing.T) {
 	synctest.Test(t, testTheStatusNamesAPausedServiceForWhichRequestsWait)
