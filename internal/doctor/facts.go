@@ -51,6 +51,8 @@ type Facts struct {
 
 	// Ingresses and Egresses are topics of this cluster.
 	Ingresses, Egresses []string
+	// ByTime is set if the application has backlogOrder: time.
+	ByTime bool
 	// Bare is set when there is no module; IngressesError is why the ingress topics could not be found out.
 	Bare           bool
 	IngressesError string

@@ -101,7 +101,7 @@ func begin(clients kafka.Settings, s Settings) *Facts {
 	f.SessionTimeout = cmp.Or(f.SessionTimeout, clients.SessionTimeout(), defaultSessionTimeout)
 	f.TransactionTimeout = cmp.Or(f.TransactionTimeout, defaultTransactionTimeout)
 	f.MaxStop = cmp.Or(f.MaxStop, defaultMaxStop)
-	f.Ingresses = ingressesHere(s.Module)
+	f.Ingresses, f.ByTime = ingressesHere(s.Module), s.Module.Application.BacklogOrder == module.BacklogOrderTime
 	f.DeadLetter = cmp.Or(s.Module.Application.DeadLetter.Topic, id+"-dead-letter")
 	return f
 }

@@ -166,6 +166,9 @@ var judgements = []judgement{
 	{"ingress.retention", "size bounds the backlog", topic("orders", "retention.bytes", "1000"), Warning, "a large backlog is deleted"},
 	{"ingress.retention", "records are kept for ever", topic("orders", "retention.ms", "-1"), OK, ""},
 	{"ingress.compaction", "it may not be read", untoldTopic("orders"), Unknown, "orders"},
+	{"ingress.compaction", "by time, with a short lag", compactedByTime("60000"), Warning, "min.compaction.lag.ms=60000"},
+	{"ingress.compaction", "by time, with a long lag", compactedByTime("604800000"), OK, "no record is compacted"},
+	{"ingress.compaction", "by time, with an unknown lag", compactedByTime(""), Unknown, "min.compaction.lag.ms"},
 	{"ingress.compaction", "it is on", topic("orders", "cleanup.policy", "compact,delete"), Warning, "can delete an unread record"},
 	{"egress.topics", "one may not be described", func(f *Facts) { f.Topics["invoices"] = &Topic{Name: "invoices", Error: "denied"} }, Unknown, "denied"},
 	{"egress.topics", "one does not exist", without("invoices"), Warning, "onFailure"},
@@ -332,3 +335,11 @@ func elsewhere(e OtherCluster) func(*Facts) {
 
 // at gives a broker another address.
 func at(address string) func(*Facts) { return func(f *Facts) { f.Brokers[1].Address = address } }
+
+func compactedByTime(lag string) func(*Facts) {
+	return func(f *Facts) {
+		f.ByTime = true
+		topic("orders", "cleanup.policy", "compact")(f)
+		topic("orders", "min.compaction.lag.ms", lag)(f)
+	}
+}

@@ -198,7 +198,25 @@ func ingressRetention(f *Facts) []verdict {
 	})
 }
 
+// compactionLag is for backlogOrder: time, where a backlog also needs the rows that later ones have replaced.
+func compactionLag(f *Facts) []verdict {
+	const key = "min.compaction.lag.ms"
+	return f.ingressesRead("no record is compacted while the application may be stopped, "+f.MaxStop.String(), func(t *Topic) (verdict, bool) {
+		compacted := strings.Contains(t.Settings["cleanup.policy"], "compact")
+		ms, err := strconv.ParseInt(t.Settings[key], 10, 64)
+		if err != nil {
+			return unknown("", "not known: the broker does not report %s", key), compacted
+		}
+		return warning(f.alter(t.Name, key, strconv.FormatInt(f.MaxStop.Milliseconds(), 10)),
+			"%s=%d, but the application may be stopped for %s: Kafka can delete a record that backlogOrder: time needs",
+			key, ms, f.MaxStop), compacted && milliseconds(ms) < f.MaxStop
+	})
+}
+
 func ingressCompaction(f *Facts) []verdict {
+	if f.ByTime {
+		return compactionLag(f)
+	}
 	return f.ingressesRead("no ingress topic is compacted", func(t *Topic) (verdict, bool) {
 		policy := t.Settings["cleanup.policy"]
 		return warning(f.alter(t.Name, "cleanup.policy", "delete")+", unless the functions only need the last record of each key",
