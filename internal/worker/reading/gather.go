@@ -12,6 +12,9 @@ import (
 const (
 	// gatherFor is how long the next records of a backlog are expected: about the time of a fetch.
 	gatherFor = 50 * time.Millisecond
+	// gatherSortedFor is that time with backlogOrder: time, where batches are small and readers pause
+	// for a few commits. It is not for functions whose calls the readers may be waiting for.
+	gatherSortedFor = 250 * time.Millisecond
 	// gatherEach is how many messages the ready addresses should have on average. Those whose turn comes have about twice as many.
 	gatherEach = 12
 	// gatherShare is the part of the read budget from which on nothing gathers.
@@ -24,7 +27,10 @@ func (rs *Readers) noteBacklog(a *readAhead, b *Batch) {
 	switch {
 	case rs.nearlyWaits(b.Feed.Source):
 		a.gatherUntil = time.Time{}
-	case a.repeats() && len(b.Records) >= RecordsPerPoll/2 && b.Readable-b.End >= RecordsPerPoll:
+	case !a.repeats() || b.Readable-b.End < RecordsPerPoll:
+	case a.sorted:
+		a.gatherUntil = time.Now().Add(gatherSortedFor)
+	case len(b.Records) >= RecordsPerPoll/2:
 		a.gatherUntil = time.Now().Add(gatherFor)
 	}
 }
@@ -33,7 +39,7 @@ func (rs *Readers) noteBacklog(a *readAhead, b *Batch) {
 func (rs *Readers) Gathering(now time.Time) iter.Seq2[protocol.TypeName, time.Time] {
 	return func(yield func(protocol.TypeName, time.Time) bool) {
 		for _, a := range rs.aheads {
-			if !now.Before(a.gatherUntil) || rs.Budget.UsedTo(gatherShare) {
+			if !now.Before(a.gatherUntil) || rs.Budget.UsedTo(gatherShare) || rs.windowTight {
 				continue
 			}
 			for _, fn := range a.targets {

@@ -290,7 +290,7 @@ func (r *reader) setBack(topic string, partition int32) {
 func (r *reader) share() int64 {
 	share := max(r.readers.Budget.Limit()/pollShare, 1)
 	if ahead := r.readers.mostAhead.Load(); ahead > 0 && r.kind != ofMailbox {
-		return min(share, ahead/2)
+		return min(share, max(ahead/batchesAtPause, 1))
 	}
 	return share
 }
@@ -303,7 +303,11 @@ func (r *reader) atOnce() int {
 	case r.recordSize == 0:
 		return firstRecords
 	}
-	return int(min(max(r.share()/r.recordSize, 1), RecordsPerPoll))
+	size := r.recordSize
+	if r.readers.mostAhead.Load() > 0 {
+		size = max(size, r.readers.leastWeight())
+	}
+	return int(min(max(r.share()/size, 1), RecordsPerPoll))
 }
 
 // learnSize notes what the records of a poll weighed. Large ones are remembered for a while: the next poll may bring them again.

@@ -121,7 +121,8 @@ type Readers struct {
 	batches chan *Batch
 	advised sync.Map // of advice
 
-	mostAhead atomic.Int64 // see shareAhead; 0 without backlogOrder: time
+	mostAhead   atomic.Int64 // see shareAhead; 0 without backlogOrder: time
+	windowTight bool         // see checkWindows
 
 	shares *Shares
 	aheads map[string]*readAhead // by the targets of their sources
@@ -149,7 +150,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 	}
 	rs.now, rs.tables = nil, Tables(rs.Module)
 	if rs.byTime() && rs.mostAhead.Load() == 0 { // a guess until Realign
-		rs.shareAhead(aheadShare * int(rs.Partitions))
+		rs.shareAhead(4 * int(rs.Partitions))
 	}
 	clear(rs.aheads) // records that are read again would pass for ids that repeat
 	mailboxes, ingresses := map[module.TopicPartition]*Feed{}, map[*Cluster]map[module.TopicPartition]*Feed{}
