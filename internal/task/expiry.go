@@ -58,6 +58,17 @@ func (k *known) expire(now time.Time) error {
 	return nil
 }
 
+// hasOvertaken reports whether a message from before the expiry of a state may still come, as behind
+// a web request in a backlog. That message needs the state, so the call leaves it to the sweep.
+// The states of a workflow belong together, and end together.
+func (c *Call) hasOvertaken(k *known) bool {
+	e, err := state.ParseExpiry(k.expiryRow)
+	if err != nil || c.Task.gate == nil || c.HasStateOf(workflow.JournalType) {
+		return false
+	}
+	return e.At.UnixMilli() > c.Task.settled[c.Queue.lane] || c.Queue.Waiting() > 0
+}
+
 // endAtExpiry ends a batch before the first message at whose time a state has expired. The loop
 // reads the store for that only if the messages differ in their times.
 func (c *Call) endAtExpiry(k *known) {
