@@ -62,6 +62,7 @@ type Sender struct {
 	switches  uint64 // that have begun
 	stopping  bool
 	sorted    func(protocol.Envelope) bool // see Sort; nil: no message is
+	sortable  func(protocol.Envelope) bool
 
 	// The records of a backlog come in runs with one time, which share their headers.
 	lastTime    int64
@@ -110,7 +111,12 @@ func NewSender(n SenderConfig) *Sender {
 
 // Sort lets the messages that their receivers sort by time always go through the topic, also within a
 // partition: they wait there as unfinished records. So do delayed messages for another partition.
-func (s *Sender) Sort(sorted func(protocol.Envelope) bool) { s.sorted = sorted }
+//
+// An earlier module may have sorted the sortable messages. So within a partition too, these go straight
+// into the task only when the topic is read. Reset must be called when the result of sorted changes.
+func (s *Sender) Sort(sorted, sortable func(protocol.Envelope) bool) {
+	s.sorted, s.sortable = sorted, sortable
+}
 
 // Open says that a partition runs from now on.
 func (s *Sender) Open(partition int32, t *task.Task, mailbox *task.Source) {
@@ -129,7 +135,7 @@ func (s *Sender) Close(partition int32) {
 func (s *Sender) Drop(partition int32) { delete(s.receivers, partition) }
 
 // Send lets a message of one partition travel, and reports whether it goes through the topic. Within one partition it
-// goes straight into the task, unless it is sorted.
+// goes straight into the task, except as Sort says.
 func (s *Sender) Send(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
 	return s.send(sent{from: from, Envelope: e}, now)
 }
@@ -147,7 +153,7 @@ func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
 		r, e.timed = nil, e.Time != 0
 	}
 	switch {
-	case r != nil && (to == e.from || r.way == direct):
+	case r != nil && (r.way == direct || to == e.from && (s.sortable == nil || e.delayed || !s.sortable(e.Envelope))):
 		r.task.Deliver(e.Envelope, now.UnixMilli())
 	case r != nil && r.way == switching:
 		r.held = append(r.held, e)

@@ -22,6 +22,11 @@ func (empty) Scan([]byte, []byte, int, func(key, value []byte) error) error { re
 
 // The first message is written to the topic. The second may go straight into the task, but not before the first is read.
 func TestAMessageWaitsForThoseInTheTopic(t *testing.T) {
+	t.Run("from another partition", func(t *testing.T) { testAMessageWaitsForThoseInTheTopic(t, 1) })
+	t.Run("that an earlier module has sorted", func(t *testing.T) { testAMessageWaitsForThoseInTheTopic(t, 0) })
+}
+
+func testAMessageWaitsForThoseInTheTopic(t *testing.T, sender int32) {
 	written := 0
 	at := func(f func()) { f() }
 	s := NewSender(SenderConfig{
@@ -32,7 +37,9 @@ func TestAMessageWaitsForThoseInTheTopic(t *testing.T) {
 	receiver := task.New(task.Config{Store: empty{}, Registry: task.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
 	source := task.NewSource("mailbox", 0, [16]byte{}, state.Progress{})
 	s.Open(0, receiver, source)
-	const sender = 1 // any other partition than the receiver
+	if sender == 0 {
+		s.Sort(func(protocol.Envelope) bool { return false }, func(protocol.Envelope) bool { return true })
+	}
 	send := func(id string) (byTopic bool) {
 		return s.Send(sender, protocol.Envelope{Target: protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "f"}, ID: id}}, time.Now())
 	}

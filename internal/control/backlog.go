@@ -13,6 +13,7 @@ type Waiting struct {
 	Egresses []EgressBacklog // only those for which something waits
 	Clients  int             // web clients that are connected to this worker and wait for their answers
 	Tables   []string        // the topics with first: true for which other topics wait
+	DueTimer *time.Time      // the date of the oldest delayed message that is due and has not fired
 }
 
 // TablesText says for which tables other topics wait.

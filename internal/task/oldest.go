@@ -1,7 +1,9 @@
 package task
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -9,35 +11,48 @@ import (
 // oldest looks for the message of each function that waits for the longest time. There may be a million addresses, and the order in
 // which they got their messages is kept nowhere: so it goes over them bit by bit, again and again.
 type oldest struct {
-	next  func() ([]*Queue, bool)
-	stop  func()
-	found map[*function]int64 // in this round
+	next   func() ([]*Queue, bool)
+	stop   func()
+	looked int // addresses in this round
+	rests  int // calls that do nothing before the next round
 }
 
 // atOnce is how many addresses the iteration gives at a time: to change to it and back costs more than to look at one.
 const atOnce = 64
 
+// A round over restFrom addresses or more is followed by restFor calls that do nothing. Rounds without
+// a rest would take about 1 % of a processor for as long as a backlog lasts.
+const (
+	restFrom = 256
+	restFor  = 8
+)
+
 // LookForOldest looks at the next addresses, about so many. What Oldest says is level with the end of the last round.
 func (t *Task) LookForOldest(addresses int) {
 	o := &t.oldest
+	if o.rests > 0 && t.addresses >= restFrom {
+		o.rests--
+		return
+	}
 	if o.next == nil {
 		o.next, o.stop = iter.Pull(t.portions(min(addresses, atOnce)))
-		o.found = map[*function]int64{}
 	}
 	for looked := 0; looked < addresses; {
 		portion, is := o.next()
 		if !is {
 			for _, f := range t.functions {
-				f.oldest = o.found[f]
+				f.oldest, f.found = f.found, 0
 			}
+			long := o.looked >= restFrom
 			t.endLook()
+			if long {
+				o.rests = restFor
+			}
 			return
 		}
-		looked += len(portion)
+		looked, o.looked = looked+len(portion), o.looked+len(portion)
 		for _, q := range portion {
-			if since := q.since(); since > 0 && (o.found[q.function] == 0 || since < o.found[q.function]) {
-				o.found[q.function] = since
-			}
+			q.found = earlierKnown(q.found, q.since())
 		}
 	}
 }
@@ -82,9 +97,60 @@ func (q *Queue) since() int64 {
 }
 
 // Oldest is from when on the message of a function waits that waits for the longest time, in milliseconds; 0: none waits.
-func (t *Task) Oldest(fn protocol.TypeName) int64 {
-	if f := t.functions[fn]; f != nil && len(f.queues) > 0 {
-		return f.oldest
+func (t *Task) Oldest(fn protocol.TypeName) (since int64) {
+	f := t.functions[fn]
+	if f != nil && len(f.queues) > 0 {
+		since = f.oldest
 	}
-	return 0
+	if f != nil && f.buffered > 0 {
+		streams := t.order.lanes[f.lane].streams
+		first := streams[slices.IndexFunc(streams, func(s *stream) bool { return s.function == f })]
+		since = earlierKnown(since, first.messages[0].since())
+	}
+	return since
+}
+
+// earlierKnown returns the earlier of two times, of which each is 0 if it is unknown.
+func earlierKnown(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// OldestDue returns the date of the oldest delayed message that is due and has not fired, or 0.
+func (t *Task) OldestDue(nowMillis int64) (millis int64, err error) {
+	rows, end := delays{unread: t.firstUnfired()}, delayRef{fireAt: nowMillis + 1}
+	for millis == 0 && err == nil && rows.unread.before(end) {
+		err = t.loadDelays(&rows, end, func(ref delayRef, _ []byte) (bool, error) {
+			if row, changed := t.overlay.get(ref.key()); !changed || row != nil {
+				millis = earlierKnown(millis, max(ref.fireAt, UnknownTime))
+			}
+			return false, nil
+		})
+	}
+	return millis, err
+}
+
+// firstUnfired returns a place before which all delayed messages have fired. A scan from the very
+// beginning would go over the deleted rows of those.
+func (t *Task) firstUnfired() delayRef {
+	first := t.delays.first()
+	for _, l := range t.held {
+		first = firstOf(first, l.first)
+		if l.pass != nil {
+			first = firstOf(first, l.pass.first())
+		}
+	}
+	for ref := range t.parked.all {
+		first = firstOf(first, ref)
+	}
+	if t.order != nil {
+		for ref := range t.order.parkedAt {
+			first = firstOf(first, ref)
+		}
+	}
+	return first
+}
+
+func (ts *delays) first() delayRef {
+	if len(ts.near) > 0 {
+		return firstOf(ts.near[0], ts.unread)
+	}
+	return ts.unread
 }

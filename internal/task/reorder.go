@@ -1,8 +1,10 @@
 package task
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -27,6 +29,8 @@ const (
 type order struct {
 	lanes    []orderedLane
 	streams  map[streamKey]*stream
+	last     *stream   // got the last message, and is likely to get the next one
+	mixed    []*stream // see sortMixed
 	messages int
 	bytes    int64
 
@@ -45,12 +49,14 @@ type orderedLane struct {
 type streamKey struct {
 	to        protocol.TypeName
 	from      string // a topic, or an address
-	partition int32
+	partition int32  // -1 for an address
 }
 
 type stream struct {
 	streamKey
+	function *function
 	messages []buffered
+	offset   int64 // of the last record in its ingress topic
 }
 
 type buffered struct {
@@ -59,6 +65,14 @@ type buffered struct {
 }
 
 func (b *buffered) cost() int64 { return b.message.cost() + int64(len(b.id)) }
+
+// offset returns the offset of a record in its ingress topic, or 0 for the message of a function.
+func (b *buffered) offset() int64 {
+	if place := b.place(); place != nil {
+		return place.Offset
+	}
+	return 0
+}
 
 // streamHeap has the stream with the earliest first message on top. No stream in it is empty.
 type streamHeap []*stream
@@ -115,22 +129,72 @@ func (t *Task) Buffer(s *Source, offset int64, e *protocol.Envelope, sender stri
 		return
 	}
 	s.arrived(number, nowMillis)
-	b := buffered{message{invocation: e.Invocation, source: s, number: number, time: min(e.Time, nowMillis)}, e.Target.ID}
+	b := buffered{message{invocation: e.Invocation, source: s, number: number, arrived: nowMillis, time: min(e.Time, nowMillis)}, e.Target.ID}
 	o, key := t.order, streamKey{e.Target.Type, s.Topic, s.Partition}
 	if !s.Ingress {
-		key.from, key.partition = sender, -1
+		key.from, key.partition, offset = sender, -1, 0
 		b.invocation, b.origin = CutOrigin(b.invocation)
 		if b.origin != nil {
-			key.from, key.partition = b.origin.Topic, b.origin.Partition
+			key.from, key.partition, offset = b.origin.Topic, b.origin.Partition, b.origin.Offset
 		}
 	}
 	s.buffered, o.messages, o.bytes = s.buffered+1, o.messages+1, o.bytes+b.cost()
-	if st := o.streams[key]; st != nil {
-		st.messages = append(st.messages, b)
-		return
+	if o.last == nil || o.last.streamKey != key {
+		o.last = o.streams[key]
 	}
-	o.streams[key] = &stream{key, []buffered{b}}
-	heap.Push(&o.lanes[t.laneOf(key.to)].streams, o.streams[key])
+	if o.last == nil {
+		o.last = &stream{streamKey: key, function: t.functionOf(key.to)}
+		o.streams[key] = o.last
+	}
+	o.append(o.last, &b, offset)
+}
+
+func (o *order) append(s *stream, b *buffered, offset int64) {
+	if offset < s.offset && !slices.Contains(o.mixed, s) {
+		o.mixed = append(o.mixed, s)
+	}
+	if n := len(s.messages); n == cap(s.messages) { // append adds only a quarter, so a long stream would be copied again and again
+		s.messages = append(make([]buffered, 0, 2*n+1), s.messages...)
+	}
+	s.messages, s.offset = append(s.messages, *b), offset
+	s.function.buffered++
+	if len(s.messages) == 1 {
+		heap.Push(&o.lanes[s.function.lane].streams, s)
+	}
+}
+
+// sortMixed restores the order of a partition whose records have come on two ways. The targets of a
+// topic decide whether its records go through the mailbox, and a new module may have other targets.
+func (o *order) sortMixed() {
+	for _, s := range o.mixed {
+		slices.SortStableFunc(s.messages, func(a, b buffered) int { return cmp.Compare(a.offset(), b.offset()) })
+		s.offset = s.messages[len(s.messages)-1].offset()
+		for i := len(s.messages) - 1; i > 0; i-- {
+			s.messages[i-1].time = min(s.messages[i-1].time, s.messages[i].time)
+		}
+		heap.Init(&o.lanes[s.function.lane].streams)
+	}
+	o.mixed = nil
+}
+
+// ReleaseUnsorted lets the messages go whose way a new module does not sort. Later messages of their
+// senders will not enter the buffer, and must not overtake them.
+func (t *Task) ReleaseUnsorted(sorted func(protocol.Envelope) bool, nowMillis int64) {
+	for i := range t.order.lanes {
+		l, unsorted := &t.order.lanes[i], orderedLane{}
+		l.streams = slices.DeleteFunc(l.streams, func(s *stream) bool {
+			b := &s.messages[0]
+			if s.partition >= 0 || sorted(protocol.Envelope{Target: protocol.Address{Type: s.to, ID: b.id}, Invocation: b.invocation, Time: b.time}) {
+				return false
+			}
+			heap.Push(&unsorted.streams, s)
+			return true
+		})
+		heap.Init(&l.streams)
+		for len(unsorted.streams) > 0 {
+			t.releaseNext(&unsorted, nowMillis)
+		}
+	}
 }
 
 // Buffered returns the number of messages in the reorder buffer, and the heap that they take.
@@ -151,6 +215,7 @@ func (t *Task) Released(lane int) int64 { return t.order.lanes[lane].released }
 func (t *Task) releaseUpTo(lane int, millis, nowMillis int64) {
 	l := &t.order.lanes[lane]
 	l.released = max(l.released, millis)
+	t.order.sortMixed()
 	for l.streams.next() <= l.released {
 		t.releaseNext(l, nowMillis)
 	}
@@ -158,6 +223,7 @@ func (t *Task) releaseUpTo(lane int, millis, nowMillis int64) {
 
 // Overflow lets the earliest message of a buffer that is too full go before its time.
 func (t *Task) Overflow(nowMillis int64) {
+	t.order.sortMixed()
 	earliest := &t.order.lanes[0]
 	for i := range t.order.lanes {
 		if l := &t.order.lanes[i]; l.streams.next() < earliest.streams.next() {
@@ -176,10 +242,12 @@ func (t *Task) releaseNext(l *orderedLane, nowMillis int64) {
 	case len(s.messages) == 0:
 		heap.Pop(&l.streams)
 		delete(o.streams, s.streamKey)
+		o.last = nil
 	case s.messages[0].time > b.time:
 		heap.Fix(&l.streams, 0)
 	}
 	b.source.buffered, o.messages, o.bytes = b.source.buffered-1, o.messages-1, o.bytes-b.cost()
+	s.function.buffered--
 	q := t.queue(protocol.Address{Type: s.to, ID: b.id})
 	b.arrived, b.time = nowMillis, t.bounded(q, b.time, nowMillis)
 	t.push(q, b.message)

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -91,5 +92,52 @@ func TestTheCallOfASlowFunctionEndsAtAParkedTimer(t *testing.T) {
 	q.Task.order = &order{timers: map[*Queue][]timer{q: {{time: 4500}}}}
 	if n := q.withinSpan(3); n != 2 {
 		t.Errorf("the call has %d messages", n)
+	}
+}
+
+func TestAMessageThatOvertakesABacklogLeavesItsStateToIt(t *testing.T) {
+	for _, settled := range []bool{false, true} {
+		d, to, now := newCountingDisk(), address("f/0"), time.Unix(100, 0)
+		if err := d.task.UseGate(&twoLanes{}, 2); err != nil {
+			t.Fatal(err)
+		}
+		d.declare()
+		d.task.ImportValue(to, "s", state.Value{Bytes: []byte("seen")}, time.Unix(50, 0))
+		if settled {
+			d.task.Settle(0, 60_000)
+		}
+		sees := func(millis int64) bool {
+			e := newMessage(to, nil, "x")
+			e.Time = millis
+			d.task.Deliver(e, now.UnixMilli())
+			c := must(d.task.Take(new(Call), d.task.find(to), 1, 1, now))
+			if err := errors.Join(c.complete(&c.states[0], d.Get, now), c.Apply(&Effects{}, now)); err != nil {
+				t.Fatal(err)
+			}
+			d.commit()
+			return c.states[0].present
+		}
+		if request, record := sees(0), sees(40_000); request || record == settled || (len(d.kind(state.KindValue)) == 0) != settled {
+			t.Errorf("settled: %t; the web request sees the state: %t; the earlier record sees it: %t", settled, request, record)
+		}
+	}
+}
+
+func TestTheOldestDueTimerIsNeitherCancelledNorFired(t *testing.T) {
+	d, gate := newCountingDisk(), &twoLanes{}
+	d.task.delays.unread = endOfDelays // as after a restore
+	for _, at := range []int64{10, 20, 30, 200} {
+		d.task.addDelayed(at, state.Timer{Sender: "a", Token: fmt.Sprint(at), Envelope: protocol.AppendEnvelope(nil, newMessage(address("f/a"), nil, "x"))})
+	}
+	d.commit()
+	if err := d.task.cancel("a", "10"); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]int64{{0, 20}, {25, 30}, {100, 0}} {
+		gate[0] = Open(step[0])
+		must(d.task.TakeDelayed(100, 10, gate))
+		if due := must(d.task.OldestDue(100)); due != step[1] {
+			t.Errorf("at the horizon %d the oldest is %d, want %d", step[0], due, step[1])
+		}
 	}
 }

@@ -19,6 +19,10 @@ type sourceTime struct {
 	listed, listedAt int64 // the next floor: an end offset, and when it was listed; 0: there is none
 	snapshotUntil    int64 // when the application began to read the table; 0: the topic is no table
 
+	// Crosses says that all records go through the mailbox. No reload ends that, because records
+	// may be on their way there that no watermark knows of yet.
+	Crosses bool
+
 	aligned    int64 // see Align
 	ahead      []batchAhead
 	aheadBytes int64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -143,12 +144,12 @@ func TestByTimeAFullBufferLetsItsEarliestMessagesGo(t *testing.T) {
 		s, id := newShop(t, byTime+"  limits: {readBudget: 1MiB}\n"), idIn(0, 2, 0)
 		s.block("pay", 0)
 		s.up()
-		for _, word := range []string{"a", "b", "c", "d"} {
+		for _, word := range []string{"a", "b", "c", "d", "e", "f", "g"} {
 			e := protocol.Envelope{Target: functionAt(id), Invocation: protocol.AppendInvocation(nil, nil, command(word+" "+strings.Repeat("x", 400_000)))}
 			s.put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, e)))
 		}
 		s.expect(id, "1:a", "2:b")
-		if n := s.metric("statefun_reorder_overflow_total"); n != 2 || s.metric("statefun_reorder_buffer_bytes") < 800_000 {
+		if n := s.metric("statefun_reorder_overflow_total"); n != 2 || s.metric("statefun_reorder_buffer_bytes") < 2_000_000 {
 			t.Errorf("%v messages count as overflow, or the others do not count", n)
 		}
 	})
@@ -237,5 +238,86 @@ func TestByTimeATimerWithoutADelayStarvesNoRecord(t *testing.T) {
 		s.put("in", 0, "A", "end")
 		s.up()
 		s.until("the second record is processed", ended.Load)
+	})
+}
+
+// The topic pay holds the watermark of f, so the first message waits in the buffer while the module changes.
+func TestByTimeANewModuleKeepsTheOrderOfEachSender(t *testing.T) {
+	const direct, both = "topic: other, valueType: test/command, targets: [test/f]", "topic: other, valueType: test/command, targets: [test/f, test/h]"
+	const undeclared = "topic: other, valueType: test/command, targets: [test/g]"
+	changes := map[string][2]string{
+		"a target goes": {both, direct}, "a target comes": {direct, both}, "a way goes": {undeclared + ", reaches: [test/f]", undeclared},
+	}
+	for name, change := range changes {
+		for _, how := range []string{"reload", "restart", "reload and restart"} {
+			virtual.Subtest(t, name+" with a "+how, func(t *testing.T) {
+				text, id := strings.Replace(shopModule(byTime), undeclared, change[0], 1), idIn(0, 2, 0)
+				l := newLab(t, setting{module: text, topics: []string{"pay", "other"}}, passOnToF)
+				file, unblock := newModuleFile(l, at(l.serve(), text)), l.block("pay", 0)
+				l.up()
+				l.put("other", 0, id, "a")
+				time.Sleep(2 * time.Second)
+				if how == "restart" {
+					l.kill()
+					file.write(strings.Replace(file.text, change[0], change[1], 1))
+				} else {
+					file.change(change[0], change[1])
+				}
+				l.put("other", 0, id, "b")
+				time.Sleep(2 * time.Second)
+				if how == "reload and restart" {
+					l.kill()
+				}
+				if how != "reload" {
+					l.up()
+				}
+				unblock()
+				l.expect(id, "1:a", "2:b")
+			})
+		}
+	}
+}
+
+// passOnToF lets g send its messages to f, which echoes them.
+func passOnToF(ctx context.Context, call *callOf, r *reply) error {
+	switch call.target.Type.Name {
+	case "f":
+		return echo(ctx, call, r)
+	case "g":
+		for _, a := range call.arguments {
+			r.send(functionAt(call.target.ID), string(a))
+		}
+	}
+	return nil
+}
+
+func TestByTimeAReloadCannotEndTheOrder(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{}, echo)
+		file := newModuleFile(l, replaced("  topics:\n", byTime+"  topics:\n")) // in the ingress, as generated modules have it
+		l.up()
+		file.write(strings.Replace(file.text, byTime, "", 1))
+		if done := file.reload(l); done.Applied || !strings.Contains(fmt.Sprint(done), "let the backlog drain") {
+			t.Errorf("%+v", done)
+		}
+	})
+}
+
+func TestByTimeOperatorsSeeWhatWaitsForTheWatermark(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newShop(t, byTime)
+		s.up()
+		due := s.order("A")
+		s.block("pay", 0)
+		time.Sleep(toPay + time.Second)
+		s.putFor("A", "x")
+		s.until("the buffered record is counted", func() bool {
+			functions, _ := s.worker.Control().Functions(t.Context())
+			return slices.ContainsFunc(functions, func(f control.Function) bool { return f.WaitingInputs == 1 && f.OldestInput != nil })
+		})
+		waiting, err := s.worker.Control().Backlog(t.Context())
+		if err != nil || waiting.DueTimer == nil || waiting.DueTimer.After(due) {
+			t.Errorf("the oldest due timer is %v, want %v: %v", waiting.DueTimer, due, err)
+		}
 	})
 }

@@ -21,6 +21,7 @@ type Backlog struct {
 	OldestInputSeconds float64           `json:"oldestInputSeconds" doc:"How long it has waited; 0 if none waits"`
 	Functions          []FunctionBacklog `json:"functions" nullable:"false"`
 	LoadingTables      []string          `json:"loadingTables,omitempty" doc:"The topics with first: true for which other topics wait"`
+	OldestDueTimer     *time.Time        `json:"oldestDueTimer,omitempty" doc:"The date of the oldest delayed message that is due and has not fired"`
 	Missing            []Missing         `json:"missing" nullable:"false"`
 
 	// These are not in Total, by which autoscalers go: more workers would not make them fewer.
@@ -99,6 +100,7 @@ func (s *Server) backlog(ctx context.Context, in *BacklogInput) (*body[Backlog],
 	for _, p := range parts {
 		answer.UnreadRecords += p.list.UnreadRecords
 		answer.WaitingClients += p.list.WaitingClients
+		answer.OldestDueTimer = earlier(answer.OldestDueTimer, p.list.OldestDueTimer)
 		answer.LoadingTables = append(answer.LoadingTables, p.list.LoadingTables...)
 		for _, e := range p.list.Egresses {
 			answer.addEgress(e)
@@ -134,7 +136,7 @@ func (s *Server) ownBacklog(ctx context.Context) (own Backlog, err error) {
 	if err != nil {
 		return own, err
 	}
-	own.Egresses, own.WaitingClients, own.LoadingTables = waiting.Egresses, waiting.Clients, waiting.Tables
+	own.Egresses, own.WaitingClients, own.LoadingTables, own.OldestDueTimer = waiting.Egresses, waiting.Clients, waiting.Tables, waiting.DueTimer
 	partitions, err := s.worker.Partitions(ctx)
 	for _, p := range partitions {
 		for _, source := range p.Sources {

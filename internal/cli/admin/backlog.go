@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -72,6 +73,9 @@ func backlogText(b *adminapi.Backlog) string {
 	}
 	if b.OldestInput != nil {
 		text += "; the oldest has waited for " + since(b.OldestInput)
+	}
+	if due := b.OldestDueTimer; due != nil && time.Since(*due) >= time.Second { // each timer is due for a moment
+		text += "; the oldest timer has been due for " + since(due)
 	}
 	if b.Loading() != "" {
 		text += "; " + b.Loading()

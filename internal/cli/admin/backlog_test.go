@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 )
@@ -17,5 +19,12 @@ func TestABacklogThatCannotBeSeenIsNotCalledEmpty(t *testing.T) {
 		if got := backlogText(backlog); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+func TestABacklogHasTheAgeOfTheOldestDueTimer(t *testing.T) {
+	t.Parallel()
+	if got := backlogText(&adminapi.Backlog{OldestDueTimer: new(time.Now().Add(-3 * time.Hour))}); !strings.Contains(got, "timer has been due for 3") {
+		t.Error(got)
 	}
 }

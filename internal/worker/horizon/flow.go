@@ -115,6 +115,17 @@ func (g *Gate) sortedSender(e *protocol.Envelope) (sender string, sorted bool) {
 	return caller.String(), !task.IsWebRequest(caller) && slices.Contains(g.flows[g.Lane(e.Target.Type)].senders, g.Lane(caller.Type))
 }
 
+func (g *Gate) isSorted(e protocol.Envelope) bool {
+	_, sorted := g.sortedSender(&e)
+	return sorted
+}
+
+// isSortable reports whether any module could sort a message: it goes from one function to another.
+func isSortable(e protocol.Envelope) bool {
+	caller, _, err := protocol.ParseInvocation(e.Invocation)
+	return err == nil && caller != nil && caller.Type != e.Target.Type && !task.IsWebRequest(caller) && !task.IsWebRequest(&e.Target)
+}
+
 // ageInCycles gives the messages a later time that functions in a cycle send for other messages.
 // Otherwise an exchange that goes on and on would keep its time, and hold the timers for as long.
 func (g *Gate) ageInCycles(c *task.Call, messages []protocol.Envelope) {

@@ -29,6 +29,7 @@ package horizon
 import (
 	"cmp"
 	"log/slog"
+	"reflect"
 	"slices"
 	"time"
 
@@ -72,7 +73,8 @@ type Config struct {
 type Sender interface {
 	Direct(partition int32) bool
 	InTransit() bool
-	Sort(sorted func(protocol.Envelope) bool)
+	Sort(sorted, sortable func(protocol.Envelope) bool)
+	Reset()
 }
 
 // Readers has the methods of reading.Readers that a Gate uses.
@@ -118,6 +120,9 @@ func New(c Config) *Gate {
 // the former one had. The readers must be replaced too, because their loads are forgotten.
 func (g *Gate) Reset(m *module.Module, tasks []*task.Task, now time.Time) error {
 	a := &m.Application
+	if g.byTime() && !reflect.DeepEqual(g.topics, topicsOf(m)) { // messages may change their ways
+		g.Sender.Reset()
+	}
 	g.wait, g.topics, g.tasks = max(cmp.Or(a.TimersWait, durations.DefaultTimersWait), 0), topicsOf(m), tasks
 	g.endPreview()
 	g.resetTables(reading.Tables(m))
@@ -223,7 +228,8 @@ func (g *Gate) Admit(f *reading.Feed, r *reading.Record, envelopes []protocol.En
 		return true
 	case r.Messages == 0 || r.Target != t.Partition:
 		return false
-	case g.byTime() && (f.FansOut() || r.Messages > 1): // a buffered message needs a record of its own, and no other may overtake it
+	case g.byTime() && (s.Crosses || f.FansOut() || r.Messages > 1): // a buffered message needs a record of its own, and no other may overtake it
+		s.Crosses = true
 		return false
 	}
 	row := r.Row && s.Fresh(r.Offset)

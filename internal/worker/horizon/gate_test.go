@@ -49,7 +49,7 @@ type member struct {
 }
 
 func (*member) Direct(int32) bool                                        { return true }
-func (*member) Sort(func(protocol.Envelope) bool)                        {}
+func (*member) Sort(_, _ func(protocol.Envelope) bool)                   {}
 func (*member) Realign(int)                                              {}
 func (*member) InTransit() bool                                          { return false }
 func (*member) IsDown(protocol.TypeName) bool                            { return false }
@@ -61,6 +61,11 @@ func (m *member) PreviewMailboxes(_ map[int32]int64, found func(reading.Preview)
 	m.found = found
 	return func() {}
 }
+
+// sender has the method that a member cannot have beside that of its gate.
+type sender struct{ *member }
+
+func (sender) Reset() {}
 
 func newPair(t *testing.T, of *module.Module) *pair {
 	p := &pair{T: t, ends: map[module.TopicPartition]int64{}, offsets: map[module.TopicPartition]cluster.Offset{}, now: time.Now()}
@@ -77,7 +82,7 @@ func (p *pair) join(partition int32, of *module.Module) *member {
 		m.task.AddSource(s)
 	}
 	m.Gate = New(Config{
-		Mailbox: "mailbox", Partitions: 2, Look: p.answer, LookAtTables: p.answer, Sender: m, Readers: m, Log: slog.New(slog.DiscardHandler),
+		Mailbox: "mailbox", Partitions: 2, Look: p.answer, LookAtTables: p.answer, Sender: sender{m}, Readers: m, Log: slog.New(slog.DiscardHandler),
 		Metrics: NewMetrics(func(name, _ string) prometheus.Gauge { return prometheus.NewGauge(prometheus.GaugeOpts{Name: name}) },
 			func(name, _ string) prometheus.Counter {
 				return prometheus.NewCounter(prometheus.CounterOpts{Name: name})

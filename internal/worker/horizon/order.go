@@ -19,6 +19,9 @@ const (
 	liveLooks = 2 * lookEvery
 	// backlogLooks is that time while it moves through a backlog, where each look lets readers go on.
 	backlogLooks = 10 * time.Millisecond
+	// roomInBudgets is the size of a worker's reorder buffers in read budgets. All readers together
+	// stay within one (reading/align.go), but their watermarks may be ahead of this worker's.
+	roomInBudgets = 2
 	// logOverflowEvery is how often a full buffer is logged.
 	logOverflowEvery = time.Minute
 )
@@ -35,15 +38,15 @@ type ordering struct {
 
 func (g *Gate) byTime() bool { return g.flows != nil }
 
-func (g *Gate) resetOrdering(room int64) {
-	g.ordering = ordering{reached: map[module.TopicPartition]*reached{}, told: map[*task.Task]string{}, room: room}
+func (g *Gate) resetOrdering(readBudget int64) {
+	g.ordering = ordering{reached: map[module.TopicPartition]*reached{}, told: map[*task.Task]string{}, room: roomInBudgets * readBudget}
 	g.makeFlows()
 	for _, f := range g.flows {
 		g.watermarks = appendNew(g.watermarks, f.records, f.timers, f.aligned)
 	}
 	g.Lag.Set(0)
 	g.Buffered.Set(0)
-	g.Sender.Sort(func(e protocol.Envelope) bool { _, sorted := g.sortedSender(&e); return sorted })
+	g.Sender.Sort(g.isSorted, isSortable)
 }
 
 // attach lets a task follow the gate.
@@ -55,7 +58,9 @@ func (g *Gate) attach(t *task.Task) error {
 	for _, f := range g.flows {
 		interleave = append(interleave, f.timers == f.records)
 	}
-	return t.OrderByTime(interleave, g.noteOverflow)
+	err := t.OrderByTime(interleave, g.noteOverflow)
+	t.ReleaseUnsorted(g.isSorted, g.now.UnixMilli())
+	return err
 }
 
 func (g *Gate) noteOverflow() {

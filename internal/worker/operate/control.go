@@ -299,10 +299,15 @@ func (c *Control) Hindrances(ctx context.Context) (list []control.Hindrance, err
 
 // Backlog is control.Worker's.
 func (c *Control) Backlog(ctx context.Context) (all control.Waiting, err error) {
+	var unread error
 	err = c.ask(ctx, func() {
 		all = control.Waiting{Egresses: c.parts.Outbox.Backlog(), Clients: c.parts.Web.WaitingClients(), Tables: c.parts.Tables()}
+		for t := range c.running() {
+			due, fault := t.OldestDue(c.loop.Now().UnixMilli())
+			all.DueTimer, unread = earlierMillis(all.DueTimer, due), cmp.Or(unread, fault)
+		}
 	})
-	return all, err
+	return all, cmp.Or(err, unread)
 }
 
 // Standby is control.Worker's.

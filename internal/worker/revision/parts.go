@@ -23,6 +23,7 @@ var live = map[string]bool{
 var fixed = map[string]string{
 	"id":            "the state belongs to the id, and under another one the application begins without state",
 	"partitions":    "only statefun-kafka rescale changes it, while the application is stopped",
+	"backlogOrder":  "stop the producers, let the backlog drain and stop all workers, then start them with the new module",
 	"groupProtocol": "stop all workers of the application first, then start them with the new module",
 }
 
