@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,6 +25,11 @@ type advice struct {
 	taken      [][]byte    // the types that are not skipped, as records name them
 
 	untyped atomic.Int64 // counts the records that name no type
+	records atomic.Int64 // counts the records that have become messages
+
+	placeholders atomic.Bool // whether to look for Debezium's placeholder
+	times        atomic.Bool // whether to look for Debezium's times in a schema of the registry
+	given        sync.Map    // the subjects of once
 }
 
 // The subjects of advice.
@@ -42,6 +48,13 @@ func (d *Decoder) Advise(give func(about, advice string)) {
 	d.advice.value.Store(d.topic.Format.Value == "")
 	d.advice.fields.Store(d.topic.Format.Value == module.ValueRegistry)
 	d.advice.simple = slices.ContainsFunc(d.topic.ValueTypes(), protocol.IsSimpleType)
+	d.advice.times.Store(true)
+	switch format := d.topic.Format; format.Value {
+	case module.ValueConnectJSON, module.ValueRegistry:
+		d.advice.placeholders.Store(true)
+	case module.ValueJSON:
+		d.advice.placeholders.Store(format.Key == module.KeyConnectJSON || format.Key == module.KeyConnectDecimals)
+	}
 	d.advice.ids.Store(true)
 	d.advice.types.Store(true)
 	for _, word := range slices.Sorted(maps.Keys(d.topic.Types)) {
@@ -78,6 +91,10 @@ func (a *advice) look(r *kgo.Record, valueType string) {
 
 // lookAtSchema looks at the schema with which a value has become JSON.
 func (a *advice) lookAtSchema(s *knownSchema) {
+	if s.DebeziumTime != "" && a.times.Swap(false) {
+		a.give(aboutTimes, fmt.Sprintf("schema %s has the type %s, which the function gets as a number without its unit: "+
+			"read it as an integer, or set time.precision.mode=connect and interval.handling.mode=string for the connector", s.id, s.DebeziumTime))
+	}
 	if field := s.UnknownField(); field != "" && a.fields.Swap(false) {
 		a.give(AboutValues, fmt.Sprintf("a value has %s, which its schema %s does not have. Functions do not get such fields, and cannot pass them on: "+
 			"let the producer register the schema that it writes with, or set valueType to %s* to get the whole message", field, s.id, module.ProtobufTypes))
@@ -98,14 +115,20 @@ func (a *advice) lookAtSkipped(r *kgo.Record, word []byte) {
 // lookAtUntyped looks at a record that gets the valueType of its topic, and may name its type in another place than typeFrom says.
 // Such records may be the rule, so only some of them are searched.
 func (a *advice) lookAtUntyped(r *kgo.Record, from *part, value *document) {
-	const first, every = 16, 1000
-	if n := a.untyped.Add(1); n > first && n%every != 0 || value.json == nil || !a.types.Load() {
+	if !isSample(&a.untyped) || value.json == nil || !a.types.Load() {
 		return
 	}
 	if hint := from.lookalike(r, value); hint != "" && a.types.Swap(false) {
 		a.give(aboutTypes, fmt.Sprintf("the record of partition %d offset %d gets the valueType of the topic, because %s is missing%s: "+
 			"check the producer, and typeFrom of the topic", r.Partition, r.Offset, from.RecordPart, hint))
 	}
+}
+
+// isSample counts a record, and reports whether it is one of the few that get a costly look.
+func isSample(count *atomic.Int64) bool {
+	const first, every = 16, 1000
+	n := count.Add(1)
+	return n <= first || n%every == 0
 }
 
 // lookAtQuotedID looks at a record whose id is a header that begins with a quote.

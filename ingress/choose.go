@@ -68,7 +68,7 @@ func (c *chooser) decode(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Env
 	if typ == nil {
 		return dst, err
 	}
-	if format := c.topic.Format.Value; readsFields && doc.schema == nil && format != module.ValueJSON && format != module.ValueConnectJSON {
+	if format := c.topic.Format.Value; readsFields && doc.schema == nil && format != module.ValueJSON && format != module.ValueConnectJSON && format != module.ValueDebezium {
 		if err := doc.check(); err != nil { // the formats of JSON check it when they convert it
 			return dst, c.undecodable(r, "the fields of its value cannot be read", err)
 		}
@@ -158,9 +158,12 @@ func (c *chooser) keyDocument(r *kgo.Record) (key document, err error) {
 	case module.KeyConnectJSON:
 		key.json = connectjson.Payload(key.json)
 	case module.KeyConnectDecimals:
-		if key.json, err = connectjson.Data(key.json, c.textLimit()); err != nil {
-			return key, err
-		}
+		key.json, err = connectjson.Data(key.json, c.textLimit())
+	case module.KeyDebezium:
+		key.json, err = connectjson.DebeziumKey(key.json, c.textLimit())
+	}
+	if err != nil {
+		return key, err
 	}
 	return key, key.check()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -116,8 +117,11 @@ func (d *Decoder) DecodeTo(dst []protocol.Envelope, r *kgo.Record) ([]protocol.E
 
 // valueOf returns the value of a record without what Kafka Connect writes around it. It is nil for a tombstone.
 func (d *Decoder) valueOf(r *kgo.Record) ([]byte, error) {
-	if d.topic.Format.Value == module.ValueConnectJSON {
-		return connectValue(r.Value, d.textLimit())
+	switch d.topic.Format.Value {
+	case module.ValueConnectJSON:
+		return connectValue(connectjson.Data, r.Value, d.textLimit())
+	case module.ValueDebezium:
+		return connectValue(connectjson.DebeziumValue, r.Value, d.textLimit())
 	}
 	return r.Value, nil
 }
@@ -151,15 +155,16 @@ func (d *Decoder) withMessage(envelopes []protocol.Envelope, r *kgo.Record, typ 
 
 // complete gives the envelopes of a record their message. The value is copied.
 func (d *Decoder) complete(envelopes []protocol.Envelope, r *kgo.Record, typename string, value []byte) error {
-	var carried []protocol.KafkaHeader
-	if d.topic.ForwardHeaders {
-		carried = metadata(r)
+	carried, err := d.carried(r)
+	if err != nil {
+		return err
 	}
 	size := protocol.SizeIngressInvocation(typename, value, carried...)
 	if err := d.check(envelopes, r, size); err != nil {
 		return err
 	}
 	d.advice.look(r, typename)
+	d.advice.lookAtConnect(d.topic, r, value)
 	trace := d.trace(r, size)
 	invocation := protocol.AppendIngressInvocation(trace.AppendTo(make([]byte, 0, trace.Size()+size)), typename, value, carried...)
 	for i := range envelopes {

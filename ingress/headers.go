@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
@@ -15,10 +17,31 @@ import (
 // ours or the fork's, and believed.
 var reserved = []string{"statefun.invalid/", "statefun.kafka/"}
 
+// carried returns the headers of a record's messages. The only error is schemas.ErrPending.
+func (d *Decoder) carried(r *kgo.Record) ([]protocol.KafkaHeader, error) {
+	if !d.topic.ForwardHeaders {
+		return nil, nil
+	}
+	if d.topic.ID.IsZero() && d.topic.Routes == nil && d.route == nil {
+		return metadata(r, 0), nil
+	}
+	key := protocol.KafkaHeader{Key: protocol.RecordKey}
+	if r.Key != nil {
+		// A key in another format does not make the record invalid, because the id does not need it.
+		switch text, err := d.id(r); {
+		case err == nil:
+			key.Value = []byte(text)
+		case errors.Is(err, schemas.ErrPending):
+			return nil, err
+		}
+	}
+	return append(metadata(r, 1), key), nil
+}
+
 // metadata is what a message carries of its record: the headers in their order, duplicates and null values too, and
-// then when and where it was written. The values of headers are views of r.
-func metadata(r *kgo.Record) []protocol.KafkaHeader {
-	entries := make([]protocol.KafkaHeader, 0, len(r.Headers)+4)
+// then when and where it was written. The values of headers are views of r. The list has room for more entries.
+func metadata(r *kgo.Record, more int) []protocol.KafkaHeader {
+	entries := make([]protocol.KafkaHeader, 0, len(r.Headers)+4+more)
 	for _, h := range r.Headers {
 		if IsReserved(h.Key) {
 			continue

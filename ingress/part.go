@@ -130,7 +130,7 @@ func (p *part) lookalike(r *kgo.Record, doc *document) string {
 			continue
 		}
 		if members["schema"] != nil && members["payload"] != nil {
-			return " (it has a schema and a payload, which the format connect-json reads)"
+			return " (it has a schema and a payload, which the formats debezium and connect-json read)"
 		}
 		for _, other := range slices.Sorted(maps.Keys(members)) {
 			if letters(other) == letters(name) || letters(other) == letters(strings.Join(p.path[i:], "")) {

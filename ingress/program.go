@@ -40,12 +40,13 @@ var passages = sync.Pool{New: func() any {
 
 // called appends an envelope for each message that the program makes of a record.
 func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
-	before, one := len(dst), passages.Get().(*passage)
-	one.decoder, one.record, one.dst = d, r, dst
-	if d.topic.ForwardHeaders {
-		one.carried = metadata(r)
+	carried, err := d.carried(r)
+	if err != nil {
+		return dst, err
 	}
-	err := d.call(r, one.to)
+	before, one := len(dst), passages.Get().(*passage)
+	one.decoder, one.record, one.dst, one.carried = d, r, dst, carried
+	err = d.call(r, one.to)
 	dst, err = one.dst, cmp.Or(err, one.wrong)
 	*one = passage{to: one.to}
 	passages.Put(one)

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -31,7 +30,7 @@ func valueFormat(typename string, format module.ValueFormat) func(value []byte) 
 			}
 			return fromText(typename, text)
 		}
-	case module.ValueJSON, module.ValueConnectJSON:
+	case module.ValueJSON, module.ValueConnectJSON, module.ValueDebezium:
 		return func(value []byte) ([]byte, error) {
 			text, err := plainText(value)
 			if err == nil {
@@ -58,8 +57,8 @@ var jsonNull = []byte("null")
 
 // connectValue is the JSON of a value that Kafka Connect wrote. It is nil for a tombstone, which older versions write as a null with a schema.
 // With an error it is the value itself.
-func connectValue(value []byte, limit int) ([]byte, error) {
-	data, err := connectjson.Data(bytes.TrimPrefix(value, byteOrderMark), limit)
+func connectValue(payload func([]byte, int) ([]byte, error), value []byte, limit int) ([]byte, error) {
+	data, err := payload(bytes.TrimPrefix(value, byteOrderMark), limit)
 	switch {
 	case err != nil:
 		return value, err

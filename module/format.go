@@ -35,6 +35,8 @@ const (
 	KeyConnectJSON KeyFormat = "connect-json"
 	// KeyConnectDecimals is KeyConnectJSON with the digits of decimals, as values have them.
 	KeyConnectDecimals KeyFormat = "connect-json-decimals"
+	// KeyDebezium is KeyConnectJSON with the conversions of ValueDebezium, whose default it is.
+	KeyDebezium KeyFormat = "debezium"
 	// KeyRegistry was written with a schema registry. Package registry reads it.
 	KeyRegistry KeyFormat = "registry"
 )
@@ -50,15 +52,19 @@ const (
 	ValueProtobuf ValueFormat = "protobuf" // passed as they are; a value of a simple type is checked
 	// ValueConnectJSON is ValueJSON without the schema that Kafka Connect writes around it.
 	ValueConnectJSON ValueFormat = "connect-json"
+	// ValueDebezium is ValueConnectJSON with times, decimals and JSON converted by their schema, and
+	// without the columns for which Debezium has written a placeholder.
+	ValueDebezium ValueFormat = "debezium"
 	// ValueRegistry was written with a schema registry, and functions get JSON.
 	ValueRegistry ValueFormat = "registry"
 )
 
 var (
-	egressKeyFormats  = []string{string(KeyText), string(KeyLong), string(KeyInt), string(KeyHex), string(KeyBase64), string(KeyUUID), string(KeyRegistry)}
-	ingressKeyFormats = append(slices.Clone(egressKeyFormats), string(KeyConnectJSON), string(KeyConnectDecimals), string(KeyLossyText)) // cannot be written back
+	egressKeyFormats = []string{string(KeyText), string(KeyLong), string(KeyInt), string(KeyHex), string(KeyBase64), string(KeyUUID), string(KeyRegistry)}
+	// The formats that only an ingress has cannot be written back.
+	ingressKeyFormats = append(slices.Clone(egressKeyFormats), string(KeyConnectJSON), string(KeyConnectDecimals), string(KeyDebezium), string(KeyLossyText))
 	valueFormats      = []string{
-		string(ValueText), string(ValueJSON), string(ValueProtobuf), string(ValueBytes), string(ValueRegistry), string(ValueConnectJSON),
+		string(ValueText), string(ValueJSON), string(ValueProtobuf), string(ValueBytes), string(ValueRegistry), string(ValueConnectJSON), string(ValueDebezium),
 	}
 	egressValueFormats = []string{string(ValueBytes), string(ValueRegistry)}
 )
@@ -76,7 +82,16 @@ func ParseFormat(key, value string) (f Format, err error) {
 	if err == nil && value != "" {
 		value, err = formatWord(value, valueFormats)
 	}
-	return Format{KeyFormat(key), ValueFormat(value)}, err
+	return Format{KeyFormat(key), ValueFormat(value)}.withDefaultKey(), err
+}
+
+// withDefaultKey lets one word stand for Debezium's keys and values. The word is a value of a
+// released key, which older workers refuse. They would only warn of a new key.
+func (f Format) withDefaultKey() Format {
+	if f.Key == "" && f.Value == ValueDebezium {
+		f.Key = KeyDebezium
+	}
+	return f
 }
 
 func (o *object) format(key, otherwise string, words []string) string {

@@ -40,7 +40,9 @@ func (f KeyFormat) ID(key []byte) (string, error) {
 	case KeyConnectJSON:
 		return connectjson.ID(connectjson.Payload(key))
 	case KeyConnectDecimals:
-		return connectID(key)
+		return connectID(connectjson.Data(key, maxConnectKey))
+	case KeyDebezium:
+		return connectID(connectjson.DebeziumKey(key, maxConnectKey))
 	case KeyRegistry:
 		return "", errKeyRegistry
 	}
@@ -61,9 +63,8 @@ func uuidText(key []byte) string {
 // maxConnectKey bounds a key with the digits of its decimals.
 const maxConnectKey = 1 << 20
 
-// connectID is the id for a key that Kafka Connect wrote, with the digits of its decimals.
-func connectID(key []byte) (string, error) {
-	data, err := connectjson.Data(key, maxConnectKey)
+// connectID is the id for the converted payload of a key that Kafka Connect wrote.
+func connectID(data []byte, err error) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("its key cannot become an id: %w", err)
 	}

@@ -160,7 +160,7 @@ func (r *reader) checkRecordParts(in *Ingress, t *IngressTopic) {
 }
 
 // keysWithFields are the formats of keys that are JSON, or become JSON.
-var keysWithFields = []string{string(KeyText), string(KeyConnectJSON), string(KeyConnectDecimals), string(KeyRegistry)}
+var keysWithFields = []string{string(KeyText), string(KeyConnectJSON), string(KeyConnectDecimals), string(KeyDebezium), string(KeyRegistry)}
 
 func (t *IngressTopic) checkPart(p RecordPart) error {
 	path := cmp.Or(p.Field, p.KeyField)

@@ -145,6 +145,7 @@ func (r *reader) registries() {
 		in := &r.module.Ingresses[i]
 		for j := range in.Topics {
 			t := &in.Topics[j]
+			t.Format = t.Format.withDefaultKey()
 			r.useRegistry(&t.Registry, t.Format, t.Position, "topic "+t.Topic)
 			r.checkTombstones(t)
 			r.checkRecordParts(in, t)
@@ -190,9 +191,9 @@ func (r *reader) checkTombstones(t *IngressTopic) {
 	types := t.ValueTypes()
 	notNullable := slices.IndexFunc(types, func(name string) bool { return protocol.IsSimpleType(name) || strings.HasPrefix(name, ProtobufTypes) })
 	switch {
-	case t.Format.Value != ValueJSON && t.Format.Value != ValueConnectJSON && t.Format.Value != ValueRegistry:
+	case !slices.Contains([]ValueFormat{ValueJSON, ValueConnectJSON, ValueDebezium, ValueRegistry}, t.Format.Value):
 		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null gives the function JSON, and its values are not read as JSON", t.Topic),
-			write+", or give valueFormat json, connect-json or registry")
+			write+", or give valueFormat json, connect-json, debezium or registry")
 	case notNullable >= 0:
 		r.report(t.Position, fmt.Sprintf("topic %s: tombstones: null gives the function JSON, and %s has no null", t.Topic, types[notNullable]), write)
 	case t.ManyTypes():

@@ -1,13 +1,11 @@
 package connectjson
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/big"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,33 +19,18 @@ const maxDecimalBytes = 4096
 // decimalWriter copies a payload, which is valid JSON, and replaces the base64 of its decimals by their digits. Everything else keeps its
 // text, so no number is rounded and no field changes its place.
 type decimalWriter struct {
-	in     []byte
-	at     int // the next byte to look at
+	scanner
 	copied int // bytes of in that out stands for
 	out    []byte
-	limit  int      // of out
-	path   []string // to the value that has failed, the innermost name first
+	limit  int // of out
 }
 
 func withDecimals(payload []byte, t *schemaType, limit int) ([]byte, error) {
-	w := decimalWriter{in: payload, out: make([]byte, 0, len(payload)+32), limit: limit}
-	err := w.value(t)
-	if err != nil && len(w.path) > 0 {
-		slices.Reverse(w.path)
-		err = fmt.Errorf("field %.300s: %w", strings.Join(w.path, "."), err)
-	}
-	if err != nil {
-		return nil, err
+	w := decimalWriter{scanner: scanner{in: payload}, out: make([]byte, 0, len(payload)+32), limit: limit}
+	if err := w.value(t); err != nil {
+		return nil, w.withPath(err)
 	}
 	return append(w.out, payload[w.copied:]...), nil
-}
-
-// next passes over white space and separators, and gives the byte behind them.
-func (w *decimalWriter) next() byte {
-	for w.in[w.at] <= ' ' || w.in[w.at] == ',' || w.in[w.at] == ':' {
-		w.at++
-	}
-	return w.in[w.at]
 }
 
 func (w *decimalWriter) value(t *schemaType) error {
@@ -59,12 +42,10 @@ func (w *decimalWriter) value(t *schemaType) error {
 	case '"':
 		start := w.at
 		if quoted := w.quoted(); t != nil && t.decimal {
-			return w.decimal(t, start, unquote(quoted))
+			return w.decimal(t, start, quoted)
 		}
-	default: // also a decimal of decimal.format=NUMERIC, which has its digits already
-		for w.at < len(w.in) && w.in[w.at] != ',' && w.in[w.at] != ']' && w.in[w.at] != '}' {
-			w.at++
-		}
+	default:
+		w.word()
 	}
 	return nil
 }
@@ -72,14 +53,7 @@ func (w *decimalWriter) value(t *schemaType) error {
 func (w *decimalWriter) object(t *schemaType) error {
 	for w.at++; w.next() != '}'; {
 		name := w.quoted()
-		var member *schemaType
-		if t != nil {
-			member = t.values
-		}
-		if t != nil && t.fields != nil {
-			member = t.fields[string(unquote(name))]
-		}
-		if err := w.value(member); err != nil {
+		if err := w.value(t.member(name)); err != nil {
 			w.path = append(w.path, string(unquote(name)))
 			return err
 		}
@@ -91,14 +65,7 @@ func (w *decimalWriter) object(t *schemaType) error {
 func (w *decimalWriter) array(t *schemaType) error {
 	w.at++
 	for i := 0; w.next() != ']'; i++ {
-		var item *schemaType
-		if t != nil {
-			item = t.items
-		}
-		if t != nil && i < len(t.pair) {
-			item = t.pair[i]
-		}
-		if err := w.value(item); err != nil {
+		if err := w.value(t.item(i)); err != nil {
 			w.path = append(w.path, strconv.Itoa(i))
 			return err
 		}
@@ -107,47 +74,37 @@ func (w *decimalWriter) array(t *schemaType) error {
 	return nil
 }
 
-// quoted reads a string, and gives it with its quotes.
-func (w *decimalWriter) quoted() []byte {
-	start := w.at
-	for w.at++; w.in[w.at] != '"'; w.at++ {
-		if w.in[w.at] == '\\' {
-			w.at++
-		}
-	}
-	w.at++
-	return w.in[start:w.at]
-}
-
-func unquote(quoted []byte) []byte {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // it is a valid string
-	return []byte(text)
-}
-
 // decimal replaces the string that was read last, and began at start.
-func (w *decimalWriter) decimal(t *schemaType, start int, text []byte) error {
-	var room [24]byte
-	number, err := base64.StdEncoding.AppendDecode(room[:0], text)
-	switch {
-	case err != nil && isNumber(text): // not of Connect, but it has only one meaning
-		return nil
-	case err != nil || len(number) == 0:
-		return fmt.Errorf("%.40q is no decimal in base64", text)
-	case len(number) > maxDecimalBytes:
-		return fmt.Errorf("a decimal of %d bytes, %d are allowed", len(number), maxDecimalBytes)
-	case t.noScale:
-		return fmt.Errorf("the schema of the decimal needs the parameter scale, from -%d to %[1]d", maxScale)
-	}
-	w.out = appendScaled(append(w.out, w.in[w.copied:start]...), number, t.scale)
+func (w *decimalWriter) decimal(t *schemaType, start int, quoted []byte) (err error) {
+	w.out, err = t.logical(append(w.out, w.in[w.copied:start]...), quoted)
 	w.copied = w.at
 	if len(w.out) > w.limit {
 		return ErrTooLarge
 	}
-	return nil
+	return err
+}
+
+// decimalOf returns the type of the decimals with a scale.
+func decimalOf(scale int) logicalType {
+	return func(dst, value []byte) ([]byte, error) {
+		if value[0] != '"' { // With decimal.format=NUMERIC, it has its digits already.
+			return append(dst, value...), nil
+		}
+		var room [24]byte
+		text := unquote(value)
+		number, err := base64.StdEncoding.AppendDecode(room[:0], text)
+		switch {
+		case err != nil && isNumber(text): // not of Connect, but it has only one meaning
+			return append(dst, value...), nil
+		case err != nil || len(number) == 0:
+			return nil, fmt.Errorf("%.40q is no decimal in base64", text)
+		case len(number) > maxDecimalBytes:
+			return nil, fmt.Errorf("a decimal of %d bytes, %d are allowed", len(number), maxDecimalBytes)
+		case scale > maxScale || scale < -maxScale:
+			return nil, fmt.Errorf("the schema of the decimal needs the parameter scale, from -%d to %[1]d", maxScale)
+		}
+		return appendScaled(dst, number, scale), nil
+	}
 }
 
 func isNumber(text []byte) bool {

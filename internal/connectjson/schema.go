@@ -6,14 +6,11 @@ import (
 	"sync"
 )
 
-// decimalName names the only type of Kafka Connect whose value cannot be read without its schema: the scale is there.
-const decimalName = "org.apache.kafka.connect.data.Decimal"
-
-// A schemaType says where a value has decimals. It is nil for a value without any.
+// A schemaType says where a value has logical types and maps. It is nil for a value without any.
 type schemaType struct {
-	decimal bool
-	scale   int
-	noScale bool // the schema has no valid one
+	logical logicalType
+	decimal bool // the only logical type that the format connect-json converts
+	isMap   bool
 
 	fields map[string]*schemaType // of a struct
 	values *schemaType            // of a map whose keys are strings, which is an object
@@ -21,15 +18,41 @@ type schemaType struct {
 	pair   []*schemaType          // key and value
 }
 
+// member returns the type of a member of an object, whose name has its quotes.
+func (t *schemaType) member(name []byte) *schemaType {
+	switch {
+	case t == nil:
+		return nil
+	case t.isMap:
+		return t.values
+	}
+	return t.fields[string(unquote(name))]
+}
+
+// item returns the type of an item of an array.
+func (t *schemaType) item(i int) *schemaType {
+	switch {
+	case t == nil:
+		return nil
+	case i < len(t.pair):
+		return t.pair[i]
+	}
+	return t.items
+}
+
 // maxScale bounds the digits that a scale adds. PostgreSQL allows for this many after the point.
 const maxScale = 16383
 
-// parseType takes a schema as decoded JSON. What is no schema has no decimals: other JSON may have a member of that name too.
+// parseType takes a schema as decoded JSON. What is no schema has no types: other JSON may have a member of that name too.
 func parseType(schema any) *schemaType {
 	s, _ := schema.(map[string]any)
+	name, _ := s["name"].(string)
+	if logical := logicalTypeOf(name); logical != nil {
+		return &schemaType{logical: logical}
+	}
 	switch s["type"] {
 	case "bytes":
-		if s["name"] == decimalName {
+		if name == decimalName {
 			return parseDecimal(s)
 		}
 	case "array":
@@ -37,9 +60,8 @@ func parseType(schema any) *schemaType {
 			return &schemaType{items: items}
 		}
 	case "map":
-		if keys, values := parseType(s["keys"]), parseType(s["values"]); keys != nil || values != nil {
-			return &schemaType{values: values, items: &schemaType{pair: []*schemaType{keys, values}}}
-		}
+		keys, values := parseType(s["keys"]), parseType(s["values"])
+		return &schemaType{isMap: true, values: values, items: &schemaType{pair: []*schemaType{keys, values}}}
 	case "struct":
 		return parseStruct(s)
 	}
@@ -53,7 +75,10 @@ func parseDecimal(schema map[string]any) *schemaType {
 		text = strconv.FormatFloat(number, 'f', -1, 64)
 	}
 	scale, err := strconv.Atoi(text)
-	return &schemaType{decimal: true, scale: scale, noScale: err != nil || scale > maxScale || scale < -maxScale}
+	if err != nil {
+		scale = maxScale + 1 // Only a record that has such a decimal is refused.
+	}
+	return &schemaType{decimal: true, logical: decimalOf(scale)}
 }
 
 func parseStruct(schema map[string]any) *schemaType {
@@ -81,7 +106,7 @@ var typeCache struct {
 // maxCachedBytes bounds the texts of those schemas. At the bound, all are forgotten.
 const maxCachedBytes = 4 << 20
 
-// typeOf takes a schema that is valid JSON.
+// typeOf takes a schema that is valid JSON, or none.
 func typeOf(schema []byte) *schemaType {
 	kept := &typeCache
 	kept.RLock()

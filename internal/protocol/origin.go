@@ -8,3 +8,7 @@ const (
 	PartitionKey = "statefun.kafka/partition"
 	OffsetKey    = "statefun.kafka/offset"
 )
+
+// RecordKey has the key of the record, as the text that keyFormat makes of it. It is null if the
+// record has no key of that format. Where the key is the id, the header is left out to save its cost.
+const RecordKey = "statefun.kafka/key"

@@ -18,3 +18,8 @@ func Forwarded(v statefun.TypedValue, o statefun.Origin) statefun.TypedValue {
 		header(protocol.PartitionKey, strconv.AppendInt(nil, int64(o.Partition), 10)),
 		header(protocol.OffsetKey, strconv.AppendInt(nil, o.Offset, 10)))
 }
+
+// Keyed is a value from a record whose key is not the id. A function reads the key with [statefun.Context.RecordKey].
+func Keyed(v statefun.TypedValue, key string) statefun.TypedValue {
+	return v.WithHeaders(statefun.Header{Key: protocol.RecordKey, Value: []byte(key)})
+}

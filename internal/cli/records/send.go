@@ -41,7 +41,7 @@ func (t target) withIngressTopic(it *module.IngressTopic) target {
 		return t // no type holds for all records
 	}
 	switch it.Format.Value {
-	case module.ValueText, module.ValueJSON, module.ValueConnectJSON, module.ValueRegistry:
+	case module.ValueText, module.ValueJSON, module.ValueConnectJSON, module.ValueDebezium, module.ValueRegistry:
 		t.valueType = "" // the record has text, which the worker converts to the type
 	default:
 		t.valueType = it.ValueType

@@ -77,7 +77,7 @@ func keyOf(id string, format module.KeyFormat) ([]byte, error) {
 	switch format {
 	case module.KeyRegistry:
 		return []byte(id), nil
-	case module.KeyConnectJSON, module.KeyConnectDecimals:
+	case module.KeyConnectJSON, module.KeyConnectDecimals, module.KeyDebezium:
 		return quoteUnlessJSON(id), nil
 	}
 	return format.Key(id)

@@ -36,6 +36,11 @@ type decoding struct {
 // maxConnectBytes limits a value of Kafka Connect after its decimals are expanded to digits.
 const maxConnectBytes = 16 << 20
 
+// connectPayloads read the values that Kafka Connect writes.
+var connectPayloads = map[module.ValueFormat]func([]byte, int) ([]byte, error){
+	module.ValueConnectJSON: connectjson.Data, module.ValueDebezium: connectjson.DebeziumValue,
+}
+
 // decode replaces the key of a record by the id that it stands for, which send accepts too, and the value by its JSON. A key or value that is not in
 // the topic's format stays unchanged.
 func (s *schemaReader) decode(r *kgo.Record) *decodedRecord {
@@ -46,14 +51,14 @@ func (s *schemaReader) decode(r *kgo.Record) *decodedRecord {
 		shown.Key, shown.key.original = []byte(key.Text), r.Key
 	} else if id, err := s.format.Key.ID(r.Key); err == nil && r.Key != nil {
 		shown.Key = []byte(id)
-		if s.format.Key == module.KeyConnectJSON || s.format.Key == module.KeyConnectDecimals {
+		if s.format.Key == module.KeyConnectJSON || s.format.Key == module.KeyConnectDecimals || s.format.Key == module.KeyDebezium {
 			shown.key.original = r.Key
 		}
 	}
 	if value.Schema != "" && value.Err == nil {
 		shown.Value, shown.value.original = []byte(value.Text), r.Value
-	} else if s.format.Value == module.ValueConnectJSON {
-		data, err := connectjson.Data(r.Value, maxConnectBytes)
+	} else if payload := connectPayloads[s.format.Value]; payload != nil {
+		data, err := payload(r.Value, maxConnectBytes)
 		if err != nil {
 			shown.value.err = err
 		} else if !bytes.Equal(data, r.Value) {

@@ -34,6 +34,8 @@ var ErrTooLarge = errors.New("the value is too large as JSON")
 type Schema struct {
 	codec
 	names UnionNames
+	// DebeziumTime is the first of Debezium's types in the schema whose values are numbers without a unit.
+	DebeziumTime string
 }
 
 // UnionNames says which values of Avro's unions have the name of their branch in JSON. The words are those of modules. The zero value
@@ -49,9 +51,9 @@ const (
 // WithUnionNames gives the same schema with that way to name branches.
 func (s *Schema) WithUnionNames(names UnionNames) *Schema {
 	if avro, is := s.codec.(*avroSchema); is {
-		return &Schema{&avroSchema{avro.root, names}, names}
+		return &Schema{&avroSchema{avro.root, names}, names, s.DebeziumTime}
 	}
-	return &Schema{s.codec, names}
+	return &Schema{s.codec, names, s.DebeziumTime}
 }
 
 // codec is one format's part of a Schema; the methods of Schema have the contracts.
@@ -102,8 +104,10 @@ func Parse(format Format, text string, references []Reference) (*Schema, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{codec: c}, nil
+	return &Schema{codec: c, DebeziumTime: debeziumTime.FindString(text)}, nil
 }
+
+var debeziumTime = regexp.MustCompile(`io\.debezium\.time\.(Micro|Nano)?(Date|Time|Timestamp|Duration)\b`)
 
 // Normalize removes from the text of a schema what editors and people add, and not every client takes: a byte order mark, and in Avro
 // the comments that its parser for Java allows. Lines keep their numbers.

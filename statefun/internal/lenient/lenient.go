@@ -7,6 +7,7 @@
 //	lenient.go  arrays, maps and values of type any
 //	object.go   which member of an object goes into which field
 //	scalar.go   strings and bytes; number.go: numbers; time.go: times and durations
+//	connect.go  the records of Kafka Connect that would leave fields empty by mistake
 //	plan.go     what is worked out once for each Go type
 //	scan.go     the tokens of the JSON
 package lenient

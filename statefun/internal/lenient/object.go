@@ -34,6 +34,7 @@ type choice struct {
 func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 	var room [12]choice
 	choices := slices.Grow(room[:0], len(p.fields))[:len(p.fields)]
+	start, ignoresPayload := s.at, false
 	next := 0 // members usually come in the order of the fields
 	for s.enter(); s.more(); {
 		name := unquote(s.name())
@@ -48,13 +49,21 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 			next = found[0] + 1
 			continue
 		}
-		s.value()
+		switch ignored := s.value(); string(name) {
+		case unavailableColumns:
+			p.refuseUnavailable(ignored, choices)
+		case "payload":
+			ignoresPayload = true
+		}
 		for _, i := range found {
 			if choices[i].match == noMatch {
 				err := fmt.Errorf("the name fits both %s and %s: spell it as one of them", p.fields[found[0]].name, p.fields[found[1]].name)
 				choices[i] = choice{name: name, fault: faultOf(err)}
 			}
 		}
+	}
+	if ignoresPayload && isUnreadEnvelope(s.src[start:s.at], choices) {
+		return faultOf(errEnvelope)
 	}
 	for i := range choices {
 		c, f := &choices[i], &p.fields[i]

@@ -85,7 +85,7 @@ func (p *plan) convert(value []byte, v reflect.Value) (done bool, err error) {
 	case p.form == durationForm:
 		return true, setDuration(v, text)
 	case p.form == timeForm && !quoted:
-		return true, fmt.Errorf("%.40s is not a time: the unit of a number is not known, so declare an integer", text)
+		return true, fmt.Errorf("%.40s is not a time: the unit of a number is not known, so declare an integer, or use the format debezium for Debezium's JSON", text)
 	case p.form == timeForm:
 		return true, setTime(v.Addr().Interface().(*time.Time), value)
 	case p.isBytes(v) && quoted:
