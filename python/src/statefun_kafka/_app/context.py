@@ -118,9 +118,10 @@ class Context(Generic[S]):
 
     @property
     def message(self) -> MessageInfo:
-        """Where the message comes from: its id, headers, topic, and timestamp."""
+        """Where the message comes from: its id, key, headers, topic, and timestamp."""
         if self._info is None:
             self._info = MessageInfo(self._bound.name, self._from[3])
+            self._info._receiver = None if self._from[0] else (self.id, self._bound.topics)
         return self._info
 
     def now(self) -> datetime:

@@ -29,6 +29,7 @@ TIMESTAMP = RESERVED + "timestamp"
 TOPIC = RESERVED + "topic"
 PARTITION = RESERVED + "partition"
 OFFSET = RESERVED + "offset"
+KEY = RESERVED + "key"  # only where the key is not the id
 
 # A workflow names the step in each message that it sends, and a reply names that step again. A call also names who waits for its reply.
 CALL = "statefun.workflow/call"
@@ -67,13 +68,14 @@ _ID, _SENT = Header(ID), Header(SENT)
 class MessageInfo:
     """Where a message comes from."""
 
-    __slots__ = ("_function", "_headers", "_id", "_sent", "random")
+    __slots__ = ("_function", "_headers", "_id", "_receiver", "_sent", "random")
 
     def __init__(self, function: str, metadata: bytes, headers: list[tuple[str, bytes | None]] | None = None) -> None:
         """The headers are encoded in metadata, or given as they are."""
         self._function = function
         self._headers = headers or read_headers(metadata)
         self._id: str | None = None
+        self._receiver: tuple[str, Mapping[str, Any]] | None = None  # of a record: the id, and the subscriptions of its function
         self._sent = 0  # messages that came of this one
         self.random: random.Random | None = None
 
@@ -160,6 +162,21 @@ class MessageInfo:
     def topic(self) -> str | None:
         """The topic of the record, None for a message of a function."""
         return self._reserved(TOPIC)
+
+    @property
+    def _key(self) -> str | None:
+        """The key of the record, as the text that key_format makes of it. A key of several columns is JSON.
+
+        It is None for a message of a function, and for a record that has no key in that format.
+        """
+        if self._receiver is None or (topic := self.topic) is None:
+            return None
+        if any(name == KEY for name, _ in self._headers):
+            return self._reserved(KEY)
+        id, subscriptions = self._receiver
+        if topic in subscriptions and "id" in subscriptions[topic].keys:
+            raise LookupError(f"the worker that has read this record of {topic} did not pass on its key: it is too old, or its module is")
+        return id
 
     @property
     def partition(self) -> int | None:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
+from .._codec.read import Reader
 from .._codec.tags import Tags, tag_fields, tags_of
 from .log import log
 from .messages import Tick
@@ -17,11 +18,11 @@ if TYPE_CHECKING:
     from .app import App
     from .functions import Function
 
-KeyFormat = Literal["text", "long", "int", "uuid", "hex", "base64", "connect-json", "connect-json-decimals", "registry", "lossy-text"]
-ValueFormat = Literal["json", "text", "connect-json", "registry", "protobuf", "bytes"]
+KeyFormat = Literal["text", "long", "int", "uuid", "hex", "base64", "connect-json", "connect-json-decimals", "debezium", "registry", "lossy-text"]
+ValueFormat = Literal["json", "text", "connect-json", "debezium", "registry", "protobuf", "bytes"]
 Unwanted = Literal["skip", "invalid"]
 
-JSON_FORMATS = ("json", "connect-json", "registry")
+JSON_FORMATS = ("json", "connect-json", "debezium", "registry")
 
 TOMBSTONE = "statefun.python/Tombstone"
 """The type of tombstones in a topic of several types. A class in its place would also get each record that names no type."""
@@ -53,6 +54,7 @@ class Topic:
     """What becomes of a record without a value. By default it is None if the type allows that, and else invalid."""
     key_format: KeyFormat | None = None
     value_format: ValueFormat | None = None
+    """With "debezium", that is also the default of key_format."""
     first: bool = False
     """Whether the topic is a table: a record of another topic waits for the rows that were written before it."""
     reaches: Sequence[Function[Any] | str] | None = dataclasses.field(default=None, compare=False)
@@ -259,6 +261,8 @@ def _keys(app: App, topic: Topic, annotated: Sequence[Any], takes: Collection[by
     id = _given({"field": topic.id, "keyField": topic.id_key_field, "header": topic.id_header})
     if (topic.id or "field" in type_from) and keys["valueFormat"] not in JSON_FORMATS:
         raise TypeError(f"values in the format {keys['valueFormat']} have no fields: read them into a class, or use a header")
+    if topic.value_format == "debezium":
+        _check_bytes([usual, *types.values()])
     has_null = keys["valueFormat"] in JSON_FORMATS and all(is_record(cls) and cls is not Value for cls in (usual, *types.values()))
     tombstones = _tombstones(topic, annotated, has_null=has_null)
     # Beside types, valueType is for records that name none. A bare topic keeps it, because released versions ask no record for a tag.
@@ -281,13 +285,21 @@ def _keys(app: App, topic: Topic, annotated: Sequence[Any], takes: Collection[by
     )
 
 
+def _check_bytes(classes: list[Any]) -> None:
+    """With other formats this is only a warning, because released programs may decode the text themselves."""
+    if fields := [field for cls in classes if is_record(cls) for field in Reader(cls).bytes_as_text()]:
+        raise TypeError(f"{fields[0]} would get the base64 of its column: set val_json_bytes and ser_json_bytes of the model to 'base64'")
+
+
 def _given(keys: dict[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in keys.items() if value}
 
 
 def _key_format(app: App, topic: Topic) -> str | None:
-    if topic.id_key_field and topic.key_format not in (None, "text", "connect-json", "connect-json-decimals", "registry"):
+    if topic.id_key_field and topic.key_format not in (None, "text", "connect-json", "connect-json-decimals", "debezium", "registry"):
         raise TypeError(f"keys in the format {topic.key_format} have no fields: remove id_key_field, or key_format if the keys are JSON")
+    if topic.value_format == "debezium":
+        return topic.key_format or "debezium"
     return topic.key_format or ("registry" if app.registry_keys else "text" if app.registry else None)
 
 

@@ -21,6 +21,7 @@ from .classes import is_model
 from .objects import Record
 from .shapes import NAMED, Entries, Items, Memo, Mode, Raw, Root, Row, Rule, Scalar, Shape, plain
 from .unions import Choice
+from .units import TIMES, UNIT_SETTINGS, Time
 
 
 def _unchanged(value: Any) -> Any:
@@ -74,10 +75,11 @@ class Shapes:
     """The Shapes of one class of messages."""
 
     def __init__(self, on_new_key: abc.Callable[[], None]) -> None:
-        """On_new_key is called when a Record has seen a new key that it ignores."""
+        """On_new_key is called when a Record has seen a new key that it ignores, and when a Time has warned."""
         self.records: dict[tuple[Any, Mode], Record] = {}
         self._on_new_key = on_new_key
         self._open: list[Any] = []  # names of types that are being looked at, within the innermost class
+        self._field: tuple[Any, str] = (object, "")  # the class and the field that are being looked at
 
     def of(self, annotation: Any, mode: Mode) -> Shape:
         """The Shape of an annotation. A TypeError says that no JSON can be read into it."""
@@ -123,6 +125,9 @@ class Shapes:
         rule = _rule(cls, arguments, mode)
         if rule is None:
             return Shape(annotation, mode)
+        owner, field = self._field
+        if cls in TIMES and mode is not Mode.VALIDATOR and json_fields.settings(owner).keys().isdisjoint(UNIT_SETTINGS):
+            return Time(annotation, mode, cls, rule, f"{owner.__name__}.{field}" if field else "a message", self._on_new_key)
         return Scalar(annotation, mode, cls, rule._replace(respell=_unchanged, labels=()) if mode is Mode.VALIDATOR else rule)
 
     def _root(self, annotation: Any, cls: Any, mode: Mode) -> Shape:
@@ -146,12 +151,13 @@ class Shapes:
                 raise
             return Shape(annotation, mode)  # pydantic also finds names that are local to where a model is declared
         record = self.records[annotation, mode] = Record(annotation, mode, inner, self._on_new_key)
-        outer, self._open = self._open, []
+        outer, self._open = (self._open, self._field), []
         try:
             for field in fields:
+                self._field = cls, field.attribute
                 record.add(field, self.of(field.annotation, inner))
         finally:
-            self._open = outer
+            self._open, self._field = outer
         return record
 
     def _choice(self, annotation: Any, members: tuple[Any, ...], marks: list[Any], mode: Mode) -> Choice:

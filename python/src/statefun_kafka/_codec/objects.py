@@ -18,6 +18,11 @@ from .shapes import Memo, Mode, Shape, labelled, plain
 TYPE = "@type"
 """The key that names the class of an object."""
 
+UNAVAILABLE = "__unavailable_columns"
+"""The key under which the format debezium lists the columns that a row lacks."""
+
+_ENVELOPE = frozenset(("schema", "payload"))  # of Kafka Connect
+
 
 def folded(key: str) -> str:
     """What all spellings of a name have in common."""
@@ -102,6 +107,10 @@ class Record(Shape):
         if not plan.known and self._is_wrapper(value):
             (inner,) = value.values()
             return self.fix(inner, memo)
+        if not plan.known and self._is_envelope(value):
+            raise ValueError('it is a schema of Kafka Connect with a payload: give sf.Topic value_format="debezium", or "connect-json"')
+        if UNAVAILABLE in value and UNAVAILABLE not in plan.known:
+            self._refuse_unavailable(value[UNAVAILABLE])
         for name, first, second in plan.twins:
             if value[first] != value[second] or type(value[first]) is not type(value[second]):
                 raise WrongValue(f".{name}", f"the keys {short(first, 40)} and {short(second, 40)} both mean this field, and differ")
@@ -119,6 +128,19 @@ class Record(Shape):
         """Whether an object without a key for any field is Avro's wrapper, such as {"shop.Paid": {…}}."""
         wants_keys = self._extra == "allow" or self.inner is Mode.VALIDATOR
         return not wants_keys and len(value) == 1 and bool(labelled([self], *value)) and type(next(iter(value.values()))) is dict
+
+    def _is_envelope(self, value: dict[str, Any]) -> bool:
+        """Whether an object without a key for any field is Kafka Connect's. With all fields None, an insert would look like a deletion."""
+        if value.keys() != _ENVELOPE or not self.fields or self._extra == "allow" or self.inner is Mode.VALIDATOR:
+            return False
+        return value["schema"] is None or (type(value["schema"]) is dict and "type" in value["schema"])
+
+    def _refuse_unavailable(self, columns: Any) -> None:
+        """Refuses a row that lacks the column for a field. The field's default would look like the column's value."""
+        for column in columns if type(columns) is list else ():
+            if type(column) is str and (column in self._exact or folded(column) in self._spelled):
+                remedy = "set REPLICA IDENTITY FULL for the table, or add the field unavailable_columns: list[str] | None"
+                raise WrongValue(f".{column}", f"Debezium has not sent this unchanged long column: {remedy}")
 
     def plan(self, value: dict[str, Any]) -> _Plan:
         """The plan for the keys of an object."""
@@ -165,6 +187,8 @@ class Record(Shape):
 
     def _unknown(self, key: str, *, harmless: bool) -> list[_Step]:
         """The step for a key that belongs to no field, if the class wants to see such keys."""
+        if key == UNAVAILABLE or (key in _ENVELOPE and not self.ignored.isdisjoint(_ENVELOPE)):
+            harmless = False  # Shortcuts would let pass what fix refuses.
         if harmless and type(key) is str and key not in self.ignored and len(self.ignored) < _MOST_IGNORED and len(key) < 100:
             self.ignored.add(key)
             self._on_new_key()

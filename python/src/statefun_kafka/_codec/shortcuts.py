@@ -26,6 +26,7 @@ from .objects import Record, camel
 from .scalars import EXACT_BELOW
 from .shapes import Entries, Items, Mode, Root, Row, Scalar, Shape, labelled, make_model
 from .unions import Choice
+from .units import Time
 
 Read = Callable[[bytes], Any]
 
@@ -113,7 +114,7 @@ class _Guards(_Types):
         if shape.mode is not Mode.MSGSPEC and (type(shape) is Shape or (isinstance(shape, Scalar) and shape.mode is Mode.VALIDATOR)):
             return Any  # pydantic would read 1e999 as infinity
         if isinstance(shape, Scalar):
-            return _GUARDS[shape.mode].get(shape.cls)
+            return _GUARDS[shape.mode].get(shape.cls, str if isinstance(shape, Time) and shape.warns else None)
         if isinstance(shape, Record):
             return self._struct(shape, None)
         if isinstance(shape, Root):

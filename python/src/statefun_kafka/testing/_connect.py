@@ -11,27 +11,29 @@ from msgspec import Raw
 from msgspec.json import decode, encode
 from msgspec.json import format as reformat
 
-_DECIMAL = "org.apache.kafka.connect.data.Decimal"
+DECIMAL = "org.apache.kafka.connect.data.Decimal"
 
 
-def payload(text: bytes, *, with_decimals: bool) -> bytes:
-    """The payload of an object that has a schema and a payload. Any other text stays as it is."""
+def split(text: bytes) -> tuple[bytes, bytes]:
+    """The schema and the payload of an object that has both. Any other text is a payload whose schema is null."""
     try:
         envelope = decode(text, type=dict[str, Raw])
     except ValueError:
-        return text
-    if envelope.keys() != {"schema", "payload"}:
-        return text
-    if with_decimals and _DECIMAL.encode() in bytes(envelope["schema"]):
-        return encode(_with_decimals(envelope["payload"], decode(envelope["schema"])))
-    return bytes(envelope["payload"])
+        return b"null", text
+    return (bytes(envelope["schema"]), bytes(envelope["payload"])) if envelope.keys() == {"schema", "payload"} else (b"null", text)
+
+
+def payload(text: bytes, *, with_decimals: bool) -> bytes:
+    """What the formats connect-json and connect-json-decimals make of a key or a value."""
+    schema, data = split(text)
+    return encode(_with_decimals(Raw(data), decode(schema))) if with_decimals and DECIMAL.encode() in schema else data
 
 
 def _with_decimals(value: Raw, schema: Any) -> Any:
     """The value with digits in the place of base64. All else stays raw, so that no number is rounded."""
     match bytes(value)[:1], schema:
-        case b'"', {"type": "bytes", "name": name} if name == _DECIMAL:
-            return _digits(decode(value), (schema.get("parameters") or {}).get("scale"))
+        case b'"', {"type": "bytes", "name": name} if name == DECIMAL:
+            return digits(decode(value), (schema.get("parameters") or {}).get("scale"))
         case b"{", {"type": "struct", "fields": fields}:
             by_name = {each.get("field"): each for each in fields}
             return {name: _with_decimals(each, by_name.get(name)) for name, each in decode(value, type=dict[str, Raw]).items()}
@@ -44,7 +46,8 @@ def _with_decimals(value: Raw, schema: Any) -> Any:
     return value
 
 
-def _digits(text: str, scale: Any) -> str:
+def digits(text: str, scale: Any) -> str:
+    """The digits of a decimal in base64."""
     try:
         number = base64.b64decode(text, validate=True)
     except ValueError:

@@ -112,8 +112,9 @@ class TestKit(Clock):
         keys, headers = ingress_topics(self._app).get(topic), _records.forwarded(headers)
         if keys is None:
             raise LookupError(f"no function reads the topic {topic!r}: name it in topic= of a function")
+        record = _records.RawRecord(_records.bytes_of(key), _records.value_of(keys, value), dict(headers))
         try:
-            message = _records.decode(keys, _records.RawRecord(_records.bytes_of(key), _records.bytes_of(value), dict(headers)))
+            message = _records.decode(keys, record)
         except _records.Invalid as error:
             if not self._keeps_dead_letters:
                 raise InvalidMessage(f"a worker refuses the record of {topic}: {error}") from None
@@ -121,7 +122,7 @@ class TestKit(Clock):
             return
         if message is not None:
             for function in keys["targets"]:
-                self._put(function, *message, headers, None, topic=topic)
+                self._put(function, *message, headers, None, topic=topic, key_header=_records.key_header(keys, record.key))
             self._deliver()
 
     def post(self, to: Function[Any] | str, id: str, message: Any) -> Response:

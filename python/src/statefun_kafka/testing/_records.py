@@ -6,6 +6,7 @@ The kit has no schema registry. For the format registry, it takes the JSON that 
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import math
 import re
@@ -15,11 +16,12 @@ from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from .._app.messages import Headers
+from .._app.messages import KEY, Headers
 from .._app.topics import JSON_FORMATS, path_of
-from .._app.types import BOOL, DOUBLE, LONG, STRING, Value
+from .._app.types import BOOL, DOUBLE, LONG, STRING, Value, is_record
 from .._codec.write import exact_json
-from . import _connect
+from .._wire.protobuf import header
+from . import _connect, _debezium
 
 Keys = Mapping[str, Any]
 """The keys of a topic in the module."""
@@ -63,6 +65,23 @@ def bytes_of(given: Any) -> bytes | None:
     return given.encode() if isinstance(given, str) else exact_json(given)
 
 
+def value_of(topic: Keys, given: Any) -> bytes | None:
+    """The bytes of a value. In the format debezium, an object of a class has its values converted already, and gets an empty schema."""
+    if topic["valueFormat"] == "debezium" and is_record(type(given)):
+        return b'{"schema":{},"payload":%b}' % exact_json(given)
+    return bytes_of(given)
+
+
+def key_header(topic: Keys, key: bytes | None) -> bytes:
+    """The header with the key, for a topic whose keys are not the ids. It is null if the record has no key in the topic's format."""
+    if "id" not in topic:
+        return b""
+    form = topic.get("keyFormat", "text")
+    with contextlib.suppress(ValueError, ArithmeticError):
+        return header(KEY, None if key is None else _id_of_key(form, _key_data(form, key)).encode())
+    return header(KEY, None)
+
+
 def decode(topic: Keys, record: RawRecord) -> tuple[str, Value] | None:
     """The id and the message for a record, or None if the record is skipped."""
     try:
@@ -74,8 +93,9 @@ def decode(topic: Keys, record: RawRecord) -> tuple[str, Value] | None:
 def _decode(topic: Keys, record: RawRecord) -> tuple[str, Value] | None:
     if _is_skipped_by_header(topic, record):
         return None
-    if topic["valueFormat"] == "connect-json" and record.value is not None:
-        data = _connect.payload(record.value.removeprefix(BOM_UTF8), with_decimals=True)
+    if topic["valueFormat"] in ("connect-json", "debezium") and record.value is not None:
+        data = record.value.removeprefix(BOM_UTF8)
+        data = _debezium.value(data) if topic["valueFormat"] == "debezium" else _connect.payload(data, with_decimals=True)
         record = record._replace(value=None if data == b"null" else data)
     if record.value is None and topic.get("tombstones") == "skip":
         return None
@@ -124,6 +144,8 @@ def _id(topic: Keys, record: RawRecord) -> str:
 
 
 def _key_data(form: str, key: bytes) -> bytes:
+    if form == "debezium":
+        return _debezium.key(key)
     return _connect.payload(key, with_decimals=form.endswith("decimals")) if form.startswith("connect-json") else key
 
 

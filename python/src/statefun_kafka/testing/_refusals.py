@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
-from .._app.messages import ID, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
+from .._app.messages import ID, KEY, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
 from .._app.service import Service
 from .._wire.protobuf import fields, read_address, read_headers
 from ._answer import Answer, Delayed, Expiration, read_value
@@ -218,7 +218,7 @@ def _check_record(deployment: Deployment, record: bytes) -> None:
     for name, data in read_headers(record):
         if name == TIMESTAMP and not (re.fullmatch(rb"\+?[0-9]{1,19}", data or b"") and int(data or b"") < 1 << 63):
             raise Refused(f"the timestamp is {data!r:.40}, and must be milliseconds since 1970, not before")
-        if name not in (TIMESTAMP, TOPIC, PARTITION, OFFSET, ID, SENT):
+        if name not in (TIMESTAMP, TOPIC, PARTITION, OFFSET, KEY, ID, SENT):
             parts += (name.encode(), data or b"")
 
     def varint(n: int) -> int:
