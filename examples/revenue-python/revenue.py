@@ -35,7 +35,7 @@ class Product:
     revenue: int = 0
 
 
-prices = sf.Topic("db.public.prices", Change | None, key_format="connect-json", value_format="connect-json", first=True)
+prices = sf.Topic("db.public.prices", Change | None, value_format="debezium", first=True)
 events = sf.Topic("events", id="product.sku", type_header="type", types={"sold": Sold, "refunded": Refunded})
 
 

@@ -114,7 +114,9 @@ def test_an_unchanged_long_column_is_neither_data_nor_null(make):
 
 @both
 @pytest.mark.parametrize(
-    ("data", "why"), [(b'{"__unavailable_columns":["after"]}', "unchanged"), (table("accounts")[0][1], '"debezium"')], ids=["column", "envelope"]
+    ("data", "why"),
+    [(b'{"__unavailable_columns":["after"]}', "unchanged"), (table("accounts")[0][1], '"debezium"')],
+    ids=["column", "envelope"],
 )
 def test_no_shortcut_learns_to_leave_a_field_empty(make, data, why):
     reader = Reader(make("Change", after=str | None))

@@ -7,6 +7,7 @@ func TestGuidesRunAsWritten(t *testing.T) {
 	for name, titles := range map[string][]string{
 		"functions":      {"## An example"},
 		"json":           {"## An example"},
+		"debezium":       {"## An example"},
 		"record-formats": {"## In Python"},
 		"several-files":  {"## Run it", "## Test its web clients"},
 		"testing":        {"## A first test"},

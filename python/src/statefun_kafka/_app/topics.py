@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     from .app import App
     from .functions import Function
 
-KeyFormat = Literal["text", "long", "int", "uuid", "hex", "base64", "connect-json", "connect-json-decimals", "debezium", "registry", "lossy-text"]
+KeyFormat = Literal[
+    "text", "long", "int", "uuid", "hex", "base64", "connect-json", "connect-json-decimals", "debezium", "registry", "lossy-text"
+]
 ValueFormat = Literal["json", "text", "connect-json", "debezium", "registry", "protobuf", "bytes"]
 Unwanted = Literal["skip", "invalid"]
 
