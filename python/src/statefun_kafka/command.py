@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import traceback
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -22,17 +23,20 @@ from ._app.module import Addresses, write
 from ._codec.write import to_json
 from ._serve.calls import Handler
 from ._serve.load import NotFound, load
-from ._serve.processes import Job, Pool, Worker, log_to_terminal
+from ._serve.processes import Job, Pool, Worker
 from ._serve.restart import serve_alone
 from ._serve.server import DRAIN, listen
 from ._serve.stop import exit_now, stop_on_signal
+from ._serve.terminal import default_logging, log_to_terminal
 from .workflow._check import check, table
 
-_FILE = re.compile(r".+\.py(:\w+)?|[A-Za-z_][\w.]*:[A-Za-z_]\w*")
 _EXECUTABLE = "statefun-kafka.exe" if os.name == "nt" else "statefun-kafka"
 _PORT = 8000
 _UNITS = {"ms": 0.001, "s": 1, "min": 60, "m": 60, "h": 3600}
 _QUANTITY = re.compile(rf"(\d+(?:\.\d+)?)({'|'.join(_UNITS)})")
+
+# The flags of the runtime's dev that take no value.
+_DEV_SWITCHES = ("--accept-offset-reset", "--help", "-h", "--lenient", "--strict", "--watch")
 
 # Programs of PATH that were taken for the runtime. One that leads back here, such as a shim of pyenv, is not started again.
 _TRIED = "_STATEFUN_KAFKA_TRIED"
@@ -51,8 +55,11 @@ _HELP = """Commands for functions in Python, each with --help:
 def main() -> None:
     """Runs the command with the arguments of the process."""
     arguments = sys.argv[1:]
-    ours = {"serve": _serve, "module": _module, "dev": _dev, "check": _check}
-    if arguments and arguments[0] in ours and (arguments[0] != "dev" or any(map(_FILE.fullmatch, arguments[1:2]))):
+    ours = {"serve": _serve, "module": _module, "check": _check}
+    if arguments[:1] == ["dev"] and (file := _file_of_dev(arguments)):
+        ours["dev"] = _dev
+        arguments.insert(1, arguments.pop(file))  # or argparse would take the value of an unknown flag for the file
+    if arguments and arguments[0] in ours:
         try:
             ours[arguments[0]](arguments[1:])
         except (NotFound, OSError, TypeError, ValueError) as error:
@@ -61,6 +68,16 @@ def main() -> None:
     if arguments in ([], ["-h"], ["--help"], ["help"], ["dev", "-h"], ["dev", "--help"]):
         print(_HELP, flush=True)  # the runtime does not know them
     _run(arguments)
+
+
+def _file_of_dev(arguments: list[str]) -> int | None:
+    """The index of the argument that names functions. A module's file or folder is left to the runtime, which says how to give it."""
+    for index, (before, word) in enumerate(pairwise(arguments), start=1):
+        is_value = re.fullmatch(r"--[\w-]+|-\w", before) and before not in _DEV_SWITCHES
+        if not is_value and not word.startswith("-"):
+            has_modules = any(Path(word).glob("*.y*ml")) and not any(Path(word).glob("*.py"))
+            return None if has_modules or word.endswith((".yaml", ".yml")) else index
+    return None
 
 
 def _load(target: str) -> Handler:
@@ -72,6 +89,11 @@ def _load(target: str) -> Handler:
     except Exception as error:
         traceback.print_exception(shortened(error))
         sys.exit(1)
+
+
+def _load_to_serve(target: str) -> Handler:
+    with default_logging():
+        return _load(target)
 
 
 def _run(arguments: list[str]) -> NoReturn:
@@ -104,7 +126,7 @@ def _binary() -> str:
 def _parser(command: str, text: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog=f"statefun-kafka {command}", description=text, allow_abbrev=False)
     parser.add_argument(
-        "file", metavar="FILE", help="file with the functions, such as cart.py, or cart.py:app if it has several applications"
+        "file", metavar="FILE", help="file with the functions, such as cart.py or shop.cart, or cart.py:app if it has several applications"
     )
     return parser
 
@@ -125,14 +147,14 @@ def _serve(arguments: list[str]) -> None:
     text = f"how long running calls may take after SIGTERM (default {DRAIN:g}s, with steps up to 2m, or $STATEFUN_DRAIN)"
     parser.add_argument("--drain", metavar="DURATION", type=_seconds, default=os.environ.get("STATEFUN_DRAIN") or None, help=text)
     given = parser.parse_args(arguments)
-    log_to_terminal()
     if given.processes < 1:
         parser.error("--processes is below 1")
     if given.processes == 1:
-        serve_alone(lambda: _load(given.file), given.host, given.port, given.token_file, given.drain)
+        serve_alone(lambda: _load_to_serve(given.file), given.host, given.port, given.token_file, given.drain)
         return
     if os.name == "nt":
         parser.error("--processes does not work on Windows: start several servers, each with its own --port, behind a load balancer")
+    log_to_terminal()
     sys.exit(asyncio.run(_serve_many(Job(given.file, given.token_file, drain=given.drain), given.host, given.port, given.processes)))
 
 

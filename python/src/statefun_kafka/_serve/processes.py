@@ -25,6 +25,7 @@ from .._app.steps import MARGIN
 from .load import NotFound, load
 from .server import Server, default_drain
 from .stop import reset_signals_in_forks
+from .terminal import default_logging
 from .tokens import Tokens
 
 _RESTART = 1.0  # seconds before a process that has ended is started again
@@ -281,7 +282,6 @@ async def _report_stuck(handler: Any, channel: socket.socket) -> None:
 
 def main(job_in_json: str, descriptor: str) -> None:
     """The program of a process."""
-    log_to_terminal()
     channel = socket.socket(fileno=int(descriptor))
     job = Job(*json.loads(job_in_json))
     try:
@@ -289,7 +289,8 @@ def main(job_in_json: str, descriptor: str) -> None:
     except (OSError, ValueError) as error:
         sys.exit(f"statefun-kafka: {error}")
     try:
-        handler, facts = about(job)
+        with default_logging():
+            handler, facts = about(job)
     except NotFound as error:
         sys.exit(f"statefun-kafka: {error}")
     except KeyboardInterrupt:  # Ctrl-C reaches the parent too, which ends
@@ -300,13 +301,6 @@ def main(job_in_json: str, descriptor: str) -> None:
     channel.sendall(json.dumps(facts).encode() + b"\n")
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.run(_serve(handler, channel, tokens, facts["drain"]))
-
-
-def log_to_terminal() -> None:
-    """What functions log, and why calls failed, goes to standard error."""
-    import logging
-
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
 
 
 if __name__ == "__main__":
