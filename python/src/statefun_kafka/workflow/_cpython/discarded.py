@@ -1,0 +1,40 @@
+"""Finds a wait whose await was forgotten.
+
+The bytecode decides, and not whether a step is awaited in the end: right code may keep a timer in
+a variable, and return before it needs the timer.
+"""
+
+import dis
+import sys
+import warnings
+from functools import lru_cache
+from types import CodeType, FrameType
+from typing import Literal
+
+from ..._codec.invalid import PACKAGE, package_of
+
+_WITHOUT_EFFECT = ("EXTENDED_ARG", "NOP", "NOT_TAKEN", "END_SEND")
+
+
+def warn_if_discarded(method: str) -> None:
+    """Warns if the code throws away the step that it is about to get from the caller, a method of Workflow."""
+    frame: FrameType | None = sys._getframe(2)
+    while frame and package_of(frame) != PACKAGE and (use := _use(frame.f_code, frame.f_lasti)) != "kept":
+        if use == "discarded":
+            text = f"wf.{method}(…) is never awaited, so the workflow goes on at once: write await wf.{method}(…)"
+            warnings.warn(text, RuntimeWarning, stacklevel=3)
+            return
+        frame = frame.f_back
+
+
+@lru_cache(maxsize=1024)
+def _use(code: CodeType, offset: int) -> Literal["discarded", "returned", "kept"]:
+    """What the code does with the result of the call or the await at an offset."""
+    instructions = list(dis.get_instructions(code))
+    current = [each for each in instructions if each.offset <= offset][-1]
+    start = current.argval if current.opname == "SEND" else offset + 1  # An await jumps to the use of its result.
+    following = next((each for each in instructions if each.offset >= start and each.opname not in _WITHOUT_EFFECT), current)
+    if following.opname == "STORE_FAST":
+        loads = (each.argval for each in instructions if "LOAD_FAST" in each.opname)  # One instruction can load two variables.
+        return "kept" if any(following.argval in (each if isinstance(each, tuple) else [each]) for each in loads) else "discarded"
+    return "discarded" if following.opname == "POP_TOP" else "returned" if following.opname == "RETURN_VALUE" else "kept"

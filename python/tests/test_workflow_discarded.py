@@ -1,0 +1,76 @@
+"""A receive or a sleep whose await was forgotten gets a warning."""
+
+import linecache
+from datetime import timedelta
+
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Workflow
+
+DAY = timedelta(days=1)
+
+
+def pause(wf):
+    return wf.sleep(DAY)
+
+
+async def approval(wf):
+    return wf.receive(int)
+
+
+async def as_a_statement(wf):
+    with wf.timeout(DAY):
+        wf.receive(int)
+
+
+async def in_an_unused_variable(wf):
+    approved = wf.receive(int)  # noqa: F841
+
+
+async def from_a_helper(wf):
+    pause(wf)
+
+
+async def from_an_async_helper(wf):
+    await approval(wf)
+
+
+async def right(wf):
+    needless, enclosed = wf.sleep(DAY), wf.receive(int)
+    later = wf.sleep(DAY)
+    if wf.id == "other":
+        await wf.first(needless, later)
+        return lambda: enclosed
+    await wf.first(pause(wf), await approval(wf), *[wf.sleep(DAY) for _ in "ab"], *(wf.sleep(DAY) for _ in "ab"))
+    await wf.sleep(DAY)
+
+
+def play(code):
+    app = sf.App("t")
+
+    @app.workflow(signals=int)
+    async def flow(wf: Workflow, _: str) -> None:
+        await code(wf)
+        wf.publish("out", "done")
+
+    kit = TestKit(app)
+    kit.send(flow, "a", "go")
+    kit.advance(2 * DAY)
+    assert len(kit.published("out")) == 1
+
+
+@pytest.mark.parametrize(
+    ("code", "method"),
+    [(as_a_statement, "receive"), (in_an_unused_variable, "receive"), (from_a_helper, "sleep"), (from_an_async_helper, "receive")],
+)
+def test_a_discarded_wait_gets_a_warning_with_its_line(code, method):
+    with pytest.warns(RuntimeWarning, match=f"write await wf.{method}") as warned:
+        play(code)
+    assert any(each.filename == __file__ and f"wf.{method}(" in linecache.getline(__file__, each.lineno) for each in warned)
+
+
+@pytest.mark.filterwarnings("error:wf.* is never awaited")
+def test_a_wait_that_the_code_may_await_gets_none():
+    play(right)
