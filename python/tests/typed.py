@@ -5,7 +5,7 @@ from datetime import timedelta
 from typing import Any, Never, assert_type
 
 import statefun_kafka as sf
-from statefun_kafka.testing import TestKit
+from statefun_kafka.testing import AsyncTestKit, TestKit
 from statefun_kafka.workflow import Cancel, Done, Result, Status, Workflow
 
 app = sf.App("example")
@@ -142,6 +142,14 @@ def play() -> None:
     kit.send(cart, "c-7", Item("tea"))
     kit.send_all(cart, "c-7", Item("milk"), Reminder())
     kit.send(cart, "c-7", Place("tea"))  # type: ignore[arg-type]
+
+
+async def play_async() -> None:
+    kit = AsyncTestKit(app, repeat=True)
+    async with kit.hold(cart):
+        await kit.send(cart, "c-7", Item("tea"), topic="items")
+    await kit.send(cart, "c-7", Place("tea"))  # type: ignore[arg-type]
+    kit.advance(timedelta(1))  # type: ignore[unused-coroutine]
 
 
 @app.step

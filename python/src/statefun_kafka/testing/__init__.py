@@ -10,10 +10,11 @@
 The functions are called by the code that serves them, with requests as a worker writes them.
 """
 
+from ._async_kit import AsyncTestKit
 from ._kit import M as M  # a type variable that released versions have here
 from ._kit import TestKit
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import Deployment
 from ._web import Response
 
-__all__ = ["DeadLetter", "Deployment", "Record", "Response", "SentMessage", "SentRequest", "TestKit"]
+__all__ = ["AsyncTestKit", "DeadLetter", "Deployment", "Record", "Response", "SentMessage", "SentRequest", "TestKit"]

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-import threading
 from collections.abc import Callable, Mapping
-from functools import cache
 from typing import Any
 
 import msgspec
@@ -23,14 +20,6 @@ class _Request(msgspec.Struct):
     tag: str
 
 
-@cache
-def _loop() -> asyncio.AbstractEventLoop:
-    """All steps have one event loop, as in a server: the connections of an async client library belong to the loop that has made them."""
-    loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, name="statefun-steps", daemon=True).start()
-    return loop
-
-
 def run_of(request: bytes) -> bytes:
     """The run with which a request is withdrawn, if there is one."""
     return dict(read_headers(request)).get(RUN) or b""
@@ -42,16 +31,12 @@ def withdrawn_runs(written: Stored | None) -> list[bytes]:
     return [f"{each['run']}.{each.get('epoch', 0)}".encode() for each in ends if each["state"] != "done"]
 
 
-def run_step(app: App, request: bytes, fakes: Mapping[str, Callable[..., Any]]) -> Answer:
-    """Makes the attempt of a request, and returns the answer that a worker would give to the workflow."""
+async def run_step(app: App, request: bytes, fakes: Mapping[str, Callable[..., Any]]) -> tuple[Answer, str]:
+    """Makes the attempt of a request. It returns the answer that a worker would give to the workflow, and the error, if any."""
     asked = msgspec.json.decode(read_value(request)[1], type=_Request)
-
-    async def run() -> Answer:
-        try:
-            report = await app._attempts_here().run(bytes(asked.json), fakes)
-        except Misdirected as error:
-            return Answer(status=421, text=str(error), tag=asked.tag)
-        report.took = 0  # The clock of the test has stood still.
-        return Answer(status=200, base64=to_json(report), tag=asked.tag)
-
-    return asyncio.run_coroutine_threadsafe(run(), _loop()).result()
+    try:
+        report = await app._attempts_here().run(bytes(asked.json), fakes)
+    except Misdirected as error:
+        return Answer(status=421, text=str(error), tag=asked.tag), str(error)
+    report.took = 0  # The clock of the test has stood still.
+    return Answer(status=200, base64=to_json(report), tag=asked.tag), report.error

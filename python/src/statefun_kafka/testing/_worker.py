@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 from bisect import bisect_left, insort
-from collections.abc import Awaitable, Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import partial
 from itertools import takewhile
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from .. import official
 from .._app.app import App, Target
@@ -41,12 +39,15 @@ from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
+from ._loops import complete, refuse_other_loop
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, check_answer, check_answer_size, check_message, check_states, within
 from ._runs import SetOrders
 from ._steps import run_of, run_step, withdrawn_runs
 from ._web import Response
+
+T = TypeVar("T")
 
 # Functions that send to each other for ever end a test after so many calls.
 _MOST_CALLS = 100_000
@@ -242,8 +243,10 @@ class Worker:
         if request.order <= self._withdrawn.get((request.sender, run_of(output)), -1):
             return
         if self._repeat:
-            run_step(self._app, output, self._fakes)
-        answer, id = run_step(self._app, output, self._fakes), f"test/{self._count + 1}"
+            self._complete(run_step(self._app, output, self._fakes))
+        answer, error = self._complete(run_step(self._app, output, self._fakes))
+        refuse_other_loop(error)
+        id = f"test/{self._count + 1}"
         self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
 
     def _delivered(self, message: Queued) -> bytes:
@@ -306,13 +309,15 @@ class Worker:
 
     def _run(self, body: bytes) -> bytes:
         result = self._handler.call(body)
-        if isinstance(result, bytes):
-            return result
+        try:
+            return result if isinstance(result, bytes) else self._complete(result)
+        except RuntimeError as error:
+            refuse_other_loop(str(error))
+            raise
 
-        async def wait(result: Awaitable[bytes] = result) -> bytes:
-            return await result
-
-        return _complete(wait)
+    def _complete(self, work: Coroutine[Any, Any, T]) -> T:
+        """Runs a call or an attempt in a task of its own."""
+        return complete(work)
 
     def _stored(self, target: bytes, name: bytes) -> Stored | None:
         state = self._states.get((target, name))
@@ -404,17 +409,3 @@ def _identified(answer: CallAnswer, first: MessageInfo) -> CallAnswer:
         messages=[each._replace(value=identified(each.value, 0)) for each in answer.messages],
         delayed=[each._replace(value=identified(each.value, each.milliseconds)) if each.target else each for each in answer.delayed],
     )
-
-
-def _complete(work: Callable[[], Awaitable[bytes]]) -> bytes:
-    """Runs an async function to its end, also within a test that is async itself."""
-
-    async def run() -> bytes:
-        return await work()
-
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return asyncio.run(run())
-    with ThreadPoolExecutor(1) as thread:
-        return thread.submit(asyncio.run, run()).result()
