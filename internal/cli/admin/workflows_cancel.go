@@ -27,12 +27,8 @@ const (
 	runFollowed = "followed" // another run of the id has begun, which does away with the result
 )
 
-const (
-	// mostInputs is how many waiting or delayed messages the admin API lists.
-	mostInputs = 1000
-	// misfitStatus is the HTTP status by which a workflow says that no version of its code fits the run.
-	misfitStatus = 409
-)
+// mostInputs is how many waiting or delayed messages the admin API lists.
+const mostInputs = 1000
 
 // cancelResult is the JSON document of the command workflows cancel.
 type cancelResult struct {
@@ -126,19 +122,10 @@ func (c *cancellation) scope() runScope {
 
 // send asks the user, and sends the Cancel.
 func (c *cancellation) send(ctx context.Context, before *workflow.Run, result *cancelResult) error {
-	cancel := workflow.Cancel{Force: c.force}
-	if !c.force && before.Journal.Format > 1 { // Another Cancel may come while the user reads the question.
-		cancel.Number = before.Journal.Cancels() + 1
-	}
+	cancel, what := before.PlanCancel(c.word(), c.force)
 	message, err := json.Marshal(cancel)
 	if err != nil {
 		return err
-	}
-	what := "cancel the run of " + c.word() + "; its code may undo its steps"
-	if c.force {
-		what = "end the run of " + c.word() + " by force; none of its steps is undone, and messages that fail before the Cancel become dead letters"
-	} else if before.Undoing() {
-		what = "cancel the run of " + c.word() + " again; this interrupts the undoing of its steps"
 	}
 	send := client.Send(c.at, adminapi.Message{Type: workflow.CancelType, Bytes: message})
 	if err := c.confirm(ctx, &c.change, what, c.dryRunOf(ctx, send)); err != nil {
@@ -169,7 +156,7 @@ func (c *cancellation) check(run *workflow.Run, address *control.Address) error 
 	return &cli.Failure{Title: "Not cancelled", Detail: detail, ExitCode: cli.ExitConflict}
 }
 
-func isMisfit(f *control.Failure) bool { return f != nil && f.Status == misfitStatus }
+func isMisfit(f *control.Failure) bool { return f != nil && f.Status == workflow.MisfitStatus }
 
 func waitsForNewerCode(f *control.Failure) bool {
 	return isMisfit(f) && workflow.WaitsForNewerCode(f.Error)

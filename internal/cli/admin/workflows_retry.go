@@ -107,22 +107,19 @@ func notRetried(code int, format string, args ...any) error {
 
 // checkHistory refuses an address that is busy, or has no history of a failed or cancelled run.
 func (r *retrying) checkHistory(run *retriedRun, heads *workflow.Run) error {
-	address, history := run.word(), heads.HistoryOf(run.Run)
-	if heads.Ended != nil && heads.Ended.Run == "" { // An SDK that knows no history leaves that of an earlier run.
-		history = nil
-	}
-	switch ended := heads.Outcome(); {
-	case heads.Journal != nil:
+	address := run.word()
+	switch obstacle := heads.ObstacleToRetry(run.Run); {
+	case obstacle == workflow.UnderWay:
 		return notRetried(cli.ExitConflict, "a run of %s is under way", address)
-	case ended == nil:
+	case obstacle == workflow.NeverEnded:
 		return notRetried(cli.ExitNotFound, "%s has no run that has ended, or its steps are no longer kept", address)
-	case history == nil && run.Run != "":
+	case obstacle == workflow.StepsNotKept && run.Run != "":
 		return notRetried(cli.ExitNotFound, "%s keeps no run %q: see %s", address, run.Run, r.showCommand(run))
-	case history == nil && ended.State != workflow.Done:
+	case obstacle == workflow.StepsNotKept:
 		return notRetried(cli.ExitNotFound, "the steps of %s are not kept: keep_failed is over, or the run has ended on an SDK that keeps none", address)
-	case history == nil || history.End.State == workflow.Done:
+	case obstacle == workflow.EndedAsDone:
 		return notRetried(cli.ExitConflict, "the last run of %s is done", address)
-	case history.End.Cancel && !r.force:
+	case obstacle == workflow.GotCancel && !r.force:
 		return notRetried(cli.ExitConflict, "a Cancel has come for the run of %s: to run it again all the same, give --force", address)
 	}
 	return nil
@@ -147,7 +144,7 @@ func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Ru
 	switch {
 	case run.Plan == nil:
 		return notRetried(cli.ExitNotFound, "the run of %s has no step %q: take the name from %s", address, r.step, r.showCommand(run))
-	case r.newKey && !slices.Contains(slices.Concat(run.Plan.Again, run.Plan.Later), run.Plan.From):
+	case r.newKey && !run.Plan.HasKey():
 		return notRetried(cli.ExitUsage, "--new-key: the retry of %s begins at no step that has an idempotency key: name one with --from", address)
 	case len(run.Plan.Undone) > 0 && !r.force:
 		return notRetried(cli.ExitConflict, "the run of %s may have undone steps, by %s, and would go on as if it had not: "+

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -32,10 +31,7 @@ func (r *retrying) announcement(planned []*retriedRun) string {
 	var plans, lines []string
 	runsWith := map[string][]*retriedRun{}
 	for _, run := range planned {
-		plan := r.describePlan(run.Plan)
-		if run.Overtaken {
-			plan += "\n  a later run of the same id has ended since, so this one comes out of its order"
-		}
+		plan := run.Plan.Describe(r.newKey, run.Overtaken, stepNames)
 		if runsWith[plan] == nil {
 			plans = append(plans, plan)
 		}
@@ -52,34 +48,6 @@ func (r *retrying) announcement(planned []*retriedRun) string {
 		lines = append(lines, "leave out "+cli.Count(refused, "run")+" that cannot be retried")
 	}
 	return strings.Join(lines, "\n")
-}
-
-func (r *retrying) describePlan(plan *workflow.Plan) string {
-	text := "from the start"
-	if plan.BeforeCancel {
-		text = "from where the Cancel reached it"
-	} else if plan.From != "" {
-		text = fmt.Sprintf("from the step %q", plan.From)
-	}
-	text += ", keeping " + cli.Count(plan.Kept, "step")
-	if plan.Beside > 0 {
-		text += "\n  repeats only if the code now sends other values, or cannot read the result: " + cli.Count(plan.Beside, "kept step") + " of other branches"
-	}
-	list := func(label string, names []string) {
-		if len(names) > 0 {
-			text += "\n  " + label + ": " + stepNames(names)
-		}
-	}
-	list("repeats at once", plan.Again)
-	list("repeats if the code gets there again", plan.Later)
-	list("may have undone steps, which is not taken back", plan.Undone)
-	switch {
-	case len(plan.Again)+len(plan.Later) == 0:
-		return text + "\n  no step with an effect repeats"
-	case r.newKey:
-		return text + fmt.Sprintf("\n  %q gets a new idempotency key, so its work may be done twice; the other keys stay", plan.From)
-	}
-	return text + "\n  the idempotency keys stay"
 }
 
 // adviseOn says where to look for a run that was not seen to begin again.

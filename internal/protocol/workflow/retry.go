@@ -2,7 +2,10 @@ package workflow
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
 // Retry is the message of type RetryType. It names the run and the epoch of the history, so a repeat of the message does nothing.
@@ -79,4 +82,78 @@ func (j *Journal) cutAt(from int) int {
 		return min(cut, j.Steps[first].Done)
 	}
 	return cut
+}
+
+// HasKey reports whether the retry begins at a step that has an idempotency key.
+func (p *Plan) HasKey() bool {
+	return slices.Contains(p.Again, p.From) || slices.Contains(p.Later, p.From)
+}
+
+// Describe words the plan for the command and the console. Lines after the first are indented.
+func (p *Plan) Describe(newKey, overtaken bool, join func(names []string) string) string {
+	text := "from the start"
+	if p.BeforeCancel {
+		text = "from where the Cancel reached it"
+	} else if p.From != "" {
+		text = fmt.Sprintf("from the step %q", p.From)
+	}
+	text += ", keeping " + wording.Count(p.Kept, "step", "steps")
+	if p.Beside > 0 {
+		text += "\n  repeats only if the code now sends other values, or cannot read the result: " +
+			wording.Count(p.Beside, "kept step", "kept steps") + " of other branches"
+	}
+	list := func(label string, names []string) {
+		if len(names) > 0 {
+			text += "\n  " + label + ": " + join(names)
+		}
+	}
+	list("repeats at once", p.Again)
+	list("repeats if the code gets there again", p.Later)
+	list("may have undone steps, which is not taken back", p.Undone)
+	switch {
+	case len(p.Again)+len(p.Later) == 0:
+		text += "\n  no step with an effect repeats"
+	case newKey:
+		text += fmt.Sprintf("\n  %q gets a new idempotency key, so its work may be done twice; the other keys stay", p.From)
+	default:
+		text += "\n  the idempotency keys stay"
+	}
+	if overtaken {
+		text += "\n  a later run of the same id has ended since, so this one comes out of its order"
+	}
+	return text
+}
+
+// A RetryObstacle is a reason for which the SDKs refuse a Retry from any step.
+type RetryObstacle int
+
+// The obstacles. Force overcomes only GotCancel.
+const (
+	NoObstacle RetryObstacle = iota
+	UnderWay
+	NeverEnded
+	StepsNotKept
+	EndedAsDone
+	GotCancel
+)
+
+// ObstacleToRetry checks the run that HistoryOf finds by a name. It needs no pages.
+func (r *Run) ObstacleToRetry(run string) RetryObstacle {
+	history := r.HistoryOf(run)
+	if r.Ended != nil && r.Ended.Run == "" { // An SDK that knows no history leaves that of an earlier run.
+		history = nil
+	}
+	switch ended := r.Outcome(); {
+	case r.Journal != nil:
+		return UnderWay
+	case ended == nil:
+		return NeverEnded
+	case history == nil && (run != "" || ended.State != Done):
+		return StepsNotKept
+	case history == nil || history.End.State == Done:
+		return EndedAsDone
+	case history.End.Cancel:
+		return GotCancel
+	}
+	return NoObstacle
 }

@@ -27,9 +27,12 @@ type Row struct {
 	Began    time.Time `json:"began,omitzero" required:"false" doc:"By the run's own time, which is that of its messages"`
 	Ended    time.Time `json:"ended,omitzero" required:"false" doc:"By the run's own time"`
 	Past     bool      `json:"past,omitempty" doc:"The address still knows of the run, but no longer has its result"`
-	Hidden   bool      `json:"hidden,omitempty" doc:"Reason, step and waits are left out, because the caller may not read payloads"`
+	Hidden   bool      `json:"hidden,omitempty" doc:"Reason, step, waits and last error are left out, because the caller may not read payloads"`
 
 	Unexpected bool `json:"unexpected,omitempty" doc:"The run has failed, and not because the application has raised its own Failed"`
+
+	Retrying  bool   `json:"retrying,omitempty" doc:"The run is under way, and repeats a step whose last attempt has failed. Workers of 0.5.0 do not tell"`
+	LastError string `json:"lastError,omitempty" doc:"The error of that attempt"`
 }
 
 // Address returns the address of the run.

@@ -112,6 +112,7 @@ type Step struct {
 	Failures int    `json:"failures"` // how many attempts have failed
 	Error    string `json:"error"`    // of the last attempt that failed
 	Took     int64  `json:"took"`     // milliseconds of the last attempt
+	Held     bool   `json:"held"`     // no attempt is planned, as after a time-out
 }
 
 // The kinds of steps that have an effect outside the run, and that of the entry which notes a Cancel.

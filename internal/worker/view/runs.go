@@ -13,7 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
 
-// Runs lists the runs of workflows that are on a worker's disk. It reads only the selected addresses, and never the pages of their journals.
+// Runs lists the runs of workflows that are on a worker's disk. It reads only the selected addresses, and the pages of a journal
+// only while its run waits for a step function.
 type Runs struct {
 	Store      *state.Store
 	Partitions []int32
@@ -55,6 +56,9 @@ func withRuns(all list, get state.Snapshot, q *control.RunQuery, rows map[protoc
 			return err
 		}
 		selected := slices.DeleteFunc(workflow.RowsOf(a, values), func(r workflow.Row) bool { return !q.Selects(&r) })
+		if err := readAttempts(get, a, selected); err != nil {
+			return err
+		}
 		if len(selected) > 0 {
 			rows[a] = selected
 		}
@@ -63,6 +67,21 @@ func withRuns(all list, get state.Snapshot, q *control.RunQuery, rows map[protoc
 		}
 	}
 	return nil
+}
+
+// readAttempts marks the row of a run that repeats a step.
+func readAttempts(get state.Snapshot, a protocol.Address, rows []workflow.Row) (err error) {
+	for i := range rows {
+		rows[i].ReadAttempts(func(name string) []byte {
+			values, unread := workflowStates(get, a, []string{name})
+			err = errors.Join(err, unread)
+			if len(values) == 0 {
+				return nil
+			}
+			return values[0].Value
+		})
+	}
+	return err
 }
 
 // workflowStates reads those of the named states that an address has, and that have not expired.

@@ -2,7 +2,6 @@ package controltest
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
@@ -69,7 +68,14 @@ func (w *Worker) StoredRuns(ctx context.Context, q control.RunQuery, after *prot
 	}
 	defer w.leave()
 	page.Partitions = slices.Clone(w.partitions)
-	for _, at := range slices.SortedFunc(maps.Keys(w.application.addresses), protocol.CompareAddresses) {
+	var withState []protocol.Address // Some tests have too many other addresses to sort them under the lock.
+	for at, a := range w.application.addresses {
+		if len(a.state) > 0 {
+			withState = append(withState, at)
+		}
+	}
+	slices.SortFunc(withState, protocol.CompareAddresses)
+	for _, at := range withState {
 		a := w.application.addresses[at]
 		if !slices.Contains(w.partitions, a.partition) || after != nil && protocol.CompareAddresses(at, *after) <= 0 {
 			continue
@@ -79,6 +85,7 @@ func (w *Worker) StoredRuns(ctx context.Context, q control.RunQuery, after *prot
 			values = append(values, protocol.StateValue{Name: name, Type: a.state[name].Type, Value: a.state[name].Bytes})
 		}
 		if rows := slices.DeleteFunc(workflow.RowsOf(at, values), func(r workflow.Row) bool { return !q.Selects(&r) }); len(rows) > 0 {
+			rows[0].ReadAttempts(func(name string) []byte { return a.state[name].Bytes })
 			page.Addresses = append(page.Addresses, control.AddressRuns{Runs: rows})
 		}
 		if len(page.Addresses) == q.Limit {

@@ -1,0 +1,19 @@
+package workflow
+
+// MisfitStatus is the HTTP status by which a workflow says that no version of its code fits the run.
+const MisfitStatus = 409
+
+// PlanCancel returns the Cancel for a run that is under way, and says what that message will do.
+func (r *Run) PlanCancel(address string, force bool) (cancel Cancel, what string) {
+	if force {
+		return Cancel{Force: true},
+			"end the run of " + address + " by force; none of its steps is undone, and messages that fail before the Cancel become dead letters"
+	}
+	if r.Journal.Format > 1 { // Another Cancel may come while the user reads the question.
+		cancel.Number = r.Journal.Cancels() + 1
+	}
+	if r.Undoing() {
+		return cancel, "cancel the run of " + address + " again; this interrupts the undoing of its steps"
+	}
+	return cancel, "cancel the run of " + address + "; its code may undo its steps"
+}
