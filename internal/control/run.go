@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -23,6 +24,14 @@ type Runs interface {
 	// RecordedFailures lists such ends of all workers, from the history. With an error, the list may lack some.
 	RecordedFailures(ctx context.Context) ([]workflow.Row, error)
 }
+
+// These errors of RecordedFailures also occur in a healthy application.
+var (
+	// ErrNoHistory says that there is no topic of runs, as in each application without workflows.
+	ErrNoHistory = errors.New("the application has no topic of runs")
+	// ErrPartialHistory says that the topic of runs has not shown all recent ends.
+	ErrPartialHistory = errors.New("the history of the last hour is incomplete")
+)
 
 const (
 	// FailedRunsFor is for how long a failure is recent.

@@ -60,7 +60,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 			{"POST", "/states", `{"values": [{"function": "example/greeter", "id": "ada", "state": "name", "type": "io.statefun.types/string", "bytes": "CgNBZGE="}]}`, 2},
 			{"GET", "/calls", "", 0}, {"GET", address + "/calls", "", 0}, {"GET", "/calls/stored", "", 1}, {"GET", "/calls?wrote=mails&key=k", "", 1},
 			{"GET", address + "/state?at=" + now, "", 0}, {"POST", address + "/revert?to=" + now, "", 2},
-			{"GET", "/events?follow=false", "", 0}, {"GET", "/audit", "", 0}, {"GET", "/runs/failed", "", 0},
+			{"GET", "/events?follow=false", "", 0}, {"GET", "/audit", "", 0}, {"GET", "/runs/failed", "", 0}, {"GET", "/runs/counts", "", 0},
 			{"GET", "/runs/ended", "", 0}, {"GET", "/runs/stored", "", 0}, {"GET", "/runs/ended?reason=a", "", 1}, {"GET", "/runs/stored?reason=a", "", 1},
 			{"GET", "/dead-letters", "", 0}, {"POST", "/dead-letters/0/1/replay", "", 2}, {"POST", "/dead-letters/0/1/drop", "", 2},
 			{"POST", "/operations", retry, 2}, {"GET", "/operations", "", 0}, {"GET", operation, "", 0},

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -16,11 +17,13 @@ const fewFailedRuns = 8
 type FailedRunList struct {
 	Runs       []workflow.Row `json:"runs" nullable:"false" doc:"The newest first. A workflow that has 1,000 here may have more"`
 	Unreadable string         `json:"unreadable,omitempty" doc:"Why the topic of runs could not be read to its end"`
+	Incomplete string         `json:"incomplete,omitempty" doc:"Why failures of stopped workers may be absent, although the brokers answer"`
 	Missing    []Missing      `json:"missing" nullable:"false" doc:"Workers whose failed runs are known only from that topic"`
 }
 
 // failedRuns joins two sources. What workers remember needs no topic of runs, and the topic also has
-// the runs of workers that have stopped or are of an older version.
+// the runs of workers that have stopped or are of an older version. If the topic falls short, the
+// states of addresses stand in for it.
 func (s *Server) failedRuns(ctx context.Context, _ *struct{}) (*body[FailedRunList], error) {
 	own := func(ctx context.Context) (FailedRunList, error) {
 		rows, err := s.worker.OwnFailures(ctx)
@@ -51,13 +54,47 @@ func (s *Server) failedRuns(ctx context.Context, _ *struct{}) (*body[FailedRunLi
 	for i := range parts {
 		ends.Add(parts[i].list.Runs...)
 	}
-	failed := slices.DeleteFunc(slices.SortedFunc(maps.Values(ends), workflow.NewestFirst), func(r workflow.Row) bool { return !r.Unexpected })
-	answer := FailedRunList{Runs: append([]workflow.Row{}, s.withoutRetried(ctx, failed)...), Missing: append([]Missing{}, missing...)}
-	hidePayloads(ctx, answer.Runs)
-	if unreadable != nil {
+	answer := FailedRunList{Missing: append([]Missing{}, missing...)}
+	if errors.Is(unreadable, control.ErrNoHistory) || errors.Is(unreadable, control.ErrPartialHistory) {
+		answer.Incomplete = s.addStoredFailures(ctx, ends, unreadable, missing)
+	} else if unreadable != nil {
 		answer.Unreadable = unreadable.Error()
 	}
+	failed := slices.DeleteFunc(slices.SortedFunc(maps.Values(ends), workflow.NewestFirst), func(r workflow.Row) bool { return !r.Unexpected })
+	answer.Runs = append([]workflow.Row{}, s.withoutRetried(ctx, failed)...)
+	hidePayloads(ctx, answer.Runs)
 	return &body[FailedRunList]{answer}, nil
+}
+
+// addStoredFailures takes from the states of addresses what the history lacks, and returns why failures
+// may still be absent. States have only a run's own time, which lags behind in a backlog, so a failure
+// that looks old may be recent.
+func (s *Server) addStoredFailures(ctx context.Context, ends workflow.LatestEnds, lack error, missing []Missing) (incomplete string) {
+	stored := RunCounts{Partial: true}
+	if len(missing) == 0 { // A worker that is down must cost its time only once.
+		if counts, err := s.runCounts(ctx, nil); err == nil {
+			stored = counts.Body
+		}
+	}
+	for i := range stored.Recent {
+		row := &stored.Recent[i]
+		if known, found := ends[row.RunKey()]; !found || known.Epoch < row.Epoch {
+			ends[row.RunKey()] = *row
+		}
+	}
+	hasNoWorkflows := errors.Is(lack, control.ErrNoHistory) && len(stored.Workflows)+len(ends) == 0
+	if hasNoWorkflows || !stored.Partial && stored.Others == 0 {
+		return ""
+	}
+	return lack.Error()
+}
+
+// unknown is no trouble, because an application may stay without the topic, or be this busy, for ever.
+func (l *FailedRunList) unknown() []string {
+	if l.Incomplete == "" {
+		return nil
+	}
+	return []string{"it is unknown whether runs of workflows have failed on workers that have stopped since: " + l.Incomplete}
 }
 
 // withoutRetried drops the runs that are under way again, which only their addresses know. A run that
@@ -104,7 +141,7 @@ func failedRunTroubles(failed *FailedRunList, otherwiseWell bool) (list []Troubl
 	for _, function := range slices.Sorted(maps.Keys(groups)) {
 		rows := groups[function]
 		what := counted(len(rows), "run of "+function+" has", "runs of "+function+" have") + " failed in the last hour"
-		if len(rows) >= control.MostFailedRuns || failed.Unreadable != "" {
+		if len(rows) >= control.MostFailedRuns || failed.Unreadable != "" || failed.Incomplete != "" {
 			what = "at least " + what
 		}
 		list = append(list, Trouble{

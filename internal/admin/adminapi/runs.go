@@ -53,6 +53,7 @@ func (s *Server) addRuns() {
 	huma.Register(s.api, s.read("listEndedRuns", "/runs/ended", "The history of the runs of workflows, the newest first", access.View), s.endedRuns)
 	huma.Register(s.api, s.read("listStoredRuns", "/runs/stored", "The runs of workflows that the states of addresses know of", access.View), s.storedRuns)
 	huma.Register(s.api, s.read("listFailedRuns", "/runs/failed", "The unexpected failures of the last hour that nobody has retried", access.View), s.failedRuns)
+	huma.Register(s.api, s.read("countRuns", "/runs/counts", "How many runs of each workflow are running, retrying or failed", access.View), s.runCounts)
 }
 
 // endedRuns is answered by the worker that is asked. The others only tell what they have left out of the history. They are asked first, because
@@ -156,7 +157,7 @@ func hidePayloads(ctx context.Context, rows []workflow.Row) {
 		return
 	}
 	for i := range rows {
-		rows[i].Reason, rows[i].Step, rows[i].Waits, rows[i].Hidden = "", "", nil, true
+		rows[i].Reason, rows[i].Step, rows[i].LastError, rows[i].Waits, rows[i].Hidden = "", "", "", nil, true
 	}
 }
 

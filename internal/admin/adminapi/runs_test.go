@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
@@ -22,8 +24,10 @@ func TestStepsAndReasonsOfRunsArePayloads(t *testing.T) {
 		forwarding := serve(t, app.Join("a"), adminapi.Config{}, tokens)
 		serve(t, app.Join("b", 0), adminapi.Config{}, tokens)
 		app.EndRun(workflow.Row{Function: "example/greeter", ID: "ada", State: workflow.Failed, Reason: "secret", Step: "secret", Unexpected: true})
-		app.SetState(greeterAt("ada"), "status", workflow.StatusType, []byte(`{"waits":["secret"]}`))
-		for _, path := range []string{"/runs/ended", "/runs/stored", "/runs/failed"} {
+		app.SetState(greeterAt("ada"), "status", workflow.StatusType, []byte(`{"waits":["run secret"]}`))
+		app.SetState(greeterAt("ada"), "journal", workflow.JournalType, []byte(`{"format":2,"steps":[{"failures":1,"error":"secret"}]}`))
+		storeFailure(app, "ada", time.Minute)
+		for _, path := range []string{"/runs/ended", "/runs/stored", "/runs/failed", "/runs/counts"} {
 			for role, sees := range map[string]bool{"view": false, "read-payloads": true} {
 				text := ask(t, "GET", forwarding+path, "", "Authorization", "Bearer "+role).body
 				if !strings.Contains(text, "ada") || strings.Contains(text, "secret") != sees {
@@ -81,5 +85,68 @@ func TestStatusIsNotWellIfTheTopicOfRunsCannotBeRead(t *testing.T) {
 		if text := ask(t, "GET", url+"/status", "").body; !strings.Contains(text, "it has no leader") || !strings.Contains(text, `"healthy":false`) {
 			t.Error(text)
 		}
+	})
+}
+
+// storeFailure gives an address the history of an unexpected failure.
+func storeFailure(app *controltest.Application, id string, age time.Duration) {
+	app.SetState(greeterAt(id), "history", workflow.HistoryType, fmt.Appendf(nil,
+		`{"format":2,"end":{"run":"r","state":"failed","reason":"the step secret failed in attempt 1: OSError","at":%d}}`, time.Now().Add(-age).UnixMilli()))
+}
+
+func TestStatesStandInForAnIncompleteHistoryOfRuns(t *testing.T) {
+	t.Parallel()
+	for _, lack := range []error{control.ErrNoHistory, control.ErrPartialHistory} {
+		synctest.Test(t, func(t *testing.T) {
+			app := controltest.New(1)
+			a := app.Join("a")
+			url := serve(t, a, adminapi.Config{Worker: remembering{Worker: a, unreadable: lack}}, access.Config{})
+			serve(t, app.Join("b", 0), adminapi.Config{}, access.Config{})
+			expect := func(want string, isUnknown bool) {
+				t.Helper()
+				if text := ask(t, "GET", url+"/status", "").body; !strings.Contains(text, want) || strings.Contains(text, lack.Error()) != isUnknown {
+					t.Errorf("want %s, and unknown %v: %s", want, isUnknown, text)
+				}
+			}
+			expect(`"healthy":true`, false)
+			storeFailure(app, "ada", time.Minute)
+			expect(`"1 run of example/greeter has failed`, false)
+			storeFailure(app, "ada", 2*time.Hour)
+			expect(`"healthy":true`, true)
+			storeFailure(app, "bob", time.Minute)
+			expect(`"at least 1 run of example/greeter has failed`, true)
+		})
+	}
+}
+
+// slowDisk is a worker that finds one address in 300 ms.
+type slowDisk struct{ control.Worker }
+
+func (w slowDisk) StoredRuns(ctx context.Context, q control.RunQuery, after *protocol.Address) (control.StoredRunPage, error) {
+	time.Sleep(300 * time.Millisecond)
+	q.Limit = 1
+	return w.Worker.StoredRuns(ctx, q, after)
+}
+
+func TestASlowCountOfRunsIsReusedAndEndsInTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		app := controltest.New(1)
+		a := app.Join("a", 0)
+		url := serve(t, a, adminapi.Config{Worker: slowDisk{a}}, access.Config{})
+		expect := func(want string) {
+			t.Helper()
+			if text := ask(t, "GET", url+"/runs/counts", "").body; !strings.Contains(text, want) {
+				t.Errorf("want %s: %s", want, text)
+			}
+		}
+		storeFailure(app, "ada", 0)
+		expect(`"failed":1}],"partial":false`)
+		for i := range 9 {
+			storeFailure(app, fmt.Sprint(i), 0)
+		}
+		expect(`"failed":1}],"partial":false`)
+		time.Sleep(time.Minute)
+		expect(`"failed":3}],"partial":true`)
 	})
 }

@@ -16,6 +16,7 @@ import (
 type Status struct {
 	Healthy     bool               `json:"healthy" doc:"Whether there is no trouble"`
 	Troubles    []Trouble          `json:"troubles" nullable:"false" doc:"The problems. Those that may cause others come first"`
+	Unknown     []string           `json:"unknown,omitempty" doc:"What could not be checked, and why. It does not count as a trouble"`
 	Application string             `json:"application" doc:"Application id"`
 	Version     string             `json:"version" doc:"Version of the worker that answered"`
 	Partitions  int32              `json:"partitions"`
@@ -125,6 +126,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*body[Status], error)
 	return &body[Status]{Status{
 		Healthy: len(troubles) == 0, Troubles: troubles, Application: a.ID, Version: s.version, Partitions: a.Partitions,
 		Workers: append([]control.Member{}, workers...), Backlog: found.backlog.Body, Schedules: schedulesOf(found.partitions.Body.Partitions),
+		Unknown: found.failedRuns.Body.unknown(),
 	}}, nil
 }
 

@@ -61,6 +61,9 @@ func (s *session) printStatus(o *adminapi.Status) error {
 	if o.Healthy {
 		fmt.Fprintln(s.Out, "all is well")
 	}
+	for _, unknown := range o.Unknown {
+		fmt.Fprintln(s.Out, cli.Flatten(unknown))
+	}
 	var names, unasked []string
 	for _, m := range o.Workers {
 		names = append(names, wording.ShellWord(m.Name))
