@@ -135,6 +135,7 @@ var pages = []struct {
 	{name: "addresses", path: "/addresses"},
 	{name: "address", path: "/address?" + ada},
 	{name: "workflow", path: "/address?function=shop%2Fcart&id=order"},
+	{name: "signal", path: "/address?function=shop%2Fcart&id=order", click: "Signal…"},
 	{name: "question", path: "/address?" + ada, click: "Pause"},
 	{name: "state", path: "/state?name=total&" + ada},
 	{name: "message", path: "/message?" + ada},
@@ -162,7 +163,7 @@ func TestEveryPageCanBeUsedInBothThemesAndOnATelephone(t *testing.T) {
 		b.do(chromedp.EmulateViewport(1280, 800))
 		b.visit(page.path)
 		if page.click != "" {
-			b.click(page.click)
+			b.press(page.click)
 		}
 		title := ask(b, chromedp.Title())
 		if other, is := titles[title]; is {

@@ -81,7 +81,7 @@ func TestARunOfThousandsOfStepsIsShownInPages(t *testing.T) {
 		{"Earlier steps", "Steps 2,901 to 2,950"}, {"First steps", "Steps 1 to 50"}, {"Later steps", "call shop/stock/50 Count"},
 		{"Steps without a result", "1 step has no result yet"}, {"All steps", "call shop/stock/2999 Count"},
 	} {
-		b.click(step[0])
+		b.press(step[0])
 		b.shows(step[1])
 	}
 }
@@ -99,9 +99,9 @@ func TestAFailedRunOfSeveralMegabytesIsShownWithItsAttempts(t *testing.T) {
 	}
 	hasApproval(app, "failed") // the next run of a queue
 	b.shows("Earlier run")
-	b.click("Show its steps")
+	b.press("Show its steps")
 	b.shows("my kettle leaks")
-	b.click("Steps with an error")
+	b.press("Steps with an error")
 	for _, text := range []string{"4 steps have an error", "last error: <b>overloaded</b>", "2 attempts", "3 attempts", "250 ms"} {
 		b.shows(text)
 	}

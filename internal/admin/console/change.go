@@ -103,18 +103,27 @@ func (c *changed) String() string {
 	return strings.Join(slices.Compact(all), "; ")
 }
 
-// change makes a change and leads back to the page that offered it.
-func change(r *request) error {
+// form reads what people have filled in, and what the template function fields has added.
+func (r *request) form() (url.Values, error) {
 	if err := readForm(r.w, r.http, maxForm); err != nil {
-		return err
+		return nil, err
 	}
 	form := r.http.PostForm
 	fixed, err := url.ParseQuery(form.Get("fields"))
 	if err != nil {
-		return &failure{Status: http.StatusBadRequest, Title: "The form cannot be read", Detail: err.Error()}
+		return nil, &failure{Status: http.StatusBadRequest, Title: "The form cannot be read", Detail: err.Error()}
 	}
 	form.Del("fields")
 	maps.Copy(form, fixed)
+	return form, nil
+}
+
+// change makes a change and leads back to the page that offered it.
+func change(r *request) error {
+	form, err := r.form()
+	if err != nil {
+		return err
+	}
 	b, known := buttons[form.Get("action")]
 	if !known {
 		return &failure{Status: http.StatusBadRequest, Title: "No such change", Detail: "The console cannot " + form.Get("action")}

@@ -20,6 +20,7 @@
 //	addresses.go  lists of addresses
 //	letters.go    dead letters
 //	runs.go       the list of the runs of workflows
+//	runchange.go  Retry, Cancel and Signal for a run
 //	requests.go   HTTP requests of functions, and their services
 //	change.go     what people change
 //	operations.go what they change in bulk, and what was changed
@@ -83,6 +84,7 @@ func New(api http.Handler, logger *slog.Logger) (*Server, error) {
 		"GET /message":      editMessage,
 		"GET /dead-letters": letters,
 		"GET /workflows":    runs,
+		"POST /run":         changeRun,
 		"GET /requests":     requests,
 		"GET /service":      service,
 		"GET /workers":      workers,

@@ -8,11 +8,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/history"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 type overviewPage struct {
 	adminapi.Status
 	Functions []control.Function
+	Runs      adminapi.RunCounts
 	Charts    []chart
 	Topology  *topology // nil: nothing to draw
 }
@@ -24,6 +26,9 @@ func overview(r *request) error {
 		return err
 	}
 	if err := r.get("/functions", nil, &functions); err != nil {
+		return err
+	}
+	if err := r.get("/runs/counts", nil, &page.Runs); err != nil {
 		return err
 	}
 	page.Functions = functions.Functions
@@ -79,6 +84,7 @@ func troubleLink(t *adminapi.Trouble) link {
 	case adminapi.TroubleAddressPaused:
 		return link{"/addresses?status=paused", "Paused addresses"}
 	case adminapi.TroubleRunsFailed:
+		of.Set("state", workflow.Failed)
 		return link{"/workflows?" + of.Encode(), "Failed runs"}
 	case adminapi.TroubleGivenUp:
 		return link{"/dead-letters", "Dead letters"}

@@ -21,9 +21,9 @@ var functions = template.FuncMap{
 	// times and numbers
 	"ago": ago, "until": until, "iso": iso, "clock": clock, "optionalTime": optionalTime,
 	"duration": func(seconds float64) string { return duration(time.Duration(seconds * float64(time.Second))) },
-	"number":   number, "one": one, "bytes": size, "ranges": adminapi.Ranges,
+	"number":   number, "one": one, "runCount": runCount, "bytes": size, "ranges": adminapi.Ranges,
 	// texts and values
-	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin,
+	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow,
 	"value": shownValue, "novalue": func() control.Value { return control.Value{} }, "base64": base64.StdEncoding.EncodeToString, "lossy": lossy,
 	// parts of pages, and ways to others
 	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink,
@@ -119,6 +119,17 @@ func one(n any, singular, plural string) string {
 		return "1 " + singular
 	}
 	return number(n) + " " + plural
+}
+
+// runCount is a number of runs, of which only a part may have been counted.
+func runCount(n int, isPartial bool) string {
+	switch {
+	case !isPartial:
+		return number(n)
+	case n == 0:
+		return "unknown"
+	}
+	return "at least " + number(n)
 }
 
 // size is a number of bytes.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
@@ -26,14 +27,17 @@ const (
 // runPart is the run of a workflow, with a page of its steps.
 type runPart struct {
 	*workflow.Run
-	IsPast  bool   // the user has asked for the run of the history
-	Refusal string // why a part of the run is not shown
-	Signals int    // that wait, and Starts that wait for their turn
-	Starts  int
-	Total   int // steps
-	Caption string
-	Links   []link // to other pages of steps; Path is the value of the parameter steps
-	Rows    []stepRow
+	State    string              // that heads the page
+	Retries  []*workflow.Journal // the histories that can be retried, beside that of this run
+	MayRetry bool
+	IsPast   bool   // the user has asked for the run of the history
+	Refusal  string // why a part of the run is not shown
+	Signals  int    // that wait, and Starts that wait for their turn
+	Starts   int
+	Total    int // steps
+	Caption  string
+	Links    []link // to other pages of steps; Path is the value of the parameter steps
+	Rows     []stepRow
 	// From is the left end of the bars. Axis and Length are the texts at both ends.
 	From         time.Time
 	Axis, Length string
@@ -48,17 +52,32 @@ type stepRow struct {
 // EndedAt is when the last run has ended.
 func (p *runPart) EndedAt() time.Time { return workflow.Time(p.Outcome().At) }
 
+// Reason is why the run has failed unexpectedly. The application's own failure is shown whole, because
+// it can have more fields.
+func (p *runPart) Reason() string {
+	if j := p.Current(); j != nil && j.End.Row(protocol.Address{}).Unexpected {
+		return j.End.Reason
+	}
+	return ""
+}
+
 // runOf returns nil for an address that has no state of a workflow.
 func runOf(r *request, states *adminapi.StateList, timers []control.Timer) *runPart {
 	if !slices.ContainsFunc(states.State, func(s control.StateValue) bool { return workflow.IsState(s.Value.Type) }) {
 		return nil
 	}
-	reader := runReader(r, states)
+	reader := runReader(r, r.query("function"), r.query("id"), states)
+	reader.Past = r.query("run") == "history"
 	run, err := reader.Read()
-	p := &runPart{Run: run, IsPast: reader.Past}
+	p := &runPart{Run: run, IsPast: reader.Past, State: stateOf(run)}
 	if err != nil {
 		p.Refusal = "A part of the run is not shown, because " + err.Error() + "."
+		p.State = unknownState
 	}
+	if err != nil && !p.IsPast {
+		p.State = listedState(r)
+	}
+	p.findRetries()
 	for i := range timers {
 		p.AddTimer(timers[i].Value.Type, timers[i].Value.Bytes, timers[i].Due)
 	}
@@ -71,14 +90,70 @@ func runOf(r *request, states *adminapi.StateList, timers []control.Timer) *runP
 	return p
 }
 
-// runReader reads the run of the page's address. Its first attempt uses the states that the page has listed already.
-func runReader(r *request, listed *adminapi.StateList) adminapi.RunReader {
+// The console tells these states apart, beside those of workflow.Row.
+const (
+	retrying     = "retrying"
+	cancelling   = "cancelling"
+	unknownState = "unknown"
+)
+
+func stateOf(run *workflow.Run) string {
+	switch ended := run.Outcome(); {
+	case ended != nil:
+		return ended.State
+	case run.Undoing():
+		return cancelling
+	case run.Retrying():
+		return retrying
+	case run.Journal != nil:
+		return workflow.Running
+	case run.Inbox != nil:
+		return workflow.NotStarted
+	}
+	return unknownState
+}
+
+func stateOfRow(row workflow.Row) string {
+	if row.Retrying {
+		return retrying
+	}
+	return row.State
+}
+
+// listedState takes the state of the page's run from the list, which needs no right to read values.
+func listedState(r *request) string {
+	var stored adminapi.StoredRunList
+	in := adminapi.RunsInput{Function: r.query("function"), Prefix: r.query("id"), Limit: 1}
+	if r.get("/runs/stored", in.Values(), &stored) != nil || len(stored.Addresses) == 0 || stored.Addresses[0].Address().ID != in.Prefix {
+		return unknownState
+	}
+	rows := stored.Addresses[0].Runs
+	newest := slices.IndexFunc(rows, func(row workflow.Row) bool { return !row.Past && row.State != workflow.NotStarted })
+	if newest < 0 {
+		newest = len(rows) - 1
+	}
+	return stateOfRow(rows[newest])
+}
+
+func (p *runPart) findRetries() {
+	for _, history := range p.Histories() {
+		switch obstacle := p.ObstacleToRetry(history.Run); {
+		case obstacle != workflow.NoObstacle && obstacle != workflow.GotCancel:
+		case history == p.Current():
+			p.MayRetry = true
+		default:
+			p.Retries = append(p.Retries, history)
+		}
+	}
+}
+
+// runReader reads the run of an address. Its first attempt uses the states that are listed already, if any.
+func runReader(r *request, function, id string, listed *adminapi.StateList) adminapi.RunReader {
 	get := func(into any, parts ...string) error {
-		path, query := at(r.query("function"), r.query("id"), parts...)
+		path, query := at(function, id, parts...)
 		return r.get(path, query, into)
 	}
 	return adminapi.RunReader{
-		Past: r.query("run") == "history",
 		List: func() (list *adminapi.StateList, err error) {
 			list, listed = listed, nil
 			if list == nil {

@@ -1,0 +1,280 @@
+package console
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+)
+
+// runActions are the changes of a run, by the value of the form's field "action".
+var runActions = map[string]struct {
+	title string
+	plan  func(*runChange) error
+	done  string // The commit proves only that the run will get the message.
+}{
+	"retry-run": {"Retry the run", (*runChange).planRetry,
+		"the Retry is committed. If the run does not begin again and no message waits, the function has refused it and logged why"},
+	"cancel-run": {"Cancel the run", (*runChange).planCancel, "the Cancel is committed. This page shows when and how the run ends"},
+	"signal-run": {"Send a signal", (*runChange).planSignal,
+		"the signal is committed. If the workflow cannot read it, this page shows why, and offers to skip it"},
+}
+
+// runChange is the page that plans a message to a run, and shows what the message will do.
+type runChange struct {
+	Function, ID, Action string
+	Form                 url.Values
+	Choices              []string // steps to retry from, or types of signals
+	Undoing              bool
+	Preview              string
+	Refusal              string
+	Digest               string // of the plan; empty if there is nothing to confirm
+	IsOutdated           bool   // the user has confirmed another plan
+
+	r       *request
+	journal *workflow.Journal // of the run that the plan is for
+	send    call
+}
+
+// changeRun sends a message only if the user has confirmed the very plan that holds now. So other
+// options, or another run at the address, lead to a new preview.
+func changeRun(r *request) error {
+	if err := r.mayOperate(); err != nil {
+		return err
+	}
+	form, err := r.form()
+	if err != nil {
+		return err
+	}
+	c := &runChange{Function: form.Get("function"), ID: form.Get("id"), Action: form.Get("action"), Form: form, r: r}
+	action, known := runActions[c.Action]
+	if !known {
+		return &failure{Status: http.StatusBadRequest, Title: "No such change", Detail: "The console cannot " + c.Action}
+	}
+	if err := checkFunction(c.Function); err != nil {
+		return err
+	}
+	err = action.plan(c)
+	if err == nil && c.journal != nil {
+		err = c.dryRun()
+	}
+	if err != nil {
+		c.Refusal = err.Error()
+	}
+	if c.Digest == "" || c.Digest != form.Get("sure") {
+		c.IsOutdated = c.Digest != "" && form.Has("sure")
+		return r.show("runchange", action.title, c)
+	}
+	if err := r.do(c.send, &control.Committed{}); err != nil {
+		return err
+	}
+	setCookie(r.w, r.http, doneCookie, action.done)
+	http.Redirect(r.w, r.http, addressPath(c.Function, c.ID), http.StatusSeeOther)
+	return nil
+}
+
+// dryRun lets the API check the message, and sets the digest.
+func (c *runChange) dryRun() error {
+	c.send.query.Set("dryRun", "true")
+	defer c.send.query.Del("dryRun")
+	if err := c.r.do(c.send, &control.Committed{}); err != nil {
+		return err
+	}
+	c.Digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %d %q %q", c.journal.FirstRun(), c.journal.Epoch, c.send.body, c.Preview)))
+	return nil
+}
+
+func refused(why string) error { return &failure{Status: http.StatusConflict, Detail: why} }
+
+func (c *runChange) address() string { return c.Function + "/" + shownID(c.ID) }
+
+func (c *runChange) reader() adminapi.RunReader { return runReader(c.r, c.Function, c.ID, nil) }
+
+func (c *runChange) setMessage(to *workflow.Journal, typename string, message any) error {
+	text, err := json.Marshal(message)
+	c.journal, c.send = to, ofAddress(http.MethodPost, "send")(c.Form)
+	c.send.body = map[string]string{"type": typename, "text": string(text)}
+	return err
+}
+
+// checkNoneWaits refuses a second message of a type. Call it BEFORE reading the run, into which the first one moves.
+func (c *runChange) checkNoneWaits(typename string) error {
+	var waiting adminapi.InputList
+	path, query := at(c.Function, c.ID, "inputs")
+	query.Set("limit", strconv.Itoa(largestPage))
+	if err := c.r.get(path, query, &waiting); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(waiting.Inputs, func(m control.Input) bool { return m.Value.Type == typename }) {
+		return refused("A " + protocol.SplitTypeName(typename).Name + " waits for this run already.")
+	}
+	return nil
+}
+
+var retryRefusals = map[workflow.RetryObstacle]string{
+	workflow.UnderWay:     "A run of this id is under way.",
+	workflow.NeverEnded:   "This id has no run that has ended, or its steps are no longer kept.",
+	workflow.StepsNotKept: "The steps of this run are not kept. It may have been retried since.",
+	workflow.EndedAsDone:  "This run is done.",
+}
+
+// planRetry makes the checks of the SDK, whose refusal would only be in the function's log.
+func (c *runChange) planRetry() error {
+	if err := c.checkNoneWaits(workflow.RetryType); err != nil {
+		return err
+	}
+	reader, name := c.reader(), c.Form.Get("run")
+	reader.HeadsOnly = true
+	heads, err := reader.Read()
+	if err != nil {
+		return err
+	}
+	obstacle := heads.ObstacleToRetry(name)
+	if why := retryRefusals[obstacle]; why != "" {
+		return refused(why)
+	}
+	reader.HeadsOnly, reader.Past = false, true
+	past, err := reader.Read()
+	if err != nil {
+		return err
+	}
+	history := past.HistoryOf(name)
+	if history == nil || history.End != heads.HistoryOf(name).End {
+		return refused("The run has just changed.")
+	}
+	for i := max(len(history.Steps)-stepRows, 0); i < len(history.Steps); i++ {
+		c.Choices = append(c.Choices, history.Steps[i].Name)
+	}
+	retry := workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: c.Form.Get("from"), NewKey: c.Form.Has("new-key"), Force: c.Form.Has("force")}
+	plan := history.PlanRetry(retry.Step)
+	switch {
+	case plan == nil:
+		return refused("The run has no step of this name.")
+	case obstacle == workflow.GotCancel && !retry.Force:
+		return refused("A Cancel has come for this run. To run it again all the same, choose Force.")
+	case retry.NewKey && !plan.HasKey():
+		return refused("The retry begins at no step that has an idempotency key. Name such a step.")
+	case len(plan.Undone) > 0 && !retry.Force:
+		return refused("The run may have undone steps, by " + stepNames(plan.Undone) +
+			", and would go on as if it had not. Name the first undone step, and choose Force.")
+	}
+	c.Preview = "retry " + c.address() + " " + plan.Describe(retry.NewKey, heads.Earlier() != nil || history != past.History, stepNames)
+	return c.setMessage(history, workflow.RetryType, retry)
+}
+
+func stepNames(names []string) string {
+	text := strings.Join(names[:min(len(names), stepRows)], ", ")
+	if len(names) > stepRows {
+		text += ", and " + number(len(names)-stepRows) + " more"
+	}
+	return text
+}
+
+// readUnderWay reads the run on whose page the user has pressed the button. A message for a run that
+// has ended could be kept, and reach one that the user has not seen.
+func (c *runChange) readUnderWay(headsOnly bool) (*workflow.Run, error) {
+	reader := c.reader()
+	reader.HeadsOnly = headsOnly
+	run, err := reader.Read()
+	if err == nil && (run.Journal == nil || run.Journal.FirstRun() != c.Form.Get("run")) {
+		err = refused("This run is no longer under way.")
+	}
+	return run, err
+}
+
+func (c *runChange) planCancel() error {
+	force := c.Form.Has("force")
+	if !force {
+		if err := cmp.Or(c.checkCodeFits(), c.checkNoneWaits(workflow.CancelType)); err != nil {
+			return err
+		}
+	}
+	run, err := c.readUnderWay(force) // Force has to end a run with damaged pages too.
+	if err != nil {
+		return err
+	}
+	c.Undoing = run.Undoing()
+	if c.Undoing && !force && !c.Form.Has("again") {
+		return refused("The run has got a Cancel already, and is undoing its steps.")
+	}
+	cancel, what := run.PlanCancel(c.address(), force)
+	c.Preview = what
+	return c.setMessage(run.Journal, workflow.CancelType, cancel)
+}
+
+// checkCodeFits refuses a Cancel that would fail too, and stand in the way of one with force.
+func (c *runChange) checkCodeFits() error {
+	var address control.Address
+	path, query := at(c.Function, c.ID)
+	if err := c.r.get(path, query, &address); err != nil {
+		return err
+	}
+	if f := address.Failure; f != nil && f.Status == workflow.MisfitStatus && !workflow.WaitsForNewerCode(f.Error) {
+		return refused("No version of the code fits this run, so it cannot undo its steps. Deploy the code that began it, or choose Force.")
+	}
+	return nil
+}
+
+func (c *runChange) planSignal() error {
+	run, err := c.readUnderWay(true)
+	if err != nil {
+		return err
+	}
+	var waits []string
+	if run.Status != nil {
+		waits = run.Status.Waits
+	}
+	c.Choices = signalTypes(protocol.SplitTypeName(c.Function).Namespace, waits)
+	typename := strings.TrimSpace(c.Form.Get("type"))
+	switch start := run.Journal.Start; {
+	case typename == "": // The form is still to be filled in.
+		if len(c.Choices) == 1 {
+			c.Form.Set("type", c.Choices[0])
+		}
+		return nil
+	case typename == workflow.CancelType, typename == workflow.RetryType:
+		return refused("This message is no signal. It has its own button on the page of the run.")
+	case start != nil && start.Type == typename:
+		return refused("A message of this type starts a run, so it is no signal.")
+	}
+	c.Preview = "send the signal " + typename + " to the run of " + c.address() +
+		"\n  if the workflow cannot read this type or value, the address fails until the signal is skipped"
+	if !slices.Contains(c.Choices, typename) {
+		c.Preview += "\n  the run is not known to wait for this type now; it keeps a declared signal until its code receives it"
+	}
+	if !values.IsWrapped(typename) && !json.Valid([]byte(c.Form.Get("value"))) {
+		c.Preview += "\n  the value is not JSON, so a class cannot read it"
+	}
+	c.journal, c.send = run.Journal, withValue(http.MethodPost, "send")(c.Form)
+	return nil
+}
+
+// simpleTypes are the types of Python's own classes.
+var simpleTypes = map[string]string{"str": values.String, "int": values.Long, "float": values.Double, "bool": values.Bool}
+
+// signalTypes proposes types for steps like "receive Approve|Reject #2". Steps have only the names of
+// classes, so these are the types that such classes have by default.
+func signalTypes(namespace string, waits []string) (types []string) {
+	for _, step := range waits {
+		words := strings.Fields(step)
+		if len(words) < 2 || words[0] != "receive" {
+			continue
+		}
+		for class := range strings.SplitSeq(words[1], "|") {
+			types = append(types, cmp.Or(simpleTypes[class], namespace+"/"+class))
+		}
+	}
+	slices.Sort(types)
+	return slices.Compact(types)
+}
