@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -15,7 +14,7 @@ import (
 func (s *Step) isRetrying() bool { return s.Failures > 0 && s.Done == 0 && !s.Left && !s.Held }
 
 // mayWaitForAttempt reports whether an entry of Status.Waits can stand for a step function.
-func mayWaitForAttempt(wait string) bool { return strings.HasPrefix(wait, runStep+" ") || isMore(wait) }
+func mayWaitForAttempt(wait string) bool { return (&Step{Name: wait}).is(runStep) || isMore(wait) }
 
 // Retrying reports whether the run waits for a step whose last attempt has failed. It needs ReadPages.
 func (r *Run) Retrying() bool {

@@ -85,12 +85,14 @@ func TestUnreadOffsetsAndGapsMakeTheFailuresUnknownForAnHour(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		h, client := followedTopic(t)
 		produce(t, client, failureNow(), mostUnread)
-		expectRecorded(t, h, 0, control.ErrPartialHistory)
-		time.Sleep(control.FailedRunsFor + time.Minute)
-		expectRecorded(t, h, 0, nil)
+		withGap, client := followedTopic(t)
 		produce(t, client, entry{Gap: &control.RunGap{To: time.Now()}}, 0)
 		expectRecorded(t, h, 0, control.ErrPartialHistory)
-		time.Sleep(control.FailedRunsFor + time.Minute)
-		expectRecorded(t, h, 0, nil)
+		expectRecorded(t, withGap, 0, control.ErrPartialHistory)
+		if virtual.Enabled() {
+			time.Sleep(control.FailedRunsFor + time.Minute)
+			expectRecorded(t, h, 0, nil)
+			expectRecorded(t, withGap, 0, nil)
+		}
 	})
 }
