@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/maphash"
-	"runtime"
 	"slices"
 	"sync"
 )
@@ -26,8 +25,6 @@ const (
 	cacheShards = 16
 	// leastShardBytes leaves room for several of the largest rows.
 	leastShardBytes = 16 << 10
-	// rowsAtOnce is how many rows are preloaded together.
-	rowsAtOnce = 64
 	// largestCachedRow bounds key and value together. For a larger row the search in Pebble costs less than a second copy.
 	largestCachedRow = 2 << 10
 
@@ -89,7 +86,7 @@ func (c *rowCache) get(p int32, key []byte) (value []byte, known bool) {
 // put notes rows that were written.
 func (c *rowCache) put(p int32, rows []Row) {
 	for chunk := range slices.Chunk(rows, rowsAtOnce) {
-		c.preload(chunk)
+		c.preloadWrites(chunk)
 		for _, row := range chunk {
 			if isCached(row.Key) {
 				s, hash := c.lock(row.Key)
@@ -98,23 +95,6 @@ func (c *rowCache) put(p int32, rows []Row) {
 			}
 		}
 	}
-}
-
-// preload brings the buckets of rows into the processor's cache. These loads overlap, whereas each lock would wait for the one before it. It needs no lock,
-// because it runs on the one goroutine that writes.
-func (c *rowCache) preload(rows []Row) {
-	var hashes [rowsAtOnce]uint64
-	for i := range rows {
-		hashes[i] = maphash.Bytes(c.seed, rows[i].Key)
-	}
-	var sum byte
-	for _, hash := range hashes[:len(rows)] {
-		if s := &c.shards[hash%cacheShards]; s.memory != nil {
-			bucket := s.bucket(hash / cacheShards)
-			sum += bucket[0] + bucket[bucketBytes-1]
-		}
-	}
-	runtime.KeepAlive(sum)
 }
 
 // empty forgets all rows, and frees their memory.

@@ -93,7 +93,7 @@ func (w *runningWorker) newCalls() *calls.Calls {
 	return calls.New(calls.Config{
 		State: w.store.GetCached, Serves: w.router.Endpoint, Module: w.config.Module, Sizes: w.recordSize, Changelog: w.topics.Changelog,
 		Catalog: w.senders.Catalog, Learn: topics.Learn, Registries: w.registries, Salt: &topics.Salt, Log: w.log, Tracer: w.config.Tracer, Bodies: w.callers.Bodies,
-		Retries: w.retries.Note, PrepareRuns: w.runs.Prepare,
+		Retries: w.retries.Note, PrepareRuns: w.runs.Prepare, Store: w.store,
 	}, w.background.done)
 }
 

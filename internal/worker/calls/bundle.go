@@ -100,8 +100,8 @@ const mostOpenKept = 8
 // start sends a bundle on its way.
 func (c *Calls) start(b Bundle) {
 	if b[0].inProcess() {
-		c.local.forEach(b, c.callInProcess, c.hand)
+		c.local.forEach(b, c.preloadInProcess, c.callInProcess, c.hand)
 	} else {
-		c.remote.forEach(b, c.readStates, c.send)
+		c.remote.forEach(b, c.preloadRequests, c.readStates, c.send)
 	}
 }

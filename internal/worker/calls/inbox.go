@@ -20,6 +20,7 @@ type Inbox struct {
 	due, others []*Call // due: answers to delayed messages
 	bulk        []*Call // of functions that write much, while others write little
 	held        []*Call // that begin chains, and whose turn came when there were enough
+	preloaded   int     // how many answers at the front of others are preloaded
 	turns       int
 	volumes     volumes
 }
@@ -103,6 +104,10 @@ func (in *Inbox) nextPlain() *Call {
 		return pop(&in.held)
 	}
 	for len(in.others) > 0 {
+		if in.preloaded == 0 {
+			in.preloaded = preloadAnswers(in.others)
+		}
+		in.preloaded--
 		a := pop(&in.others)
 		if !a.BeginsChains || !in.FullOfChains() {
 			return a

@@ -9,14 +9,19 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
-// forEach does a step for each call of a bundle, and passes the calls on to then. It returns at once.
+// forEach preloads a bundle, does a step for each of its calls, and passes the calls on to then. It returns at once.
 //
 // The step mostly takes microseconds, and may take for ever: a function, a disk or a schema registry can hang. One goroutine does it for one
 // call after the other, and one timer watches that goroutine. The timer passes on the calls that are done. If they are few, it also gives each of
 // the remaining calls a goroutine. So then may get the bundle in parts, at the same time.
-func (g *goroutines) forEach(b Bundle, step func(*Call), then func(Bundle)) {
+func (g *goroutines) forEach(b Bundle, preload func(Bundle), step func(*Call), then func(Bundle)) {
 	p := &pass{on: g, step: step, then: then, calls: b, waiting: b, left: len(b)}
-	g.run(p.work)
+	g.run(func() {
+		if len(b) >= fewestPreloaded {
+			preload(b) // no other goroutine has a call of the bundle before work starts the timer
+		}
+		p.work()
+	})
 }
 
 // A pass is a bundle on its way through a step.

@@ -59,7 +59,7 @@ func (c *Calls) sendShared(request *invoker.Bundle, sent Bundle) {
 			}
 		}
 		if len(answered) > 0 {
-			c.remote.forEach(answered, c.acceptBody, c.hand)
+			c.remote.forEach(answered, preloadResults, c.acceptBody, c.hand)
 		}
 	})
 }
