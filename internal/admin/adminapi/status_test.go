@@ -128,6 +128,23 @@ func TestAWorkerWithoutRequestsDoesNotCallAServiceDown(t *testing.T) {
 	})
 }
 
+func TestAWorkerWithoutCallsStopsCallingAnEndpointDown(t *testing.T) {
+	for _, c := range []struct {
+		failed           time.Duration // ago
+		noCalls, healthy bool
+	}{{time.Second, true, false}, {time.Hour, false, false}, {time.Hour, true, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := controltest.New(1).Join("a", 0)
+			w.Down, w.HasNoCalls = &control.Failure{Last: time.Now().Add(-c.failed)}, c.noCalls
+			var found adminapi.Status
+			ask(t, http.MethodGet, serve(t, w, adminapi.Config{}, access.Config{})+"/status", "").into(t, &found)
+			if found.Healthy != c.healthy {
+				t.Errorf("%+v: %+v", c, found.Troubles)
+			}
+		})
+	}
+}
+
 // Nobody tries a paused service, so it is not called down, whatever it was before.
 func TestTheStatusNamesAPausedServiceForWhichRequestsWait(t *testing.T) {
 	synctest.Test(t, testTheStatusNamesAPausedServiceForWhichRequestsWait)

@@ -124,7 +124,7 @@ func endpointTroubles(endpoints []WorkerEndpoint) (list []Trouble) {
 		switch {
 		case told[e.Functions]:
 			continue
-		case e.Circuit == "open":
+		case e.Circuit == "open" && !hasNoCalls(e):
 			t = openCircuitTrouble(e)
 		case e.RefusesAll && !serves[e.Functions]:
 			t.Kind, t.What = TroubleRefused, fmt.Sprintf("the endpoint of %s refuses every call because there are too many", e.Functions)
@@ -136,6 +136,15 @@ func endpointTroubles(endpoints []WorkerEndpoint) (list []Trouble) {
 		list = append(list, t)
 	}
 	return list
+}
+
+// probesEnded is far longer than the pause between two probes of an open circuit.
+const probesEnded = 20 * time.Second
+
+// hasNoCalls reports whether a worker has nothing left to probe an endpoint with, as after its
+// partitions have moved. Its circuit then stays open, even if the endpoint has long been back.
+func hasNoCalls(e *WorkerEndpoint) bool {
+	return e.CallsInFlight+e.ReadyAddresses == 0 && e.Failure != nil && time.Since(e.Failure.Last) > probesEnded
 }
 
 // openCircuitTrouble tells an endpoint that nobody serves from one that answers every call with an error: starting it again helps only the first.

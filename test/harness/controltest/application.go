@@ -81,6 +81,8 @@ type Worker struct {
 	RefusesCalls bool
 	// Down is why the circuit of its endpoint is open.
 	Down *control.Failure
+	// HasNoCalls says that no address waits for the endpoint that is down.
+	HasNoCalls bool
 	// Services are its HTTP egresses.
 	Services []control.HTTPEgress
 	// Waits is what waits beside the inputs of functions.

@@ -77,6 +77,9 @@ func (w *Worker) Endpoints(ctx context.Context) ([]control.Endpoint, error) {
 	}
 	if w.Down != nil {
 		e.Circuit, e.Failure = "open", w.Down
+		if !w.HasNoCalls {
+			e.ReadyAddresses = 1
+		}
 	}
 	return []control.Endpoint{e}, nil
 }
