@@ -251,6 +251,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 	since := c.Since()
 	w.gate.Answered(&c.Call.Call, &c.Effects)
 	w.accepted(&c.Call.Call)
+	w.keepUnheardRefusals(c)
 	if err := c.Apply(&c.Effects, w.now); err != nil {
 		w.shutdown.fail(err)
 		return

@@ -23,8 +23,9 @@ def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.
     for call, states in calls:
         if call.release == story.reference_of(name):
             answer = story.ask(server, states, call.messages)
-            if call.release == story.REFERENCE:  # which does not mark its new runs
+            if call.release == story.REFERENCE:  # which marks neither its new runs nor its refusals
                 answer = [each._replace(text=each.text.replace(',"suspends":true', "")) for each in answer]
+                answer = [each._replace(words=tuple(word for word in each.words if "workflow/refused=" not in word)) for each in answer]
             assert answer == call.answer, f"another answer to: {call.comment}"
 
 

@@ -232,7 +232,7 @@ func (e *exchange) settle(out outcome) (*reply, error) {
 	case e.message != nil && r.Content != e.content:
 		return fault(outcomeOther, http.StatusUnprocessableEntity, "the Idempotency-Key was used with another body: send a new key for each new request"), nil
 	}
-	return e.answerOf(r), nil
+	return e.typedAnswerOf(r), nil
 }
 
 // later is the answer to a client who does not wait any longer.

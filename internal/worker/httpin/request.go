@@ -118,7 +118,7 @@ func (s *server) readMessage(w http.ResponseWriter, e *exchange, caller string, 
 	if takesRequests(function) {
 		value = selected.value(value)
 	} else {
-		metadata = selected.appendMetadata(metadata)
+		metadata = appendPurpose(selected.appendMetadata(metadata), r.Header)
 	}
 	address, trace := e.address(), traceOf(r.Header)
 	argument := protocol.AppendTypedValue(nil, typename, value)

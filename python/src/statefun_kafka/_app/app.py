@@ -186,7 +186,7 @@ class App:
         topic: Topics = (),
         signals: type | Iterable[type] = (),
         signal_topics: Mapping[str, Any] | Topic | Iterable[Topic] | None = None,
-        web: type | Iterable[type] = (),
+        web: type | Iterable[type] | Literal[True] = (),
         read: str | Iterable[str] = (),
         earlier: Sequence[Callable[..., Any]] = (),
         version: int = 1,
@@ -201,7 +201,8 @@ class App:
         """Makes ``async def order(wf: Workflow, start: Place) -> Receipt`` a workflow, with one run for each id.
 
         The records of topic start runs. Signals are the classes that wf.receive takes, and signal_topics names topics whose records are
-        signals. Web clients may send the classes in web. With read=["status"], they may read the Status of a run with GET.
+        signals. Web clients may send the classes in web, where True stands for the starts, the classes in signals, Status, Result and
+        Cancel. With read=["status"], they may read the Status of a run with GET.
 
         The same start again gets the result of the run, which stays for keep. With queue, each start begins a run of its own after the
         one before.

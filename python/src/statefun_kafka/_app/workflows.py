@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypedDict
+from typing import TYPE_CHECKING, Any, Generic, Literal, Protocol, TypedDict
 
 from .functions import Accepted, Function
 from .inputs import Missed
@@ -55,7 +55,7 @@ class WorkflowOptions(TypedDict, total=False):
     """The arguments of @app.workflow that leave the types of the workflow as they are."""
 
     topic: Topics
-    web: type | Iterable[type]
+    web: type | Iterable[type] | Literal[True]
     read: str | Iterable[str]
     version: int
     queue: bool

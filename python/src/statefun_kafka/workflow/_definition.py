@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 from .._app.app import App, Bound, hints_in
 from .._app.context import Context, Effects
 from .._app.inputs import Inputs
-from .._app.messages import Answer, MessageInfo
+from .._app.messages import Answer, MessageInfo, Tick
 from .._app.place import place_of
 from .._app.state import Layout
 from .._app.topics import Subscription, Topic, classes_in, skipped_classes, subscriptions
-from .._app.types import members
+from .._app.types import Value, is_record, members
 from ._cpython.frames import defining_place
 from ._format.journal import Journal, Packed, Wake, digest, states_class
 from ._format.names import StepName
@@ -66,6 +66,7 @@ class Version:
         self.name: str = code.__name__ if compares_values else f"same_steps({code.__name__})"
         self.place = defining_place(inner)
         self.classes = members(hints[parameters[1]])
+        self.results = members(hints.get("return", Any))
         self.start: Kinds = kinds_of(hints[parameters[1]], namespace)
 
 
@@ -78,6 +79,13 @@ def _start_classes(versions: list[Version], signals: Iterable[Any], namespace: s
             classes.append(each)
             taken |= new
     return classes
+
+
+def _all_for_web(starts: list[Any], signals: Iterable[Any]) -> tuple[Any, ...]:
+    """What web=True stands for. A body in JSON is of the first class, which must not be a signal by accident."""
+    starts = [each for each in starts if each not in (Tick, Value)]
+    records = [each for each in starts if is_record(each)]
+    return (*records, Status, *starts, *(each for signal in signals for each in members(signal)), Result, Cancel)
 
 
 def version_for(versions: list[Version], start: Packed) -> Version:
@@ -155,6 +163,8 @@ class Definition(Bound):
             raise TypeError('None is neither a start nor a signal: for a topic with tombstones, write sf.Topic(…, tombstones="skip")')
         if others := [each for each in inputs.read if each != "status"]:
             raise ValueError(f'read has {others[0]!r}, but web clients can read only the status of a run: write read=["status"]')
+        if inputs.web == (True,):
+            inputs = inputs._replace(web=_all_for_web(self.start_classes, options.signals))
         super().__init__(app, name, code, inputs, self.states, taken, also=[Cancel, Result, Retry, Status, Wake, Answer])
         self.code += [each.code for each in self.versions]
 

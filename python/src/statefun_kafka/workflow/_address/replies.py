@@ -1,5 +1,6 @@
 """Replies to those who have sent a message to a workflow, or wait for its result."""
 
+from enum import StrEnum
 from typing import Any
 
 import msgspec
@@ -9,20 +10,40 @@ from ..._app.types import Value
 from ..._codec.invalid import InvalidMessage
 from ..._codec.write import to_json
 from .._format import limits
+from .._format.failures import without_values
 from .._format.journal import FAILURE, Caller, Packed
 from .._format.values import pack, wire
 from .._messages import Done, Failure
 from .call import WEB, Call
 
+PURPOSE = "statefun.workflow/client"  # the header in which the worker passes on a Purpose
+_REFUSED = "statefun.workflow/refused"  # makes the worker keep the message as a dead letter, unless its web client still waits
 
-def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200) -> None:
+TOO_MANY_CALLERS = "too many wait for the result: ask again later"
+
+
+class Purpose(StrEnum):
+    """What a typed client asks for. It is the Caller.call of such a client."""
+
+    START = "start"  # is answered when it is accepted, and not when the run ends
+    SIGNAL = "signal"  # is refused if there is no run
+    OTHER = "workflow"
+
+
+def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200, *, is_refusal: bool = False) -> None:
     """Replies. The status is for web clients."""
     if caller is None:
         return
     reply: Any = Done() if result is None else Value(result.type, wire(result))
-    if caller.function.startswith(WEB) and (result is None or result.type == FAILURE):
-        reply = Answer(status=status, json={"reason": msgspec.json.decode(wire(result))["reason"]}) if result else Answer(status=204)
-    call.context(caller.message).send(caller.function, caller.id, reply, headers={REPLY_TO: caller.call} if caller.call else None)
+    headers = {REPLY_TO: caller.call} if caller.call else {}
+    if caller.function.startswith(WEB) and result is None:
+        reply = Answer(status=204)
+    elif caller.function.startswith(WEB) and result and result.type == FAILURE:
+        failure = msgspec.json.decode(wire(result), type=Failure)
+        reply = Answer(status=status, json=without_values(failure) if caller.call else {"reason": failure.reason})
+        if is_refusal:
+            headers[_REFUSED] = failure.reason
+    call.context(caller.message).send(caller.function, caller.id, reply, headers=headers or None)
 
 
 def fail(call: Call, caller: Caller | None, reason: str, status: int) -> None:
@@ -35,7 +56,7 @@ def refuse(call: Call, reason: str, status: int) -> None:
         raise InvalidMessage(reason)
     if call.asker() is None:
         call.warn(f"a message of {call.caller.function}: {reason}")
-    fail(call, call.asker(), reason, status)
+    tell(call, call.asker(), pack(Failure(reason), call.namespace), status, is_refusal=True)
 
 
 def join(call: Call, caller: Caller | None) -> None:
@@ -50,7 +71,7 @@ def join(call: Call, caller: Caller | None) -> None:
         while (count := len(journal.callers)) > limits.CALLERS or (count > 1 and len(to_json(journal.callers)) > limits.CALLERS_BYTES):
             # A web client that has asked long ago has most likely gone.
             oldest = next((at for at, each in enumerate(journal.callers) if at and each.function.startswith(WEB)), -1)
-            fail(call, journal.callers.pop(oldest), "too many wait for the result: ask again later", 429)
+            fail(call, journal.callers.pop(oldest), TOO_MANY_CALLERS, 429)
 
 
 def is_deadlock(call: Call, caller: Caller | None) -> bool:

@@ -70,7 +70,8 @@ def _take(call: Call, message: Message) -> None:
     waiting = (sender and info._reserved(WAITING)) or ""
     if waiting and not (sender and waiting.endswith(digest("/".join(sender).encode()))):  # a function has forwarded the header
         waiting = ""
-    call.caller = sender and Caller(*sender, call.key, info._reserved(CALL) or "", waiting)
+    tag = sender and info._reserved(replies.PURPOSE if sender.function.startswith(WEB) else CALL)
+    call.caller = sender and Caller(*sender, call.key, tag or "", waiting)
     call.probe = None
     if typename == _WAKE and sender == (call.definition.name, call.id) and (timer := info._reserved(REPLY_TO)):
         signals.take_probe(call, probes.Probe(Tag.parse(timer), probes.overdue(info._reserved(FIRED))))
@@ -126,6 +127,8 @@ def _start_or_signal(call: Call, value: Any, packed: Packed, origin: bytes, data
         replies.refuse(call, "too many signals and starts wait for this run: send it again later", 429)
     elif packed.type in call.definition.starts:
         _start(call, packed, start_digests(value, packed, data), asker, info)
+    elif asker and asker.call == replies.Purpose.SIGNAL and not (call.is_busy() or (states.ended and call.definition.queue)):
+        replies.refuse(call, *(("the run has ended", 409) if states.ended else ("there is no such run", 404)))
     else:
         _signal(call, msgspec.structs.replace(packed, at=call.at, source=digest(origin or f"{info.topic}/{info.partition}".encode())))
 
@@ -144,7 +147,8 @@ def _signal(call: Call, signal: Packed) -> None:
 
 def _start(call: Call, start: Packed, asked: str, asker: Caller | None, info: MessageInfo) -> None:
     states = call.states
-    start.run, start.caller = digest(f"{call.definition.name}/{call.id} {call.key}".encode(), 12), asker
+    wants_receipt = asker is not None and asker.call == replies.Purpose.START
+    start.run, start.caller = digest(f"{call.definition.name}/{call.id} {call.key}".encode(), 12), None if wants_receipt else asker
     if asker and asker.was_retried() and past_start(lambda: retries.rejoin(call, start)):
         return
     before = states.journal or states.ended
@@ -159,9 +163,12 @@ def _start(call: Call, start: Packed, asked: str, asker: Caller | None, info: Me
     elif set(before.asked.split()) & set(asked.split()):
         if asker is None and states.ended and states.ended.state != "done":
             call.warn(f"the same start again, whose run has ended as {states.ended.state}: run it again with 'workflows retry'")
-        replies.join(call, asker)
+        replies.join(call, start.caller)
     else:
         replies.refuse(call, "the run of this id was started with another message", 409)
+        return
+    if wants_receipt:
+        replies.tell(call, asker, None)
 
 
 def _take_reply(call: Call, sender: Address, info: MessageInfo, typename: str, data: bytes) -> bool:

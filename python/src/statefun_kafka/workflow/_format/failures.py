@@ -50,6 +50,15 @@ def failure_of(error: BaseException) -> Failure:
     return failure
 
 
+def without_values(failure: Failure) -> Failure:
+    """What a typed web client is told: the class of the exception, but neither its attributes nor a place in the code."""
+    with suppress(msgspec.ValidationError):
+        raised = msgspec.convert(failure.raised, _Raised)
+        lost = [*raised.lost, *(name for name in raised.attributes if name != "args")]
+        return Failure(failure.reason, raised=msgspec.to_builtins(_Raised(raised.classes, lost=lost, cause=raised.cause)))
+    return Failure(failure.reason)
+
+
 def _name_of(cls: type) -> str:
     return f"{cls.__module__}:{cls.__qualname__}"
 

@@ -36,7 +36,7 @@ class Caller(msgspec.Struct, omit_defaults=True):
     function: str
     id: str
     message: str  # the id of its message, from which the id of the reply is derived
-    call: str = ""  # the tag that the reply must carry, if the caller is a workflow
+    call: str = ""  # the tag that the reply must carry, if the caller is a workflow; the purpose of a typed web client
     waiting: str = ""  # the addresses that wait for this caller, and the caller
 
     def was_retried(self) -> bool:
