@@ -15,7 +15,8 @@ from statefun_kafka.workflow import Retry
 
 PACKAGE = Path(sf.__file__).parent
 
-ORDER = ["_wire", "_codec", "_app", "_serve", "workflow", "asgi", "official", "testing", "command", "__init__", "__main__"]
+ORDER = ["_wire", "_codec", "_app", "_serve", "workflow", "client", "asgi", "official", "testing"]
+ORDER += ["pytest_plugin", "command", "__init__", "__main__"]
 
 LAYERS = ["_messages", "_format", "_cpython", "_definition", "_replay", "_address", "_check", "__init__"]
 WORKFLOW = {".".join(file.relative_to(PACKAGE).with_suffix("").parts[1:]): file for file in (PACKAGE / "workflow").rglob("*.py")}

@@ -5,6 +5,7 @@ from datetime import timedelta
 from typing import Any, Never, assert_type
 
 import statefun_kafka as sf
+from statefun_kafka.client import AsyncClient, Client
 from statefun_kafka.testing import AsyncTestKit, TestKit
 from statefun_kafka.workflow import Cancel, Done, Result, Status, Workflow
 
@@ -241,3 +242,16 @@ async def right_uses_of_workflows(wf: Workflow, classes: list[type], options: di
     wf.send(unpacked, "a", Item("tea"))
     wf.send(subscribed, "a", Item("tea"))
     return pay
+
+
+async def uses_of_the_client(client: Client, async_client: AsyncClient, card: sf.Function[Charge]) -> None:
+    run = client.workflow(reserve, "a")
+    assert_type(run.start(Place("tea")).result(), Reserved | None)
+    assert_type(await async_client.workflow(count, "a").call(1), int)
+    assert_type(client.call(card, "a", Charge("k"), Charged), Charged)
+    client.call(card, "a", Charge("k"), Charged | TooLate)
+    client.runs(app.workflow(web=True)(new_code), state="failed")
+    run.signal(Refund())
+    run.start(Refund())  # type: ignore[arg-type]
+    run.signal(Place("tea"))  # type: ignore[arg-type]
+    client.send(card, "a", Refund())  # type: ignore[arg-type]

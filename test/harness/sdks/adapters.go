@@ -22,7 +22,7 @@ const (
 // hatchling builds this project's Python package. The test of a release needs the version of release/wheels.go.
 const hatchling = "hatchling==1.33.0"
 
-// openai is the client library of examples/agent-python.
+// openai is the client library of examples/agent-python. It brings httpx2, which this project's client needs too.
 const openai = "openai==3.76.1"
 
 // The packages with which this project's Python SDK is tested, and those with which it is also checked.

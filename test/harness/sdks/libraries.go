@@ -5,6 +5,12 @@ import (
 	"slices"
 )
 
+// WebLibraries is python3 with what this project's SDK, its client and its tests need, and with FastAPI.
+func WebLibraries(ctx context.Context) (interpreter string, err error) {
+	packages := slices.Concat([]string{"fastapi==0.170.4", "starlette==1.11.2", "httpx2==2.18.4"}, testPackages)
+	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(packages) })
+}
+
 // DataLibraries is an interpreter with what this project's SDK and its tests need, and with the libraries
 // that steps commonly use: Django, SQLAlchemy, SQLModel, psycopg, asyncpg, numpy and pandas.
 func DataLibraries(ctx context.Context) (interpreter string, err error) {

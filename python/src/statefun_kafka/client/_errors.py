@@ -1,0 +1,32 @@
+"""The errors of a client. Each class says what has become of the message."""
+
+
+class ClientError(Exception):
+    """The base of the client's errors. As itself, it means that a function has answered with an error, or with an unexpected type."""
+
+    reason: str
+    """The words of the worker or the function, without the address and the advice."""
+    status: int | None
+    """The HTTP status, if an answer has decided the outcome."""
+    key: str | None
+    """The idempotency key, with which the message can be sent again."""
+
+    def __init__(self, text: str, reason: str = "", status: int | None = None, key: str | None = None) -> None:
+        super().__init__(text)
+        self.reason, self.status, self.key = reason or text, status, key
+
+
+class Refused(ClientError):
+    """The worker or the workflow has refused the request, which has no effect."""
+
+
+class Unavailable(ClientError):
+    """No worker has taken the request in time. It has no effect."""
+
+
+class Pending(ClientError):
+    """The message is committed, and its answer has not come in time. The work goes on."""
+
+
+class OutcomeUnknown(ClientError):
+    """The message may have been accepted. If it is sent again with the same key, it takes effect once."""

@@ -1,0 +1,75 @@
+"""Carries out plans with httpx2. It is imported late, so that a program without a client does not need it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from ._exchange import NoResponse, Plan, Request, Response
+
+if TYPE_CHECKING:
+    import httpx2
+
+T = TypeVar("T")
+
+_CONNECTIONS = 1000  # Each wait for a result holds one, so the library's 100 would soon hold up starts.
+
+
+def library() -> Any:
+    try:
+        import httpx2
+    except ModuleNotFoundError as error:
+        raise ModuleNotFoundError("the client needs httpx2: install that package, or statefun-kafka[client]", name="httpx2") from error
+    return httpx2
+
+
+def limits() -> Any:
+    return library().Limits(max_connections=_CONNECTIONS, max_keepalive_connections=20)
+
+
+def run(http: httpx2.Client, plan: Plan[T]) -> T:
+    got: Response | NoResponse | None = None
+    while True:
+        try:
+            step, got = plan.send(got), None
+        except StopIteration as end:
+            return cast(T, end.value)
+        if not isinstance(step, Request):
+            time.sleep(step)
+            continue
+        try:
+            got = _response(http.request(**_arguments(step)))
+        except library().RequestError as error:
+            got = _no_response(error)
+
+
+async def run_async(http: httpx2.AsyncClient, plan: Plan[T]) -> T:
+    got: Response | NoResponse | None = None
+    while True:
+        try:
+            step, got = plan.send(got), None
+        except StopIteration as end:
+            return cast(T, end.value)
+        if not isinstance(step, Request):
+            await asyncio.sleep(step)
+            continue
+        try:
+            got = _response(await http.request(**_arguments(step)))
+        except library().RequestError as error:
+            got = _no_response(error)
+
+
+def _arguments(request: Request) -> dict[str, Any]:
+    headers = {name: value.encode() for name, value in request.headers.items()}  # The name of a class need not be ASCII.
+    return request._asdict() | {"headers": headers, "follow_redirects": False}
+
+
+def _response(response: httpx2.Response) -> Response:
+    return Response(response.status_code, response.headers, response.content)
+
+
+def _no_response(error: Exception) -> NoResponse:
+    httpx = library()
+    unsent = isinstance(error, httpx.ConnectError | httpx.ConnectTimeout | httpx.PoolTimeout)
+    return NoResponse(str(error) or type(error).__name__, was_sent=not unsent)

@@ -1,0 +1,201 @@
+"""What each method of a client sends, and what it makes of the answer."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from datetime import timedelta
+from functools import lru_cache
+from typing import Any
+from urllib.parse import quote
+from uuid import uuid4
+
+import msgspec
+
+from .._app.app import App, Bound, Function
+from .._app.messages import Answer
+from .._app.state import Layout
+from .._app.types import members, message_types
+from ..workflow._address.replies import TOO_MANY_CALLERS, Purpose
+from ..workflow._definition import Definition
+from ..workflow._format.failures import error_of
+from ..workflow._format.rules import FORMAT, RULES
+from ..workflow._format.values import kinds_of
+from ..workflow._messages import Cancel, Failure, Result, Status
+from . import _values
+from ._errors import ClientError, Pending, Refused
+from ._exchange import Deadline, Exchange, Plan, Response, Workers, header_value
+from ._runs import RunInfo, RunState, list_runs
+
+Duration = timedelta | float
+
+_layout_of = lru_cache(maxsize=256)(Layout)
+
+
+class Operations:
+    """The plans for one application."""
+
+    def __init__(self, app: App, web: Workers, admin: Workers | None, timeout: Duration) -> None:
+        if not isinstance(app, App):
+            raise TypeError('a client needs the application first: write Client(app, "http://127.0.0.1:8080")')
+        self.app, self._web, self._admin, self._timeout = app, web, admin, _seconds(timeout)
+        self._functions = {each.name: each for each in app.functions()}
+
+    def send(self, to: object, id: str, message: object, key: str | None) -> Plan[None]:
+        exchange = self.message(_name_of(to), id, message, "function", _key(key), self.deadline())
+        exchange.waits = False
+        yield from exchange.run()
+
+    def call(self, to: object, id: str, message: object, reply: Any, key: str | None, timeout: Duration | None) -> Plan[Any]:
+        name, expected = _name_of(to), members(reply)
+        for each in expected:  # A class that cannot be a reply is refused before the message has an effect.
+            if each is not Any:
+                kinds_of(each, self.app.namespace)
+        if isinstance(self._bound(name), Definition):
+            raise TypeError(f"{name} is a workflow: write client.workflow(…).call(start)")
+        exchange = self.message(name, id, message, "function", _key(key), self.deadline(timeout))
+        return self.reply(exchange, (yield from exchange.run()), expected)
+
+    def state(self, function: object, id: str, cls: Any) -> Plan[Any]:
+        name = _name_of(function)
+        bound = self._bound(name)
+        layout = bound.layout if bound and bound.layout and bound.layout.cls is cls else _layout_of(cls, self.app.namespace)
+        closed = [each.decode() for each in layout.specs if bound and each.decode() not in bound.inputs.read]
+        if closed:  # They would seem to have their defaults.
+            raise TypeError(f"clients cannot read {closed} of {name}: add them to read=[…], or give a class without these fields")
+        exchange = self.read(name, id)
+        got = yield from exchange.run()
+        with _reading(exchange):
+            return _values.state_of(got, layout)
+
+    def runs(self, workflow: object, state: RunState | None, prefix: str, limit: int) -> Plan[list[RunInfo]]:
+        if self._admin is None:
+            raise ValueError('the admin API lists runs: give the client admin_url="http://127.0.0.1:9090", and admin_token if it needs one')
+        if limit < 1:
+            raise ValueError(f"limit={limit} would list no run: give 1 or more")
+        return list_runs(self._admin, {"function": _name_of(workflow), "state": state or "", "prefix": prefix}, limit, self.deadline())
+
+    def workflow(self, workflow: object, id: str) -> "RunOperations":
+        definition = self._bound(_name_of(workflow))
+        if not isinstance(definition, Definition):
+            raise TypeError(f"{workflow!r} is no workflow of the client's App: use send or call")
+        return RunOperations(self, definition, id)
+
+    def deadline(self, timeout: Duration | None = None) -> Deadline:
+        return Deadline(self._timeout if timeout is None else _seconds(timeout))
+
+    def read(self, name: str, id: str) -> Exchange:
+        return Exchange(self._web, f"the state of {name}/{id}", _path(name, id), self.deadline())
+
+    def message(self, name: str, id: str, message: object, purpose: str, key: str | None, deadline: Deadline) -> Exchange:
+        typename, body = _values.body_of(message, self.app, self._bound(name))
+        headers = {"Content-Type": f"application/vnd.{typename}", "Statefun-Client": purpose}
+        return Exchange(self._web, f"{type(message).__name__} for {name}/{id}", _path(name, id), deadline, headers, body, key)
+
+    def reply(self, exchange: Exchange, got: Response, expected: list[Any]) -> Any:
+        if got.status >= 400 and Answer not in expected:
+            raise exchange.error(ClientError, got.reason(), got.status)
+        with _reading(exchange):
+            return _values.reply_of(got, expected, self.app.namespace)
+
+    def _bound(self, name: str) -> Bound | None:
+        if name not in self._functions and name in self.app.places:  # It was declared after the client was made.
+            self._functions = {each.name: each for each in self.app.functions()}
+        return self._functions.get(name)
+
+
+class RunOperations:
+    """The plans for one id of a workflow."""
+
+    def __init__(self, client: Operations, definition: Definition, id: str) -> None:
+        self._client, self._definition, self.id = client, definition, id
+        self._results = [each for version in definition.versions for each in version.results]
+
+    def start(self, start: object, key: str | None) -> Plan[None]:
+        self._check(start, "start", self._definition.starts)
+        yield from self._ask(start, Purpose.START, _key(key), self._client.deadline(), None)
+
+    def call(self, start: object, key: str | None, timeout: Duration | None) -> Plan[Any]:
+        self._check(start, "start", self._definition.starts)
+        return self._ask(start, Purpose.OTHER, _key(key), self._client.deadline(timeout), self._results)
+
+    def signal(self, signal: object, key: str | None, before_start: bool) -> Plan[None]:
+        self._check(signal, "signal", self._definition.signals)
+        yield from self._ask(signal, Purpose.OTHER if before_start else Purpose.SIGNAL, _key(key), self._client.deadline(), None)
+
+    def cancel(self, key: str | None) -> Plan[None]:
+        yield from self._ask(Cancel(), Purpose.OTHER, _key(key), self._client.deadline(), None)
+
+    def result(self, timeout: Duration | None) -> Plan[Any]:
+        if self._definition.queue:
+            raise TypeError(f"{self._definition.name} has queue=True, so the result might be that of another start: use call(start)")
+        deadline = self._client.deadline(timeout)
+        while True:
+            try:
+                return (yield from self._ask(Result(), Purpose.OTHER, None, deadline, self._results))
+            except Pending:  # also if later callers have taken the place of this one
+                if not deadline.left():
+                    raise
+            yield deadline.pause()
+
+    def status(self) -> Plan[Status]:
+        if "status" not in self._definition.inputs.read:
+            status: Status = yield from self._ask(Status(), Purpose.OTHER, None, self._client.deadline(), [Status])
+            return status
+        exchange = self._client.read(self._definition.name, self.id)
+        got = yield from exchange.run()
+        with _reading(exchange):
+            stored = _values.states_in(got).get("status")
+            return Status("unknown") if stored is None else msgspec.json.decode(stored, type=Status)
+
+    def _check(self, message: object, role: str, names: set[str]) -> None:
+        """The workflow goes by the type alone, so it would take a start in the place of a signal."""
+        typename = message_types(message.__class__, self._client.app.namespace)[0].name
+        if typename not in names:
+            raise TypeError(f"{typename} is no {role} of {self._definition.name}, which takes {', '.join(sorted(names)) or 'none'}")
+
+    def _ask(self, message: object, purpose: Purpose, key: str | None, deadline: Deadline, expected: list[Any] | None) -> Plan[Any]:
+        exchange = self._client.message(self._definition.name, self.id, message, purpose.value, key, deadline)
+        got = yield from exchange.run()
+        failure = _failure_in(got)
+        if failure is None:
+            return expected and self._client.reply(exchange, got, expected)
+        if got.status == 422:
+            raise error_of(failure, RULES[FORMAT])
+        raise exchange.error(Pending if failure.reason == TOO_MANY_CALLERS else Refused, failure.reason, got.status)
+
+
+def _failure_in(got: Response) -> Failure | None:
+    with suppress(msgspec.DecodeError):  # The result of the run is an Answer of its own.
+        return msgspec.json.decode(got.body, type=Failure) if got.status >= 400 else None
+    return None
+
+
+@contextmanager
+def _reading(exchange: Exchange) -> Iterator[None]:
+    try:
+        yield
+    except ValueError as error:
+        raise exchange.error(ClientError, f"the answer cannot be read: {error}") from error
+
+
+def _name_of(function: object) -> str:
+    if not isinstance(function, Function):
+        raise TypeError(f'{function!r} is no function: give one with @app.function or @app.workflow, or sf.Function("NAMESPACE/NAME")')
+    return function.name
+
+
+def _path(name: str, id: str) -> str:
+    if not isinstance(id, str) or not id:
+        raise ValueError(f"{id!r} is no id of {name}: give a str that is not empty")
+    # The HTTP library would resolve an id such as "..".
+    return "".join("/" + quote(part, safe="") if part.strip(".") else "/" + "%2E" * len(part) for part in (*name.rsplit("/", 1), id))
+
+
+def _key(given: str | None) -> str:
+    return uuid4().hex if given is None else header_value("the key", given)
+
+
+def _seconds(timeout: Duration) -> float:
+    seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
+    if not seconds > 0:
+        raise ValueError(f"timeout={timeout!r} leaves no time: give a positive timedelta or number of seconds")
+    return seconds

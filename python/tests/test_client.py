@@ -1,0 +1,181 @@
+"""What the client concludes from each answer, without a network or a clock. test/python/client_on_worker.py has the real worker."""
+
+import inspect
+import json
+from dataclasses import dataclass
+
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka import client
+from statefun_kafka.client import OutcomeUnknown, Pending, Refused, Unavailable, _exchange
+from statefun_kafka.client._exchange import NoResponse, Request, Response, Workers
+from statefun_kafka.client._operations import Operations
+from statefun_kafka.workflow import Failed, Workflow
+from statefun_kafka.workflow._address.replies import TOO_MANY_CALLERS
+from statefun_kafka.workflow._format.failures import failure_of, without_values
+
+app = sf.App("shop")
+
+
+@dataclass
+class Place:
+    cents: int = 0
+    secret: str = ""
+
+
+@dataclass
+class Approve:
+    pass
+
+
+@dataclass
+class Paid:
+    pass
+
+
+@app.workflow(signals=[Approve], signal_topics={"payments": Paid}, web=True)
+async def order(wf: Workflow, place: Place) -> str:
+    return "paid"
+
+
+@app.function(read=["cents"])
+def till(ctx: sf.Context[Place], message: int) -> None:
+    pass
+
+
+def problem(status):
+    return Response(status, {"content-type": "application/problem+json"}, b'{"detail": "why"}')
+
+
+def answer(status, reason=""):
+    return Response(status, {"statefun-type": "statefun.http/Answer"}, json.dumps({"reason": reason}).encode() if reason else b"")
+
+
+def page(*ids, **rest):
+    addresses = [{"runs": [{"id": id, "state": "done", "time": f"2026-01-0{id}T00:00:00Z"}]} for id in ids]
+    return Response(200, {}, json.dumps({"addresses": addresses, "missing": []} | rest).encode())
+
+
+DOWN, BROKEN = NoResponse("refused", was_sent=False), NoResponse("reset", was_sent=True)
+COMMITTED = Response(202, {"location": "/shop/order/o?request=1"}, b"")
+
+
+class Lab:
+    def __init__(self):
+        self.now, self.requests = 0.0, []
+        self.client = Operations(app, Workers(["http://a/", "http://b/prefix"], "web"), Workers("http://admin", "admin"), 30)
+        self.run = self.client.workflow(order, "o")
+
+    def play(self, plan, *responses):
+        """The last response comes again and again."""
+        got = None
+        try:
+            while True:
+                step, got = plan.send(got), None
+                if isinstance(step, Request):
+                    got = responses[min(len(self.requests), len(responses) - 1)]
+                    self.requests.append(step)
+                self.now += 0.01 if isinstance(step, Request) else step
+        except StopIteration as end:
+            return end.value
+
+
+@pytest.fixture
+def lab(monkeypatch):
+    lab = Lab()
+    monkeypatch.setattr(_exchange, "monotonic", lambda: lab.now)
+    return lab
+
+
+@pytest.mark.parametrize(
+    ("responses", "outcome"),
+    [
+        ([DOWN], Unavailable),
+        ([problem(503)], Unavailable),
+        ([Response(503, {}, b"of a proxy")], OutcomeUnknown),
+        ([Response(200, {}, b"of another server")], OutcomeUnknown),
+        ([BROKEN, DOWN], OutcomeUnknown),
+        ([problem(504), problem(503)], OutcomeUnknown),
+        ([problem(502)], OutcomeUnknown),
+        ([DOWN, problem(401)], Refused),
+        ([BROKEN, problem(401)], OutcomeUnknown),
+        ([BROKEN, answer(409, "another start")], Refused),
+        ([COMMITTED], Pending),
+        ([COMMITTED, DOWN], Pending),
+        ([COMMITTED, problem(404)], Pending),
+        ([COMMITTED, problem(400)], Refused),
+    ],
+)
+def test_an_error_claims_only_what_the_answers_prove(lab, responses, outcome):
+    with pytest.raises(outcome, match="Place for shop/order/o") as caught:
+        lab.play(lab.run.start(Place(), None), *responses)
+    assert {each.headers["Idempotency-Key"] for each in lab.requests if each.method == "POST"} == {f'"{caught.value.key}"'}
+    assert lab.now < 31
+    assert len(lab.requests) < 70
+
+
+def test_a_message_goes_to_the_next_worker_and_is_not_sent_again_once_committed(lab):
+    lab.play(lab.run.signal(Approve(), None, False), BROKEN, COMMITTED, DOWN, answer(204))
+    assert [f"{each.method} {each.url}" for each in lab.requests] == [
+        "POST http://a/shop/order/o",
+        "POST http://b/prefix/shop/order/o",
+        "GET http://b/prefix/shop/order/o?request=1",
+        "GET http://a/shop/order/o?request=1",
+    ]
+    assert {each.headers["Authorization"] for each in lab.requests} == {"Bearer web"}
+
+
+def test_send_returns_at_the_commit(lab):
+    lab.play(lab.client.send(order, "o", Place(), None), COMMITTED)
+    assert [each.headers["Prefer"] for each in lab.requests] == ["respond-async"]
+
+
+def test_a_result_is_asked_for_again_if_the_question_is_forgotten(lab):
+    result = Response(200, {"statefun-type": "io.statefun.types/string"}, b"paid")
+    assert lab.play(lab.run.result(None), COMMITTED, problem(404), answer(429, TOO_MANY_CALLERS), result) == "paid"
+    assert [each.method for each in lab.requests] == ["POST", "GET", "POST", "POST"]
+
+
+def test_a_list_has_the_newest_runs_of_all_pages_and_partitions(lab):
+    pages = page("1", "3", cursor="c"), page("2", missing=[{}]), page("2", "4")
+    assert [each.id for each in lab.play(lab.client.runs(order, None, "", 3), *pages)] == ["4", "3", "2"]
+    assert ["cursor=c" in each.url for each in lab.requests] == [False, True, True]
+    assert {each.headers["Authorization"] for each in lab.requests} == {"Bearer admin"}
+    with pytest.raises(Unavailable, match="partitions do not answer"):
+        lab.play(lab.client.runs(order, None, "", 3), page("1", missing=[{}]))
+
+
+def test_a_state_that_cannot_be_read_does_not_seem_to_have_its_default(lab):
+    with pytest.raises(TypeError, match="secret"):
+        lab.play(lab.client.state(till, "a", Place))
+    with pytest.raises(Refused):
+        lab.play(lab.client.state(sf.Function("other/till"), "a", Place), problem(404))
+
+
+def test_a_start_cannot_be_sent_as_a_signal(lab):
+    with pytest.raises(TypeError, match="shop/Place is no signal"):
+        lab.play(lab.run.signal(Place(), None, False))
+
+
+def test_web_true_opens_neither_retries_nor_the_signals_of_topics():
+    assert [name.partition("/")[2] for name in app.functions()[0].web] == ["Place", "Status", "Approve", "Result", "Cancel"]
+
+
+def test_a_client_is_told_the_class_of_a_failure_but_not_its_attributes():
+    class CardExpired(Failed):
+        pass
+
+    error = CardExpired("expired")
+    error.card = "4111"
+    told = json.dumps(without_values(failure_of(error)).raised)
+    assert ("CardExpired" in told, "4111" in told) == (True, False)
+
+
+@pytest.mark.parametrize("name", ["Client", "WorkflowHandle"])
+def test_the_async_client_has_the_methods_of_the_blocking_one(name):
+    def methods(cls):
+        own = {key: each for key, each in vars(cls).items() if key == "__init__" or not key.startswith("_")}
+        return {key: (str(inspect.signature(each)).replace("Async", ""), each.__doc__) for key, each in own.items()}
+
+    assert methods(getattr(client, name)) == methods(getattr(client, f"Async{name}"))
