@@ -53,6 +53,12 @@ func (r *reader) activate() {
 	interpreter, variable := pythonOfCheckout(r.t)
 	r.scripts = r.t.TempDir()
 	r.environment = append(r.environment, variable, "PATH="+filepath.Join(r.folder, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+	r.useInterpreter(interpreter)
+}
+
+// useInterpreter lets the commands of the active environment run on an interpreter.
+func (r *reader) useInterpreter(interpreter string) {
+	r.t.Helper()
 	for name, arguments := range map[string]string{"statefun-kafka": "-m statefun_kafka", "pytest": "-m pytest", "python": ""} {
 		r.must(os.WriteFile(filepath.Join(r.scripts, name), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' %s \"$@\"\n", interpreter, arguments), 0o755))
 	}
