@@ -47,6 +47,8 @@ func logicalTypeOf(name string) logicalType {
 	switch name {
 	case jsonName:
 		return appendJSON
+	case "io.debezium.data.Uuid":
+		return appendEmptyAsNull
 	case "io.debezium.data.Bits":
 		return appendBits
 	case variableDecimalName:
@@ -82,6 +84,12 @@ func appendDate(dst, value []byte) ([]byte, error) {
 	days, err := strconv.ParseInt(string(value), 10, 32)
 	if err != nil {
 		return nil, fmt.Errorf("%.40s is not the number of days that its schema names", value)
+	}
+	switch days { // PostgreSQL's infinite dates overflow to these numbers.
+	case -2147472692:
+		return append(dst, `"infinity"`...), nil
+	case -2147472691:
+		return append(dst, `"-infinity"`...), nil
 	}
 	return time.Unix(days*24*60*60, 0).UTC().AppendFormat(dst, `"2006-01-02"`), nil
 }
@@ -124,15 +132,25 @@ func appendWithoutZone(dst, value []byte) ([]byte, error) {
 	return append(dst, value...), nil
 }
 
+// appendEmptyAsNull is for types without an empty value. Debezium writes one for a NOT NULL column
+// that the log does not have, as in the row before a deletion.
+func appendEmptyAsNull(dst, value []byte) ([]byte, error) {
+	if string(value) == `""` {
+		return append(dst, "null"...), nil
+	}
+	return append(dst, value...), nil
+}
+
+// appendJSON leaves a string that is no JSON as it is, so that only a field for it refuses the row.
 func appendJSON(dst, value []byte) ([]byte, error) {
+	document, out := value, bytes.NewBuffer(dst)
 	if value[0] == '"' {
-		value = unquote(value)
+		document = unquote(value)
 	}
-	out := bytes.NewBuffer(dst)
-	if err := json.Compact(out, value); err != nil {
-		return nil, fmt.Errorf("its schema says JSON, which it is not: %w", err)
+	if json.Compact(out, document) == nil {
+		return out.Bytes(), nil
 	}
-	return out.Bytes(), nil
+	return appendEmptyAsNull(dst, value)
 }
 
 // appendBits appends a number. A text such as "101" would be read into an integer as 101.

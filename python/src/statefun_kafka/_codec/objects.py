@@ -139,7 +139,7 @@ class Record(Shape):
         """Refuses a row that lacks the column for a field. The field's default would look like the column's value."""
         for column in columns if type(columns) is list else ():
             if type(column) is str and (column in self._exact or folded(column) in self._spelled):
-                remedy = "set REPLICA IDENTITY FULL for the table, or add the field unavailable_columns: list[str] | None"
+                remedy = "set REPLICA IDENTITY FULL, or allow None and add the field unavailable_columns: list[str] | None"
                 raise WrongValue(f".{column}", f"Debezium has not sent this unchanged long column: {remedy}")
 
     def plan(self, value: dict[str, Any]) -> _Plan:

@@ -103,8 +103,11 @@ def _logical(text: bytes, schema: dict[str, Any]) -> str | Raw | None:
     if name == "io.debezium.data.VariableScaleDecimal":
         number = decode(text, type=dict[str, Any])
         return digits(str(number.get("value") or ""), number.get("scale"))
+    if name in ("io.debezium.data.Json", "io.debezium.data.Uuid") and text == b'""':  # a NOT NULL column that the log does not have
+        return Raw(b"null")
     if name == "io.debezium.data.Json":
-        return Raw(reformat(decode(text).encode() if is_text else text, indent=-1))
+        with contextlib.suppress(ValueError):  # A string that is no JSON stays a string.
+            return Raw(reformat(decode(text).encode() if is_text else text, indent=-1))
     if name == "io.debezium.data.Bits":
         return Raw(str(Decimal(int.from_bytes(decode(text, type=bytes), "little"))))  # An int has a limit of digits.
     if name in (_TIMES + "IsoDate", _TIMES + "IsoTime", _TIMES + "IsoTimestamp"):
@@ -146,7 +149,7 @@ def _split_seconds(count: int, per_second: int) -> tuple[str, int, str]:
 
 
 _COUNTED: dict[str, tuple[Callable[[int, int], str], int]] = {
-    _TIMES + "Date": (lambda days, _: _date(days), 1),
+    _TIMES + "Date": (lambda days, _: {-2147472692: "infinity", -2147472691: "-infinity"}.get(days) or _date(days), 1),
     _TIMES + "Time": (_time, 10**3),
     _TIMES + "MicroTime": (_time, 10**6),
     _TIMES + "NanoTime": (_time, 10**9),
