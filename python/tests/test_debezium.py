@@ -9,6 +9,7 @@ from pathlib import Path
 from uuid import UUID
 
 import pytest
+from test_json import pydantic
 
 import statefun_kafka as sf
 from statefun_kafka._app.messages import TOPIC
@@ -27,11 +28,10 @@ def dataclass_of(name, **fields):
 
 
 def model_of(name, **fields):
-    pydantic = pytest.importorskip("pydantic")
     return pydantic.create_model(name, __config__={"val_json_bytes": "base64"}, **{key: (each, None) for key, each in fields.items()})
 
 
-both = pytest.mark.parametrize("make", [dataclass_of, model_of])
+both = pytest.mark.parametrize("make", [dataclass_of, model_of] if pydantic else [dataclass_of])
 
 
 def received(cls, records, see=lambda ctx, message: message, **topic):
@@ -131,33 +131,16 @@ def test_a_program_may_unwrap_the_envelope_itself(make):
     assert envelope.payload.op == "r"
 
 
-def test_a_model_may_unwrap_the_envelope_by_an_alias_or_a_validator():
-    pydantic = pytest.importorskip("pydantic")
-
-    class ByAlias(pydantic.BaseModel):
-        op: str = pydantic.Field("", validation_alias=pydantic.AliasPath("payload", "op"))
-
-    class ByValidator(pydantic.BaseModel):
-        op: str = ""
-        unwrap = pydantic.model_validator(mode="before")(lambda data: data["payload"])
-
-    assert [Reader(cls).rewritten(table("accounts")[0][1]).op for cls in (ByAlias, ByValidator)] == ["r", "r"]
-
-
 @pytest.mark.parametrize("cls", [datetime, date, time, timedelta])
 def test_a_number_for_a_time_is_reported(cls, caplog):
     data = b'{"at":%d}' % (86400 if cls is date else 60)
     with pytest.raises(ValueError, match=r"unit is not known.*debezium"):
         Reader(dataclass_of("Row", at=cls)).read(data)
-    model = model_of("Row", at=cls | None)
-    reader = Reader(model)
-    assert reader.read(data) == reader.read(data) == model.model_validate_json(data)
-    assert caplog.text.count("Row.at gets a number") == 1
-
-
-def test_a_model_that_would_keep_base64_is_refused():
-    with pytest.raises(TypeError, match=r"Row\.b would get the base64"):
-        received(pytest.importorskip("pydantic").create_model("Row", b=(bytes, ...)), [])
+    if pydantic:
+        model = model_of("Row", at=cls | None)
+        reader = Reader(model)
+        assert reader.read(data) == reader.read(data) == model.model_validate_json(data)
+        assert caplog.text.count("Row.at gets a number") == 1
 
 
 def test_the_kit_takes_an_object_in_the_place_of_a_schema():
@@ -167,17 +150,35 @@ def test_the_kit_takes_an_object_in_the_place_of_a_schema():
 
 def test_a_function_sees_the_key():
     cls = dataclass_of("Change", op=str)
-    *_, last = received(cls | None, table("lines"), lambda ctx, got: (ctx.id, json.loads(ctx.message._key), got), id_key_field="order_id")
+    *_, last = received(cls | None, table("lines"), lambda ctx, got: (ctx.id, json.loads(ctx.message.key), got), id_key_field="order_id")
     assert last == ("7", {"order_id": 7, "line": 2}, None)
-    assert received(cls, table("accounts") + table("rates"), lambda ctx, _: ctx.message._key) == ["1230", "2026-03-01"]
+    assert received(cls, table("accounts") + table("rates"), lambda ctx, _: ctx.message.key) == ["1230", "2026-03-01"]
     records = [(key, {"op": "c"}) for key in ("k", "", None, b"\xff")]
-    assert received(cls, records, lambda ctx, _: ctx.message._key, id="op", value_format="json") == ["k", "", None, None]
+    assert received(cls, records, lambda ctx, _: ctx.message.key, id="op", value_format="json") == ["k", "", None, None]
 
 
 def test_the_id_does_not_stand_in_for_a_key_that_an_older_worker_has_left_out():
     def see(ctx, _):
         ctx.message._headers = [(TOPIC, b"in")]
-        return ctx.message._key
+        return ctx.message.key
 
     with pytest.raises(LookupError, match="did not pass on its key"):
         received(dataclass_of("Change", op=str), table("lines")[:1], see, id_key_field="order_id")
+
+
+if pydantic:
+
+    def test_a_model_may_unwrap_the_envelope_by_an_alias_or_a_validator():
+
+        class ByAlias(pydantic.BaseModel):
+            op: str = pydantic.Field("", validation_alias=pydantic.AliasPath("payload", "op"))
+
+        class ByValidator(pydantic.BaseModel):
+            op: str = ""
+            unwrap = pydantic.model_validator(mode="before")(lambda data: data["payload"])
+
+        assert [Reader(cls).rewritten(table("accounts")[0][1]).op for cls in (ByAlias, ByValidator)] == ["r", "r"]
+
+    def test_a_model_that_would_keep_base64_is_refused():
+        with pytest.raises(TypeError, match=r"Row\.b would get the base64"):
+            received(pydantic.create_model("Row", b=(bytes, ...)), [])

@@ -164,7 +164,7 @@ class MessageInfo:
         return self._reserved(TOPIC)
 
     @property
-    def _key(self) -> str | None:
+    def key(self) -> str | None:
         """The key of the record, as the text that key_format makes of it. A key of several columns is JSON.
 
         It is None for a message of a function, and for a record that has no key in that format.
