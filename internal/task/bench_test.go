@@ -209,4 +209,9 @@ func BenchmarkSearches(b *testing.B) {
 			s.Unblock(s.source, 0, 1000, 500)
 		}
 	})
+	b.Run("all messages are too old", func(b *testing.B) {
+		for b.Loop() {
+			s.Unblock(s.source, 0, 1000, 2000)
+		}
+	})
 }

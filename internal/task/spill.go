@@ -37,7 +37,10 @@ func (t *Task) SpillOldest(bytes int64, of func(fn protocol.TypeName) bool) (fou
 		if busy := a.flight != nil; busy != (b.flight != nil) {
 			return map[bool]int{false: -1, true: 1}[busy]
 		}
-		return cmp.Or(cmp.Compare(a.since, b.since), a.compare(b.Queue))
+		if a.since != b.since { // cmp.Or would read both ids each time
+			return cmp.Compare(a.since, b.since)
+		}
+		return a.compare(b.Queue)
 	})
 	for _, m := range all {
 		if found >= bytes {
@@ -82,7 +85,10 @@ func (t *Task) Unblock(s *Source, count, most int, arrivedBeforeMillis int64) (a
 		}
 	}
 	slices.SortFunc(holding, func(a, b held) int {
-		return cmp.Or(cmp.Compare(a.first, b.first), a.compare(b.Queue))
+		if a.first != b.first {
+			return cmp.Compare(a.first, b.first)
+		}
+		return a.compare(b.Queue)
 	})
 	messages := 0
 	for i, m := range holding {
