@@ -39,6 +39,10 @@ func TestARecordIsWrittenWithItsSchemasOrNotAtAll(t *testing.T) {
 	if err := WriteSchemas(t.Context(), r, e, subjects{}); err == nil || err.Error() != "its value cannot be written: no" || !reflect.DeepEqual(r, given("bad")) {
 		t.Errorf("%+v, %v", r, err)
 	}
+	r = &kgo.Record{Topic: "t", Key: []byte("k")}
+	if err := WriteSchemas(t.Context(), r, e, subjects{}); err != nil || string(r.Key) != "keys:k" || r.Value != nil {
+		t.Errorf("a tombstone: %+v, %v", r, err)
+	}
 	r = &kgo.Record{Topic: "t", Value: []byte("1")}
 	if err := WriteSchemas(t.Context(), r, e, subjects{}); err != nil || r.Key != nil {
 		t.Errorf("a record without a key: %+v, %v", r, err)

@@ -130,6 +130,7 @@ func requestHead(path, host, contentType, acceptEncoding string) []byte {
 	return []byte("POST " + path + " HTTP/1.1\r\n" +
 		"host: " + host + "\r\n" +
 		"user-agent: statefun\r\n" +
+		protocol.FeaturesHeader + ": " + protocol.Features + "\r\n" +
 		"connection: keep-alive\r\n" +
 		"content-type: " + contentType + "\r\n" +
 		"accept: " + contentType + "\r\n" +

@@ -60,6 +60,7 @@ type AuditPage struct {
 var changed = map[string]string{
 	string(ActionSetState):               "wrote state %q of ",
 	string(ActionDeleteState):            "deleted state %q of ",
+	string(ActionForget):                 "deleted the states and timers of ",
 	string(ActionRevert):                 "reverted the state of ",
 	string(ActionCancelTimer):            "deleted a delayed message of ",
 	string(ActionSend):                   "sent a message to ",

@@ -9,6 +9,7 @@ type Action string
 const (
 	ActionSetState    Action = "set-state"    // writes one value
 	ActionDeleteState Action = "delete-state" // deletes one value
+	ActionForget      Action = "forget"       // deletes all values, and the delayed messages of the address to itself
 	ActionSend        Action = "send"         // sends a message to the address
 	ActionRetry       Action = "retry"        // calls a failing address at once
 	ActionSkip        Action = "skip"         // gives up the first message that waits; it goes to the dead-letter topic

@@ -27,6 +27,10 @@ func effects(short string) string {
 			key, text = "messages", fmt.Sprintf(`{"function":"a/to","id":%q,"type":"a/t","value":%s}`, w[1], w[2])
 		case w[0] == "after":
 			key, text = "delayed", fmt.Sprintf(`{"function":"a/to","id":"x","delay":%q,"token":%q,"type":"a/t","value":%s}`, w[1], w[2], w[3])
+		case w[0] == "forget":
+			key, text = "delayed", `{"forget":true}`
+		case w[0] == "tombstone":
+			key, text = "records", `{"egress":"a/out","type":"statefun.kafka/Tombstone","topic":"t","key":"k","value":""}`
 		case w[0] == "cancel":
 			key, text = "delayed", fmt.Sprintf(`{"cancel":%q}`, w[1])
 		default:
@@ -116,6 +120,8 @@ func TestWhatIsADifference(t *testing.T) {
 		{name: "a shifted count is no order", before: `send x 1;send x 2`, first: `send x 2;send x 3`, want: "message-changed a/to: 1 > 3"},
 		{name: "another delay", before: `after 1s t 1`, first: `after 2s t 1`, want: "delayed-changed a/to:delay: 1s > 2s"},
 		{name: "cancelled too late", before: `cancel t;after 1s t 1`, first: `after 1s t 1;cancel t`, want: "delayed-changed a/to:cancelled: false > true"},
+		{name: "not forgotten", before: `forget`, first: ``, want: "delayed-missing forget: the address > "},
+		{name: "empty in place of a tombstone", before: `tombstone`, first: `record k ""`, want: `record-changed a/out/t: nothing > ""`},
 		{name: "not cancelled", before: `cancel t`, first: ``, want: "delayed-missing cancellation: token t > "},
 	} {
 		lines := compared(t, c.before, c.first, cmp.Or(c.second, c.first), c.ignore)

@@ -85,13 +85,19 @@ func effectsOf(a *protocol.Answer, withIDs bool) map[channel][]effect {
 		parts[":id"] = text(m.Target.ID)
 		add(channelTo(message, m.Target.Type), m.Target.ID, parts)
 	}
-	lastCancel := map[string]int{}
+	lastCancel, lastForget := map[string]int{}, 0
 	for i, m := range a.Delayed {
-		if m.Cancel {
+		if m.Forget {
+			lastForget = i
+		} else if m.Cancel {
 			lastCancel[m.Token] = i
 		}
 	}
 	for i, m := range a.Delayed {
+		if m.Forget {
+			add(channel{what: delayed, where: "forget"}, "", map[string]any{"": text("the address")})
+			continue
+		}
 		if m.Cancel {
 			add(channel{what: delayed, where: "cancellation"}, m.Token, map[string]any{":token": text(m.Token)})
 			continue
@@ -99,12 +105,15 @@ func effectsOf(a *protocol.Answer, withIDs bool) map[channel][]effect {
 		parts := partsOf(protocol.WithoutMetadata(m.Argument, protocol.SentKey)) // that time follows from the delay or date, which is judged by itself
 		timing, when := timingOf(&m)
 		parts[":id"], parts[timing], parts[":token"] = text(m.Target.ID), text(when), text(m.Token)
-		parts[":cancelled"] = lastCancel[m.Token] > i // to cancel and send is not to send and cancel
+		parts[":cancelled"] = max(lastCancel[m.Token], lastForget) > i // to cancel and send is not to send and cancel
 		add(channelTo(delayed, m.Target.Type), when+" "+m.Target.ID, parts)
 	}
 	for _, m := range a.Egresses {
-		if _, r, is := kafkaRecord(m.Argument); is {
+		if typename, r, is := kafkaRecord(m.Argument); is {
 			parts := map[string]any{"": treeOf("", r.Value), ":key": text(r.Key), ":headers": headersOf(r.Headers)}
+			if typename == protocol.TombstoneType {
+				delete(parts, "")
+			}
 			add(channel{what: record, where: m.Egress.String() + "/" + r.Topic}, r.Key, parts)
 		} else {
 			add(channel{what: record, where: m.Egress.String()}, "", partsOf(m.Argument))

@@ -66,6 +66,7 @@ type savedMessage struct {
 	savedAddress
 	savedArgument
 	Delay, At, Token, Cancel string
+	Forget                   bool
 }
 
 type savedRecord struct {
@@ -299,6 +300,9 @@ func (s *savedMessage) message() (m protocol.Message, err error) {
 }
 
 func (s *savedMessage) delayed() (protocol.DelayedMessage, error) {
+	if s.Forget {
+		return protocol.DelayedMessage{Cancel: true, Forget: true}, nil
+	}
 	if s.Cancel != "" {
 		return protocol.DelayedMessage{Cancel: true, Token: s.Cancel}, nil
 	}

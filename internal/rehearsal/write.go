@@ -146,6 +146,9 @@ func messageObject(m *protocol.Message) object {
 }
 
 func delayedObject(m *protocol.DelayedMessage) object {
+	if m.Forget {
+		return object{}.flag("forget", true)
+	}
 	if m.Cancel {
 		return object{}.text("cancel", m.Token)
 	}
@@ -173,7 +176,7 @@ func recordObject(m *protocol.EgressMessage) object {
 // kafkaRecord reads an argument that is a record for Kafka, and nothing more.
 func kafkaRecord(argument []byte) (typename string, r protocol.KafkaProducerRecord, is bool) {
 	typename, present, value, err := protocol.ParseTypedValue(argument)
-	if err != nil || !present || !protocol.IsKafkaProducerRecord(typename) || !hasFieldsUpTo(argument, 3) || !hasFieldsUpTo(value, 4) {
+	if err != nil || !present || !protocol.IsKafkaOutput(typename) || !hasFieldsUpTo(argument, 3) || !hasFieldsUpTo(value, 4) {
 		return "", r, false
 	}
 	r, err = protocol.ParseKafkaProducerRecord(value)

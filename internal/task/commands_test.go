@@ -214,8 +214,10 @@ func effectsOf(sender protocol.Address, text string) (e Effects) {
 			m := inputOf(args[2])
 			m.Invocation = newMessage(m.Target, &sender, textOf(m.Invocation)).Invocation
 			e.Delayed = append(e.Delayed, Delayed{
-				Delay: must(time.ParseDuration(args[1])), Token: values["token"], Envelope: protocol.AppendEnvelope(nil, m),
+				Delay: must(time.ParseDuration(args[1])), Token: values["token"], Envelope: protocol.AppendEnvelope(nil, m), To: m.Target,
 			})
+		case "forget":
+			e.Delayed = append(e.Delayed, Delayed{Cancel: true, Forget: true})
 		case "cancel":
 			e.Delayed = append(e.Delayed, Delayed{Cancel: true, Token: args[1]})
 		default:

@@ -64,6 +64,9 @@ func (ts *delays) next() (fireAt int64, is bool) {
 
 // delay schedules or cancels one delayed message. Its rows lie with the sender, whose id is the scope of tokens.
 func (t *Task) delay(c *Call, d *Delayed, now time.Time) error {
+	if d.Forget {
+		return t.forgetTarget(c)
+	}
 	if d.Cancel {
 		return t.cancel(c.Target.ID, d.Token)
 	}
@@ -245,16 +248,21 @@ func (f *firing) fire(m *delayedMessage) error {
 func (t *Task) consume(m *delayedMessage, nowMillis int64) (protocol.Envelope, error) {
 	e := m.message.Fired(m.ref.fireAt, nowMillis)
 	e.Time = max(m.ref.fireAt, UnknownTime)
+	return e, t.deleteDelayed(m)
+}
+
+// deleteDelayed deletes the row of a delayed message, and that of its token.
+func (t *Task) deleteDelayed(m *delayedMessage) error {
 	delete(t.ticks, m.ref.seq)
 	t.put(m.ref.key(), nil)
 	if m.Token == "" {
-		return e, nil
+		return nil
 	}
 	ref, live, err := t.tokenRef(m.Sender, m.Token)
 	if live && ref == m.ref {
 		t.put(state.TokenKey(m.Sender, m.Token), nil)
 	}
-	return e, err
+	return err
 }
 
 // nextDelay leaves the first of the near messages behind.

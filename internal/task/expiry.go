@@ -158,6 +158,9 @@ func (p *pass) nextIsDue(now time.Time, states *Registry) bool {
 
 // expiresAs returns the declaration that says whether a state expires, or nil. A workflow declares the pages of its history only when it needs
 // them, which after a restart may be never. They expire as the history does.
+//
+// A function that has answered without declaring a state may never declare it: the name was made at
+// run time, or has left the code. Such a state expires as it was declared when it was written.
 func (r *Registry) expiresAs(fn protocol.TypeName, name string) *protocol.StateSpec {
 	if spec := r.find(fn, name); spec != nil {
 		return spec
@@ -165,6 +168,9 @@ func (r *Registry) expiresAs(fn protocol.TypeName, name string) *protocol.StateS
 	head, _, _ := strings.Cut(name, "_")
 	if spec := r.find(fn, head); spec != nil && spec.Type == workflow.HistoryType {
 		return spec
+	}
+	if r.answered[fn] {
+		return &protocol.StateSpec{Name: name, Mode: protocol.ExpireAfterWrite}
 	}
 	return nil
 }
@@ -267,7 +273,7 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 	if spec == nil {
 		t.expiry.kept++
 		t.expiry.unknown[stateName{address.Type, name}] = true
-		return nil // its function was not called yet: whether it still wants the state to expire is not known
+		return nil // its function has not answered yet: whether it still wants the state to expire is not known
 	}
 	if q := t.find(address); q != nil && q.flight != nil {
 		t.expiry.expect(e.At)

@@ -22,7 +22,7 @@ type parkedMessage struct {
 // park reports whether a message has to wait for its address. So does one that cannot be cancelled, if it would overtake a parked one.
 func (f *firing) park(m *delayedMessage) bool {
 	p, target := &f.parked, m.message.Target
-	cancellable := f.gate != nil && m.Token != "" && m.Sender == target.ID
+	cancellable := f.gate != nil && m.Sender == target.ID && (m.Token != "" || f.Registry.forgetting)
 	if !cancellable && len(p.all) == 0 {
 		return false
 	}

@@ -186,6 +186,7 @@ func (v *moduleVersion) Apply() {
 			w.states.Declare(protocol.TypeName(e.Functions), e.States)
 		}
 	}
+	w.expectFeatures(v.after)
 	w.calls.SetModule(v.after)
 	for service, route := range v.routes {
 		service.Follow(route)

@@ -47,7 +47,7 @@ type CallState struct {
 
 // CallSent is something that a call has sent.
 type CallSent struct {
-	Kind         string     `json:"kind" enum:"message,delayed,cancel,egress"`
+	Kind         string     `json:"kind" enum:"message,delayed,cancel,forget,egress"`
 	To           string     `json:"to,omitempty" doc:"An address, or an egress"`
 	DelaySeconds float64    `json:"delaySeconds,omitempty"`
 	Due          *time.Time `json:"due,omitempty" doc:"Date of a delayed message that was sent for one; it replaces the delay"`
@@ -55,6 +55,7 @@ type CallSent struct {
 	Topic        string     `json:"topic,omitempty" doc:"Of a Kafka record"`
 	Key          string     `json:"key,omitempty" doc:"Of a Kafka record; absent if it may not be shown"`
 	Value        *CallValue `json:"value,omitempty" doc:"Of a Kafka record its value, without a type"`
+	Tombstone    bool       `json:"tombstone,omitempty" doc:"The Kafka record has no value"`
 }
 
 // call is a recorded call as the caller may see it.
@@ -104,6 +105,9 @@ func (s *shown) sent(a *protocol.Answer) []CallSent {
 	}
 	for _, d := range a.Delayed {
 		one := CallSent{Kind: "cancel", Token: d.Token}
+		if d.Forget {
+			one.Kind = "forget"
+		}
 		if !d.Cancel {
 			one.Kind, one.To, one.DelaySeconds, one.Value = "delayed", d.Target.String(), d.Delay.Seconds(), s.argument(d.Argument)
 		}
@@ -118,6 +122,9 @@ func (s *shown) sent(a *protocol.Answer) []CallSent {
 			one.Topic, one.Key, one.Value = r.Topic, r.Key, s.value("", r.Value)
 		} else {
 			one.Value = s.argument(m.Argument)
+		}
+		if typename, _, _, _ := protocol.ParseTypedValue(m.Argument); typename == protocol.TombstoneType {
+			one.Tombstone, one.Value = true, nil
 		}
 		if !s.allowed {
 			one.Key = ""

@@ -72,6 +72,7 @@ func (s *Server) addChanges() {
 		action  control.Action
 		summary string
 	}{
+		{control.ActionForget, "Delete all states, and the delayed messages that the address has sent to itself"},
 		{control.ActionRetry, "Call a failing address now"},
 		{control.ActionPause, "Keep the messages without calling the function"},
 		{control.ActionResume, "Call the function again"},

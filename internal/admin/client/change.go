@@ -15,9 +15,9 @@ import (
 // Change is a change of one address, dead letter or HTTP request, to be made with Client.Change.
 type Change struct{ r request }
 
-// ChangeAddress retries, skips, pauses or resumes an address.
+// ChangeAddress retries, skips, forgets, pauses or resumes an address.
 func ChangeAddress(at protocol.Address, action control.Action) Change {
-	return Change{request{method: http.MethodPost, once: action == control.ActionSkip}.at(at, string(action))}
+	return Change{request{method: http.MethodPost, once: action == control.ActionSkip || action == control.ActionForget}.at(at, string(action))}
 }
 
 // SetState writes one value.

@@ -226,7 +226,12 @@ func writtenText(v *adminapi.CallState) string {
 
 func sentText(m *adminapi.CallSent) string {
 	to := cli.Truncate(wording.AddressWord(m.To), maxValueWidth)
+	if m.Tombstone {
+		to = "tombstone to " + to
+	}
 	switch {
+	case m.Kind == "forget":
+		return "forgot the address"
 	case m.Kind == "cancel":
 		return "cancelled " + cli.Truncate(wording.ShellWord(m.Token), maxValueWidth)
 	case m.Due != nil:

@@ -108,7 +108,7 @@ func testAFailureSaysWhatToDoAndIsOneDocument(t *testing.T) {
 		"https without TLS":      {clitest.ExitUnavailable, []string{"status", "--admin", strings.Replace(web.URL, "http:", "https:", 1)}, "write http:// in --admin"},
 		"unknown flag":           {clitest.ExitUsage, []string{"addresses", "--statsu", "x"}, "did you mean --status?"},
 		"value that is negative": {clitest.ExitUsage, []string{"state", "set", "a/b/c", "d", "-1"}, "after --"},
-		"group without command":  {clitest.ExitUsage, []string{"state", "git"}, "want state get, state set, state delete, state revert, state export or state import"},
+		"group without command":  {clitest.ExitUsage, []string{"state", "git"}, "want state get, state set, state delete, state forget, state revert, state export or state import"},
 	} {
 		t.Log(name)
 		out, stderr := clitest.Run(t, tt.code, append(tt.args, "--output", "json"))

@@ -39,14 +39,14 @@ has changed after it was shown.`,
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true}, // the flags belong to a misspelt subcommand
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.Usagef("say what to do: state get, state set, state delete, state revert, state export or state import")
+				return cli.Usagef("say what to do: state get, state set, state delete, state forget, state revert, state export or state import")
 			}
-			return cli.Usagef("unknown command %q: want state get, state set, state delete, state revert, state export or state import", args[0])
+			return cli.Usagef("unknown command %q: want state get, state set, state delete, state forget, state revert, state export or state import", args[0])
 		},
 	}
 	cli.PrintsFailuresAsJSON(cmd, cli.ByFlagOrVariable)
 	cmd.InitDefaultHelpFlag()
-	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateRevert(p), exportStates, importStates)
+	cmd.AddCommand(newStateGet(p), newStateSet(p), newStateDelete(p), newStateForget(p), newStateRevert(p), exportStates, importStates)
 	return cmd
 }
 

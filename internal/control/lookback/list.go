@@ -280,14 +280,14 @@ func wrote(c *recording.Call, q *control.CallQuery) bool {
 func hidesRecords(c *recording.Call) bool {
 	return c.Partial && c.Outcome == recording.Answered || slices.ContainsFunc(c.Answer.Egresses, func(m protocol.EgressMessage) bool {
 		typename, _, was, _ := protocol.ParseTypedValue(m.Argument) // what cannot be read is no record
-		return typename == recording.HiddenType && protocol.IsKafkaProducerRecord(string(was))
+		return typename == recording.HiddenType && protocol.IsKafkaOutput(string(was))
 	})
 }
 
-// RecordOf returns the Kafka record that the argument of a message to an egress is, if it is one.
+// RecordOf returns the Kafka record or tombstone that the argument of a message to an egress is, if it is one.
 func RecordOf(argument []byte) (r protocol.KafkaProducerRecord, is bool) {
 	typename, _, value, err := protocol.ParseTypedValue(argument)
-	if err != nil || !protocol.IsKafkaProducerRecord(typename) {
+	if err != nil || !protocol.IsKafkaOutput(typename) {
 		return r, false
 	}
 	r, err = protocol.ParseKafkaProducerRecord(value)

@@ -32,9 +32,6 @@ func (c *Calls) writeSchemas(a *Call, to *target, r *kgo.Record) (send bool, err
 	}
 	given := len(r.Key) + len(r.Value)
 	err = writeRecord(a.Context, r, to.schemas, registry.Writer{Client: client, Since: a.written, Persist: true})
-	if err == nil && r.Value == nil && to.otherCluster { // its row in the outbox would come back with an empty value
-		return false, fmt.Errorf("egress %s: null is a tombstone, which cannot be written to another cluster", to.name)
-	}
 	if err == nil {
 		err = c.grow(a, to, len(r.Key)+len(r.Value)-given)
 		return err == nil, err

@@ -51,7 +51,7 @@ func (c *Control) isFree(partition int32, a protocol.Address, o *control.Change)
 
 func needsIdle(a control.Action) bool {
 	switch a {
-	case control.ActionSetState, control.ActionDeleteState, control.ActionSkip, control.ActionRevert:
+	case control.ActionSetState, control.ActionDeleteState, control.ActionForget, control.ActionSkip, control.ActionRevert:
 		return true
 	}
 	return false
@@ -66,6 +66,8 @@ func (c *Control) change(partition int32, a protocol.Address, o *control.Change)
 	switch o.Action {
 	case control.ActionSetState, control.ActionDeleteState:
 		return c.editState(t, a, o)
+	case control.ActionForget:
+		return c.forget(t, a, o)
 	case control.ActionSend:
 		return c.sendTo(t, a, o)
 	case control.ActionSkip:

@@ -26,6 +26,7 @@ func TestSchedulesAndLoginsChangeWithoutARestart(t *testing.T) {
 		{"key=first", "key=second", []string{name + "tokenUrl (the difference is a secret)"}},
 		{"clientId: shop", "clientId: store", []string{name + "clientId shop → store"}},
 		{"hush", "quiet", []string{name + "parameters.password (the difference is a secret)"}},
+		{client, client + "---\nkind: statefun-kafka.v1/requires\nspec: {features: [forget]}\n", []string{"requires: features forget (new)"}},
 		{client, "", []string{name + "removed"}},
 	} {
 		var got []string

@@ -41,6 +41,11 @@ func (e *address) plan(c control.Change) (apply func(), err error) {
 	switch c.Action {
 	case control.ActionSetState, control.ActionDeleteState:
 		return e.planState(c)
+	case control.ActionForget:
+		if len(e.state)+len(e.timers) == 0 {
+			return nil, fmt.Errorf("%w: the address has no state and no delayed message to itself", control.ErrNotFound)
+		}
+		return func() { clear(e.state); e.timers = nil }, nil
 	case control.ActionSend:
 		return func() { e.send(c.Type, c.Value) }, nil
 	case control.ActionRetry:

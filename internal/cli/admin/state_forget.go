@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+func newStateForget(p *cli.Program) *cobra.Command {
+	var admin sessionFlags
+	var change changeFlags
+	cmd := &cobra.Command{
+		Use:   "forget NAMESPACE/NAME/ID",
+		Short: "Delete all states of an address, and its timers",
+		Long: `Delete all states of an address, and the delayed messages that it has sent to itself, in one transaction.
+
+Waiting messages stay, and so do delayed messages to and from other addresses. The function is not called, so it publishes no tombstone.
+If there is nothing to delete, the exit code is 5. The run of a workflow has to end first.`,
+		Example: `  statefun-kafka state forget shop/cart/ada --dry-run
+  statefun-kafka state forget shop/cart/ada --yes`,
+		Args:              oneAddress,
+		ValidArgsFunction: admin.completeAddress(p),
+	}
+	change.add(cmd.Flags())
+	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, _ []string) error {
+		what := "delete all states of " + wording.AddressWord(at.String()) + ", and its delayed messages to itself"
+		err := s.changeOne(ctx, &change, what, client.ChangeAddress(at, control.ActionForget))
+		if e, is := errors.AsType[*client.Error](err); is && e.IsNoPath() && e.Facts.UnknownPath {
+			return &cli.Failure{Title: "Older version", ExitCode: cli.ExitFailure, // ExitNotFound would say that nothing is stored.
+				Detail: "a worker runs an older version, which cannot forget an address; nothing was changed: upgrade all workers"}
+		}
+		return err
+	})
+}

@@ -1,0 +1,47 @@
+package operate
+
+import (
+	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+)
+
+// forget deletes the states of an address, and the delayed messages that it has sent to itself.
+func (c *Control) forget(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
+	r, err := t.Remembered(a)
+	switch {
+	case err != nil:
+		return "", err
+	case t.HasRun(a): // Its caller would wait for ever, and its steps would not be undone.
+		return "", fmt.Errorf("%w: %s has a run of a workflow that has not ended: end it first, with workflows cancel", control.ErrConflict, a)
+	case len(r.States) == 0 && r.Timers() == 0: // A mistyped id must not look like an erased one.
+		return "", fmt.Errorf("%w: %s has no state and no delayed message to itself%s", control.ErrNotFound, a, notForgotten(t, a))
+	}
+	done = fmt.Sprintf("deleted %s of %s, and %s to itself%s",
+		wording.Count(len(r.States), "state", "states"), a, wording.Count(r.Timers(), "delayed message", "delayed messages"), notForgotten(t, a))
+	if o.DryRun {
+		return done, nil
+	}
+	deletions := make([]protocol.Mutation, len(r.States))
+	for i, name := range r.States {
+		deletions[i] = protocol.Mutation{Name: name, Delete: true}
+	}
+	c.abandonCall(t, a)
+	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), deletions...)
+	return done, t.Forget(r)
+}
+
+// notForgotten ends a sentence with what else is stored under an address.
+func notForgotten(t *task.Task, a protocol.Address) (text string) {
+	s := t.Status(a)
+	if s.Messages > 0 {
+		text += "; it keeps " + wording.Count(s.Messages, "waiting message", "waiting messages") + ", which can give it a state again"
+	}
+	if s.Paused {
+		text += "; it stays paused"
+	}
+	return text
+}
