@@ -31,6 +31,8 @@ class Recent:
 async def customer(ctx: sf.Context[Recent], message: str | Forget) -> None:
     if isinstance(message, Forget):
         ctx.state.events = [each for each in ctx.state.events if each.time + WITHIN + GRACE > ctx.now()]
+        if not ctx.state.events:
+            ctx.forget()  # An empty list would be stored for ever.
         return
     new = Event(ctx.message.topic, ctx.now(), message)
     for old in ctx.state.events:

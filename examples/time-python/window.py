@@ -26,6 +26,8 @@ async def page(ctx: sf.Context[Windows], message: str | Close) -> None:
     counts = ctx.state.counts
     if isinstance(message, Close):
         ctx.publish("counts", {"start": message.start, "visits": counts.pop(message.start)})
+        if not counts:
+            ctx.forget()
         return
     start = ctx.now() - (ctx.now() - EPOCH) % SIZE
     if start not in counts:

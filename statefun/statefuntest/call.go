@@ -133,6 +133,9 @@ func (h *Harness) apply(target protocol.Address, answer protocol.Answer, at time
 		id := statefun.TypeName(e.Egress.String())
 		h.egress[id] = append(h.egress[id], messageOf(e.Argument))
 	}
+	if slices.ContainsFunc(answer.Delayed, func(d protocol.DelayedMessage) bool { return d.Forget }) {
+		maps.DeleteFunc(h.states, func(key stateKey, _ stored) bool { return key.address == self })
+	}
 	h.touch(self, at)
 	for _, m := range answer.Mutations {
 		key := stateKey{self, m.Name}

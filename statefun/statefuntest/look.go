@@ -105,15 +105,15 @@ func (h *Harness) Kafka(id statefun.TypeName) []statefun.KafkaRecord {
 }
 
 func kafkaRecord(m statefun.Message) (statefun.KafkaRecord, error) {
-	if !protocol.IsKafkaProducerRecord(string(m.Type())) {
+	if !protocol.IsKafkaOutput(string(m.Type())) {
 		return statefun.KafkaRecord{}, fmt.Errorf("a message of type %s is no Kafka record", m.Type())
 	}
 	parsed, err := protocol.ParseKafkaProducerRecord(m.Bytes())
 	if err != nil {
 		return statefun.KafkaRecord{}, err
 	}
-	r := statefun.KafkaRecord{Topic: parsed.Topic, Key: parsed.Key, Value: parsed.Value}
-	if r.Value == nil {
+	r := statefun.KafkaRecord{Topic: parsed.Topic, Key: parsed.Key, Value: parsed.Value, Tombstone: m.Type() == protocol.TombstoneType}
+	if r.Value == nil && !r.Tombstone {
 		r.Value = []byte{}
 	}
 	for _, h := range parsed.Headers {

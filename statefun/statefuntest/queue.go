@@ -70,6 +70,10 @@ func (h *Harness) route(in message) {
 // schedule keeps a delayed message in the order of time. The tokens of an id are shared by its functions.
 func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, sent time.Time) error {
 	sameToken := func(t timer) bool { return t.token == d.Token && t.token != "" && t.caller.ID == from.ID }
+	if d.Forget {
+		h.timers = slices.DeleteFunc(h.timers, func(t timer) bool { return *t.caller == from && t.target == from })
+		return nil
+	}
 	if d.Cancel {
 		h.timers = slices.DeleteFunc(h.timers, sameToken)
 		return nil

@@ -160,7 +160,7 @@ func checkWebHeaders(headers map[string]string) error {
 
 func (d *Deployment) checkOutput(self protocol.Address, id statefun.TypeName, m statefun.Message) error {
 	guess := d.Egresses == nil && d.Services == nil && d.Sinks == nil
-	isRecord := protocol.IsKafkaProducerRecord(string(m.Type()))
+	isRecord := protocol.IsKafkaOutput(string(m.Type()))
 	switch {
 	case slices.Contains(d.Egresses, id) || guess && isRecord:
 		return d.checkRecord(m)
@@ -189,7 +189,7 @@ func (d *Deployment) checkRecord(m statefun.Message) error {
 // checkRequest takes the request as the value of a Kafka record too, as the worker does for the official Go SDK.
 func (d *Deployment) checkRequest(self protocol.Address, m statefun.Message) error {
 	value := m.Bytes()
-	if r, err := kafkaRecord(m); err == nil {
+	if r, err := kafkaRecord(m); err == nil && !r.Tombstone {
 		value = r.Value
 	} else if m.Type() != httprequest.Type {
 		return fmt.Errorf("it accepts values of type %s, not %q", httprequest.Type, m.Type())

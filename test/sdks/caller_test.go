@@ -18,13 +18,14 @@ type caller struct {
 	t      *testing.T
 	target protocol.Address
 	states map[string]protocol.StateValue
+	offer  []string // the values of the header of features
 
 	messages, delayed, outputs []string
 }
 
 func newCaller(t *testing.T, function string) *caller {
 	target := protocol.Address{Type: protocol.TypeName{Namespace: contractNamespace, Name: function}, ID: "a"}
-	return &caller{t: t, target: target, states: map[string]protocol.StateValue{}}
+	return &caller{t: t, target: target, states: map[string]protocol.StateValue{}, offer: []string{protocol.Features}}
 }
 
 func (c *caller) must(err error) {
@@ -47,7 +48,10 @@ func (c *caller) call(f *function, batch ...[]byte) *caller {
 func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
 	c.t.Helper()
 	request := protocol.AppendToFunction(nil, c.target, slices.Collect(maps.Values(c.states)), batch)
-	response, err := http.Post("http://127.0.0.1:"+f.port+"/statefun", "application/octet-stream", bytes.NewReader(request))
+	post, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, "http://127.0.0.1:"+f.port+"/statefun", bytes.NewReader(request))
+	c.must(err)
+	post.Header = http.Header{"Content-Type": {"application/octet-stream"}, protocol.FeaturesHeader: c.offer}
+	response, err := http.DefaultClient.Do(post)
 	c.must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
@@ -68,6 +72,12 @@ func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
 }
 
 func (c *caller) apply(a *protocol.Answer) {
+	forgets := slices.ContainsFunc(a.Delayed, func(m protocol.DelayedMessage) bool { return m.Forget })
+	for name, s := range c.states {
+		if forgets && s.Present && !slices.ContainsFunc(a.Mutations, func(m protocol.Mutation) bool { return m.Name == name }) {
+			c.t.Errorf("the answer forgets the address, and neither deletes the state %s nor writes it again", name)
+		}
+	}
 	for _, m := range a.Mutations {
 		c.states[m.Name] = protocol.StateValue{Name: m.Name, Type: c.states[m.Name].Type, Value: m.Value, Present: !m.Delete}
 	}

@@ -36,6 +36,7 @@ func TestOurSDKsKeepTheContract(t *testing.T) {
 			t.Run("bad timestamps", func(t *testing.T) { badTimestamps(t, f) })
 			t.Run("replies to workflows", func(t *testing.T) { repliesToWorkflows(t, f) })
 			t.Run("statuses", func(t *testing.T) { statuses(t, f) })
+			t.Run("deleting", func(t *testing.T) { deleting(t, f) })
 			t.Run("JSON", func(t *testing.T) { readsJSON(t, name, f) })
 		})
 	}
@@ -64,7 +65,7 @@ func messageWith(script, id, sent string, headers ...string) []byte {
 func randomBatch(random *rand.Rand) (batch [][]byte) {
 	commands := []string{
 		"count", "set text x", "del text", "get text", "id", "time", "send other b id", "after 1500 - script self time", "after 20 t other b id", "cancel t",
-		"at 60000 script self id", "relay other c", "pass 0 other b id", "pass 30 other b id", "request charges", "reply id",
+		"at 60000 script self id", "relay other c", "pass 0 other b id", "pass 30 other b id", "request charges", "reply id", "forget", "tombstone",
 	}
 	for offset := range 2 + random.IntN(8) {
 		script := make([]string, 1+random.IntN(5))
@@ -151,6 +152,21 @@ func statuses(t *testing.T, f *function) {
 	for script, want := range map[string]string{"invalid": `^422 \[] .*the script refuses`, "busy": `^429 \[2]`, "throw": `^500 \[] .*the script throws`} {
 		if got := newCaller(t, "script").try(f, recordWith("count", 0), recordWith(script, 1)); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s: got %q, want %s", script, got, want)
+		}
+	}
+}
+
+func deleting(t *testing.T, f *function) {
+	c := newCaller(t, "script").call(f, recordWith("set text x;set flag true", 0)).call(f, recordWith("forget;tombstone;set text x", 1))
+	if got := c.effects(); !strings.Contains(got, protocol.TombstoneType) || !strings.Contains(got, "state text") || strings.Contains(got, "state flag") {
+		t.Errorf("got %s", got)
+	}
+	for script, other := range map[string]string{"forget": protocol.FeatureTombstones, "tombstone": protocol.FeatureForget} {
+		for _, c.offer = range [][]string{nil, {other}} {
+			if got := c.try(f, recordWith("count", 2), recordWith(script, 3)); !regexp.MustCompile(`^429 \[5] .*does not offer the feature ` + script).MatchString(got) {
+				t.Errorf("%s with the offer %q: got %q", script, c.offer, got)
+			}
+			c.call(f, recordWith("count", 2))
 		}
 	}
 }

@@ -27,6 +27,7 @@
 //	at MS TYPE ID SCRIPT                           send a script for the date that is so long after the message's time
 //	invalid · busy                                 refuse the message; ask for a pause of two seconds
 //	request PATH · reply SCRIPT                    ask a service; reply, if there is a caller
+//	forget · tombstone                             forget the address; write a tombstone for its id
 //
 // What a program shows goes to one Kafka topic an SDK, under the id of the address as key.
 //

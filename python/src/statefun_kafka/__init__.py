@@ -22,6 +22,7 @@ from ._app import pickles as _pickles  # noqa: F401
 from ._app.app import App, Function
 from ._app.attempts import step_key
 from ._app.context import Context
+from ._app.features import TOMBSTONE
 from ._app.hooks import StepAttempt
 from ._app.messages import Address, Answer, Busy, Headers, MessageInfo, Request, Tick, WebRequest
 from ._app.service import Service
@@ -35,6 +36,7 @@ from ._serve.server import serve
 from .asgi import asgi
 
 __all__ = [
+    "TOMBSTONE",
     "Address",
     "Answer",
     "App",

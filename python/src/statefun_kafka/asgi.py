@@ -9,6 +9,7 @@ from functools import cached_property, partial
 from typing import Any
 
 from ._app.app import App
+from ._app.features import offer
 from ._app.listeners import CANCELLABLE, HEARTBEAT
 from ._app.log import log
 from ._app.steps import PREFIX
@@ -80,15 +81,22 @@ class _Application:
             if len(body) > (limit := MAX_BYTES if many else MAX_REQUEST):
                 await _respond(send, self._headers, (413, b"the request has more than the %d bytes that are allowed" % limit, 0))
                 return
+        before = offer.set(_header(scope, b"statefun-features"))
+        try:
+            await self._answer(scope, bytes(body), many, receive, send)
+        finally:
+            offer.reset(before)
+
+    async def _answer(self, scope: Scope, body: bytes, many: bool, receive: Receive, send: Send) -> None:
         if scope["method"] != "POST":
             await _respond(send, self._headers, (405, b"the worker calls functions with POST", 0))
         elif many:
-            await _many(self._handler, bytes(body), send, self._headers)
+            await _many(self._handler, body, send, self._headers)
         elif body.startswith(PREFIX) and isinstance(self._handler, App) and _header(scope, b"statefun-attempt") == "1":
-            await _StreamedAttempt(send, self._headers).serve(self._handler, bytes(body), receive)
+            await _StreamedAttempt(send, self._headers).serve(self._handler, body, receive)
         else:
             done: asyncio.Queue[Outcome] = asyncio.Queue()  # A future would refuse the outcome after the server has cancelled the request.
-            await _respond(send, self._headers, begin(self._handler, bytes(body), done.put_nowait) or await done.get())
+            await _respond(send, self._headers, begin(self._handler, body, done.put_nowait) or await done.get())
 
 
 class _StreamedAttempt:

@@ -6,6 +6,7 @@ import random
 import time
 from collections.abc import Mapping
 from datetime import datetime, timedelta
+from functools import cache
 from typing import TYPE_CHECKING, Any, Generic
 
 import msgspec
@@ -13,6 +14,8 @@ import msgspec
 from .._codec.write import Unfit, exact_json
 from .._wire.protobuf import Message, Stored, address, answer, field, header, length, read_address, typed_value, value_head
 from .encoding import encode_message, json_for_registry, readable_tag
+from .features import FORGET, TOMBSTONE, TOMBSTONE_TYPE, TOMBSTONES, check_offer
+from .log import log
 from .messages import (
     CALL,
     MICROSECOND,
@@ -43,6 +46,8 @@ else:
     M = TypeVar("M")
 
 _REQUEST = value_head("statefun.http/Request")
+_TOMBSTONE = value_head(TOMBSTONE_TYPE)
+_FORGET = field(b"\x1a", b"\x50\x01\xa0\x06\x01")  # a cancellation without a token, and with field 100
 _CALL = CALL.encode()
 _WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
 
@@ -50,7 +55,7 @@ _WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
 class Effects:
     """What the messages of a call have asked for so far, encoded. All of it takes effect, or nothing."""
 
-    __slots__ = ("delayed", "layout", "messages", "outputs", "state", "states")
+    __slots__ = ("delayed", "deletions", "layout", "messages", "needs", "outputs", "state", "states")
 
     def __init__(self, bound: Bound, states: dict[bytes, Stored | None]) -> None:
         self.messages: list[bytes] = []
@@ -59,10 +64,27 @@ class Effects:
         self.layout = bound.layout
         self.states = states
         self.state: Any = None  # made when a function first asks for it
+        self.needs: tuple[str, ...] = ()  # the features that the answer uses
+        self.deletions = b""  # of the states that the address had when it was forgotten
+
+    def need(self, feature: str) -> None:
+        """Notes that the answer uses a feature."""
+        if feature not in self.needs:
+            self.needs += (feature,)
+
+    def forget(self) -> None:
+        """Each deletion is also a change of its own, by which recorded calls tell what the state has become."""
+        self.need(FORGET)
+        self.delayed.append(_FORGET)
+        self.deletions += b"".join(field(b"\x0a", field(b"\x12", name)) for name, stored in self.states.items() if stored)
+        self.state, self.states = None, dict.fromkeys(self.states)
 
     def answer(self) -> bytes:
         """The answer of the call."""
         changes = [] if self.state is None or self.layout is None else self.layout.changes(self.state, self.states)
+        if self.needs:
+            check_offer(self.needs)
+            changes.insert(0, self.deletions)
         return answer(changes, self.messages, self.delayed, self.outputs)
 
 
@@ -190,6 +212,14 @@ class Context(Generic[S]):
             raise ValueError("the token is empty")
         self._open().delayed.append(field(b"\x1a", b"\x50\x01" + field(b"\x5a", token.encode())))
 
+    def forget(self) -> None:
+        """Deletes all states of the address, and cancels the delayed messages that it has sent to itself.
+
+        From here on it is like a new address: ctx.state is a new object, and what the function changes or sends afterwards is kept.
+        As with cancel, a delayed message that is due already may still arrive.
+        """
+        self._open().forget()
+
     def reply(self, message: Any, *, headers: Headers | None = None) -> None:
         """Sends a message to the caller, which can be a web client."""
         effects = self._open()
@@ -212,7 +242,7 @@ class Context(Generic[S]):
         timestamp: datetime | None = None,
         egress: str | None = None,
     ) -> None:
-        """Writes a record. A text is written as it is, bytes too, and all else as JSON.
+        """Writes a record. A text is written as it is, bytes too, and all else as JSON. sf.TOMBSTONE writes no value.
 
         Without a key, the record has the id of the address; with an empty one, none. Kafka keeps whole milliseconds of the timestamp.
         """
@@ -226,6 +256,13 @@ class Context(Generic[S]):
             record += header(TIMESTAMP, b"%d" % milliseconds(timestamp))
         elif app.backlog_order == "time" and not self._bound.takes_batches:  # Workflows keep the clock.
             record += self.message._time_of_output()
+        if value is TOMBSTONE:
+            if not (self.id if key is None else key):
+                raise ValueError(f"the tombstone for {topic} needs the key that it deletes")
+            effects.need(TOMBSTONES)
+            content = _TOMBSTONE + field(b"\x1a", record)
+            effects.outputs.append(field(b"\x22", app._head(app.egress if egress is None else egress) + field(b"\x1a", content)))
+            return
         effects.outputs.append((app._output if egress is None else app._output_to(egress)).around(record))
 
     def request(self, service: Service | str, request: Request) -> None:
@@ -245,9 +282,14 @@ class Context(Generic[S]):
     def _record_value(self, topic: str, value: Any, egress: str | None) -> bytes:
         if isinstance(value, _WRITTEN_AS_THEY_ARE):
             return value.encode() if isinstance(value, str) else bytes(value)
+        if value is TOMBSTONE:
+            return b""
         app = self._bound.app
+        has_schema = app.registry and egress in (None, app.egress)
+        if value is None and not has_schema:
+            _warn_of_null(self._bound.name)
         try:
-            return json_for_registry(value) if app.registry and egress in (None, app.egress) else exact_json(value)
+            return json_for_registry(value) if has_schema else exact_json(value)
         except Unfit as fault:
             raise ValueError(f"the record for {topic} cannot be published: {fault.within('value')}") from None
 
@@ -259,6 +301,15 @@ class Context(Generic[S]):
         if not self._from[3] and self._info is None and due is None:
             return content
         return content + self.message.next_message(delay, due)
+
+
+@cache
+def _warn_of_null(function: str) -> None:
+    log.warning(
+        "%s publishes None, which without a schema registry is the text null and deletes no key: "
+        'publish sf.TOMBSTONE to delete the key, or "null" to keep the text',
+        function,
+    )
 
 
 def _delay(after: timedelta | None, at: datetime | None) -> tuple[int, int | None]:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from .app import App, Bound
 from .declarations import wiring
-from .reaches import reaches
+from .reaches import reaches, references_of
 from .service import duration
 from .steps import MARGIN, Declaration, drain_for
 from .topics import ingress_topics
@@ -52,7 +52,14 @@ def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
     for bound in functions:
         if bound.inputs.cron is not None:
             documents.append(_document("statefun-kafka.v1/schedule", _schedule(bound), app.places[bound.name] if with_places else None))
+    if features := required_features(app):
+        documents.append(_document("statefun-kafka.v1/requires", {"features": features}))
     return "---\n".join(documents)
+
+
+def required_features(app: App) -> list[str]:
+    """The features that the code names. For one that the search misses, the messages still wait at an older worker."""
+    return sorted({feature for found in references_of(app).values() for feature in found.features})
 
 
 def _document(kind: str, spec: dict[str, Any], place: str | None = None) -> str:

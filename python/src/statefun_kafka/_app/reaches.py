@@ -44,14 +44,18 @@ def _full_name(app: App, topic: str, name: str) -> str:
     return full
 
 
+def references_of(app: App) -> dict[Bound, References]:
+    """What the code of each function refers to."""
+    packages = {str(inspect.unwrap(bound.call).__module__).partition(".")[0] for bound in app.functions()}
+    return {bound: References(bound.name, bound.code, packages) for bound in app.functions()}
+
+
 def _receivers(app: App) -> dict[str, set[str]]:
     """The functions of the application that each function sends to."""
-    packages = {str(inspect.unwrap(bound.call).__module__).partition(".")[0] for bound in app.functions()}
-    return {bound.name: _named_by(bound, packages) for bound in app.functions()}
+    return {bound.name: _named_by(bound, found) for bound, found in references_of(app).items()}
 
 
-def _named_by(bound: Bound, packages: set[str]) -> set[str]:
-    found = References(bound.name, bound.code, packages)
+def _named_by(bound: Bound, found: References) -> set[str]:
     # Of f"{NAMESPACE}/order", the code has only the end.
     named = {name for name in bound.app.names() if name in found.names or name.removeprefix(bound.app.namespace) in found.names}
     return named | {bound.name} if found.sends_to_other_ids else named - {bound.name}

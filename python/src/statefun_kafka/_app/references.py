@@ -1,4 +1,4 @@
-"""Finds the functions that a handler names, without running any code of the program.
+"""Finds the functions and the features that a handler names, without running any code of the program.
 
 The search follows what the handler's code refers to: globals, closures, defaults, imports and containers. Of a module, a class or an
 object, it follows the attributes whose names appear in the code that it has seen. It does not enter the code of libraries.
@@ -12,11 +12,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property, partial
 from importlib.util import resolve_name
-from inspect import getattr_static
+from inspect import getattr_static, unwrap
+from itertools import pairwise
 from pathlib import PurePath
 from types import CodeType, FunctionType, MappingProxyType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 
+from .features import FORGET, TOMBSTONE, TOMBSTONES
 from .functions import Function
 
 _ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR", "IMPORT_FROM")
@@ -42,11 +44,14 @@ class References:
         """The names of functions, and all texts that may be one."""
         self.sends_to_other_ids = False
         """Whether the function sends to other addresses of itself."""
+        self.features: set[str] = set()
+        """What the function needs of a worker."""
         self._function, self._packages = function, packages
         self._attributes = set(_CALLED_WITHOUT_A_NAME)
         self._owners: list[object] = []  # of attributes
         seen: dict[int, object] = {}  # It keeps the values alive, so that no id is used twice.
         waiting = list(roots)
+        self._contexts = {"ctx", "context", *(name for root in waiting for name in _first_parameter(root))}
         while waiting:
             value = waiting.pop()
             if id(value) not in seen:
@@ -59,6 +64,8 @@ class References:
         kind = type(value)  # isinstance would wake a lazy object, such as Django's settings
         if issubclass(kind, Function):
             self.names.add(value.name)
+        elif value is TOMBSTONE:
+            self.features.add(TOMBSTONES)
         elif issubclass(kind, str):
             self.names.add(value)
         elif kind is FunctionType:
@@ -124,6 +131,7 @@ class References:
                 operands += each.argval if "FAST" in each.opname and isinstance(each.argval, tuple) else [each.argval]
         for i in range(len(operands) - 3):
             self.sends_to_other_ids |= self._is_send_to_other_id(operands[i : i + 6], scope)
+        self.features.update(_features(operands, scope, self._contexts))
         for constant in code.co_consts:
             yield from self._parts_of_code(constant, scope) if isinstance(constant, CodeType) else [constant]
 
@@ -137,6 +145,20 @@ class References:
         elif issubclass(type(scope.get(to)), Function):
             to = scope[to].name
         return bool(to == self._function) and rest[:2] != [ctx, "id"]
+
+
+def _first_parameter(handler: Any) -> tuple[str, ...]:
+    function = unwrap(handler) if type(handler) is FunctionType else None
+    return function.__code__.co_varnames[:1] if type(function) is FunctionType else ()
+
+
+def _features(operands: list[Any], scope: Mapping[str, object], contexts: Collection[str]) -> Iterator[str]:
+    """Other objects have these attributes too, such as a result of Celery. A feature that is found by mistake would stop older workers."""
+    for owner, attribute in pairwise(each if isinstance(each, str) else "" for each in operands):
+        if attribute == "forget" and (owner in contexts or owner.lstrip("_") in contexts):
+            yield FORGET
+        elif attribute == "TOMBSTONE" and getattr_static(scope.get(owner), attribute, None) is TOMBSTONE:
+            yield TOMBSTONES
 
 
 def _imported(name: str, level: object, package: str) -> Iterator[object]:

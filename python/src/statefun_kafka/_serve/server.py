@@ -16,6 +16,7 @@ from http import HTTPStatus
 from typing import NamedTuple, cast
 
 from .._app.app import App
+from .._app.features import offer
 from .._app.listeners import HEARTBEAT
 from .._app.log import log
 from .._app.messages import Busy
@@ -53,6 +54,7 @@ class _Head(NamedTuple):
     chunks: bool  # the client can read an answer in chunks
     expects: bool  # the client waits for a word before it sends the body
     authorization: str
+    features: str
 
 
 class _Refused(Exception):
@@ -93,6 +95,7 @@ def _read_head(head: bytes) -> _Head:
         chunks=parts[2] != "HTTP/1.0",
         expects=headers.get("expect", "").lower() == "100-continue",
         authorization=headers.get("authorization", ""),
+        features=headers.get("statefun-features", ""),
     )
 
 
@@ -236,6 +239,7 @@ class Connection(asyncio.Protocol):
     def _answer(self, head: _Head, body: bytes) -> None:
         self._busy, self._begun, self._chunks = True, False, head.chunks
         self._closing = self._closing or not head.keep
+        offer.set(head.features)  # The tasks and callbacks of this request get a copy.
         if head.method != "POST":
             names = ", ".join(self._server.names) if self._server.tokens is None else "they need a token"
             text = f"The worker calls these functions with POST: {names}\n".encode()

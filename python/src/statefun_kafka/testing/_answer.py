@@ -30,6 +30,7 @@ class Delayed(NamedTuple):
     value: bytes
     token: str
     due: int | None  # of a message for a date, whose delay then counts for nothing and is 0 here
+    forgets: bool = False  # the cancellation of all messages of the address to itself, which deletes its states too
 
 
 class Answer(NamedTuple):
@@ -91,6 +92,8 @@ def _read_effect(answer: Answer, key: int, data: bytes) -> None:
         answer.states[parts[0x12]] = read_value(parts.get(0x1A, b"")) if numbers.get(0x08) else None
     elif key == 0x12:
         answer.messages.append(Sent(parts[0x0A], parts.get(0x12, b"")))
+    elif key == 0x1A and numbers.get(0x320):
+        answer.delayed.append(Delayed(0, b"", b"", "", None, forgets=True))
     elif key == 0x1A:
         token = parts.get(0x5A, b"").decode()
         cancels = numbers.get(0x50, 0)

@@ -8,15 +8,16 @@ from typing import Any
 
 import msgspec
 
+from .._app.features import TOMBSTONE, TOMBSTONE_TYPE
 from .._app.messages import EPOCH, MILLISECOND, RESERVED, TIMESTAMP, Address, Request
 from .._wire.protobuf import read_address, read_headers
 from ._answer import read_value
-from ._refusals import Deployment, record_parts, request_in
+from ._refusals import KAFKA_OUTPUT, Deployment, record_parts, request_in
 
 
 @dataclass
 class Record:
-    """A record that a function has written. A value that is no text is bytes."""
+    """A record that a function has written. A value that is no text is bytes, and that of a tombstone is sf.TOMBSTONE."""
 
     key: str
     value: str | bytes
@@ -24,8 +25,8 @@ class Record:
     timestamp: datetime | None = None
 
     def json(self) -> Any:
-        """The value, read as JSON."""
-        return msgspec.json.decode(self.value)
+        """The value, read as JSON. That of a tombstone stays sf.TOMBSTONE."""
+        return self.value if self.value is TOMBSTONE else msgspec.json.decode(self.value)
 
 
 @dataclass
@@ -70,7 +71,7 @@ class Outputs:
             request = msgspec.json.decode(msgspec.json.encode(given), type=Request)
             self.requests.setdefault(egress, []).append(SentRequest(request, Address(*read_address(sender))))
             return
-        if not typename.endswith(b".KafkaProducerRecord"):
+        if not typename.endswith(KAFKA_OUTPUT):
             self.records.setdefault(egress, []).append(Record("", _text_or_bytes(value)))
             return
         topic, key, content = record_parts(value)
@@ -78,7 +79,7 @@ class Outputs:
         moment = next((data for name, data in headers if name == TIMESTAMP and data), None)
         record = Record(
             key.decode(),
-            _text_or_bytes(content),
+            TOMBSTONE if typename.decode() == TOMBSTONE_TYPE else _text_or_bytes(content),
             [each for each in headers if not each[0].startswith(RESERVED)],
             EPOCH + int(moment) * MILLISECOND if moment else time,
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections import OrderedDict, deque
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import datetime
 from functools import lru_cache
 from typing import NamedTuple
@@ -46,7 +46,9 @@ class Queued(NamedTuple):
 class Queues:
     """Without a seed, messages are delivered singly and in the order of their arrival."""
 
-    def __init__(self, seed: int | None) -> None:
+    def __init__(self, seed: int | None, may_forget: Callable[[], bool]) -> None:
+        """In an application that may forget addresses, a timer without a token can be cancelled too."""
+        self._may_forget = may_forget
         self._random = None if seed is None else random.Random(seed)
         self._ways: dict[Way, deque[Queued]] = {}  # none is empty
         # These find messages without a walk through all ways, of which a workflow has one for each open step.
@@ -74,7 +76,8 @@ class Queues:
             size = 1 + self._random.randrange(_LARGEST_BATCH)
             while len(batch) < size and (ways := self._by_target.get(first.target)):
                 way = self._draw(self._random, ways, held)
-                if self._ways[way][0].token:  # the batch may cancel it
+                next_one = self._ways[way][0]
+                if next_one.token or (next_one.due and way.sender == way.target and self._may_forget()):  # the batch may cancel it
                     break
                 batch.append(self._pop(way))
         self._taken = min(batch).order
@@ -82,7 +85,15 @@ class Queues:
 
     def cancel(self, target: bytes, token: str) -> None:
         """The last batch of an address cancels a timer that is due. That works for an earlier batch, and by chance for a later one."""
-        for way, timer in list(self._by_token.get((target, token), ())):
+        self._cancel(list(self._by_token.get((target, token), ())))
+
+    def forget(self, target: bytes) -> None:
+        """Is cancel for all timers that an address has sent to itself."""
+        way = Way(target, target)
+        self._cancel([(way, each) for each in self._ways.get(way, ()) if each.due])
+
+    def _cancel(self, timers: list[tuple[Way, Queued]]) -> None:
+        for way, timer in timers:
             if self._taken < timer.order or (self._random is not None and self._random.random() < 0.5):
                 self._remove(way, timer)
 

@@ -16,6 +16,7 @@ from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import UUID
 
+from .._app import features
 from .._app.messages import KEY, Headers
 from .._app.topics import JSON_FORMATS, path_of
 from .._app.types import BOOL, DOUBLE, LONG, STRING, Value, is_record
@@ -60,6 +61,8 @@ def forwarded(headers: Headers | None) -> list[tuple[str, bytes | None]]:
 
 def bytes_of(given: Any) -> bytes | None:
     """A key, a value or a header as a producer writes it."""
+    if given is features.TOMBSTONE:
+        return None
     if given is None or isinstance(given, bytes):
         return given
     return given.encode() if isinstance(given, str) else exact_json(given)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
+from .._app.features import TOMBSTONE_TYPE
 from .._app.messages import ID, KEY, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
 from .._app.service import Service
 from .._wire.protobuf import fields, read_address, read_headers
@@ -22,6 +23,7 @@ from ._answer import Answer, Delayed, Expiration, read_value
 _REQUEST = b"statefun.http/Request"
 _ANSWER = b"statefun.http/Answer"
 _RECORD = b".KafkaProducerRecord"
+KAFKA_OUTPUT = (_RECORD, TOMBSTONE_TYPE.encode())  # how the type names end
 WEB_CLIENTS = "statefun.http"
 
 # The limits of docs/reference/limits.md.
@@ -185,7 +187,7 @@ def _check_sent(deployment: Deployment, own: Collection[str], sender: bytes, tar
 
 
 def _check_delayed(deployment: Deployment, own: Collection[str], sender: bytes, delayed: Delayed) -> None:
-    if not delayed.target and not delayed.token:
+    if not delayed.target and not delayed.token and not delayed.forgets:
         raise Refused("a cancellation has an empty cancellation token")
     if delayed.milliseconds >= 1 << 63:
         raise Refused("the delay is negative")
@@ -197,14 +199,14 @@ def _check_output(deployment: Deployment, egress: str, output: bytes, overhead: 
     typename, value = read_value(output)
     request = request_in(deployment, egress, output)
     is_kafka, is_service = egress in (deployment.egresses or ()), egress in (deployment.services or ())
-    if (is_kafka and not typename.endswith(_RECORD)) or (is_service and request is None):
+    if (is_kafka and not typename.endswith(KAFKA_OUTPUT)) or (is_service and request is None):
         raise Refused(f"it takes no value of the type {typename.decode()}")
     if (deployment.egresses if request is None else deployment.services) is not None and not is_kafka and not is_service:
         raise Refused("it is not in the module")
     if request is not None:
         _check_request(deployment, request)
         _check_row(deployment, request, overhead)
-    elif typename.endswith(_RECORD):
+    elif typename.endswith(KAFKA_OUTPUT):
         _check_record(deployment, value)
     else:  # for a sink
         _check_row(deployment, value, overhead)

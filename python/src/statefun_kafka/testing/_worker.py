@@ -7,13 +7,14 @@ from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timezone
-from functools import partial
+from functools import cache, partial
 from itertools import takewhile
 from typing import Any, NamedTuple, TypeVar
 
 from .. import official
 from .._app.app import App, Target
 from .._app.context import encode_headers
+from .._app.features import FORGET
 from .._app.messages import (
     FIRED,
     ID,
@@ -31,6 +32,7 @@ from .._app.messages import (
     microseconds,
     milliseconds,
 )
+from .._app.module import required_features
 from .._app.topics import TOMBSTONE
 from .._app.types import Type, Value
 from .._codec.invalid import complaint
@@ -113,7 +115,7 @@ class Worker:
         self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
         self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
-        self._queues = Queues(seed)
+        self._queues = Queues(seed, cache(lambda: FORGET in required_features(app)))
         self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
@@ -330,7 +332,10 @@ class Worker:
         waiting = self._timers(target, answer)
         self._waiting = waiting
         for delayed in answer.delayed:
-            if not delayed.target:
+            if delayed.forgets:
+                self._queues.forget(target)
+                self._states = {key: state for key, state in self._states.items() if key[0] != target}
+            elif not delayed.target:
                 self._queues.cancel(target, delayed.token)
         for name, (_, expiration) in specs.items():
             state = self._states.get((target, name))
@@ -361,6 +366,10 @@ class Worker:
         tokens = {each.message.token: each for each in waiting if each.message.token in named and read_address(each.sender)[1] == id}
         sent = self._present if self._present and self._is_workflow(target) else self.now  # Workflows keep the clock.
         for delayed in answer.delayed:
+            if delayed.forgets:
+                waiting = [each for each in waiting if not each.sender == each.message.target == target]
+                tokens = {token: each for token, each in tokens.items() if not each.sender == each.message.target == target}
+                continue
             if not delayed.target:
                 if delayed.token in tokens:
                     del waiting[bisect_left(waiting, tokens.pop(delayed.token))]

@@ -29,6 +29,10 @@ func (f *function) contract(ctx *statefun.Context, command string, words []strin
 	case "request":
 		request := statefun.Request{Path: words[0], JSON: map[string]int{"n": 1}, Key: ctx.MessageID(), Tag: "t", Answer: new(false)}
 		ctx.Egress("sdks.io/service", statefun.RequestType.Of(request))
+	case "forget":
+		ctx.Forget()
+	case "tombstone":
+		ctx.Egress(out, statefun.KafkaRecord{Topic: f.topic, Key: ctx.Self().ID, Tombstone: true})
 	case "reply":
 		if _, present := ctx.Caller(); present {
 			ctx.Reply(scriptOf(words[0]))

@@ -65,7 +65,7 @@ func (f *function) run(ctx *statefun.Context, m statefun.Message, command string
 		return f.store(ctx, command, words)
 	case "headers", "origin", "copy", "pass", "relay":
 		return f.headers(ctx, m, command, words)
-	case "id", "time", "at", "invalid", "busy", "request", "reply":
+	case "id", "time", "at", "invalid", "busy", "request", "reply", "forget", "tombstone":
 		return f.contract(ctx, command, words)
 	case "send":
 		to, script := f.message(ctx, words)

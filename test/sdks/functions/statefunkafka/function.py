@@ -120,6 +120,10 @@ def contract(ctx, command, words):
         raise sf.Busy(after=timedelta(seconds=2))
     elif command == "request":
         ctx.request("sdks.io/service", sf.Request(path=words[0], json={"n": 1}, key=ctx.message.id, tag="t", answer=False))
+    elif command == "forget":
+        ctx.forget()
+    elif command == "tombstone":
+        ctx.publish(TOPIC, sf.TOMBSTONE)
     elif command == "reply":
         if ctx.caller:
             ctx.reply(script(words[0]))

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from ..._app.context import Context, Effects
+from ..._app.features import check_offer
 from ..._app.log import is_new_failure, log
 from ..._codec.invalid import InvalidMessage
 from ..._wire.protobuf import Stored, answer
@@ -64,6 +65,8 @@ class Call:
 
     def answer(self) -> bytes:
         """The answer of the call, after which the run waits in the cache."""
+        if self.effects.needs:
+            check_offer(self.effects.needs)
         states, run, is_strict = self.states, self.run or self._kept, self.definition.app.names_mistakes
         self.note_status()
         if run and is_strict and len(run.attempts.open) < _SHORT_RUN:  # or each call would walk a whole fan-out
