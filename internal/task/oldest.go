@@ -2,10 +2,12 @@ package task
 
 import (
 	"cmp"
+	"errors"
 	"iter"
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // oldest looks for the message of each function that waits for the longest time. There may be a million addresses, and the order in
@@ -113,18 +115,27 @@ func (t *Task) Oldest(fn protocol.TypeName) (since int64) {
 // earlierKnown returns the earlier of two times, of which each is 0 if it is unknown.
 func earlierKnown(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// OldestDue returns the date of the oldest delayed message that is due and has not fired, or 0.
+// errFoundDue ends the scan of OldestDue.
+var errFoundDue = errors.New("found a due message")
+
+// OldestDue returns the date of the oldest committed delayed message that is due and has not fired, or 0.
 func (t *Task) OldestDue(nowMillis int64) (millis int64, err error) {
-	rows, end := delays{unread: t.firstUnfired()}, delayRef{fireAt: nowMillis + 1}
-	for millis == 0 && err == nil && rows.unread.before(end) {
-		err = t.loadDelays(&rows, end, func(ref delayRef, _ []byte) (bool, error) {
-			if row, changed := t.overlay.get(ref.key()); !changed || row != nil {
-				millis = earlierKnown(millis, max(ref.fireAt, UnknownTime))
-			}
-			return false, nil
-		})
+	from, end := t.firstUnfired(), delayRef{fireAt: nowMillis + 1}
+	if !from.before(end) {
+		return 0, nil
 	}
-	return millis, err
+	err = t.Store.Scan(from.key(), end.key(), 0, func(key, _ []byte) error {
+		if row, changed := t.overlay.get(key); changed && row == nil {
+			return nil
+		}
+		fireAt, _, fault := state.ParseTimerKey(key)
+		millis = max(fireAt, UnknownTime)
+		return cmp.Or(fault, errFoundDue)
+	})
+	if errors.Is(err, errFoundDue) {
+		return millis, nil
+	}
+	return 0, err
 }
 
 // firstUnfired returns a place before which all delayed messages have fired. A scan from the very
