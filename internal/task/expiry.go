@@ -59,7 +59,7 @@ func (k *known) expire(now time.Time) error {
 }
 
 // hasOvertaken reports whether a message from before the expiry of a state may still come, as behind
-// a web request in a backlog. That message needs the state, so the call leaves it to the sweep.
+// a web request in a backlog. That message needs the state, so a call that writes nothing leaves it.
 // The states of a workflow belong together, and end together.
 func (c *Call) hasOvertaken(k *known) bool {
 	e, err := state.ParseExpiry(k.expiryRow)
