@@ -45,7 +45,8 @@ func (a *advice) lookAtConnect(t *module.IngressTopic, r *kgo.Record, value []by
 	case module.ValueConnectJSON:
 		found := connectjson.Inspect(r.Value)
 		if found.Time != "" {
-			a.once(aboutTimes, r, "has a time in the field %.100s, which the function gets as a number without its unit: read it as an integer, or "+useDebezium, found.Time)
+			a.once(aboutTimes, r, "has a time in the field %.100s, which the function gets as a number without its unit: read it as an integer, or "+useDebezium,
+				found.Time)
 		}
 		if found.JSON != "" {
 			a.once(aboutJSONColumns, r, "has JSON in the field %.100s, which the function gets as a string: read it as a string, or "+useDebezium, found.JSON)

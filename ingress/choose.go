@@ -68,7 +68,8 @@ func (c *chooser) decode(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Env
 	if typ == nil {
 		return dst, err
 	}
-	if format := c.topic.Format.Value; readsFields && doc.schema == nil && format != module.ValueJSON && format != module.ValueConnectJSON && format != module.ValueDebezium {
+	format := c.topic.Format.Value
+	if readsFields && doc.schema == nil && format != module.ValueJSON && format != module.ValueConnectJSON && format != module.ValueDebezium {
 		if err := doc.check(); err != nil { // the formats of JSON check it when they convert it
 			return dst, c.undecodable(r, "the fields of its value cannot be read", err)
 		}
