@@ -16,7 +16,7 @@ import advice
 import statefun_kafka as sf
 import trips
 from statefun_kafka._app.steps import PREFIX
-from statefun_kafka._serve.server import Connection, Server, _Head
+from statefun_kafka._serve.server import Connection, Server
 from statefun_kafka._wire import protobuf
 from statefun_kafka.workflow import Misfit
 
@@ -183,7 +183,7 @@ class Telling(Connection):
 
     told = False
 
-    def _answer(self, head: _Head, body: bytes) -> None:
+    def _answer(self, head: Any, body: bytes) -> None:
         if head.many and not Telling.told:
             Telling.told = True
             print(settings["tookShared"], flush=True)

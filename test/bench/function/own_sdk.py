@@ -4,9 +4,10 @@ import argparse
 import asyncio
 import json
 from dataclasses import dataclass
+from typing import Any
 
 import statefun_kafka as sf
-from statefun_kafka._serve.server import Connection, Server, _Head
+from statefun_kafka._serve.server import Connection, Server
 
 arguments = argparse.ArgumentParser()
 arguments.add_argument("--egress-topic", required=True)
@@ -36,7 +37,7 @@ async def work(ctx: sf.Context[State], message: sf.Value) -> None:
 class Metered(Connection):
     """Counts requests, and tells the counts to whoever asks with GET."""
 
-    def _answer(self, head: _Head, body: bytes) -> None:
+    def _answer(self, head: Any, body: bytes) -> None:
         global calls
         if head.method == "GET":
             self._busy = True

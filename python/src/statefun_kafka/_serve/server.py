@@ -13,7 +13,7 @@ import socket
 from collections.abc import Callable
 from datetime import timedelta
 from http import HTTPStatus
-from typing import NamedTuple, cast
+from typing import cast
 
 from .._app.app import App
 from .._app.features import offer
@@ -23,6 +23,7 @@ from .._app.messages import Busy
 from .._app.steps import PREFIX, drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 from .calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
+from .heads import Head, Refused, read_head
 from .stop import stop_on_signal
 from .tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 
@@ -43,62 +44,6 @@ _TEXT = b"Content-Type: text/plain; charset=utf-8\r\n"
 _MANY = b"Content-Type: " + CONTENT_TYPE.encode() + b"\r\nX-Accel-Buffering: no\r\n"
 
 
-class _Head(NamedTuple):
-    """What the server looks at in the head of a request."""
-
-    method: str
-    length: int  # -1: the body comes in chunks
-    many: bool
-    streams: bool  # the worker wants to hear when the attempt of a step starts
-    keep: bool  # the connection stays open
-    chunks: bool  # the client can read an answer in chunks
-    expects: bool  # the client waits for a word before it sends the body
-    authorization: str
-    features: str
-
-
-class _Refused(Exception):
-    """The request gets a status, and the connection ends, because nobody knows where the next request begins."""
-
-    def __init__(self, status: int, text: str) -> None:
-        super().__init__(text)
-        self.status = status
-
-
-def _read_head(head: bytes) -> _Head:
-    first, *lines = head.decode("latin-1").split("\r\n")
-    parts = first.split(" ")
-    if len(parts) != 3 or not parts[2].startswith("HTTP/1."):
-        raise _Refused(400, "this is no request of HTTP/1.1")
-    headers: dict[str, str] = {}
-    for line in lines:
-        name, colon, value = line.partition(":")
-        name = name.lower()
-        if not colon or name != name.strip() or (name in headers and name in ("content-length", "transfer-encoding")):
-            raise _Refused(400, f"the header {line!r} is invalid")
-        headers[name] = value.strip()
-    length = headers.get("content-length", "0")
-    if not (length.isascii() and length.isdigit()):
-        raise _Refused(400, f"the length {length!r} is invalid")
-    coding = headers.get("transfer-encoding", "").lower()
-    if coding not in ("", "chunked") or (coding and "content-length" in headers):
-        raise _Refused(400, "the body has no clear length")
-    if headers.get("content-encoding", "identity").lower() != "identity":
-        raise _Refused(415, "the body is compressed")
-    connection = headers.get("connection", "").lower()
-    return _Head(
-        method=parts[0],
-        length=-1 if coding else int(length),
-        many=headers.get("content-type", "").partition(";")[0].strip().lower() == CONTENT_TYPE,
-        streams=headers.get("statefun-attempt") == "1",
-        keep="close" not in connection and parts[2] != "HTTP/1.0",
-        chunks=parts[2] != "HTTP/1.0",
-        expects=headers.get("expect", "").lower() == "100-continue",
-        authorization=headers.get("authorization", ""),
-        features=headers.get("statefun-features", ""),
-    )
-
-
 class Connection(asyncio.Protocol):
     """One connection. Its requests are answered one after the other."""
 
@@ -106,7 +51,7 @@ class Connection(asyncio.Protocol):
         self._server = server
         self._transport: asyncio.Transport
         self._buffer = bytearray()
-        self._head: _Head | None = None  # of the request whose body is awaited
+        self._head: Head | None = None  # of the request whose body is awaited
         self._body = bytearray()  # of a request in chunks
         self._busy = False  # a request is being answered
         self._full = False  # the client does not read its answers
@@ -180,9 +125,9 @@ class Connection(asyncio.Protocol):
                         self._paused = False
                         self._transport.resume_reading()
                     return
-                head, self._head = cast(_Head, self._head), None
+                head, self._head = cast(Head, self._head), None
                 self._answer(head, body)
-        except _Refused as refused:
+        except Refused as refused:
             self._refuse(refused)
 
     def _take(self) -> bytes | None:
@@ -192,14 +137,14 @@ class Connection(asyncio.Protocol):
             end = buffer.find(b"\r\n\r\n")
             if end < 0:
                 if len(buffer) > _MAX_HEAD:
-                    raise _Refused(431, "the head of the request is too long")
+                    raise Refused(431, "the head of the request is too long")
                 return None
-            head = self._head = _read_head(bytes(buffer[:end]))
+            head = self._head = read_head(bytes(buffer[:end]))
             del buffer[: end + 4]
             if not self._server.allows(head):  # before the body is held
-                raise _Refused(401, REFUSAL)
+                raise Refused(401, REFUSAL)
             if head.length > (limit := MAX_BYTES if head.many else self._server.max_request):
-                raise _Refused(413, f"the request has {head.length} bytes, {limit} are allowed")
+                raise Refused(413, f"the request has {head.length} bytes, {limit} are allowed")
             if head.expects and len(buffer) < max(head.length, 1):
                 self._transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
         if head.length < 0:
@@ -218,25 +163,25 @@ class Connection(asyncio.Protocol):
         while (end := buffer.find(b"\r\n", 0, 1024)) >= 0:
             size = bytes(buffer[:end]).partition(b";")[0].strip()
             if not _HEXADECIMAL.fullmatch(size):
-                raise _Refused(400, f"the length {size!r} of a part of the body is invalid")
+                raise Refused(400, f"the length {size!r} of a part of the body is invalid")
             length = int(size, 16)
             if len(self._body) + length > self._server.max_request:
-                raise _Refused(413, f"the request has more than the {self._server.max_request} bytes that are allowed")
+                raise Refused(413, f"the request has more than the {self._server.max_request} bytes that are allowed")
             stop = end + 2 + length
             if len(buffer) < stop + 2:
                 return None
             if buffer[stop : stop + 2] != b"\r\n":
-                raise _Refused(400, "a part of the body is longer than it says, or headers follow the body")
+                raise Refused(400, "a part of the body is longer than it says, or headers follow the body")
             self._body += buffer[end + 2 : stop]
             del buffer[: stop + 2]
             if length == 0:
                 body, self._body = bytes(self._body), bytearray()
                 return body
         if len(buffer) > 1024:
-            raise _Refused(400, "a part of the body has no length")
+            raise Refused(400, "a part of the body has no length")
         return None
 
-    def _answer(self, head: _Head, body: bytes) -> None:
+    def _answer(self, head: Head, body: bytes) -> None:
         self._busy, self._begun, self._chunks = True, False, head.chunks
         self._closing = self._closing or not head.keep
         offer.set(head.features)  # The tasks and callbacks of this request get a copy.
@@ -310,7 +255,7 @@ class Connection(asyncio.Protocol):
         if self._buffer and not self._full:
             self._server.loop.call_soon(self._next)
 
-    def _refuse(self, refused: _Refused) -> None:
+    def _refuse(self, refused: Refused) -> None:
         """Answers, and drops what the client still sends. If that stayed unread, the system would reset the connection, and the client
         might never see the answer."""
         text = str(refused).encode()
@@ -382,7 +327,7 @@ class Server:
         """Makes the protocol of a new connection."""
         return Connection(self)
 
-    def allows(self, head: _Head) -> bool:
+    def allows(self, head: Head) -> bool:
         """Whether a request may be read. A health check needs no token."""
         return self.tokens is None or (head.method in ("GET", "HEAD") and head.length == 0) or self.tokens.allow(head.authorization)
 
