@@ -1,5 +1,7 @@
 """The test kit fails if the order of a set decides the steps of a run, and only then."""
 
+from functools import partial
+
 import pytest
 from test_workflow import MINUTE
 
@@ -25,6 +27,7 @@ class Settings:
 
 
 SETTINGS = Settings(STAFF)
+ALL_STAFF = partial(lambda staff: staff, STAFF)
 
 
 def sorted_later(names):
@@ -42,6 +45,7 @@ UNSTABLE = {
     "constant": lambda names: dict.fromkeys(STAFF),
     "table": lambda names: list(TEAMS["sales"][0]),
     "setting": lambda names: list(SETTINGS.staff),
+    "partial": lambda names: list(ALL_STAFF()),
     "default": lambda names, staff=STAFF: list(staff),
     "literal": lambda names: [each.upper() for each in {"ada", "bob"}],
     "helper": lambda names: list(Names.popped(names)),

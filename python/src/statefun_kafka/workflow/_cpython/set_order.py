@@ -11,13 +11,13 @@ import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from functools import cached_property, lru_cache, partial
-from itertools import islice
+from functools import lru_cache
 from threading import RLock
-from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import CodeType, ModuleType
 from typing import Any
 from uuid import UUID
 
+from ..._app.walk import Walk, nested
 from ..._codec.classes import hints_of
 from ..._codec.invalid import PACKAGE
 from .frames import running_place
@@ -27,7 +27,7 @@ _ITERATING = {"list", "tuple", "dict", "deque", "iter", "enumerate", "zip", "map
 _ITERATING |= {"chain", "islice", "batched", "product", "combinations", "permutations", "pairwise", "zip_longest"}
 _WITH_KEY = {"sorted", "min", "max"}
 _MAKING_SETS = {"set", "frozenset", "keys", "union", "intersection", "difference", "symmetric_difference"}
-_MOST_MEMBERS = 100  # that are searched in one dict, list or tuple
+_NEVER_OWN = {PACKAGE, *sys.stdlib_module_names}  # although a run may start with one of their classes
 _HOOK = f"<{__name__}>"  # a constant, which _reversed replaces after the compilation
 
 _places: ContextVar[dict[str, None] | None] = ContextVar("places", default=None)
@@ -61,11 +61,10 @@ def _reversed(value: Any) -> Any:
 class SetOrder:
     """The functions that a workflow names, directly or through others. It has none if they show no sign of a set."""
 
-    def __init__(self, roots: Iterable[Any]) -> None:
-        found = _reachable(list(roots))
-        functions = [each for each in found if type(each) is FunctionType]
-        has_sets = any(type(each) in (set, frozenset) and has_unstable_order(each) for each in found)
-        self.functions = functions if has_sets or any(_makes_sets(each.__code__) for each in functions) else []
+    def __init__(self, roots: list[Any]) -> None:
+        walk = _WalkForSets(roots, {str(getattr(each, "__module__", "")).partition(".")[0] for each in roots} - _NEVER_OWN)
+        has_sets = any(type(each) in (set, frozenset) and has_unstable_order(each) for each in walk.values)
+        self.functions = walk.functions if has_sets or any(_makes_sets(each.__code__) for each in walk.functions) else []
 
     @contextmanager
     def recompiled(self, *, reverse: bool) -> Iterator[dict[str, None]]:
@@ -83,64 +82,28 @@ class SetOrder:
                     function.__code__ = code
 
 
-def _reachable(waiting: list[Any]) -> list[Any]:
-    found, own = dict[int, Any](), {_package(each) for each in waiting}
-    while waiting:
-        each = waiting.pop()
-        if id(each) not in found and not (issubclass(type(each), FunctionType | type) and _is_library(each, own)):
-            found[id(each)] = each
-            waiting += [*_named_by(each), *_held_by(each, own)]
-    return list(found.values())
+class _WalkForSets(Walk):
+    """It also follows what no code names, such as validators and the classes of fields."""
 
+    most_members = 100  # Each kit walks anew, and a table may be large.
 
-def _package(definition: Any) -> str:
-    return str(getattr(definition, "__module__", "")).partition(".")[0]
-
-
-def _is_library(definition: Any, own: set[str]) -> bool:
-    package = _package(definition)
-    is_installed = "-packages" in str(getattr(sys.modules.get(package), "__file__", ""))
-    return package == PACKAGE or package in sys.stdlib_module_names or (is_installed and package not in own)
-
-
-def _named_by(value: Any) -> list[Any]:
-    """It asks no object of the program for an attribute, because a lazy proxy would run code."""
-    cls = type(value)
-    if cls is FunctionType:
-        names = {name for code in _nested(value.__code__) for name in code.co_names}
-        found = [value.__globals__[name] for name in names & value.__globals__.keys()]
-        for cell in value.__closure__ or ():
-            with suppress(ValueError):  # it is empty
-                found.append(cell.cell_contents)
-        return found + [vars(each)[name] for each in found if type(each) is ModuleType for name in names & vars(each).keys()]
-    if issubclass(cls, type):
-        return [*vars(value).values(), *value.__bases__, *hints_of(value).values()]
-    if cls in (MethodType, staticmethod, classmethod):
-        return [value.__func__]
-    return [value.fget if cls is property else value.func if cls in (partial, cached_property) else cls]
-
-
-def _held_by(value: Any, own: set[str]) -> Iterable[Any]:
-    """Sets and helpers are also found in tables, in settings, and among the defaults and constants of a function."""
-    cls = type(value)
-    if cls is FunctionType:
-        constants = (each for code in _nested(value.__code__) for each in code.co_consts if type(each) is frozenset)
-        return [value.__defaults__, value.__kwdefaults__, *constants]
-    if issubclass(cls, dict) or cls in (list, tuple):
-        return islice(dict.values(value) if issubclass(cls, dict) else value, _MOST_MEMBERS)
-    if cls is SimpleNamespace or not _is_library(cls, own):
+    def parts(self, value: Any) -> Iterable[object]:
+        kind = type(value)
+        if kind is ModuleType:  # A library can have a set too.
+            self._owners.append(value)
+            return ()
+        parts = list(super().parts(value))
+        if not self._has_own_attributes(value):
+            return parts
+        if issubclass(kind, type):
+            return [*parts, *vars(value).values(), *hints_of(value).values()]
         with suppress(Exception):  # it has slots, or is a proxy
-            return [object.__getattribute__(value, "__dict__")]
-    return ()
-
-
-def _nested(code: CodeType) -> Iterator[CodeType]:
-    yield code
-    yield from (inner for each in code.co_consts if isinstance(each, CodeType) for inner in _nested(each))
+            parts.append(object.__getattribute__(value, "__dict__"))
+        return [*parts, kind]
 
 
 def _makes_sets(code: CodeType) -> bool:
-    return any(dis.opmap["BUILD_SET"] in each.co_code[::2] or not _MAKING_SETS.isdisjoint(each.co_names) for each in _nested(code))
+    return any(dis.opmap["BUILD_SET"] in each.co_code[::2] or not _MAKING_SETS.isdisjoint(each.co_names) for each in nested(code))
 
 
 def _identity(code: CodeType) -> tuple[object, ...]:
@@ -156,7 +119,7 @@ def _compiled(file: str) -> dict[tuple[object, ...], CodeType]:
         module = compile(ast.fix_missing_locations(tree), file, "exec", dont_inherit=True)
     except SyntaxError:  # the file has changed since its import, or is the cell of a notebook
         return {}
-    return {_identity(each): each for each in _nested(_linked(module))}
+    return {_identity(each): each for each in nested(_linked(module))}
 
 
 def _hook_iterations(node: ast.AST) -> None:
