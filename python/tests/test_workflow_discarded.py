@@ -29,6 +29,11 @@ async def in_an_unused_variable(wf):
     approved = wf.receive(int)  # noqa: F841
 
 
+async def in_a_condition(wf):
+    wf.sleep(DAY) if wf.id else None
+    wf.show("paused")
+
+
 async def from_a_helper(wf):
     pause(wf)
 
@@ -44,7 +49,7 @@ async def right(wf):
         await wf.first(needless, later)
         return lambda: enclosed
     await wf.first(pause(wf), await approval(wf), *[wf.sleep(DAY) for _ in "ab"], *(wf.sleep(DAY) for _ in "ab"))
-    await wf.sleep(DAY)
+    await (wf.sleep(DAY) if wf.id else later)
 
 
 def play(code):
@@ -63,7 +68,13 @@ def play(code):
 
 @pytest.mark.parametrize(
     ("code", "method"),
-    [(as_a_statement, "receive"), (in_an_unused_variable, "receive"), (from_a_helper, "sleep"), (from_an_async_helper, "receive")],
+    [
+        (as_a_statement, "receive"),
+        (in_an_unused_variable, "receive"),
+        (in_a_condition, "sleep"),
+        (from_a_helper, "sleep"),
+        (from_an_async_helper, "receive"),
+    ],
 )
 def test_a_discarded_wait_gets_a_warning_with_its_line(code, method):
     with pytest.warns(RuntimeWarning, match=f"write await wf.{method}") as warned:

@@ -11,6 +11,7 @@ from functools import lru_cache
 from types import CodeType, FrameType
 from typing import Literal
 
+from ..._app.walk import loads
 from ..._codec.invalid import PACKAGE, package_of
 
 _WITHOUT_EFFECT = ("EXTENDED_ARG", "NOP", "NOT_TAKEN", "END_SEND")
@@ -32,9 +33,10 @@ def _use(code: CodeType, offset: int) -> Literal["discarded", "returned", "kept"
     """What the code does with the result of the call or the await at an offset."""
     instructions = list(dis.get_instructions(code))
     current = [each for each in instructions if each.offset <= offset][-1]
-    start = current.argval if current.opname == "SEND" else offset + 1  # An await jumps to the use of its result.
+    start = current.argval if current.opname in ("SEND", "JUMP_FORWARD") else offset + 1  # An await jumps to the use of its result.
     following = next((each for each in instructions if each.offset >= start and each.opname not in _WITHOUT_EFFECT), current)
+    if following.opname == "JUMP_FORWARD":  # out of a conditional expression
+        return _use(code, following.offset)
     if following.opname == "STORE_FAST":
-        loads = (each.argval for each in instructions if "LOAD_FAST" in each.opname)  # One instruction can load two variables.
-        return "kept" if any(following.argval in (each if isinstance(each, tuple) else [each]) for each in loads) else "discarded"
+        return "kept" if any("FAST" in operation and name == following.argval for operation, name in loads(code)) else "discarded"
     return "discarded" if following.opname == "POP_TOP" else "returned" if following.opname == "RETURN_VALUE" else "kept"
