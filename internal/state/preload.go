@@ -15,6 +15,7 @@ const rowsAtOnce = 64
 
 // A Preloader makes GetCached quicker for rows that are about to be read. It changes nothing in the
 // store, and waits neither for the disk nor for a lock. Each goroutine needs its own Preloader.
+// The store may be closed meanwhile: filters are on Go's heap, and a shard is freed under its lock.
 type Preloader struct {
 	Store *Store
 
