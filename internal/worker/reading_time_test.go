@@ -247,6 +247,7 @@ func TestByTimeANewModuleKeepsTheOrderOfEachSender(t *testing.T) {
 	const undeclared = "topic: other, valueType: test/command, targets: [test/g]"
 	changes := map[string][2]string{
 		"a target goes": {both, direct}, "a target comes": {direct, both}, "a way goes": {undeclared + ", reaches: [test/f]", undeclared},
+		"a way comes": {undeclared, undeclared + ", reaches: [test/f]"},
 	}
 	for name, change := range changes {
 		for _, how := range []string{"reload", "restart", "reload and restart"} {
