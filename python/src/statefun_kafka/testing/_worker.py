@@ -115,7 +115,7 @@ class Worker:
         self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
         self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
-        self._queues = Queues(seed, cache(lambda: FORGET in required_features(app)))
+        self._queues = Queues(seed, cache(lambda: isinstance(app, App) and FORGET in required_features(app)))
         self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
