@@ -8,7 +8,7 @@ import pytest
 
 import statefun_kafka as sf
 from statefun_kafka import client
-from statefun_kafka.client import OutcomeUnknown, Pending, Refused, Unavailable, _exchange
+from statefun_kafka.client import ClientError, OutcomeUnknown, Pending, Refused, Unavailable, _exchange
 from statefun_kafka.client._exchange import NoResponse, Request, Response, Workers
 from statefun_kafka.client._operations import Operations
 from statefun_kafka.workflow import Failed, Workflow
@@ -49,7 +49,8 @@ def problem(status):
 
 
 def answer(status, reason=""):
-    return Response(status, {"statefun-type": "statefun.http/Answer"}, json.dumps({"reason": reason}).encode() if reason else b"")
+    headers = {"statefun-type": "statefun.http/Answer", "statefun-workflow": "failure" if reason else "accepted"}
+    return Response(status, headers, json.dumps({"reason": reason}).encode() if reason else b"")
 
 
 def page(*ids, **rest):
@@ -103,7 +104,8 @@ def lab(monkeypatch):
         ([BROKEN, answer(409, "another start")], Refused),
         ([COMMITTED], Pending),
         ([COMMITTED, DOWN], Pending),
-        ([COMMITTED, problem(404)], Pending),
+        ([COMMITTED, problem(404)], ClientError),
+        ([problem(404)], ClientError),
         ([COMMITTED, problem(400)], Refused),
     ],
 )
@@ -111,6 +113,7 @@ def test_an_error_claims_only_what_the_answers_prove(lab, responses, outcome):
     with pytest.raises(outcome, match="Place for shop/order/o") as caught:
         lab.play(lab.run.start(Place(), None), *responses)
     assert {each.headers["Idempotency-Key"] for each in lab.requests if each.method == "POST"} == {f'"{caught.value.key}"'}
+    assert caught.type is outcome
     assert lab.now < 31
     assert len(lab.requests) < 70
 
@@ -124,6 +127,31 @@ def test_a_message_goes_to_the_next_worker_and_is_not_sent_again_once_committed(
         "GET http://a/shop/order/o?request=1",
     ]
     assert {each.headers["Authorization"] for each in lab.requests} == {"Bearer web"}
+
+
+def test_a_message_with_a_given_key_may_have_been_sent_before(lab):
+    with pytest.raises(OutcomeUnknown):
+        lab.play(lab.run.signal(Approve(), "mine", False), DOWN)
+
+
+def test_equal_sets_give_equal_bodies(lab):
+    @dataclass
+    class Tags:
+        tags: set[int]
+
+    for tags in ([0, 8], [8, 0]):  # which collide, so that the first stays in front
+        lab.play(lab.client.send(till, "a", Tags(set(tags)), "mine"), COMMITTED)
+    assert lab.requests[0].content == lab.requests[1].content
+
+
+def test_send_raises_a_refusal_that_is_at_hand(lab):
+    with pytest.raises(Refused, match="needs a new key"):
+        lab.play(lab.client.send(order, "o", Place(), "mine"), answer(409, "another start"))
+
+
+def test_the_acceptance_of_a_start_is_not_taken_for_its_result(lab):
+    with pytest.raises(Pending):
+        lab.play(lab.run.call(Place(), "mine", None), answer(204), COMMITTED)
 
 
 def test_send_returns_at_the_commit(lab):
@@ -149,7 +177,7 @@ def test_a_list_has_the_newest_runs_of_all_pages_and_partitions(lab):
 def test_a_state_that_cannot_be_read_does_not_seem_to_have_its_default(lab):
     with pytest.raises(TypeError, match="secret"):
         lab.play(lab.client.state(till, "a", Place))
-    with pytest.raises(Refused):
+    with pytest.raises(ClientError, match="Check the URL"):
         lab.play(lab.client.state(sf.Function("other/till"), "a", Place), problem(404))
 
 

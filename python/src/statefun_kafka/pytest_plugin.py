@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from typing import Any
 
 import pytest
 
@@ -16,7 +17,7 @@ def statefun_worker() -> Iterator[Callable[..., LocalWorker]]:
     """statefun_worker(app) starts a real worker on a Kafka in memory, and gives a LocalWorker. It stops when the test ends."""
     with ExitStack() as stack:
 
-        def start(app: App, *flags: str) -> LocalWorker:
-            return stack.enter_context(LocalWorker(app, *flags))
+        def start(app: App, *flags: str, **options: Any) -> LocalWorker:
+            return stack.enter_context(LocalWorker(app, *flags, **options))
 
         yield start

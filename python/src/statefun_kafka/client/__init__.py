@@ -14,7 +14,7 @@ AsyncClient has the same methods, to be awaited. Both need the package httpx2, w
 from ._async import AsyncClient, AsyncWorkflowHandle
 from ._blocking import Client, WorkflowHandle
 from ._errors import ClientError, OutcomeUnknown, Pending, Refused, Unavailable
-from ._runs import RunInfo
+from ._runs import RunInfo, RunStatus
 
-__all__ = ["AsyncClient", "AsyncWorkflowHandle", "Client", "RunInfo", "WorkflowHandle"]
+__all__ = ["AsyncClient", "AsyncWorkflowHandle", "Client", "RunInfo", "RunStatus", "WorkflowHandle"]
 __all__ += ["ClientError", "OutcomeUnknown", "Pending", "Refused", "Unavailable"]

@@ -12,11 +12,10 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, overload
 
 from .._app.app import App, Function, Target
 from .._app.workflows import WorkflowFunction
-from ..workflow._messages import Status
 from ._exchange import Workers
 from ._http import library, limits, run_async
 from ._operations import Duration, Operations, RunOperations
-from ._runs import RunInfo, RunState
+from ._runs import RunInfo, RunState, RunStatus
 
 if TYPE_CHECKING:
     import httpx2
@@ -119,7 +118,7 @@ class AsyncWorkflowHandle(Generic[S, R, G]):
         result: R = await run_async(self._http, self._operations.call(start, key, timeout))
         return result
 
-    async def status(self) -> Status:
+    async def status(self) -> RunStatus:
         """Where the run stands. The state is "unknown" if there is no run."""
         return await run_async(self._http, self._operations.status())
 

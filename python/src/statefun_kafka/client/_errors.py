@@ -2,7 +2,7 @@
 
 
 class ClientError(Exception):
-    """The base of the client's errors. As itself, it means that a function has answered with an error, or with an unexpected type."""
+    """The base of the client's errors. As itself, it means that a function has sent an error, or that there is no usable answer."""
 
     reason: str
     """The words of the worker or the function, without the address and the advice."""
@@ -17,7 +17,7 @@ class ClientError(Exception):
 
 
 class Refused(ClientError):
-    """The worker or the workflow has refused the request, which has no effect."""
+    """The worker or the workflow has refused this request, which has no effect. An earlier one with its key may have had one."""
 
 
 class Unavailable(ClientError):

@@ -24,6 +24,10 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0
 _OF_A_GATEWAY = (401, 403, 404, 405, 413)  # with these, a proxy has not passed the request on
 
 
+class GivenKey(str):
+    """An idempotency key of the caller, who may have sent a message with it before."""
+
+
 class Request(NamedTuple):
     method: str
     url: str
@@ -75,8 +79,8 @@ class Workers:
 
 def header_value(what: str, text: str) -> str:
     """Checks a text early, because the error of the HTTP library would quote a token."""
-    if not (text and text.isascii() and text.isprintable()):
-        raise ValueError(f"{what} must be printable ASCII, and not empty")
+    if not (isinstance(text, str) and text and text.isascii() and text.isprintable()):
+        raise ValueError(f"{what} must be a str of printable ASCII, and not empty")
     return text
 
 
@@ -165,21 +169,27 @@ class Exchange:
             return self.error(OutcomeUnknown if self.key else ClientError, f"no function has answered: {reason}", status, advice)
         if status >= 500:
             return self.error(OutcomeUnknown if self.key else ClientError, reason, status)
+        if self._query and status != 400:
+            return self.error(ClientError, reason, status, "The message is committed, but its answer cannot be fetched")
         # A refusal proves nothing about an earlier attempt, unless it is about the message itself.
         if self.key and self._may_have_arrived and status not in (400, 422):
             return self._unsettled(reason)
-        return self.error(Refused, reason, status)
+        if status == 404:  # As Refused, it would look like a workflow's answer that there is no such run.
+            return self.error(ClientError, reason, status, "Check the URL, and generate the module again")
+        earlier = f"An earlier message with this key {'has' if status == 422 else 'may have'} been accepted"
+        return self.error(Refused, reason, status, earlier if isinstance(self.key, GivenKey) and status != 400 else "")
 
     def _out_of_time(self, trouble: str) -> ClientError:
         reason = f"no answer within {self.deadline.seconds:g} s" + (f" ({trouble})" if trouble else "")
-        if self.key and self._may_have_arrived:
+        if isinstance(self.key, GivenKey) or (self.key and self._may_have_arrived):
             return self._unsettled(reason)
         return self.error(Unavailable, reason) if trouble else self.error(Pending, reason, advice="Ask again, or give a longer timeout")
 
     def _unsettled(self, reason: str) -> ClientError:
         again = f"send it again with key={self.key!r}"
         if self._query:
-            advice = f"The message is committed, and 'statefun-kafka status' shows whether the function fails. For the answer, {again}"
+            causes = "its function is down, fails or does not reply, or a worker or server is not newer than 0.5.0"
+            advice = f"The message is committed. Perhaps {causes}. For the answer, {again}"
             return self.error(Pending, reason, advice=advice)
         return self.error(OutcomeUnknown, reason, advice=f"The message may have been accepted: {again}")
 

@@ -1,7 +1,7 @@
 """What each method of a client sends, and what it makes of the answer."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from datetime import timedelta
 from functools import lru_cache
 from typing import Any
@@ -14,7 +14,7 @@ from .._app.app import App, Bound, Function
 from .._app.messages import Answer
 from .._app.state import Layout
 from .._app.types import members, message_types
-from ..workflow._address.replies import TOO_MANY_CALLERS, Purpose
+from ..workflow._address.replies import ACCEPTED, FAILED, OUTCOME, TOO_MANY_CALLERS, Purpose
 from ..workflow._definition import Definition
 from ..workflow._format.failures import error_of
 from ..workflow._format.rules import FORMAT, RULES
@@ -22,8 +22,8 @@ from ..workflow._format.values import kinds_of
 from ..workflow._messages import Cancel, Failure, Result, Status
 from . import _values
 from ._errors import ClientError, Pending, Refused
-from ._exchange import Deadline, Exchange, Plan, Response, Workers, header_value
-from ._runs import RunInfo, RunState, list_runs
+from ._exchange import Deadline, Exchange, GivenKey, Plan, Response, Workers, header_value
+from ._runs import RunInfo, RunState, RunStatus, list_runs
 
 Duration = timedelta | float
 
@@ -40,9 +40,11 @@ class Operations:
         self._functions = {each.name: each for each in app.functions()}
 
     def send(self, to: object, id: str, message: object, key: str | None) -> Plan[None]:
-        exchange = self.message(_name_of(to), id, message, "function", _key(key), self.deadline())
+        name = _name_of(to)
+        purpose = Purpose.START.value if isinstance(self._bound(name), Definition) else "function"  # nobody waits for the result
+        exchange = self.message(name, id, message, purpose, _key(key), self.deadline())
         exchange.waits = False
-        yield from exchange.run()
+        _raise_failure(exchange, (yield from exchange.run()))
 
     def call(self, to: object, id: str, message: object, reply: Any, key: str | None, timeout: Duration | None) -> Plan[Any]:
         name, expected = _name_of(to), members(reply)
@@ -136,15 +138,15 @@ class RunOperations:
                     raise
             yield deadline.pause()
 
-    def status(self) -> Plan[Status]:
+    def status(self) -> Plan[RunStatus]:
         if "status" not in self._definition.inputs.read:
             status: Status = yield from self._ask(Status(), Purpose.OTHER, None, self._client.deadline(), [Status])
-            return status
+            return RunStatus(**msgspec.structs.asdict(status))
         exchange = self._client.read(self._definition.name, self.id)
         got = yield from exchange.run()
         with _reading(exchange):
             stored = _values.states_in(got).get("status")
-            return Status("unknown") if stored is None else msgspec.json.decode(stored, type=Status)
+            return RunStatus("unknown") if stored is None else msgspec.json.decode(stored, type=RunStatus)
 
     def _check(self, message: object, role: str, names: set[str]) -> None:
         """The workflow goes by the type alone, so it would take a start in the place of a signal."""
@@ -155,18 +157,23 @@ class RunOperations:
     def _ask(self, message: object, purpose: Purpose, key: str | None, deadline: Deadline, expected: list[Any] | None) -> Plan[Any]:
         exchange = self._client.message(self._definition.name, self.id, message, purpose.value, key, deadline)
         got = yield from exchange.run()
-        failure = _failure_in(got)
-        if failure is None:
-            return expected and self._client.reply(exchange, got, expected)
-        if got.status == 422:
-            raise error_of(failure, RULES[FORMAT])
-        raise exchange.error(Pending if failure.reason == TOO_MANY_CALLERS else Refused, failure.reason, got.status)
+        _raise_failure(exchange, got)
+        if expected is None and got.status < 400:
+            return None
+        if got.headers.get(OUTCOME) == ACCEPTED:  # The key is that of an earlier start, which did not wait for the result.
+            return (yield from self.result(deadline.seconds))
+        return self._client.reply(exchange, got, expected or [])
 
 
-def _failure_in(got: Response) -> Failure | None:
-    with suppress(msgspec.DecodeError):  # The result of the run is an Answer of its own.
-        return msgspec.json.decode(got.body, type=Failure) if got.status >= 400 else None
-    return None
+def _raise_failure(exchange: Exchange, got: Response) -> None:
+    """Raises if a workflow has refused the message, or its run has failed."""
+    if got.headers.get(OUTCOME) != FAILED:
+        return
+    failure = msgspec.json.decode(got.body, type=Failure)
+    if got.status == 422:
+        raise error_of(failure, RULES[FORMAT])
+    advice = "The key keeps this answer, so a new attempt needs a new key" if isinstance(exchange.key, GivenKey) else ""
+    raise exchange.error(Pending if failure.reason == TOO_MANY_CALLERS else Refused, failure.reason, got.status, advice)
 
 
 @contextmanager
@@ -191,7 +198,7 @@ def _path(name: str, id: str) -> str:
 
 
 def _key(given: str | None) -> str:
-    return uuid4().hex if given is None else header_value("the key", given)
+    return uuid4().hex if given is None else GivenKey(header_value("the key", given))
 
 
 def _seconds(timeout: Duration) -> float:

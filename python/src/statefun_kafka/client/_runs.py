@@ -1,4 +1,4 @@
-"""Lists the runs of a workflow through the admin API."""
+"""What a client tells of runs, as dataclasses that web frameworks can return, and the list of runs from the admin API."""
 
 import heapq
 from dataclasses import dataclass, field
@@ -12,6 +12,20 @@ from ._errors import ClientError, Unavailable
 from ._exchange import Deadline, Exchange, Plan, Workers
 
 RunState = Literal["running", "done", "failed", "cancelled"]
+
+
+@dataclass
+class RunStatus:
+    """Where a run stands, with the fields of the message Status."""
+
+    state: str
+    waits: list[str] = field(default_factory=list)
+    since: datetime | None = None
+    steps: int = 0
+    signals: int = 0
+    shown: Any = None
+    version: str = ""
+    reason: str = ""
 
 
 @dataclass

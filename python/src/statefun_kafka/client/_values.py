@@ -9,7 +9,8 @@ from .._app.app import App, Bound
 from .._app.encoding import encode_message
 from .._app.messages import Answer
 from .._app.state import Cell, Layout
-from .._app.types import DOUBLE, FLOAT, STRING, Type
+from .._app.types import DOUBLE, FLOAT, STRING, Type, Value
+from .._codec.write import with_sorted_sets
 from .._wire.protobuf import Stored, fields
 from ..workflow._format.values import WIRE, kinds_of
 from ._exchange import Response
@@ -23,7 +24,8 @@ def body_of(message: object, app: App, receiver: Bound | None) -> tuple[str, byt
     parts = {key: value for key, value in fields(encode_message(message, app, receiver)) if isinstance(value, bytes)}
     typename, data = parts[0x0A].decode(), parts.get(0x1A, b"")
     if typename not in WIRE:
-        return typename, data
+        # A key is bound to the bytes of its message, and each process has another order for a set.
+        return typename, data if isinstance(message, Value) else with_sorted_sets(message, data)
     value = WIRE[typename].decode(data)
     return typename, (value if isinstance(value, str) else str(value).lower()).encode()
 

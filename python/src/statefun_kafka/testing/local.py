@@ -27,6 +27,7 @@ from .._app.steps import Report, StepFunction
 from .._serve.server import Server, listen
 from ..client import AsyncClient, Client
 from ..client._http import library
+from ..client._operations import Duration
 
 __all__ = ["LocalWorker"]
 
@@ -65,9 +66,9 @@ class LocalWorker:
     can share its connections.
     """
 
-    def __init__(self, app: App, *flags: str) -> None:
-        """The flags are those of ``statefun-kafka dev``, such as "--module", "overrides.yaml"."""
-        self._app, self._flags = app, flags
+    def __init__(self, app: App, *flags: str, timeout: Duration = _PATIENCE) -> None:
+        """The flags are those of ``statefun-kafka dev``, such as "--module", "overrides.yaml". The time-out is that of the clients."""
+        self._app, self._flags, self._timeout = app, flags, timeout
         self._fakes: dict[str, Callable[..., Any]] = {}
         self._addresses: dict[str, str] = {}
         self._stack = AsyncExitStack()
@@ -91,13 +92,13 @@ class LocalWorker:
     def client(self) -> Client:
         """A client that may also list runs."""
         http = self._stack.enter_context(library().Client(trust_env=False))
-        return Client(self._app, self.url, admin_url=self.admin_url, timeout=_PATIENCE, http=http)
+        return Client(self._app, self.url, admin_url=self.admin_url, timeout=self._timeout, http=http)
 
     @cached_property
     def async_client(self) -> AsyncClient:
         """The same for asyncio. It keeps no connection, so that one event loop after the other can use it."""
         http = library().AsyncClient(trust_env=False, limits=library().Limits(max_keepalive_connections=0))
-        return AsyncClient(self._app, self.url, admin_url=self.admin_url, timeout=_PATIENCE, http=http)
+        return AsyncClient(self._app, self.url, admin_url=self.admin_url, timeout=self._timeout, http=http)
 
     def mock(self, step: StepFunction[..., Any], fake: Callable[..., Any]) -> None:
         """Runs the fake, a def or an async def, in place of a step. An AssertionError of the fake is raised when the worker stops."""

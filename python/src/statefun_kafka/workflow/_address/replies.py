@@ -19,6 +19,9 @@ from .call import WEB, Call
 PURPOSE = "statefun.workflow/client"  # the header in which the worker passes on a Purpose
 _REFUSED = "statefun.workflow/refused"  # makes the worker keep the message as a dead letter, unless its web client still waits
 
+# This HTTP header tells a typed client the answers of the SDK from the result of a run.
+OUTCOME, ACCEPTED, FAILED = "statefun-workflow", "accepted", "failure"
+
 TOO_MANY_CALLERS = "too many wait for the result: ask again later"
 
 
@@ -37,10 +40,12 @@ def tell(call: Call, caller: Caller | None, result: Packed | None, status: int =
     reply: Any = Done() if result is None else Value(result.type, wire(result))
     headers = {REPLY_TO: caller.call} if caller.call else {}
     if caller.function.startswith(WEB) and result is None:
-        reply = Answer(status=204)
+        reply = Answer(status=204, headers={OUTCOME: ACCEPTED} if caller.call == Purpose.START else {})
     elif caller.function.startswith(WEB) and result and result.type == FAILURE:
         failure = msgspec.json.decode(wire(result), type=Failure)
-        reply = Answer(status=status, json=without_values(failure) if caller.call else {"reason": failure.reason})
+        reply = Answer(status=status, json={"reason": failure.reason})
+        if caller.call:
+            reply.json, reply.headers = without_values(failure), {OUTCOME: FAILED}
         if is_refusal:
             headers[_REFUSED] = failure.reason
     call.context(caller.message).send(caller.function, caller.id, reply, headers=headers or None)
