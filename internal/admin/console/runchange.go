@@ -45,6 +45,7 @@ type runChange struct {
 	r       *request
 	journal *workflow.Journal // of the run that the plan is for
 	send    call
+	signals int // that the run has got, so that a form which is sent again repeats no signal
 }
 
 // changeRun sends a message only if the user has confirmed the very plan that holds now. So other
@@ -91,7 +92,8 @@ func (c *runChange) dryRun() error {
 	if err := c.r.do(c.send, &control.Committed{}); err != nil {
 		return err
 	}
-	c.Digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %d %q %q", c.journal.FirstRun(), c.journal.Epoch, c.send.body, c.Preview)))
+	plan := fmt.Appendf(nil, "%q %d %d %q %q", c.journal.FirstRun(), c.journal.Epoch, c.signals, c.send.body, c.Preview)
+	c.Digest = fmt.Sprintf("%x", sha256.Sum256(plan))
 	return nil
 }
 
@@ -116,10 +118,16 @@ func (c *runChange) checkNoneWaits(typename string) error {
 	if err := c.r.get(path, query, &waiting); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(waiting.Inputs, func(m control.Input) bool { return m.Value.Type == typename }) {
-		return refused("A " + protocol.SplitTypeName(typename).Name + " waits for this run already.")
+	overtakes := typename == workflow.CancelType && c.Form.Has("force") // a Cancel without force
+	if slices.ContainsFunc(waiting.Inputs, func(m control.Input) bool { return m.Value.Type == typename && (!overtakes || isForced(m.Value.Bytes)) }) {
+		return refused("A message of the type " + typename + " waits for this run already.")
 	}
 	return nil
+}
+
+func isForced(message []byte) bool {
+	var cancel workflow.Cancel
+	return json.Unmarshal(message, &cancel) == nil && cancel.Force
 }
 
 var retryRefusals = map[workflow.RetryObstacle]string{
@@ -196,9 +204,12 @@ func (c *runChange) readUnderWay(headsOnly bool) (*workflow.Run, error) {
 func (c *runChange) planCancel() error {
 	force := c.Form.Has("force")
 	if !force {
-		if err := cmp.Or(c.checkCodeFits(), c.checkNoneWaits(workflow.CancelType)); err != nil {
+		if err := c.checkCodeFits(); err != nil {
 			return err
 		}
+	}
+	if err := c.checkNoneWaits(workflow.CancelType); err != nil {
+		return err
 	}
 	run, err := c.readUnderWay(force) // Force has to end a run with damaged pages too.
 	if err != nil {
@@ -227,7 +238,11 @@ func (c *runChange) checkCodeFits() error {
 }
 
 func (c *runChange) planSignal() error {
-	run, err := c.readUnderWay(true)
+	typename := strings.TrimSpace(c.Form.Get("type"))
+	if err := c.checkNoneWaits(typename); err != nil {
+		return err
+	}
+	run, err := c.readUnderWay(false)
 	if err != nil {
 		return err
 	}
@@ -236,11 +251,13 @@ func (c *runChange) planSignal() error {
 		waits = run.Status.Waits
 	}
 	c.Choices = signalTypes(protocol.SplitTypeName(c.Function).Namespace, waits)
-	typename := strings.TrimSpace(c.Form.Get("type"))
 	switch start := run.Journal.Start; {
 	case typename == "": // The form is still to be filled in.
 		if len(c.Choices) == 1 {
 			c.Form.Set("type", c.Choices[0])
+		}
+		if !values.IsWrapped(c.Form.Get("type")) {
+			c.Form.Set("value", "{}")
 		}
 		return nil
 	case typename == workflow.CancelType, typename == workflow.RetryType:
@@ -255,6 +272,12 @@ func (c *runChange) planSignal() error {
 	}
 	if !values.IsWrapped(typename) && !json.Valid([]byte(c.Form.Get("value"))) {
 		c.Preview += "\n  the value is not JSON, so a class cannot read it"
+	}
+	c.signals, _ = run.Unread()
+	for i := range run.Journal.Steps {
+		if result := run.Journal.Steps[i].Result; result != nil && result.Type == typename {
+			c.signals++
+		}
 	}
 	c.journal, c.send = run.Journal, withValue(http.MethodPost, "send")(c.Form)
 	return nil

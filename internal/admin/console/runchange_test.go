@@ -55,7 +55,7 @@ func TestChangesOfRunsAreRefusedAsByTheCommands(t *testing.T) {
 			{"retry-run&id=waiting", "is under way", ""},
 			{"retry-run&id=done", "is done", ""},
 			{"retry-run&id=none", "has no run", ""},
-			{"retry-run&id=asked", "A Retry waits", ""},
+			{"retry-run&id=asked", "Retry waits", ""},
 			{"retry-run&id=failed&from=other", "no step of this name", ""},
 			{"retry-run&id=undone", "by run refund", "force"},
 			{"retry-run&id=cancelled-too", "A Cancel has come", "force"},
@@ -63,7 +63,7 @@ func TestChangesOfRunsAreRefusedAsByTheCommands(t *testing.T) {
 			{"cancel-run&id=failed", "no longer under way", ""},
 			{"cancel-run&id=misfit", "No version of the code", "force"},
 			{"cancel-run&id=damaged", "cannot be read", "force"},
-			{"cancel-run&id=told", "A Cancel waits", "force"},
+			{"cancel-run&id=told", "Cancel waits", "force"},
 			{"cancel-run&id=undoing", "is undoing", "again"},
 			{"signal-run&id=done&type=shop/Paid", "no longer under way", ""},
 			{"signal-run&id=waiting&type=shop/Place", "starts a run", ""},
@@ -91,6 +91,28 @@ func TestAConfirmationHoldsOnlyForTheRunOfItsPreview(t *testing.T) {
 			if got := v.press(t, page, "sure", nil).Body.String(); !strings.Contains(got, want) || len(app.Changes()) > 0 {
 				t.Errorf("for the run %s, the changes are %v: %s", run, app.Changes(), got)
 			}
+		}
+	})
+}
+
+func TestAConfirmationThatIsSentAgainRepeatsNoMessage(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const signal = "signal-run&id=waiting&type=shop/Paid"
+		for _, query := range []string{signal, "cancel-run&id=waiting&force=on", "retry-run&id=failed"} {
+			app, v := orders(t)
+			page := v.preview(t, query)
+			filled, _ := url.ParseQuery("action=" + query)
+			v.press(t, page, "sure", filled)
+			v.press(t, page, "sure", filled)
+			if made := app.Changes(); len(made) != 1 {
+				t.Errorf("%s has made the changes %v", query, made)
+			}
+		}
+		app, v := orders(t)
+		page := v.preview(t, signal)
+		app.SetState(orderAt("waiting"), "journal", workflow.JournalType, []byte(`{"format":2,"run":"r","steps":[{"result":{"type":"shop/Paid"}}]}`))
+		if got := v.press(t, page, "sure", nil).Body.String(); !strings.Contains(got, "since the last preview") {
+			t.Errorf("after the run has received the signal: %s", got)
 		}
 	})
 }

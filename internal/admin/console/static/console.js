@@ -36,5 +36,8 @@ function next() {
   document.addEventListener('visibilitychange', next, { once: true })
 }
 
+// The second click of a double click would send a confirmation again, before the first one can be seen.
+document.addEventListener('click', event => { if (event.detail > 1 && event.target.name === 'sure') event.preventDefault() })
+
 localize(document)
 if (document.querySelector('[data-live]')) setTimeout(next, pause)
