@@ -129,12 +129,11 @@ func (f *partitionFeed) item(seq uint64) (item outbox.Item, there bool, err erro
 	return item, there, err
 }
 
-// finished takes a request whose row can go.
+// finished takes a request whose row can go. The caller has to wake the feed.
 func (f *partitionFeed) finished(r *run) {
 	f.mu.Lock()
 	f.done = append(f.done, r)
 	f.mu.Unlock()
-	tell(f.ended)
 }
 
 // settle gives the results of finished requests to the loop.

@@ -81,6 +81,7 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 	r.started, r.cancellable = false, false
 	if s.steps != nil {
 		s.steps.attempted(r, &o, now)
+		delete(s.batch.underWay, r)
 	}
 	if r.outcome != nil { // an operator has broken the attempt off, which says nothing about the service
 		o = *r.outcome
@@ -196,6 +197,7 @@ func (s *Service) giveBack(r *run) {
 		s.answerBytes += len(r.outcome.body)
 	}
 	r.request.address.feed.finished(r)
+	s.batch.wake(r)
 }
 
 // rowRemoved ends what is kept of a request, when the transaction is committed that has its answer.

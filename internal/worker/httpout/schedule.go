@@ -41,6 +41,7 @@ type queues struct {
 	answerBytes       int
 	callingBytes      int // see mostCallingBytes
 	failures          failures
+	batch             batch
 	drains            []*drain
 	admissions        []admission
 
@@ -57,6 +58,7 @@ func newQueues() queues {
 // step begins what may begin now, and returns when to come back; the zero time: when something has happened.
 func (s *Service) step(now time.Time) time.Time {
 	next := earlier(s.forget(now), s.watchDrains(now))
+	next = earlier(next, s.batch.endIfDue(now))
 	if s.Paused() {
 		return next
 	}

@@ -79,6 +79,7 @@ func (s *Service) beginExchange(r *run, t ticket) *exchange {
 		return nil
 	}
 	s.steps.underWay[r] = struct{}{}
+	s.batch.add(r)
 	recovers := s.circuit.recovers()
 	return &exchange{streams: s.streams, started: func(cancellable bool) {
 		at := time.Now()
