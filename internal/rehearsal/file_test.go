@@ -24,7 +24,7 @@ const everything = `{"function":"shop/cart","id":"a<b","time":"2026-03-01T10:00:
 	`"headers":[{"key":"null","value":null},{"key":"empty","value":""}]},{"caller":{"function":"shop/pay","id":"7"},"type":"shop/Ping","value":null}],` +
 	`"writes":[{"state":"total","type":"io.statefun.types/int","value":0},{"state":"raw","delete":true}],` +
 	`"messages":[{"function":"shop/stock","id":"tea","type":"io.statefun.types/string","value":"12"},{"function":"a/b","id":"c","encoded":"CgNhL2IQAUgB"}],` +
-	`"delayed":[{"cancel":"t"},{"forget":true},{"function":"shop/cart","id":"ada","delay":"1m30s","token":"t","type":"io.statefun.types/double","value":"NaN"}],` +
+	`"delayed":[{"cancel":"t"},{"function":"shop/cart","id":"ada","delay":"1m30s","token":"t","type":"io.statefun.types/double","value":"NaN"},{"forget":true}],` +
 	`"records":[{"egress":"shop/out","topic":"mails","key":"ada","value":{"to":"ada"},"headers":[{"key":"h","value":"v"}]},` +
 	`{"egress":"shop/out","type":"statefun.kafka/Tombstone","topic":"rows","key":"ada","value":""},` +
 	`{"egress":"shop/http","type":"a/request","value":"text"}]}`

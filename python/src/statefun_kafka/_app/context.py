@@ -249,7 +249,8 @@ class Context(Generic[S]):
         effects = self._effects or self._open()
         data = value if type(value) is bytes else self._record_value(topic, value, egress)
         app = self._bound.app
-        record = field(b"\x0a", (self.id if key is None else key).encode()) + field(b"\x12", data) + app._topic(topic)
+        value_field = b"" if value is TOMBSTONE else field(b"\x12", data)
+        record = field(b"\x0a", (self.id if key is None else key).encode()) + value_field + app._topic(topic)
         if headers is not None:
             record += encode_headers(headers)
         if timestamp is not None:
