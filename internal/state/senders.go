@@ -19,7 +19,7 @@ const (
 	mostSpans = 8192
 )
 
-// Senders finds the committed delayed messages of one sender, for operators. Any goroutine may use it.
+// Senders finds the committed delayed messages of one sender, for operators and for forgetting an address. Any goroutine may use it.
 //
 // The rows lie in the order in which they fire, and an index in the store would make each delayed message dearer. So the first search reads all rows,
 // and divides them into spans, each with a Bloom filter of its senders. Commits add to the filters, and later searches read only the spans that may have the sender.
@@ -129,6 +129,15 @@ func (x *Senders) Scan(ctx context.Context, id string, visit func(key, row []byt
 		from = x.spans[at].to
 	}
 	return err
+}
+
+// Keys returns the keys of all rows that Scan visits.
+func (x *Senders) Keys(id string) (keys [][]byte, err error) {
+	err = x.Scan(context.Background(), id, func(key, _ []byte) error {
+		keys = append(keys, bytes.Clone(key))
+		return nil
+	})
+	return keys, err
 }
 
 // divide visits the first rows of a span, and gives them a span of their own. The other rows keep the old filter.

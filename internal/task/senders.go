@@ -1,7 +1,6 @@
 package task
 
 import (
-	"context"
 	"hash/maphash"
 	"slices"
 
@@ -79,13 +78,10 @@ func (t *Task) sentKeys(id string) (keys [][]byte, err error) {
 		t.sent = x
 	}
 	if t.sent.tooMany {
-		err = t.Senders().Scan(context.Background(), id, func(key, _ []byte) error {
-			keys = append(keys, slices.Clone(key))
-			return nil
-		})
+		return t.Senders().Keys(id)
 	}
 	for _, ref := range t.sent.refs[maphash.String(keySeed, id)] {
 		keys = append(keys, ref.key())
 	}
-	return keys, err
+	return keys, nil
 }
