@@ -1,0 +1,43 @@
+package worker
+
+import (
+	"context"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// refusingStarts answers bad messages as a workflow answers a second start.
+func refusingStarts(_ context.Context, call *callOf, r *reply) error {
+	for i, argument := range call.arguments {
+		to, _ := webCaller(call.callers[i])
+		if !saysBad(argument) {
+			r.send(to, refusedKey) // only metadata makes a refusal
+			continue
+		}
+		refusal := protocol.AppendIngressInvocation(nil, "statefun.http/Answer", []byte(`{"status": 409, "text": "no"}`),
+			protocol.KafkaHeader{Key: refusedKey, Value: []byte("another start")})
+		_, answer, err := protocol.ParseInvocation(refusal)
+		if err != nil {
+			return err
+		}
+		r.sendRaw(to, answer)
+	}
+	return nil
+}
+
+func TestARefusalBecomesADeadLetterUnlessItsClientWaits(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{module: webModule}, refusingStarts)
+		l.up()
+		l.gets(l.asks("POST", "/test/f/a", `"bad"`), 409, "no")
+		l.gets(l.asks("POST", "/test/f/a", `"good"`, "Prefer", "respond-async"), 0, "")
+		l.has(0, 0, 0)
+
+		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "respond-async", "Idempotency-Key", "1"), 0, "")
+		l.has(0, 1, 0)
+		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Idempotency-Key", "1"), 409, "no")
+		l.has(0, 1, 0)
+	})
+}
