@@ -5,16 +5,14 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/http"
+	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 const (
@@ -36,11 +34,11 @@ type payment struct {
 	edition, cents int
 }
 
-// customers send orders and returns over HTTP, and payments through Kafka.
+// customers send orders and returns through backend.py, and payments through Kafka.
 type customers struct {
 	site    *site
 	ctx     context.Context
-	client  *http.Client
+	backend io.WriteCloser
 	senders sync.WaitGroup
 
 	mu       sync.Mutex
@@ -52,7 +50,15 @@ type customers struct {
 }
 
 func newCustomers(s *site) *customers {
-	c := &customers{site: s, ctx: s.t.Context(), client: &http.Client{Timeout: wait.Patience, Transport: &http.Transport{MaxConnsPerHost: 32}}}
+	cmd := exec.Command(s.backendPython, "-B", "backend.py", "http://"+s.webAddresses[0], "http://"+s.webAddresses[1])
+	if *workerRelease != "" || *sdkRelease != "" {
+		cmd.Args = append(cmd.Args, "--only-commit")
+	}
+	cmd.Env = append(cmd.Environ(), "PYTHONPATH="+root+"/python/src", "no_proxy=*")
+	input, err := cmd.StdinPipe()
+	must(s.t, err)
+	s.backend = s.start("backend", cmd)
+	c := &customers{site: s, ctx: s.t.Context(), backend: input}
 	s.t.Cleanup(c.senders.Wait)
 	return c
 }
@@ -90,7 +96,7 @@ func (c *customers) place(extra string, cents int) (id string) {
 	defer c.mu.Unlock()
 	id = fmt.Sprint("o-", len(c.orders))
 	c.orders, c.kept, c.due = append(c.orders, order{id, extra, cents}), append(c.kept, id), append(c.due, "mail/"+id)
-	c.post(id, "Place", fmt.Sprintf(`{"cents": %d, "extra": %q}`, cents, extra))
+	c.tellLocked("place", id, cents, extra)
 	return id
 }
 
@@ -100,7 +106,7 @@ func (c *customers) giveBack(ids ...string) (receipts []string) {
 	defer c.mu.Unlock()
 	for _, id := range ids {
 		receipts = append(receipts, "receipt/"+id)
-		c.post(id, "Return", "{}")
+		c.tellLocked("return", id)
 	}
 	c.kept = slices.DeleteFunc(slices.Clone(c.kept), func(id string) bool { return slices.Contains(ids, id) })
 	c.due = append(c.due, receipts...)
@@ -146,29 +152,12 @@ func (c *customers) repeat(other *customers) {
 	}
 }
 
-// post sends a message in the background. As the manual tells web clients, it repeats the request
-// with the same key, at one worker after the other. The caller holds mu.
-func (c *customers) post(id, class, body string) {
-	first := len(c.orders)
-	c.senders.Go(func() {
-		for n := first; !c.answered(c.site.webAddresses[n%2], id, class, body) && process.Pause(c.ctx, tick/2); {
-			n++
-		}
-	})
-}
+// tellLocked gives the backend a line. A write fails only if the backend has ended, which
+// supervise reports.
+func (c *customers) tellLocked(words ...any) { _, _ = fmt.Fprintln(c.backend, words...) }
 
-func (c *customers) answered(worker, id, class, body string) bool {
-	request, _ := http.NewRequestWithContext(c.ctx, http.MethodPost, "http://"+worker+"/shop/order/"+id, strings.NewReader(body))
-	request.Header = http.Header{"Content-Type": {"application/vnd.shop/" + class}, "Idempotency-Key": {class}, "Prefer": {"respond-async"}}
-	response, err := c.client.Do(request)
-	if err != nil {
-		return false
-	}
-	defer response.Body.Close()
-	text, _ := io.ReadAll(response.Body)
-	again := response.StatusCode == http.StatusServiceUnavailable || response.StatusCode == http.StatusGatewayTimeout
-	if !again && response.StatusCode >= 300 {
-		c.site.t.Errorf("client-refused: %s of %s got %s: %s", class, id, response.Status, text)
-	}
-	return !again
+// leave waits until the client has confirmed each start and signal.
+func (c *customers) leave() {
+	c.backend.Close()
+	c.site.until("the backend to end", func() bool { return c.site.backend.Ended() && c.site.backend.Code() == 0 })
 }

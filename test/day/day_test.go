@@ -61,6 +61,7 @@ func (d *day) play(planned []event) {
 	endLoad()
 	d.customers.giveBack(d.customers.kept...)
 	d.awaitOutput(d.customers.dueOutput())
+	d.customers.leave()
 	d.until("status to report no problem", func() bool { return d.status().healthy() })
 	d.findings.judgeOutput(d.close(), d.undisturbedOutput())
 	d.findings.judgeOrders(d.customers.orders, d.effects())
@@ -138,5 +139,6 @@ func (d *day) undisturbedOutput() map[string][]string {
 	c := newCustomers(s)
 	c.repeat(d.customers)
 	s.awaitOutput(c.dueOutput())
+	c.leave()
 	return s.close()
 }

@@ -23,6 +23,7 @@ var (
 		{"stop-with-backlog", (*day).stopWithBacklog},
 	}
 	stepEvents = []event{
+		{"killed-workers", (*day).killWorkers},
 		{"database-restart", (*day).restartDatabase},
 		{"added-server", (*day).addServer},
 		{"long-step", (*day).longStep},
@@ -129,6 +130,21 @@ func (d *day) stopWithBacklog() {
 	d.await("a backlog", func() int { return backlog - len(d.customers.dueOutput()) })
 	d.startServers(0, 1)
 	d.startWorkers(0, 1)
+}
+
+// killWorkers kills each worker when the first of some new orders is charged, and their returns
+// have just been sent.
+func (d *day) killWorkers() {
+	for _, i := range d.random.Perm(2) {
+		ids := d.placeOrders()
+		d.until("the charge of "+ids[0], func() bool { return len(d.effects().about(ids[0]).of("charge")) > 0 })
+		receipts := d.customers.giveBack(append(ids, d.placeOrders()...)...)
+		time.Sleep(time.Duration(d.random.IntN(100)) * time.Millisecond) // so that the kill meets requests at any stage
+		d.workers[i].Kill()
+		d.workers[i] = nil
+		d.startWorkers(i)
+		d.awaitOutput(receipts)
+	}
 }
 
 // awaitBalance is for events that count attempts, because a takeover may repeat an attempt.

@@ -18,7 +18,7 @@ const (
 )
 
 // programs are the paths of what the day runs.
-type programs struct{ worker, python, sdk, shop string }
+type programs struct{ worker, python, backendPython, sdk, shop string }
 
 func findPrograms(t *testing.T) (p programs) {
 	var err error
@@ -30,6 +30,8 @@ func findPrograms(t *testing.T) (p programs) {
 	}
 	must(t, err)
 	p.python, err = sdks.DataLibraries(t.Context())
+	must(t, err)
+	p.backendPython, err = sdks.WebLibraries(t.Context())
 	must(t, err)
 	// Python starts dozens of times. With copies, it can keep their bytecode outside the checkout.
 	p.shop, p.sdk = filepath.Join(t.TempDir(), "shop.py"), t.TempDir()

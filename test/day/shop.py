@@ -14,6 +14,7 @@ import os
 import signal
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import astuple, dataclass, make_dataclass
 from datetime import timedelta
 from functools import reduce
@@ -25,7 +26,7 @@ import django
 import statefun_kafka as sf
 from django.conf import settings
 from django.db import Error, connection, models
-from statefun_kafka.workflow import Failed, Workflow
+from statefun_kafka.workflow import Failed, Timeout, Workflow
 
 EDITIONS = [int(word) for word in os.environ["EDITIONS"].split()]
 EDITION = EDITIONS[-1]
@@ -180,6 +181,9 @@ def order_of(edition: int) -> Callable[..., Any]:
             await wf.receive(Return)
         await wf.sleep(timedelta(milliseconds=100))
         await wf.run(refund, wf.id, price)
+        with suppress(Timeout), wf.timeout(timedelta(milliseconds=100)):
+            await wf.receive(Return)
+            extra = "returned twice"  # After the end of the run, the client would be refused.
         wf.publish("out", {"cents": place.cents, "rows": rows, "extra": extra}, key=f"receipt/{wf.id}")
 
     order.__name__ = order.__qualname__ = f"order_{edition}"

@@ -44,6 +44,7 @@ type site struct {
 
 	module      string
 	nginx       *debian.Proxy
+	backend     *process.Process
 	producer    *kgo.Client
 	out, astray *reader.Reader // of brokers, and of staging if that is another cluster
 	deadLetters *reader.Reader
@@ -180,6 +181,9 @@ func (s *site) replaceBoth(i int) {
 
 // supervise starts a server again that the step scan has killed. No other process may end by itself.
 func (s *site) supervise() {
+	if s.backend != nil && s.backend.Ended() && s.backend.Code() != 0 {
+		s.t.Fatalf("client-refused: the backend has failed:\n%s", s.backend.Tail(40))
+	}
 	for _, w := range s.workers {
 		if w != nil && w.Ended() {
 			s.t.Fatalf("%s has ended by itself:\n%s", w.Name, w.Tail(20))
