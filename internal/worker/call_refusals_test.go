@@ -35,9 +35,10 @@ func TestARefusalBecomesADeadLetterUnlessItsClientWaits(t *testing.T) {
 		l.gets(l.asks("POST", "/test/f/a", `"good"`, "Prefer", "respond-async"), 0, "")
 		l.has(0, 0, 0)
 
+		l.gets(l.asks("POST", "/test/quiet/a", `"bad"`), 204, "")
 		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "respond-async", "Idempotency-Key", "1"), 0, "")
-		l.has(0, 1, 0)
+		l.has(0, 2, 0)
 		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Idempotency-Key", "1"), 409, "no")
-		l.has(0, 1, 0)
+		l.has(0, 2, 0)
 	})
 }

@@ -195,9 +195,10 @@ func (q *admissionQueue) committed(changed []*task.WebRequest) {
 }
 
 // awaited reports whether a client waits for a request long enough to hear of the next commit, which takes far less than a second.
+// With answer: false, a client waits for that commit too, but gets no answer.
 func (q *admissionQueue) awaited(request protocol.Address) bool {
 	soon := q.loop.Now().Add(time.Second)
-	return slices.ContainsFunc(q.waiting[request], func(t *ticket) bool { return t.leaves.After(soon) })
+	return slices.ContainsFunc(q.waiting[request], func(t *ticket) bool { return t.request.Status != task.WebTaken && t.leaves.After(soon) })
 }
 
 func (q *admissionQueue) keep(a protocol.Address, tickets []*ticket) {
