@@ -84,7 +84,7 @@ def test_window() -> None:
         wanted = Counter(f"{each.time:%Y-%m-%dT%H:%M}:00Z" for each in records)
         kit = play(seed, window.app, window.page, records)
         assert [each.json() for each in kit.published("counts")] == [{"start": start, "visits": n} for start, n in wanted.items()], seed
-        assert kit.state(window.page, "key") == window.Windows()
+        assert not kit._states, "the key has left a row"
 
 
 def test_debounce() -> None:
@@ -106,7 +106,7 @@ def test_join() -> None:
         ]
         kit = play(seed, join.app, join.customer, records)
         assert sorted((each.json()["click"], each.json()["purchase"]) for each in kit.published("pairs")) == sorted(wanted), seed
-        assert kit.state(join.customer, "key") == join.Recent()
+        assert not kit._states, "the key has left a row"
 
 
 def test_the_backlog_of_a_join_may_be_larger_than_a_state() -> None:
