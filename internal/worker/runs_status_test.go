@@ -32,8 +32,9 @@ func TestStatusReportsUnexpectedFailuresOfRunsUntilTheirRetry(t *testing.T) {
 	for name, hasTopic := range map[string]bool{"with the topic of runs": true, "without it": false} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				l := newLab(t, setting{}, writesEnded)
+				l, count := newLab(t, setting{}, writesEnded), "1"
 				if !hasTopic {
+					count = "at least 1" // These states do not say when their runs have failed.
 					l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics, kmsg.Metadata}, Topic: runsTopic, Err: kerr.TopicAuthorizationFailed, Count: -1})
 				}
 				l.shown()
@@ -42,7 +43,7 @@ func TestStatusReportsUnexpectedFailuresOfRunsUntilTheirRetry(t *testing.T) {
 				l.expectRunProblems("")
 				l.endRun("a", endedAs("failed", stepFailure, 0))
 				l.endRun("a", endedAs("failed", stepFailure, 1))
-				l.expectRunProblems("1 run of test/f has failed in the last hour: " + stepFailure)
+				l.expectRunProblems(count + " run of test/f has failed in the last hour: " + stepFailure)
 				l.endRun("a", endedAs("done", "", 2))
 				l.expectRunProblems("")
 				if n := l.countOf(l.worker.metrics.runs.Unexpected.WithLabelValues("test/f")); n != 2 {
