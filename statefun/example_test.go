@@ -270,6 +270,22 @@ func ExampleKafkaRecord() {
 	// Output: out: k=v, traceparent: 00-ab-cd-01
 }
 
+// A function erases its instance, and its key in a compacted topic.
+func ExampleKafkaTombstone() {
+	h := statefuntest.New(nil, statefun.Function{
+		Type: "example/customer",
+		Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+			ctx.Forget()
+			ctx.Egress("example/kafka", statefun.KafkaTombstone{Topic: "profiles", Key: ctx.Self().ID})
+			return nil
+		},
+	})
+	h.Send(statefun.TypeName("example/customer").At("ada"), statefun.String.Of("erase"))
+	record := h.Kafka("example/kafka")[0]
+	fmt.Println(record.Key, record.Value == nil)
+	// Output: ada true
+}
+
 // Runtimes that have a Kinesis egress take this.
 func ExampleKinesisRecord() {
 	h := statefuntest.New(nil, statefun.Function{

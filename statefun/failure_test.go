@@ -34,7 +34,7 @@ func TestAnEffectThatCannotBeFailsTheCall(t *testing.T) {
 		"a reply to nobody":            {func(ctx *statefun.Context) { ctx.Reply(text) }, "no caller"},
 		"a delay below zero":           {func(ctx *statefun.Context) { ctx.SendAfter(-time.Second, self, text) }, "below zero"},
 		"an empty token":               {func(ctx *statefun.Context) { ctx.SendAfterWithToken(0, self, text, "") }, "token is empty"},
-		"a tombstone without a key":    {func(ctx *statefun.Context) { ctx.Egress("a/b", statefun.KafkaRecord{Topic: "t", Tombstone: true}) }, "needs the key"},
+		"a tombstone without a key":    {func(ctx *statefun.Context) { ctx.Egress("a/b", statefun.KafkaTombstone{Topic: "t"}) }, "needs the key"},
 		"cancelling an empty token":    {func(ctx *statefun.Context) { ctx.Cancel("") }, "token is empty"},
 		"cancelling \\xff":             {func(ctx *statefun.Context) { ctx.Cancel("\xff") }, "token is not UTF-8"},
 		"an egress without namespace":  {func(ctx *statefun.Context) { ctx.Egress("e", text) }, "not of the form"},

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAForgottenInstanceHasNoStateAndNoTimer(t *testing.T) {
-	tombstone := statefun.KafkaRecord{Topic: "customers", Key: "a", Tombstone: true}
+	tombstone := statefun.KafkaTombstone{Topic: "customers", Key: "a"}
 	h := statefuntest.New(t, statefun.Function{Type: counterType, Invoke: func(ctx *statefun.Context, m statefun.Message) error {
 		text, err := statefun.String.From(m)
 		if text == "erase" { // It does not name the state.
@@ -31,7 +31,7 @@ func TestAForgottenInstanceHasNoStateAndNoTimer(t *testing.T) {
 			t.Errorf("%s has a state: %t", id, present)
 		}
 	}
-	if got := h.Kafka("test/out"); !reflect.DeepEqual(got, []statefun.KafkaRecord{tombstone}) {
+	if got := h.Kafka("test/out"); !reflect.DeepEqual(got, []statefun.KafkaRecord{{Topic: "customers", Key: "a", Value: nil}}) {
 		t.Errorf("got %+v", got)
 	}
 }

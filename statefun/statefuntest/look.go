@@ -91,6 +91,7 @@ func (h *Harness) Egress(id statefun.TypeName) []statefun.Message {
 
 // Kafka are the records that functions sent to a Kafka egress since the last look. The test fails if something else is
 // among them.
+// Only the Value of a tombstone is nil.
 func (h *Harness) Kafka(id statefun.TypeName) []statefun.KafkaRecord {
 	h.t.Helper()
 	var records []statefun.KafkaRecord
@@ -112,8 +113,8 @@ func kafkaRecord(m statefun.Message) (statefun.KafkaRecord, error) {
 	if err != nil {
 		return statefun.KafkaRecord{}, err
 	}
-	r := statefun.KafkaRecord{Topic: parsed.Topic, Key: parsed.Key, Value: parsed.Value, Tombstone: m.Type() == protocol.TombstoneType}
-	if r.Value == nil && !r.Tombstone {
+	r := statefun.KafkaRecord{Topic: parsed.Topic, Key: parsed.Key, Value: parsed.Value}
+	if r.Value == nil && m.Type() != protocol.TombstoneType {
 		r.Value = []byte{}
 	}
 	for _, h := range parsed.Headers {

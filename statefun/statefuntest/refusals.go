@@ -189,7 +189,7 @@ func (d *Deployment) checkRecord(m statefun.Message) error {
 // checkRequest takes the request as the value of a Kafka record too, as the worker does for the official Go SDK.
 func (d *Deployment) checkRequest(self protocol.Address, m statefun.Message) error {
 	value := m.Bytes()
-	if r, err := kafkaRecord(m); err == nil && !r.Tombstone {
+	if r, err := kafkaRecord(m); err == nil && r.Value != nil {
 		value = r.Value
 	} else if m.Type() != httprequest.Type {
 		return fmt.Errorf("it accepts values of type %s, not %q", httprequest.Type, m.Type())

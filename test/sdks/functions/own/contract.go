@@ -32,7 +32,7 @@ func (f *function) contract(ctx *statefun.Context, command string, words []strin
 	case "forget":
 		ctx.Forget()
 	case "tombstone":
-		ctx.Egress(out, statefun.KafkaRecord{Topic: f.topic, Key: ctx.Self().ID, Tombstone: true})
+		ctx.Egress(out, statefun.KafkaTombstone{Topic: f.topic, Key: ctx.Self().ID})
 	case "reply":
 		if _, present := ctx.Caller(); present {
 			ctx.Reply(scriptOf(words[0]))
