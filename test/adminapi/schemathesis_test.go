@@ -52,6 +52,7 @@ func TestTheServerDoesWhatItsDocumentSays(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), python, "-m", "schemathesis.cli", "--config-file", config, "run", url+adminapi.Prefix+"/openapi.json",
 		"--max-examples", "20", "--continue-on-failure", "--no-shrink", "--seed", "1", "--no-color")
 	cmd.Dir = t.TempDir() // it keeps notes of what it has found
+	cmd.Env = append(cmd.Environ(), "SCHEMATHESIS_HOOKS=hooks", "PYTHONPATH="+filepath.Dir(config), "PYTHONDONTWRITEBYTECODE=1")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
