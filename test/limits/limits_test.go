@@ -73,7 +73,8 @@ func start(t *testing.T) *shop {
 	must(t, os.WriteFile(tokens, fmt.Appendf(nil, "shop client %x\n", sha256.Sum256([]byte("token"))), 0o600))
 	must(t, os.WriteFile(module, fmt.Appendf(nil, moduleText, functions.URL, broker[0], tokens), 0o600))
 	s.Worker = process.RunWorker(t, folder, "worker", exec.Command("sh", "-c", `ulimit -n 1024 && ulimit -d 1048576 && GOMEMLIMIT=900MiB exec "$@"`, "sh",
-		program, "run", "--module", module, "--state-dir", filepath.Join(folder, "state"), "--admin-addr", "127.0.0.1:0", "--log-format", "json"))
+		program, "run", "--module", module, "--state-dir", filepath.Join(folder, "state"), "--admin-addr", "127.0.0.1:0", "--log-format", "json",
+		"--drain", "1s")) // Calls never return here, and the default would leave a busy disk under two seconds for the stop.
 	must(t, s.AwaitReady(t.Context()))
 	s.web = process.Attribute(s.Find("web clients can send requests"), "listen")
 	s.kafka, err = kgo.NewClient(kgo.SeedBrokers(broker[0]))
