@@ -2,8 +2,8 @@ package protocol
 
 import "time"
 
-// An Answer is what a function answered to one batch. When it is Incomplete only Missing counts: the
-// states that the function needs before it can be called; otherwise Missing is empty.
+// An Answer is what a function answered to one batch. When it is Incomplete only Missing and Wanted count: the
+// states and the entries of maps that the function needs before it can be called; otherwise both are empty.
 type Answer struct {
 	Incomplete bool
 	Missing    []StateSpec
@@ -12,6 +12,8 @@ type Answer struct {
 	// Delayed holds delayed messages and cancellations in the order that they take effect.
 	Delayed  []DelayedMessage
 	Egresses []EgressMessage
+	// Wanted is an encoded mapstate.Wanted, a view of the answer's body.
+	Wanted []byte
 }
 
 // keptElements bounds the lists that an Answer keeps for its next use: there may be thousands of answers, and most are short.
@@ -19,7 +21,7 @@ const keptElements = 64
 
 // ResetAnswer empties an answer and lets go of all that it points to. It keeps the memory of its lists, unless they are long.
 func ResetAnswer(a *Answer) {
-	a.Incomplete = false
+	a.Incomplete, a.Wanted = false, nil
 	empty(&a.Missing)
 	empty(&a.Mutations)
 	empty(&a.Messages)

@@ -13,11 +13,13 @@ import (
 const (
 	// FeatureForget is DelayedMessage.Forget.
 	FeatureForget = "forget"
+	// FeatureMapState is package mapstate. A function knows by its request whether the worker has it.
+	FeatureMapState = "map-state"
 	// FeatureTombstones is a message of the type TombstoneType to a Kafka egress.
 	FeatureTombstones = "tombstones"
 
 	// Features lists all features, as the value of FeaturesHeader.
-	Features = FeatureForget + "," + FeatureTombstones
+	Features = FeatureForget + "," + FeatureMapState + "," + FeatureTombstones
 	// FeaturesHeader is the HTTP header of the offer. The offer is no field of the request, because
 	// released Python SDKs refuse a field that they do not know.
 	FeaturesHeader = "Statefun-Features"
@@ -26,6 +28,9 @@ const (
 // forgetField is the field of a DelayedInvocation that turns a cancellation without a token into
 // DelayedMessage.Forget.
 const forgetField protowire.Number = 100
+
+// wantedField is the field of an IncompleteInvocationContext that has Answer.Wanted.
+const wantedField protowire.Number = 100
 
 // TombstoneType is the type name of a TypedValue that holds a KafkaProducerRecord without a value.
 const TombstoneType = "statefun.kafka/Tombstone"

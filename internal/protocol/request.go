@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
@@ -18,6 +19,16 @@ type Request struct {
 	Target      Address
 	States      []StateValue
 	Invocations [][]byte
+	Maps        MapReader // nil, unless the function is in the worker's process
+}
+
+// A MapReader lets a function read entries without a further request. Only one goroutine at a time
+// may use it, and none after the call has returned.
+type MapReader interface {
+	// ReadMap returns a view that answers just this read, which must be one that ParseWanted accepts.
+	// The worker keeps the read. If ok is false, the function must end the call and want the entries
+	// as a remote function does. The worker then deals with the cause, such as a limit.
+	ReadMap(read mapstate.Read) (v mapstate.View, ok bool)
 }
 
 // A StateValue is one state as a request carries it. Of one that is not Present only the name is sent;

@@ -16,6 +16,9 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		for i := range a.Missing {
 			dst = a.Missing[i].append(dst)
 		}
+		if len(a.Wanted) > 0 {
+			dst = appendBytes(dst, wantedField, a.Wanted)
+		}
 		return dst
 	}
 	for i := range a.Mutations {
@@ -41,6 +44,9 @@ func (a *Answer) member() (num protowire.Number, size int) {
 	if a.Incomplete {
 		for i := range a.Missing {
 			size += sizeMessage(1, a.Missing[i].size())
+		}
+		if len(a.Wanted) > 0 {
+			size += sizeMessage(wantedField, len(a.Wanted))
 		}
 		return incompleteContext, size
 	}

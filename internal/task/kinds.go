@@ -34,6 +34,8 @@ const (
 	RowFunctionPause    RowKind = "function-pause"
 	RowLetterMark       RowKind = "dead-letter-mark"
 	RowSchedule         RowKind = "schedule"
+	RowEntry            RowKind = "map-entry"
+	RowMapMark          RowKind = "map-mark"
 )
 
 // RowDescription says how the rows of a kind are recognized, and what they are to a user.
@@ -76,6 +78,8 @@ var RowKinds = []RowDescription{
 		What: "marks of dead letters that were replayed or dropped", Loss: "the letters can be replayed again"},
 	{Kind: RowSchedule, prefix: state.FunctionPrefix(state.KindValue, schedules),
 		What: "positions of schedules", Loss: "the schedules begin anew, and send no ticks for the times in between"},
+	{Kind: RowEntry, prefix: state.NamespacePrefix(state.KindValue, state.EntryNamespace)},
+	{Kind: RowMapMark, prefix: state.NamespacePrefix(state.KindValue, state.MarkNamespace)},
 }
 
 // KindOf returns the kind of a row, which is empty for a row that state.CheckVersion refuses for its key.
