@@ -17,8 +17,8 @@ type AddressScan struct {
 	Function protocol.TypeName // the zero value: all
 	Prefix   string            // of the id
 	After    *protocol.Address // begin behind this one; nil: at the beginning
-	// Hidden are functions whose addresses are left out, at the cost of one of them; nil: none. Each request of a web client is a function
-	// of its own, so all of these cost as much as one.
+	// Hidden are functions whose addresses are left out, at the cost of one of them; nil: none. All functions of a crowded namespace
+	// cost as much as one.
 	Hidden func(protocol.TypeName) bool
 	// Passed is told of addresses without the prefix that the scan comes across, and may end it. It is for who has no time to wait
 	// for the next one with it; nil: nobody.
@@ -90,7 +90,7 @@ func (q *AddressScan) Walk(seek func(from []byte) []byte, visit func(protocol.Ad
 		}
 		more := true
 		switch {
-		case q.Hidden != nil && a.Type.Namespace == protocol.HTTPNamespace && q.Hidden(a.Type):
+		case q.Hidden != nil && isCrowded(a.Type.Namespace) && q.Hidden(a.Type):
 			from = successor(NamespacePrefix(q.Kind, a.Type.Namespace))
 		case q.Hidden != nil && q.Hidden(a.Type):
 			from = successor(FunctionPrefix(q.Kind, a.Type))
@@ -103,6 +103,12 @@ func (q *AddressScan) Walk(seek func(from []byte) []byte, visit func(protocol.Ad
 			return nil
 		}
 	}
+}
+
+// isCrowded reports whether a namespace may have millions of functions: one for each request of a
+// web client, or for each map.
+func isCrowded(namespace string) bool {
+	return namespace == protocol.HTTPNamespace || namespace == EntryNamespace || namespace == MarkNamespace
 }
 
 // skip returns where to go on behind an address whose id does not have the prefix. Ids of one length lie together, those with the

@@ -124,23 +124,24 @@ func TestAListLooksAtNoMoreThanItShows(t *testing.T) {
 }
 
 // Each of them is a function of its own, and there may be millions.
-func TestAListPassesOverRequestsOfWebClientsAtOnce(t *testing.T) {
+func TestAListPassesOverRequestsOfWebClientsAndMapsAtOnce(t *testing.T) {
 	s := mustOpen(t, inMemory())
 	all := []protocol.Address{{Type: protocol.TypeName{Namespace: "shop", Name: "cart"}, ID: "a"}, {Type: protocol.TypeName{Namespace: "warehouse.eu", Name: "shelf"}, ID: "b"}}
 	var rows []Row
+	crowded := []string{protocol.HTTPNamespace, EntryNamespace, MarkNamespace}
 	for i := range 1000 {
-		all = append(all, protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: strconv.Itoa(i)}, ID: "a"})
+		all = append(all, protocol.Address{Type: protocol.TypeName{Namespace: crowded[i%3], Name: strconv.Itoa(i)}, ID: "a"})
 	}
 	for _, a := range all {
 		rows = append(rows, Row{ValueKey(a, "x"), []byte{1}})
 	}
 	mustApply(t, s, Change{Partition: 3, Rows: rows, Position: at(1)})
 	asked, found := 0, 0
-	hidden := func(fn protocol.TypeName) bool { asked++; return fn.Namespace == protocol.HTTPNamespace }
+	hidden := func(fn protocol.TypeName) bool { asked++; return slices.Contains(crowded, fn.Namespace) }
 	if err := s.Addresses(3, AddressScan{Kind: KindValue, Hidden: hidden}, func(protocol.Address) bool { found++; return true }); err != nil {
 		t.Fatal(err)
 	}
-	if found != 2 || asked > 4 {
+	if found != 2 || asked > 5 {
 		t.Errorf("%d addresses in %d steps", found, asked)
 	}
 }
