@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	cloud.google.com/go/compute/metadata v0.10.0 // the service account of a machine, for brokers of Google
-	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // ordered map: addresses that fail, listed page by page
+	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54 // ordered map: addresses that fail, listed page by page; uncommitted entries of maps
 	github.com/apache/flink-statefun/statefun-sdk-go/v3 v3.3.0 // the official Go SDK: examples, benchmark function, differential tests of the protocol
 	github.com/aws/aws-sdk-go-v2 v1.51.1 // finds credentials for Amazon MSK as all programs on AWS do
 	github.com/aws/aws-sdk-go-v2/config v1.34.2

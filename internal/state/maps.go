@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,6 +62,18 @@ func (m Map) Keys() EntryKeys {
 	return EntryKeys(append(ValuePrefix(m.under(EntryNamespace)), mapstate.MaxKeyBytes))
 }
 
+// EntryKeyBytes returns the length of the row key of each entry of a map.
+func EntryKeyBytes(a protocol.Address, name string) int {
+	return len(NewMap(a, name).Keys()) + mapstate.MaxKeyBytes
+}
+
+// FunctionPrefix returns what the row keys of the map's entries begin with, in all addresses of its
+// function and in all generations.
+func (m Map) FunctionPrefix() []byte {
+	prefix := FunctionPrefix(KindValue, m.under(EntryNamespace).Type)
+	return prefix[:len(prefix)-len(m.Generation)]
+}
+
 // MarkKey returns the key of the map's mark.
 func (m Map) MarkKey() []byte { return ValueKey(m.under(MarkNamespace), "") }
 
@@ -93,7 +106,7 @@ func (k EntryKeys) Key(row []byte) string {
 	return string(key)
 }
 
-var entryPrefix = NamespacePrefix(KindValue, EntryNamespace)
+var entryPrefix, markPrefix = NamespacePrefix(KindValue, EntryNamespace), NamespacePrefix(KindValue, MarkNamespace)
 
 // IsEntryKey reports whether a row is an entry of some map.
 func IsEntryKey(row []byte) bool { return bytes.HasPrefix(row, entryPrefix) }
@@ -127,6 +140,8 @@ func (e *Entry) HasExpired(at time.Time) bool { return !e.Expires.IsZero() && !a
 
 // AppendEntry appends the row value of e to dst.
 func AppendEntry(dst []byte, e Entry) []byte {
+	const versionTypeAndTime = 2 + len(entryType) + binary.MaxVarintLen64
+	dst = slices.Grow(dst, versionTypeAndTime+len(e.Bytes))
 	var expires int64
 	if !e.Expires.IsZero() {
 		expires = max(e.Expires.UnixMilli(), 1)

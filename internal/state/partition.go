@@ -19,6 +19,11 @@ func (p Partition) Scan(from, to []byte, limit int, visit func(key, value []byte
 	return p.store.Scan(p.id, from, to, limit, visit)
 }
 
+// ScanBack is Store.ScanBack.
+func (p Partition) ScanBack(from, to []byte, limit int, visit func(key, value []byte) error) error {
+	return p.store.ScanBack(p.id, from, to, limit, visit)
+}
+
 // Addresses is Store.Addresses.
 func (p Partition) Addresses(q AddressScan, visit func(protocol.Address) bool) error {
 	return p.store.Addresses(p.id, q, visit)

@@ -74,10 +74,15 @@ func (r *refill) run() error {
 }
 
 func (r *refill) fill() error {
-	keys, err := r.estimateKeys()
+	keys, err := r.estimateKeys(r.from, r.to)
 	if err != nil {
 		return err
 	}
+	entries, err := r.estimateKeys(PrefixRange(entryPrefix))
+	if err != nil {
+		return err
+	}
+	keys = max(keys-entries, 0)
 	r.reserve(keys + keys/2)
 	for {
 		if err := r.readPage(); err != nil || !r.addPage() {
@@ -86,12 +91,12 @@ func (r *refill) fill() error {
 	}
 }
 
-// estimateKeys guesses the number of the partition's state values from Pebble's tables. Only the size of the filter depends on the guess.
-func (r *refill) estimateKeys() (int, error) {
+// estimateKeys guesses the number of the partition's rows in a range from Pebble's tables. Only the size of the filter depends on the guess.
+func (r *refill) estimateKeys(from, to []byte) (int, error) {
 	if r.store.closed.Load() {
 		return 0, ErrClosed
 	}
-	inRange := pebble.WithKeyRangeFilter(rowKey(nil, r.partition, r.from), rowKey(nil, r.partition, r.to))
+	inRange := pebble.WithKeyRangeFilter(rowKey(nil, r.partition, from), rowKey(nil, r.partition, to))
 	levels, err := dbOf(r.store).SSTables(inRange, pebble.WithProperties(), pebble.WithApproximateSpanBytes())
 	if err != nil {
 		return 0, r.store.readError(r.partition, err)

@@ -18,8 +18,9 @@ const (
 // memory is a store that costs next to nothing, so that what is measured is the loop's own work.
 type memory map[string][]byte
 
-func (s memory) Get(key []byte) ([]byte, error)                                 { return s[string(key)], nil }
-func (s memory) Scan(_, _ []byte, _ int, _ func(key, value []byte) error) error { return nil }
+func (s memory) Get(key []byte) ([]byte, error)                                     { return s[string(key)], nil }
+func (s memory) Scan(_, _ []byte, _ int, _ func(key, value []byte) error) error     { return nil }
+func (s memory) ScanBack(_, _ []byte, _ int, _ func(key, value []byte) error) error { return nil }
 
 // bench is a task with one source and the ready queue of a worker.
 type bench struct {

@@ -78,6 +78,17 @@ func (d *disk) Scan(from, to []byte, limit int, visit func(key, value []byte) er
 	return nil
 }
 
+// ScanBack is Store's.
+func (d *disk) ScanBack(from, to []byte, limit int, visit func(key, value []byte) error) error {
+	var keys []string
+	err := d.Scan(from, to, 0, func(key, _ []byte) error { keys = append(keys, string(key)); return nil })
+	slices.Reverse(keys)
+	for n := 0; n < len(keys) && err == nil && (limit <= 0 || n < limit); n++ {
+		err = d.Scan([]byte(keys[n]), to, 1, visit)
+	}
+	return err
+}
+
 // pending gives the pending rows of an address as they are committed, in order.
 func (d *disk) pending(target protocol.Address, from uint64) (messages []message) {
 	_, to := state.PrefixRange(state.PendingPrefix(target))

@@ -1,6 +1,6 @@
 // Package task decides, for one partition, what each message leads to: which function is called with which
 // state, and what its answer changes. It does no I/O of its own, starts no goroutine and reads no clock: the
-// store is read through a two-method interface and time comes in as an argument.
+// store is read through an interface and time comes in as an argument.
 //
 // One goroutine, the worker's loop, owns every Task. It goes round like this:
 //

@@ -88,10 +88,11 @@ func (c *Call) endAtExpiry(k *known) {
 	}
 }
 
-// NextExpiry returns when a state may expire next. Until the sweep has deleted the state, that time
+// NextExpiry returns when a state or an entry may expire next. Until it is swept, that time
 // lies in the past.
 func (t *Task) NextExpiry() (millis int64, is bool) {
-	return t.expiry.earliest, t.expiry.seen && t.expiry.earliest != math.MaxInt64
+	millis = min(t.expiry.earliest, t.mapSweep.nextExpiry())
+	return millis, t.expiry.seen && millis != math.MaxInt64
 }
 
 // Expiring visits the functions that are known to have state that expires.

@@ -11,16 +11,17 @@ import (
 )
 
 // Forgetting an address deletes its states, whether they are declared or not, and the delayed
-// messages that it has sent to itself. It writes nothing but deletions of ordinary rows, so
-// standbys, backups and older workers need to know nothing of it.
+// messages that it has sent to itself. It has no rows of its own, so standbys, backups and older
+// workers need to know nothing of it. Maps are cleared, which leaves their entries to the sweep.
 
 // Remembered is what forgetting an address deletes. It is valid until the task's rows change.
 type Remembered struct {
 	// States are the names of the states, sorted. Expired ones are among them.
 	States []string
 
-	keys   [][]byte // of values and of their expiry rows
-	timers []delayedMessage
+	address protocol.Address
+	keys    [][]byte // of values and of their expiry rows
+	timers  []delayedMessage
 }
 
 // Timers counts the delayed messages.
@@ -28,6 +29,7 @@ func (r *Remembered) Timers() int { return len(r.timers) }
 
 // Remembered finds the rows of an address, also those that are not committed yet.
 func (t *Task) Remembered(a protocol.Address) (r Remembered, err error) {
+	r.address = a
 	keys, err := t.candidateKeys(a)
 	for i := 0; i < len(keys) && err == nil; i++ {
 		err = t.remember(&r, a, []byte(keys[i]))
@@ -41,6 +43,9 @@ func (t *Task) Remembered(a protocol.Address) (r Remembered, err error) {
 
 // Forget deletes the rows that Remembered has found. For an operator, the address must not be busy.
 func (t *Task) Forget(r Remembered) error {
+	for _, name := range r.States {
+		t.releaseEntries(r.address, name)
+	}
 	for _, key := range r.keys {
 		t.put(key, nil)
 	}
@@ -162,7 +167,7 @@ func (l *layer) keysOf(id string) [][]byte {
 // counts, because it can be written again under the same key.
 func idOfRow(row state.Row) (id string, has bool) {
 	switch kind := row.Key[0]; {
-	case kind == state.KindValue:
+	case kind == state.KindValue && !state.IsEntryKey(row.Key):
 		a, _, err := state.ParseValueKey(row.Key)
 		return a.ID, err == nil
 	case kind == state.KindExpiry:

@@ -26,6 +26,7 @@ func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 		"task/answer.go":             {RowState},
 		"task/delayed.go":            {RowTimer, RowTimer},
 		"task/keys.go":               {RowPending},
+		"task/map.go":                {RowState, RowEntry, RowMapMark},
 		"task/operator.go":           {RowState, RowState},
 		"task/pause.go":              {RowAddressPause, RowFunctionPause},
 		"task/schedule.go":           {RowSchedule},
@@ -35,7 +36,7 @@ func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 		"worker/operate/import.go":   {RowState},
 		"worker/outbox/partition.go": {RowOutbox},
 	}
-	writes := regexp.MustCompile(`state\.Append(Value|Pending|Timer|Outbox)\(|\.(Set|Import)Value\(`)
+	writes := regexp.MustCompile(`state\.Append(Value|Entry|Pending|Timer|Outbox)\(|\.(Set|Import)Value\(`)
 	for _, folder := range []string{"../task", "../worker"} {
 		err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

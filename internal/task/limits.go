@@ -24,10 +24,13 @@ type limits struct {
 	addresses int
 	// swept is how many expiry rows one sweep looks at.
 	swept int
+	// sweptEntries is how many rows of maps the sweep deletes in a transaction that puts none.
+	sweptEntries int
 	// sent is how many delayed messages a sentIndex may have.
 	sent int
 }
 
 var defaultLimits = limits{
 	delays: 8192, parked: 100_000, restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, swept: 256, sent: 50_000,
+	sweptEntries: 2048,
 }

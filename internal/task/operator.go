@@ -46,19 +46,20 @@ func (t *Task) CheckValue(a protocol.Address, name, typename string) error {
 // SetValue writes a state of an address. The address must not be busy. Where the function has not been called since the worker's
 // start, its expiration is not known: the value then stays until a call or a write gives it one.
 func (t *Task) SetValue(a protocol.Address, name string, v state.Value, now time.Time) {
-	t.put(valueKey(a, name), state.AppendValue(nil, v))
-	t.stamp(a, name, expiresAt(t.Registry.find(a.Type, name), now), true)
+	t.ImportValue(a, name, v, expiresAt(t.Registry.find(a.Type, name), now))
 }
 
 // ImportValue writes a state of an address with the expiry time that it had elsewhere; zero: it never expires. The address must not be
 // busy.
 func (t *Task) ImportValue(a protocol.Address, name string, v state.Value, expires time.Time) {
+	t.releaseEntries(a, name)
 	t.put(valueKey(a, name), state.AppendValue(nil, v))
 	t.stamp(a, name, expires, true)
 }
 
 // DeleteValue deletes a state of an address. The address must not be busy.
 func (t *Task) DeleteValue(a protocol.Address, name string) {
+	t.releaseEntries(a, name)
 	t.put(valueKey(a, name), nil)
 	t.stamp(a, name, time.Time{}, true)
 }

@@ -14,7 +14,7 @@ import (
 // and the delayed messages that fire first. Sources are added after it, so that what is read again comes behind.
 func (t *Task) Restore(position int64) error {
 	t.seq = uint64(position)
-	if err := errors.Join(t.restorePauses(), t.restoreSchedules()); err != nil {
+	if err := errors.Join(t.restorePauses(), t.restoreSchedules(), t.restoreMaps()); err != nil {
 		return err
 	}
 	from, to := state.KindRange(state.KindPending)

@@ -49,6 +49,7 @@ func (t *Task) putProgress(s *Source, transaction string, now time.Time) {
 // sake, or to free memory, leave it now.
 func (t *Task) Committed() {
 	t.indexSenders(t.committing.rows)
+	t.mapSweep.committed(&t.committing)
 	t.overlay.committed()
 	for _, q := range t.evicts {
 		keep := 0

@@ -3,12 +3,14 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/oslimit"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
@@ -205,6 +207,11 @@ func (w *runningWorker) answered(c *calls.Call) {
 		failures.EndTrace(c, failures.ErrDropped, w.now)
 		return
 	}
+	if c.NeedsRound(c.Err) {
+		c.NextRound(c.Err)
+		w.callAgain(c)
+		return
+	}
 	if trial := c.Endpoint().Trial(); trial != nil && w.trialAnswered(c, trial) {
 		return
 	}
@@ -297,6 +304,10 @@ func keepsAsking(asked, news int) bool {
 
 // resend registers the states that a function asks for and sends the same messages once more.
 func (w *runningWorker) resend(c *calls.Call) {
+	if w.hasBecomeMap(c) {
+		w.callAgain(c)
+		return
+	}
 	register := w.states.Register
 	if c.Renews {
 		register = w.states.Renew
@@ -311,6 +322,16 @@ func (w *runningWorker) resend(c *calls.Call) {
 	}
 	c.Again()
 	w.callAgain(c)
+}
+
+// hasBecomeMap reports whether a function asks for a map whose name is registered for a plain state.
+// The function was deployed anew then, so the call asks it what it declares now, and does not fail.
+func (w *runningWorker) hasBecomeMap(c *calls.Call) bool {
+	if c.Renews || !slices.ContainsFunc(c.Answer.Missing, func(s protocol.StateSpec) bool { return mapstate.IsType(s.Type) }) {
+		return false
+	}
+	err := w.states.Contradicts(c.Target.Type, c.Answer.Missing)
+	return err != nil && calls.Doubt(c, &task.Retyped{Err: err})
 }
 
 // traceApplied ends the span of an applied call, and keeps it for the transaction's span to link to.

@@ -54,6 +54,7 @@
 //	worker, config, start, wiring       New and Run; the settings; opening clients, topics and store; connecting the parts
 //	loop, housekeeping                  the loop's steps; periodic jobs
 //	delayed                             delayed messages fire, as far as package horizon lets them
+//	maps                                the sweep of maps runs beside the loop
 //	reload, password                    switching to a new version of the module, and to its new password
 //	reading, discovery                  records enter the tasks; new partitions of ingress topics, and ingresses on other clusters
 //	call*                               a call is made, and its answer is applied; a message is invalid; a call goes to a canary

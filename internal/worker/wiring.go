@@ -79,6 +79,7 @@ type loop struct {
 	canaryLines      failures.Warnings // limits the log lines about failed canary calls
 	now              time.Time
 	housekeeping     housekeeping
+	mapSweeper       mapSweeper
 	unblocked        time.Time // when the messages of removed sources were last spilled to disk
 	drains           []*drain
 	shutdown         shutdown

@@ -24,6 +24,7 @@ var seldom = map[string]bool{
 	"statefun_workflow_runs_total":                true, // needs a workflow
 	"statefun_worker_skipped_records_total":       true, // needs a topic with several types
 	"statefun_worker_throttled_seconds_total":     true, // needs a quota
+	"statefun_worker_map_limits_total":            true, // needs a map
 	"statefun_http_ingress_waiting_reads":         true,
 
 	"statefun_worker_transactions_aborted_total": true, "statefun_standby_lag_rows": true,

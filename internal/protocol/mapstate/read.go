@@ -28,10 +28,13 @@ type Range struct {
 	Reverse bool
 }
 
-// The limits of the reads of one call, in all its maps together.
+// The limits of one call, in all its maps together.
 const (
 	MaxReadBytes = 4 << 20
 	MaxRounds    = 100
+	// MaxRowKeyBytes bounds the row keys of the changed entries. Each repeats the address and is
+	// padded, so a small answer could otherwise make a huge transaction.
+	MaxRowKeyBytes = 32 << 20
 
 	// EntryOverhead is what each entry, absent key and range counts besides its bytes.
 	EntryOverhead = 8
@@ -39,13 +42,28 @@ const (
 	WideFromRound = 2
 )
 
-// The errors of a call that reads past a limit.
+// The errors of a call that goes past a limit.
 var (
 	ErrTooManyBytes = fmt.Errorf("one message reads more than %d MiB of entries: give ranges a lower limit and get_many (LookupMany in Go) fewer keys, "+
 		"and go on in a message to the same address", MaxReadBytes>>20)
 	ErrTooManyRounds = fmt.Errorf("one message has asked for entries %d times: read many entries at once with get_many (LookupMany in Go) or "+
 		"a range with a limit, and read no keys that come from the clock or from random numbers", MaxRounds)
+	ErrTooManyChanges = fmt.Errorf("one message changes so many entries that their rows have more than %d MiB of keys: change fewer, "+
+		"and go on in a message to the same address", MaxRowKeyBytes>>20)
 )
+
+// LimitOf names the limit over which a call has failed. The name is empty for any other error.
+func LimitOf(err error) string {
+	switch {
+	case errors.Is(err, ErrTooManyBytes):
+		return "bytes"
+	case errors.Is(err, ErrTooManyRounds):
+		return "rounds"
+	case errors.Is(err, ErrTooManyChanges):
+		return "changes"
+	}
+	return ""
+}
 
 // A Source has the entries of one map. The values that it hands out stay valid.
 type Source interface {

@@ -19,7 +19,11 @@ type payload struct {
 func (a *Call) payloads(visit func(payload) error) (err error) {
 	caller := len(a.Target.ID) + recordsize.RowOverhead
 	for i := 0; i < len(a.Effects.Mutations) && err == nil; i++ {
-		err = visit(a.statePayload(i))
+		if a.Effects.Changes[i] != nil {
+			err = a.entryPayloads(i, visit)
+		} else {
+			err = visit(a.statePayload(i))
+		}
 	}
 	for i := 0; i < len(a.Effects.Messages) && err == nil; i++ {
 		e := &a.Effects.Messages[i]
@@ -83,7 +87,11 @@ func (c *Calls) isLarge(a *Call) bool {
 func (c *Calls) measure(a *Call) error {
 	return a.payloads(func(p payload) error {
 		if err := c.Sizes.Anew(a.Context, func() error { return c.Sizes.Check(p.bytes, p.overhead) }); err != nil {
-			return fmt.Errorf("%w: %s %.100q: %w: raise max.message.bytes of the application's topics or send less", ErrRefused, p.what, p.name, err)
+			advice := "raise max.message.bytes of the application's topics or send less"
+			if p.what == "state" {
+				advice += ", and keep a state that grows in a map"
+			}
+			return fmt.Errorf("%w: %s %.100q: %w: %s", ErrRefused, p.what, p.name, err, advice)
 		}
 		return nil
 	})

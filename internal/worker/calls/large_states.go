@@ -45,7 +45,7 @@ func (c *Calls) watchStates(a *Call) {
 	near := int(warnAtShare * float64(c.Sizes.RecordBytes()))
 	for i := range a.Effects.Mutations {
 		p, share := a.statePayload(i), 0.0
-		if len(p.bytes)+p.overhead >= near {
+		if len(p.bytes)+p.overhead >= near && a.Effects.Changes[i] == nil {
 			share = c.Sizes.Share(p.bytes, p.overhead)
 		}
 		if share >= warnAtShare || c.large.any.Load() {

@@ -47,6 +47,9 @@ func (a *application) Get(key []byte) ([]byte, error) {
 	return a.rows[string(key)], nil
 }
 
+// ScanBack is task.Store's. Only maps need it, and there are none here.
+func (*application) ScanBack(_, _ []byte, _ int, _ func(key, value []byte) error) error { return nil }
+
 // Scan is task.Store's. Nothing waits on disk here, but requests expire.
 func (a *application) Scan(from, to []byte, limit int, visit func(key, value []byte) error) error {
 	if from[0] != state.KindExpiry {

@@ -1,0 +1,203 @@
+package task
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+// A call of a function with maps takes rounds. Each round reads anew all that the function has
+// wanted so far, so the function sees one moment of each map, whatever was committed in between.
+
+// mapReads is what a call keeps of its maps. It is nil for a function without maps.
+type mapReads struct {
+	maps   []*calledMap
+	wanted map[string]*wantedEntries // by the names of the maps
+	reader mapstate.Reader
+
+	asked      bool // see mapstate.View
+	prefetched bool // wanted has entries that perhaps no message reads
+	cutBehind  int  // the number of messages with which the last answer wants to be called again
+}
+
+// calledMap is a map in one round.
+type calledMap struct {
+	name, typename string
+	source         mapSource
+	views          []mapstate.View // that of the request, and those of direct reads
+}
+
+// wantedEntries has each key and range once, because an attempt that is repeated reads them again.
+type wantedEntries struct {
+	mapstate.Read
+	has map[mapstate.Range]bool // a key is a range without a limit
+}
+
+func (r *mapReads) find(name string) *calledMap {
+	for i := 0; r != nil && i < len(r.maps); i++ {
+		if r.maps[i].name == name {
+			return r.maps[i]
+		}
+	}
+	return nil
+}
+
+func (r *mapReads) want(read mapstate.Read) {
+	w := r.wanted[read.Map]
+	if w == nil {
+		w = &wantedEntries{has: map[mapstate.Range]bool{}}
+		r.wanted[read.Map] = w
+	}
+	for _, key := range read.Keys {
+		if one := (mapstate.Range{Span: mapstate.Span{Start: key}}); !w.has[one] {
+			w.Keys, w.has[one] = append(w.Keys, key), true
+		}
+	}
+	for _, one := range read.Ranges {
+		if !w.has[one] {
+			w.Ranges, w.has[one] = append(w.Ranges, one), true
+		}
+	}
+}
+
+// attachMap is attach for a state that is a map.
+func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
+	if c.reads == nil {
+		c.reads = &mapReads{wanted: map[string]*wantedEntries{}}
+	}
+	if spec.Mode != protocol.ExpireNone {
+		t.expiry.note(c.Target.Type, true)
+	}
+	m := &calledMap{name: spec.Name, typename: spec.Type, source: t.sourceOf(mapName{c.Target, spec.Name})}
+	c.reads.maps = append(c.reads.maps, m)
+	return m
+}
+
+// completeMap reads the entries that were wanted of a map, once its head is known.
+func (c *Call) completeMap(k *known, now time.Time) error {
+	if head, exists := state.MapOf(c.Target, k.spec.Name, k.value); exists {
+		k.asMap.source.open(head, c.judgedAt(now))
+	}
+	var read mapstate.Read
+	if w := c.reads.wanted[k.spec.Name]; w != nil {
+		read = w.Read
+	}
+	_, err := c.readMap(k.asMap, &read)
+	return err
+}
+
+// errExpiresWithin says that an entry exists for the first message of a batch, and has expired for a
+// later one.
+var errExpiresWithin = errors.New("an entry expires between two messages of the batch")
+
+func (c *Call) readMap(m *calledMap, read *mapstate.Read) (v mapstate.View, err error) {
+	if m.source.keys == "" {
+		v.Covered = []mapstate.Span{mapstate.All}
+	} else if v, err = c.reads.reader.Read(&m.source, read); err != nil {
+		return v, err
+	}
+	if _, within := c.expiryWithin(m); within {
+		return v, errExpiresWithin
+	}
+	m.views = append(m.views, v)
+	return v, nil
+}
+
+// expiryWithin returns the time before which the batch has to end for the entries that were read.
+func (c *Call) expiryWithin(m *calledMap) (millis int64, is bool) {
+	at := m.source.nextExpiry.UnixMilli()
+	millis = max(at, c.first+Precision+1)
+	return millis, c.gated && c.first < at && millis <= c.latest
+}
+
+// mapValue returns a map as a request has it.
+func (c *Call) mapValue(m *calledMap) protocol.StateValue {
+	v := mapstate.Join(m.views...)
+	v.Asked = c.reads.asked
+	return protocol.StateValue{Name: m.name, Type: mapstate.ViewTypeOf(m.typename), Value: v.Append([]byte{}), Present: true}
+}
+
+// ReadMap is protocol.MapReader's. After a refusal the function wants the same entries, and Complete
+// then reports the cause.
+func (c *Call) ReadMap(read mapstate.Read) (v mapstate.View, ok bool) {
+	m := c.reads.find(read.Map)
+	if m == nil {
+		return v, false
+	}
+	c.reads.want(read)
+	v, err := c.readMap(m, &read)
+	return v, err == nil
+}
+
+// Want takes the encoded reads with which the function has answered. It touches nothing but the call.
+func (c *Call) Want(encoded []byte) error {
+	w, err := mapstate.ParseWanted(encoded)
+	switch {
+	case err != nil:
+		return fmt.Errorf("the entries that the function asks for: %w", err)
+	case len(w.Reads) == 0 || w.Messages > len(c.messages):
+		return fmt.Errorf("the function asks for entries of %d maps for message %d of %d", len(w.Reads), w.Messages, len(c.messages))
+	}
+	r := c.reads
+	for _, read := range w.Reads {
+		if r.find(read.Map) == nil {
+			return fmt.Errorf("the function asks for entries of %q, which it has not declared as a map", read.Map)
+		}
+		r.want(read)
+	}
+	if r.reader.Round >= mapstate.MaxRounds {
+		return mapstate.ErrTooManyRounds
+	}
+	r.reader.Round++
+	r.prefetched, r.cutBehind = r.prefetched || w.Messages == 0 && !r.asked, w.Messages
+	if w.Messages == 0 {
+		r.cutBehind = len(c.messages)
+	}
+	r.asked = true
+	return nil
+}
+
+// NeedsRound reports whether a call that has ended with err, which may be nil, is to be made once
+// more for the sake of its maps. That is no failure, and counts as no attempt.
+func (c *Call) NeedsRound(err error) bool {
+	switch r := c.reads; {
+	case r == nil:
+		return false
+	case err == nil:
+		return r.cutBehind > 0
+	case mapstate.LimitOf(err) != "":
+		return len(c.messages) > 1 || r.prefetched && errors.Is(err, mapstate.ErrTooManyBytes)
+	}
+	return errors.Is(err, errExpiresWithin)
+}
+
+// NextRound prepares a call that NeedsRound.
+func (c *Call) NextRound(err error) {
+	r, messages := c.reads, len(c.messages)
+	switch {
+	case err == nil:
+		messages = r.cutBehind
+	case errors.Is(err, errExpiresWithin):
+		for _, m := range r.maps {
+			if at, within := c.expiryWithin(m); within {
+				messages = min(messages, slices.IndexFunc(c.Queue.head, func(m message) bool { return m.time >= at }))
+			}
+		}
+	default: // Half of the batch begins anew, or a single message without its prefetch.
+		*r = mapReads{wanted: map[string]*wantedEntries{}, asked: messages == 1}
+		messages = max(messages/2, 1)
+	}
+	if messages < len(c.messages) {
+		c.keep(messages)
+		c.Queue.batchLimit = int32(messages) // or each message of a backlog would be sent with all that follow it
+	}
+	c.Task.attach(c)
+}
+
+// endRound forgets what a round has read, and keeps what was wanted.
+func (r *mapReads) endRound() { r.maps, r.reader.Bytes, r.cutBehind = nil, 0, 0 }

@@ -1,0 +1,74 @@
+package task
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+)
+
+// A scan of the store steps over each deleted row that is not compacted yet. The first entry of a
+// busy queue lies behind many thousands of these. So a task remembers how far recent scans had to go
+// to their first row, and the next scan begins there.
+
+const (
+	gapsOfAMap   = 4
+	mapsWithGaps = 1024 // of one task
+)
+
+// A gap is a span in which a map has no rows, not even expired ones. So it holds for later
+// generations too, and only a put can end it.
+type gap struct {
+	mapstate.Span
+	reverse bool // the direction of the scan that has found it
+}
+
+// gaps has those of one map, the newest first.
+type gaps []gap
+
+// exclude shortens the gaps into which a key is put. They keep the end at which their scans begin.
+func (all gaps) exclude(key string) {
+	for i := range all {
+		switch g := &all[i]; {
+		case !g.Has(key):
+		case g.reverse:
+			g.Start = mapstate.After(key)
+		default:
+			g.Stop = key
+		}
+	}
+}
+
+// skip returns what is left of a span without the gaps at its ends.
+func (all gaps) skip(s mapstate.Span) mapstate.Span {
+	for _, g := range all {
+		if g.Has(s.Start) {
+			s.Start = g.Stop
+		}
+		if g.Start < s.Stop && s.Stop <= g.Stop {
+			s.Stop = g.Start
+		}
+	}
+	return s
+}
+
+// keepGaps takes the gaps that a call has found. That must precede the puts of its answer.
+func (t *Task) keepGaps(n mapName, found gaps) {
+	if len(found) == 0 || len(n.address.ID) > keptID {
+		return
+	}
+	before, known := t.gaps[n]
+	if !known && len(t.gaps) >= mapsWithGaps {
+		for other := range t.gaps { // Go picks one by chance, so a busy map is seldom hit.
+			delete(t.gaps, other)
+			break
+		}
+	}
+	for _, old := range before {
+		if !slices.ContainsFunc(found, func(g gap) bool { return g.Start <= old.Start && old.Stop <= g.Stop }) {
+			found = append(found, old)
+		}
+	}
+	n.address.ID = strings.Clone(n.address.ID) // it may share the memory of a record
+	t.gaps[n] = found[:min(len(found), gapsOfAMap)]
+}

@@ -1,0 +1,266 @@
+package task
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+// The sweep of maps deletes expired entries, the entries of cleared maps, and the heads of empty
+// maps. No result depends on it. A MapSearch reads the store beside the loop, and the loop checks
+// each finding against what has changed since.
+
+// mapSweep has no passes in a partition that has never had a map.
+type mapSweep struct {
+	passes []*mapPass // they take turns
+	search *MapSearch // nil: none is under way
+}
+
+// A mapPass goes through the rows with a prefix, whenever one of them is due.
+type mapPass struct {
+	passName
+	prefix   []byte
+	from     []byte // where it goes on; nil: it has ended
+	inner    []byte // where it goes on in the entries of the cleared map whose mark is at from
+	earliest int64  // in milliseconds: when the first row is due that it has kept, or that was committed since it began
+	kept     int    // rows that it has read in vain
+	written  int    // entries that were committed since it began
+	began    time.Time
+}
+
+type passName struct {
+	kind      passKind
+	stateName // of a passOverExpiring
+}
+
+type passKind uint8
+
+const (
+	passOverMarks passKind = iota
+	// passOverAll follows a takeover once. It finds the maps whose entries expire, and those whose
+	// heads were deleted without a mark, as an older worker does.
+	passOverAll
+	// passOverExpiring has the entries of one map in all addresses of a function.
+	passOverExpiring
+)
+
+// keptEntriesPerSecond sets the rest between two passes, so that reading in vain takes about a
+// hundredth of a processor.
+const keptEntriesPerSecond = 50_000
+
+// isDue also ends the rest once as many entries were written as were kept. So a map takes at most
+// about twice the room of its live entries, however fast it is written.
+func (p *mapPass) isDue(now time.Time) bool {
+	rest := time.Second
+	if p.written < p.kept {
+		rest *= time.Duration(max(p.kept/keptEntriesPerSecond, 1))
+	}
+	return p.from != nil || now.UnixMilli() >= p.earliest && now.Sub(p.began).Abs() >= rest
+}
+
+// expect notes when a row of a pass is due. For a passOverExpiring, m is any of its maps.
+func (s *mapSweep) expect(kind passKind, m state.Map, millis int64) *mapPass {
+	name := passName{kind, stateName{m.Address.Type, m.Name}}
+	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.passName == name })
+	if i < 0 {
+		i, s.passes = len(s.passes), append(s.passes, &mapPass{passName: name, prefix: kind.prefix(m), earliest: millis})
+	}
+	s.passes[i].earliest = min(s.passes[i].earliest, millis)
+	return s.passes[i]
+}
+
+func (k passKind) prefix(m state.Map) []byte {
+	if k == passOverExpiring {
+		return m.FunctionPrefix()
+	}
+	if k == passOverMarks {
+		return state.NamespacePrefix(state.KindValue, state.MarkNamespace)
+	}
+	return state.NamespacePrefix(state.KindValue, state.EntryNamespace)
+}
+
+// restoreMaps starts the passes for which the store has rows.
+func (t *Task) restoreMaps() error {
+	for _, kind := range []passKind{passOverMarks, passOverAll} {
+		from, to := state.PrefixRange(kind.prefix(state.Map{}))
+		if err := t.Store.Scan(from, to, 1, func([]byte, []byte) error { t.mapSweep.expect(kind, state.Map{}, 0); return nil }); err != nil {
+			return fmt.Errorf("partition %d: look for maps: %w", t.Partition, err)
+		}
+	}
+	return nil
+}
+
+// committed tells the sweep of a layer that has reached the store, perhaps behind a pass.
+func (s *mapSweep) committed(l *layer) {
+	if l.marked {
+		s.expect(passOverMarks, state.Map{}, 0)
+	}
+	if len(l.maps) == 0 {
+		return
+	}
+	s.expect(passOverMarks, state.Map{}, math.MaxInt64) // By this pass, releaseEntries knows that there are maps.
+	for _, m := range l.maps {
+		if m.earliest != math.MaxInt64 {
+			s.expect(passOverExpiring, m.Map, m.earliest).written += m.entries.Len()
+		}
+	}
+	if s.search != nil {
+		s.search.since = append(s.search.since, l.maps)
+	}
+}
+
+// nextExpiry is in milliseconds.
+func (s *mapSweep) nextExpiry() int64 {
+	next := int64(math.MaxInt64)
+	for _, p := range s.passes {
+		if p.kind == passOverExpiring {
+			next = min(next, p.earliest)
+		}
+	}
+	return next
+}
+
+// SearchMaps returns the next search that is due, or nil. Its caller runs it on any goroutine, and
+// then hands it to SweepMaps. The deletions of a transaction are bounded, by a limit that grows with
+// the puts, so that the sweep keeps up with them.
+func (t *Task) SearchMaps(now time.Time) *MapSearch {
+	s := &t.mapSweep
+	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.isDue(now) })
+	room := t.limits.sweptEntries + 2*max(t.collecting.entriesPut, t.committing.entriesPut) - t.collecting.entriesSwept
+	if i < 0 || room <= 0 || s.search != nil {
+		return nil
+	}
+	p := s.passes[i]
+	s.passes = append(slices.Delete(s.passes, i, i+1), p)
+	if p.from == nil {
+		*p = mapPass{passName: p.passName, prefix: p.prefix, from: p.prefix, earliest: math.MaxInt64, began: now}
+	}
+	s.search = &MapSearch{store: t.Store, pass: p, from: p.from, inner: p.inner, now: now, room: room}
+	return s.search
+}
+
+// SweepMaps deletes what a search has found, and returns how many rows it has changed.
+func (t *Task) SweepMaps(s *MapSearch, now time.Time) (rows int, err error) {
+	before := len(t.collecting.rows)
+	t.mapSweep.search, s.since = nil, append(s.since, t.committing.maps, t.collecting.maps)
+	s.pass.from, s.pass.inner, err = s.from, s.inner, s.err
+	for i := 0; i < len(s.found) && err == nil; i++ {
+		if s.pass.kind == passOverMarks {
+			err = t.sweepMarked(s, &s.found[i])
+		} else {
+			err = t.sweepEntries(s, &s.found[i], now)
+		}
+	}
+	if err != nil {
+		return 0, fmt.Errorf("partition %d: sweep maps: %w", t.Partition, err)
+	}
+	rows = len(t.collecting.rows) - before
+	t.collecting.entriesSwept += rows
+	s.pass.kept += max(s.rows-rows, 0)
+	return rows, nil
+}
+
+func (t *Task) sweepMarked(s *MapSearch, f *foundMap) error {
+	if f.mark == nil {
+		t.mapSweep.expect(passOverMarks, state.Map{}, f.earliest)
+		return nil
+	}
+	markKey := f.MarkKey()
+	if mark, err := t.lookup(markKey); !bytes.Equal(mark, f.mark) { // A later pass finds the new mark.
+		return err
+	}
+	current, _, err := t.currentMap(nameOf(f.Map))
+	switch {
+	case err != nil:
+		return err
+	case current == f.Map:
+		if f.empty && !s.hasChanged(f.Map, func(*entryTree) bool { return true }) {
+			t.put(valueKey(f.Address, f.Name), nil)
+		}
+		t.put(markKey, nil)
+	case !f.cleared:
+		t.mark(f.Map, time.Time{})
+	default:
+		keys := f.Keys()
+		for _, e := range f.entries {
+			t.put(keys.Row(e.key), nil)
+		}
+		if !f.more {
+			t.put(markKey, nil)
+		}
+	}
+	return nil
+}
+
+func (t *Task) sweepEntries(s *MapSearch, f *foundMap, now time.Time) error {
+	var deletions []mapstate.Entry
+	if f.cleared || len(f.entries) > 0 {
+		current, _, err := t.currentMap(nameOf(f.Map))
+		if err != nil {
+			return err
+		}
+		if current != f.Map {
+			t.mark(f.Map, time.Time{})
+			return nil
+		}
+		deletions = s.deletable(f, t.unneededUpTo(f.Address))
+	}
+	if f.earliest != math.MaxInt64 {
+		t.expiry.note(f.Address.Type, true)
+		t.mapSweep.expect(passOverExpiring, f.Map, f.earliest)
+	}
+	if len(deletions) == 0 {
+		return nil
+	}
+	return t.changeEntries(nameOf(f.Map), "", deletions, time.Time{}, now)
+}
+
+// deletable returns the entries that had expired by a time, and were not written since the search began.
+func (s *MapSearch) deletable(f *foundMap, upTo int64) (deletions []mapstate.Entry) {
+	for _, e := range f.entries {
+		if e.expires > upTo {
+			f.earliest = min(f.earliest, e.expires)
+		} else if !s.hasChanged(f.Map, func(entries *entryTree) bool { return entries.Has(e.key) }) {
+			deletions = append(deletions, mapstate.Entry{Key: e.key})
+		}
+	}
+	return deletions
+}
+
+// hasChanged reports whether a map has such entries as the search may not have seen.
+func (s *MapSearch) hasChanged(m state.Map, such func(*entryTree) bool) bool {
+	return slices.ContainsFunc(s.since, func(layer layerMaps) bool {
+		l := layer[nameOf(m)]
+		return l != nil && such(l.entries)
+	})
+}
+
+// unneededUpTo returns the earliest time by which a call of an address may still judge expiry.
+// Unlike mayNeed, it does not wait for the address to be idle, which that of a busy map never is.
+func (t *Task) unneededUpTo(a protocol.Address) int64 {
+	if t.gate == nil {
+		return math.MaxInt64
+	}
+	upTo, q := t.settled[t.gate.Lane(a.Type)], t.find(a)
+	switch {
+	case q == nil:
+		return upTo
+	case q.stored > 0: // The times of these messages are only on disk.
+		return 0
+	case q.flight != nil:
+		upTo = min(upTo, q.flight.expiryTime)
+	}
+	for i := range q.memory() {
+		upTo = min(upTo, q.at(i).time)
+	}
+	if t.hasTimers(q) {
+		upTo = min(upTo, t.order.timers[q][0].time)
+	}
+	return upTo
+}

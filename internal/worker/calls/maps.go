@@ -1,0 +1,41 @@
+package calls
+
+import (
+	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+// checkChanges parses a mutation that changes a map, and returns the bytes of its rows' keys.
+func (c *Calls) checkChanges(a *Call, mutation int) (keyBytes int, err error) {
+	m := &a.Effects.Mutations[mutation]
+	changes, err := mapstate.ParseChanges(m.Value)
+	if err != nil {
+		return 0, fmt.Errorf("map %q: %w", m.Name, err)
+	}
+	if a.Effects.Changes == nil {
+		a.Effects.Changes = map[int]*mapstate.Changes{}
+	}
+	a.Effects.Changes[mutation] = &changes
+	return len(changes.Entries) * state.EntryKeyBytes(a.Target, m.Name), a.entryPayloads(mutation, func(p payload) error {
+		if len(p.bytes)+p.overhead > c.Sizes.Largest() {
+			return fmt.Errorf("an entry of map %q has %d bytes, the changelog allows %d per record: divide it among several entries",
+				m.Name, len(p.bytes), c.Sizes.Largest())
+		}
+		return nil
+	})
+}
+
+// entryPayloads is payloads for a mutation that changes a map.
+func (a *Call) entryPayloads(mutation int, visit func(payload) error) error {
+	name := a.Effects.Mutations[mutation].Name
+	overhead := state.EntryKeyBytes(a.Target, name) + recordsize.RowOverhead
+	for _, e := range a.Effects.Changes[mutation].Entries {
+		if err := visit(payload{"an entry of map", name, e.Value, overhead}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
