@@ -50,16 +50,16 @@ func (p *InProcess) Separate() *InProcess {
 // An error is an *Error, or else a protocol.ErrAnswer, with which ParseAnswer would refuse the answer.
 func (p *InProcess) Call(ctx context.Context, request *protocol.Request, answer *protocol.Answer, begin time.Time) (size int, err error) {
 	var refused error
-	try := func(_ int, _, deadline time.Time) (failure *Error) {
+	try := func(_ int, _, deadline time.Time) (interim bool, failure *Error) {
 		size, failure = p.attempt(ctx, request, answer, deadline)
 		if failure == nil {
-			return nil
+			return len(answer.Wanted) > 0, nil
 		}
 		protocol.ResetAnswer(answer)
 		if failure.Kind == KindFunction && errors.Is(failure.Err, protocol.ErrAnswer) { // over HTTP that attempt would have had an answer
 			refused, failure = failure.Err, nil
 		}
-		return failure
+		return false, failure
 	}
 	err = p.call(ctx, request.Target, p.target(request.Target.Type), begin, try, func(time.Time) bool { return false })
 	return size, cmp.Or(err, refused)

@@ -13,9 +13,11 @@ import (
 // a pause, until one is answered, another one cannot help, or the time of the call is up. What becomes of the messages then is
 // decided in internal/worker/failures.
 //
-// try makes an attempt, and keeps its answer. explain makes an Inquiry after an attempt that the function has answered with a failure.
+// try makes an attempt, and keeps its answer. An interim answer only asks for entries of maps. It tells
+// the circuit nothing, because a function that fails each message still gives such answers.
+// explain makes an Inquiry after an attempt that the function has answered with a failure.
 func (c *calls) call(ctx context.Context, address protocol.Address, t *target, begin time.Time,
-	try func(attempt int, begin, deadline time.Time) *Error, explain func(deadline time.Time) bool) error {
+	try func(attempt int, begin, deadline time.Time) (interim bool, failure *Error), explain func(deadline time.Time) bool) error {
 	if err := c.stopped(ctx); err != nil {
 		c.circuit.Abandoned(begin, time.Now())
 		return c.give(t, err, 0)
@@ -24,12 +26,14 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 	pause, panicked := c.rules.retrySchedule(), false
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
-		failure := try(attempt, begin, deadline)
+		interim, failure := try(attempt, begin, deadline)
 		took := time.Since(begin) // reads one clock, where Now reads two
 		end := begin.Add(took)
 		t.latency.Observe(took.Seconds())
 		if failure == nil {
-			c.circuit.alive(begin, end)
+			if !interim {
+				c.circuit.alive(begin, end)
+			}
 			return nil
 		}
 		if err := c.stopped(ctx); err != nil {

@@ -32,6 +32,12 @@ const forgetField protowire.Number = 100
 // wantedField is the field of an IncompleteInvocationContext that has Answer.Wanted.
 const wantedField protowire.Number = 100
 
+// WantsEntries reports whether an encoded answer has Wanted, without a look at any effects.
+func WantsEntries(body []byte) bool {
+	incomplete := fieldsOf(body, incompleteContext)
+	return len(incomplete) > 0 && len(fieldsOf(incomplete[0], wantedField)) > 0
+}
+
 // TombstoneType is the type name of a TypedValue that holds a KafkaProducerRecord without a value.
 const TombstoneType = "statefun.kafka/Tombstone"
 

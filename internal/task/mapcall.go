@@ -21,7 +21,7 @@ type mapReads struct {
 	reader mapstate.Reader
 
 	asked      bool // see mapstate.View
-	prefetched bool // wanted has entries that perhaps no message reads
+	prefetched bool // see HasPrefetched
 	cutBehind  int  // the number of messages with which the last answer wants to be called again
 }
 
@@ -81,7 +81,7 @@ func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 // completeMap reads the entries that were wanted of a map, once its head is known.
 func (c *Call) completeMap(k *known, now time.Time) error {
 	if head, exists := state.MapOf(c.Target, k.spec.Name, k.value); exists {
-		k.asMap.source.open(head, c.judgedAt(now))
+		k.asMap.source.open(head, c.judgedAt(now), time.UnixMilli(c.first))
 	}
 	var read mapstate.Read
 	if w := c.reads.wanted[k.spec.Name]; w != nil {
@@ -110,9 +110,9 @@ func (c *Call) readMap(m *calledMap, read *mapstate.Read) (v mapstate.View, err 
 
 // expiryWithin returns the time before which the batch has to end for the entries that were read.
 func (c *Call) expiryWithin(m *calledMap) (millis int64, is bool) {
-	at := m.source.nextExpiry.UnixMilli()
-	millis = max(at, c.first+Precision+1)
-	return millis, c.gated && c.first < at && millis <= c.latest
+	at := m.source.nextExpiry
+	millis = max(at.UnixMilli(), c.first+Precision+1)
+	return millis, c.gated && !at.IsZero() && millis <= c.latest
 }
 
 // mapValue returns a map as a request has it.
@@ -162,6 +162,9 @@ func (c *Call) Want(encoded []byte) error {
 	return nil
 }
 
+// HasPrefetched reports whether the request has entries that perhaps no message reads.
+func (c *Call) HasPrefetched() bool { return c.reads != nil && c.reads.prefetched }
+
 // NeedsRound reports whether a call that has ended with err, which may be nil, is to be made once
 // more for the sake of its maps. That is no failure, and counts as no attempt.
 func (c *Call) NeedsRound(err error) bool {
@@ -183,6 +186,7 @@ func (c *Call) NextRound(err error) {
 	case err == nil:
 		messages = r.cutBehind
 	case errors.Is(err, errExpiresWithin):
+		r.prefetched = true // what the later messages have wanted stays
 		for _, m := range r.maps {
 			if at, within := c.expiryWithin(m); within {
 				messages = min(messages, slices.IndexFunc(c.Queue.head, func(m message) bool { return m.time >= at }))

@@ -54,6 +54,7 @@ func (all gaps) skip(s mapstate.Span) mapstate.Span {
 
 // keepGaps takes the gaps that a call has found. That must precede the puts of its answer.
 func (t *Task) keepGaps(n mapName, found gaps) {
+	found = slices.DeleteFunc(found, func(g gap) bool { return max(len(g.Start), len(g.Stop)) > mapstate.MaxKeyBytes+1 })
 	if len(found) == 0 || len(n.address.ID) > keptID {
 		return
 	}

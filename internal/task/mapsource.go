@@ -25,9 +25,10 @@ type mapSource struct {
 	layers []layerMap      // the newest first
 	gaps   gaps
 	at     time.Time // by which expiry is judged
+	first  time.Time // of the first message of the call
 
 	found      gaps
-	nextExpiry time.Time // the first among the entries that were handed out; zero: none expires
+	nextExpiry time.Time // the earliest after first among the entries that were handed out; zero: there is none
 }
 
 // sourceOf runs on the loop. The trees are copied lazily, so its cost does not grow with them.
@@ -42,8 +43,8 @@ func (t *Task) sourceOf(n mapName) mapSource {
 }
 
 // open makes the source that of the generation which the head has.
-func (s *mapSource) open(m state.Map, at time.Time) {
-	s.keys, s.at = m.Keys(), at
+func (s *mapSource) open(m state.Map, at, first time.Time) {
+	s.keys, s.at, s.first = m.Keys(), at, first
 	s.layers = slices.DeleteFunc(s.layers, func(l layerMap) bool { return l.Generation != m.Generation })
 }
 
@@ -70,7 +71,7 @@ func (s *mapSource) valueOf(row []byte) ([]byte, error) {
 	if err != nil || e.HasExpired(s.at) {
 		return nil, err
 	}
-	if !e.Expires.IsZero() && (s.nextExpiry.IsZero() || e.Expires.Before(s.nextExpiry)) {
+	if e.Expires.After(s.first) && (s.nextExpiry.IsZero() || e.Expires.Before(s.nextExpiry)) {
 		s.nextExpiry = e.Expires
 	}
 	return bytes.Clone(e.Bytes), nil // a function in process may change what it gets

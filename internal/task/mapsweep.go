@@ -145,9 +145,12 @@ func (t *Task) SearchMaps(now time.Time) *MapSearch {
 	return s.search
 }
 
+// sweptRowBytes is the size above which a deleted row counts as several, as those of a long id do.
+const sweptRowBytes = 1 << 10
+
 // SweepMaps deletes what a search has found, and returns how many rows it has changed.
 func (t *Task) SweepMaps(s *MapSearch, now time.Time) (rows int, err error) {
-	before := len(t.collecting.rows)
+	before, bytesBefore := len(t.collecting.rows), t.collecting.bytes
 	t.mapSweep.search, s.since = nil, append(s.since, t.committing.maps, t.collecting.maps)
 	s.pass.from, s.pass.inner, err = s.from, s.inner, s.err
 	for i := 0; i < len(s.found) && err == nil; i++ {
@@ -161,7 +164,7 @@ func (t *Task) SweepMaps(s *MapSearch, now time.Time) (rows int, err error) {
 		return 0, fmt.Errorf("partition %d: sweep maps: %w", t.Partition, err)
 	}
 	rows = len(t.collecting.rows) - before
-	t.collecting.entriesSwept += rows
+	t.collecting.entriesSwept += max(rows, (t.collecting.bytes-bytesBefore)/sweptRowBytes)
 	s.pass.kept += max(s.rows-rows, 0)
 	return rows, nil
 }
@@ -251,9 +254,12 @@ func (t *Task) unneededUpTo(a protocol.Address) int64 {
 	switch {
 	case q == nil:
 		return upTo
-	case q.stored > 0: // The times of these messages are only on disk.
+	case q.stored > 0 && t.order == nil: // The times of these messages are only on disk, and in any order.
 		return 0
-	case q.flight != nil:
+	case q.stored > 0:
+		upTo = min(upTo, q.storedSince)
+	}
+	if q.flight != nil {
 		upTo = min(upTo, q.flight.expiryTime)
 	}
 	for i := range q.memory() {

@@ -1,12 +1,26 @@
 package calls
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
+
+// noteRound tells a call without effects what its next round has to read, if it gets one.
+func (c *Call) noteRound() {
+	switch {
+	case c.Asks() && len(c.Answer.Missing) == 0 && len(c.Answer.Wanted) > 0:
+		if err := c.Want(c.Answer.Wanted); err != nil {
+			c.Err = fmt.Errorf("%w: %w", ErrRefused, err)
+		}
+	case c.HasPrefetched() && errors.Is(c.Err, invoker.ErrTooLarge): // A prefetch must not fail a message at a proxy's limit either.
+		c.Err = mapstate.ErrTooManyBytes
+	}
+}
 
 // checkChanges parses a mutation that changes a map, and returns the bytes of its rows' keys.
 func (c *Calls) checkChanges(a *Call, mutation int) (keyBytes int, err error) {
