@@ -39,6 +39,7 @@ type layerMap struct {
 	keys     state.EntryKeys
 	entries  *entryTree
 	earliest int64 // in milliseconds: the first expiry among the entries
+	marked   bool  // the layer has a mark of the map, as it may have become empty
 }
 
 // changing returns the collected entries of a map, which must be of the generation that its head has.
@@ -91,6 +92,7 @@ func (t *Task) changeEntries(n mapName, mapType string, entries []mapstate.Entry
 	}
 	if _, row, _ := l.entries.Get(lastPut); row == nil {
 		t.mark(m, now.Add(emptyAfter))
+		l.marked = true
 	}
 	if !expires.IsZero() {
 		l.earliest = min(l.earliest, expires.UnixMilli())

@@ -182,8 +182,9 @@ func (t *Task) sweepMarked(s *MapSearch, f *foundMap) error {
 	switch {
 	case err != nil:
 		return err
+	case current == f.Map && s.hasChanged(f.Map, func(l *layerMap) bool { return l.marked }): // a new mark with the same time
 	case current == f.Map:
-		if f.empty && !s.hasChanged(f.Map, func(*entryTree) bool { return true }) {
+		if f.empty && !s.hasChanged(f.Map, func(*layerMap) bool { return true }) {
 			t.put(valueKey(f.Address, f.Name), nil)
 		}
 		t.put(markKey, nil)
@@ -229,18 +230,18 @@ func (s *MapSearch) deletable(f *foundMap, upTo int64) (deletions []mapstate.Ent
 	for _, e := range f.entries {
 		if e.expires > upTo {
 			f.earliest = min(f.earliest, e.expires)
-		} else if !s.hasChanged(f.Map, func(entries *entryTree) bool { return entries.Has(e.key) }) {
+		} else if !s.hasChanged(f.Map, func(l *layerMap) bool { return l.entries.Has(e.key) }) {
 			deletions = append(deletions, mapstate.Entry{Key: e.key})
 		}
 	}
 	return deletions
 }
 
-// hasChanged reports whether a map has such entries as the search may not have seen.
-func (s *MapSearch) hasChanged(m state.Map, such func(*entryTree) bool) bool {
+// hasChanged reports whether a map has such changes as the search may not have seen.
+func (s *MapSearch) hasChanged(m state.Map, such func(*layerMap) bool) bool {
 	return slices.ContainsFunc(s.since, func(layer layerMaps) bool {
 		l := layer[nameOf(m)]
-		return l != nil && such(l.entries)
+		return l != nil && such(l)
 	})
 }
 
