@@ -2,7 +2,7 @@
 
 import inspect
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field, make_dataclass
 
 import pytest
 
@@ -179,6 +179,12 @@ def test_a_state_that_cannot_be_read_does_not_seem_to_have_its_default(lab):
         lab.play(lab.client.state(till, "a", Place))
     with pytest.raises(ClientError, match="Check the URL"):
         lab.play(lab.client.state(sf.Function("other/till"), "a", Place), problem(404))
+
+
+def test_a_map_does_not_seem_to_be_empty(lab):
+    state = make_dataclass("State", [("orders", sf.Map[str, int], field(default_factory=sf.Map))])
+    with pytest.raises(TypeError, match="cannot read the Map orders"):
+        lab.play(lab.client.state(sf.Function("other/till"), "a", state))
 
 
 def test_a_start_cannot_be_sent_as_a_signal(lab):

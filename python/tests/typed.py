@@ -255,3 +255,27 @@ async def uses_of_the_client(client: Client, async_client: AsyncClient, card: sf
     run.start(Refund())  # type: ignore[arg-type]
     run.signal(Place("tea"))  # type: ignore[arg-type]
     client.send(card, "a", Refund())  # type: ignore[arg-type]
+
+
+@dataclass
+class Shelves:
+    counts: sf.Map[str, int] = field(default_factory=sf.Map[str, int])
+    items: sf.Map[tuple[str, int], Item] = field(default_factory=sf.Map[tuple[str, int], Item])
+
+
+def reads_of_item(item: Item) -> dict[str, list[str | sf.Range]]:
+    return {"counts": [item.name], "items": [sf.Range(prefix=(item.name,), limit=10)]}
+
+
+@app.function(prefetch={Item: reads_of_item})
+async def shelves(ctx: sf.Context[Shelves], item: Item) -> None:
+    counts = ctx.state.counts
+    assert_type(counts.get(item.name), int | None)
+    assert_type(counts.pop(item.name, 0), int)
+    assert_type(counts.get_many([item.name]), dict[str, int])
+    assert_type(ctx.state.items.range(stop=("tea",), limit=1), list[tuple[tuple[str, int], Item]])
+    ctx.state.counts = sf.Map()
+    counts[1] = 1  # type: ignore[index]
+    counts["tea"] = "many"  # type: ignore[assignment]
+    counts.range()  # type: ignore[call-arg]
+    len(counts)  # type: ignore[arg-type]

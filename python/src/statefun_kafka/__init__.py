@@ -24,6 +24,8 @@ from ._app.attempts import step_key
 from ._app.context import Context
 from ._app.features import TOMBSTONE
 from ._app.hooks import StepAttempt
+from ._app.maps.keys import Range
+from ._app.maps.map import Map
 from ._app.messages import Address, Answer, Busy, Headers, MessageInfo, Request, Tick, WebRequest
 from ._app.service import Service
 from ._app.state import State
@@ -45,7 +47,9 @@ __all__ = [
     "Function",
     "Headers",
     "InvalidMessage",
+    "Map",
     "MessageInfo",
+    "Range",
     "Request",
     "Service",
     "State",

@@ -17,6 +17,8 @@ from .functions import Bound, Function, Target, decoders, read_message
 from .hints import hints_in, state_and_message
 from .hooks import Hooks
 from .inputs import Inputs, Missed, several
+from .maps.call import answer_with_maps
+from .maps.prefetch import Prefetch
 from .service import Service, duration, whole
 from .state import Layout
 from .steps import PREFIX, AsyncStep, Backoff, BlockingStep, Declaration, P, StepDecorator, StepFunction, T
@@ -108,6 +110,7 @@ class App:
         cron: str | None = None,
         zone: str | None = None,
         missed: Missed | None = None,
+        prefetch: Prefetch | None = None,
     ) -> Callable[[Callable[[Context[S], M], Awaitable[None] | None]], Function[M]]: ...
 
     def function(
@@ -121,6 +124,7 @@ class App:
         cron: str | None = None,
         zone: str | None = None,
         missed: Missed | None = None,
+        prefetch: Prefetch | None = None,
     ) -> Any:
         """Makes a Python function one that the worker calls, for the records of topics and for messages.
 
@@ -129,8 +133,11 @@ class App:
 
         Web clients may send the classes in web, of which the first is that of a body in JSON, and may read the states in read. With cron,
         the function gets a Tick at those times in the zone, UTC by default. Missed says which ticks come after an outage.
+
+        Prefetch names the keys and the Ranges that a message will read in each Map, so that one request brings them for a whole batch:
+        ``prefetch=lambda order: {"orders": [order.id]}``. It may take ctx first, or be a dict with a function for each class.
         """
-        inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed)
+        inputs = Inputs(topics_in(topic), several(web), tuple(dict.fromkeys(several(read))), cron, zone, missed, prefetch)
 
         def bind(name: str, call: Callable[..., Any], scope: Mapping[str, Any]) -> Bound:
             state, message = state_and_message(call, scope)
@@ -401,6 +408,8 @@ class App:
                 return missing_states([spec for name, spec in bound.specs.items() if name not in states])
         if bound.takes_batches:
             return bound.answer(id, states, messages)
+        if bound.maps:
+            return answer_with_maps(bound, id, states, messages)
         if bound.is_async:
             return self._wait(bound, call)
         effects = Effects(bound, states)

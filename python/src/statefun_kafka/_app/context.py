@@ -55,7 +55,7 @@ _WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
 class Effects:
     """What the messages of a call have asked for so far, encoded. All of it takes effect, or nothing."""
 
-    __slots__ = ("delayed", "deletions", "layout", "messages", "needs", "outputs", "state", "states")
+    __slots__ = ("delayed", "layout", "maps", "messages", "mutations", "needs", "outputs", "state", "states")
 
     def __init__(self, bound: Bound, states: dict[bytes, Stored | None]) -> None:
         self.messages: list[bytes] = []
@@ -65,7 +65,8 @@ class Effects:
         self.states = states
         self.state: Any = None  # made when a function first asks for it
         self.needs: tuple[str, ...] = ()  # the features that the answer uses
-        self.deletions = b""  # of the states that the address had when it was forgotten
+        self.maps: dict[str, Any] | None = None  # the Map of each such field
+        self.mutations = b""  # the deletions of the states of a forgotten address, and the changes of maps
 
     def need(self, feature: str) -> None:
         """Notes that the answer uses a feature."""
@@ -76,7 +77,7 @@ class Effects:
         """Each deletion is also a change of its own, by which recorded calls tell what the state has become."""
         self.need(FORGET)
         self.delayed.append(_FORGET)
-        self.deletions += b"".join(field(b"\x0a", field(b"\x12", name)) for name, stored in self.states.items() if stored)
+        self.mutations += b"".join(field(b"\x0a", field(b"\x12", name)) for name, stored in self.states.items() if stored)
         self.state, self.states = None, dict.fromkeys(self.states)
 
     def answer(self) -> bytes:
@@ -84,7 +85,8 @@ class Effects:
         changes = [] if self.state is None or self.layout is None else self.layout.changes(self.state, self.states)
         if self.needs:
             check_offer(self.needs)
-            changes.insert(0, self.deletions)
+        if self.mutations:
+            changes.insert(0, self.mutations)
         return answer(changes, self.messages, self.delayed, self.outputs)
 
 
@@ -99,9 +101,9 @@ class Context(Generic[S]):
     id: str
     """The id of the address: for a record, its key."""
 
-    def __init__(self, bound: Bound, id: str, effects: Effects, message: Message) -> None:
+    def __init__(self, bound: Bound, id: str, effects: Effects | None, message: Message) -> None:
         self._bound = bound
-        self._effects: Effects | None = effects
+        self._effects = effects
         self._from = message
         self._info: MessageInfo | None = None
         self.id = id
@@ -123,7 +125,7 @@ class Context(Generic[S]):
         if effects.state is None:
             if effects.layout is None:
                 raise TypeError(f"{self._bound.name} has no state: declare it with ctx: Context[…]")
-            effects.state = effects.layout.load(effects.states, lazily=True)
+            effects.state = effects.layout.load(effects.states, lazily=True, maps=effects.maps)
         return effects.state  # type: ignore[no-any-return]
 
     @state.setter

@@ -11,6 +11,7 @@ from .log import is_new_failure, log
 from .messages import Busy
 
 FORGET = "forget"
+MAP_STATE = "map-state"
 TOMBSTONES = "tombstones"
 TOMBSTONE_TYPE = "statefun.kafka/Tombstone"
 

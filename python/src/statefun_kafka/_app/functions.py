@@ -14,6 +14,7 @@ from .._wire.protobuf import Message, Stored, function_head
 from .answers import read_answer
 from .inputs import Inputs, check_read, check_schedule, web_types
 from .log import log
+from .maps.prefetch import finder_of
 from .messages import Answer, Tick
 from .state import Layout
 from .topics import TOMBSTONE, Subscription, classes_in, subscriptions, type_names
@@ -92,6 +93,8 @@ class Bound:
         self.layout = layout
         self.code: list[object] = [call, *taken, layout and layout.cls]  # where the search for the functions that it names begins
         self.specs = self.layout.specs if self.layout else {}
+        self.maps = self.layout.maps if self.layout else []
+        self.prefetch = None if inputs.prefetch is None else finder_of(inputs.prefetch, taken, bool(self.maps))
         self.takes_values = any(member is Value or member is Any for member in taken)
         self.takes_none = NoneType in taken
         annotated, taken = taken, [member for member in taken if member not in (Value, Any, NoneType)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Any, Literal, NamedTuple
 
+from .maps.prefetch import Prefetch
 from .messages import Answer, Tick, WebRequest
 from .state import Layout
 from .topics import Topic
@@ -22,6 +23,7 @@ class Inputs(NamedTuple):
     cron: str | None
     zone: str | None
     missed: Missed | None
+    prefetch: Prefetch | None = None
 
 
 def several(value: Any) -> tuple[Any, ...]:
@@ -58,6 +60,8 @@ def check_read(inputs: Inputs, layout: Layout | None) -> None:
     for name in inputs.read:
         if name in stored.values():
             continue
+        if layout and any(name in (cell.attribute, cell.name.decode()) for cell in layout.maps):
+            raise TypeError(f"read has {name!r}, but web clients cannot read a Map: let the function reply with the entries, with web=[…]")
         if not stored:
             raise TypeError(f"read has {name!r}, but the function has no state: declare it with ctx: Context[…]")
         if name in stored:

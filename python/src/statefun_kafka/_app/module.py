@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from .app import App, Bound
 from .declarations import wiring
+from .features import MAP_STATE
 from .reaches import reaches, references_of
 from .service import duration
 from .steps import MARGIN, Declaration, drain_for
@@ -59,7 +60,8 @@ def write(app: App, addresses: Addresses, *, with_places: bool = False) -> str:
 
 def required_features(app: App) -> list[str]:
     """The features that the code names. For one that the search misses, the messages still wait at an older worker."""
-    return sorted({feature for found in references_of(app).values() for feature in found.features})
+    named = {feature for found in references_of(app).values() for feature in found.features}
+    return sorted(named | {MAP_STATE for bound in app.functions() if bound.maps})
 
 
 def _document(kind: str, spec: dict[str, Any], place: str | None = None) -> str:

@@ -17,7 +17,11 @@ from .._codec.classes import Field, fields_of, has_hooks, is_constant, is_model
 from .._codec.invalid import InvalidMessage
 from .._codec.round_trips import Check, difference, hidden
 from .._codec.write import WRITE_ERRORS, Unfit, parts, refuse_lost_numbers, to_json, unwritable
-from .._wire.protobuf import Nest, Stored, field, state_spec, text
+from .._wire.maps import ALL, CHANGES, MAP, VIEW, View, read_view
+from .._wire.protobuf import Nest, Stored, field, state_spec, text, value_head
+from .maps.entries import NotSent, StoredEntries
+from .maps.keys import DeclaredKeys
+from .maps.map import Map
 from .types import FLOAT, SIMPLE, Type, is_record, members, state_type
 from .unread import LARGE, Unread, can_wait, peek, waiting_class
 
@@ -29,9 +33,9 @@ class State:
     name: str | None = None
     """The name of an older state, if the field has another one."""
     type: str | None = None
-    """The type name of an older state, such as that of ``make_json_type`` in the official SDK."""
+    """The type name of an older state, such as that of ``make_json_type`` in the official SDK. For a Map, that of its entries."""
     expire_after_write: timedelta | None = None
-    """The value expires so long after it last changed. The same value again is no change."""
+    """The value expires so long after it last changed. The same value again is no change. In a Map, each write of an entry counts."""
     expire_after_call: timedelta | None = None
     """The value expires so long after the last call of the address."""
 
@@ -66,7 +70,7 @@ class Cell:
         milliseconds = after // timedelta(milliseconds=1) if after is not None else 0
         if mode and milliseconds <= 0:
             raise ValueError(f"the state {attribute} expires after {after}, which is no time")
-        present = [member for member in members(annotation) if member is not type(None)]
+        present = self._stored_members(annotation)
         self.attribute = attribute
         stored = present[0] if len(present) == 1 else annotation
         try:
@@ -80,16 +84,34 @@ class Cell:
         self.optional = len(present) < len(members(annotation))
         name = how.name or attribute
         self.name = name.encode()
-        self.typename = self.type.name.encode()
-        self.spec = state_spec(name, self.type.name, mode, milliseconds)
+        declared, sent, written = self._typenames()
+        self.typename = sent.encode()
+        self.spec = state_spec(name, declared, mode, milliseconds)
         begin = b"\x08\x01" + text(b"\x12", name)
-        self._empty = field(b"\x0a", begin + field(b"\x1a", self.type.head))
-        self._nest = Nest(b"\x1a", (b"\x1a", self.type.head), (b"\x0a", begin))
+        self._empty = field(b"\x0a", begin + field(b"\x1a", value_head(written)))
+        self._nest = Nest(b"\x1a", (b"\x1a", value_head(written)), (b"\x0a", begin))
         self._delete = field(b"\x0a", text(b"\x12", name))
         self.default: bytes | None = None  # what the field of each new address is encoded as, if that is always the same
         self.first: Any = None  # the value of one new address
         self._stores_null = False
         self._is_special_dict = False
+
+    def _stored_members(self, annotation: Any) -> list[Any]:
+        """None is stored as no value."""
+        return [member for member in members(annotation) if member is not type(None)]
+
+    def _typenames(self) -> tuple[str, str, str]:
+        """The type names with which the state is declared, comes in a request, and is written."""
+        return self.type.name, self.type.name, self.type.name
+
+    def wrong_type(self, typename: str) -> TypeError:
+        """The error for a stored value of another type."""
+        if typename.startswith((MAP, VIEW)):
+            return TypeError(f"the state {self.attribute} is a Map, and is declared as {self.type.name}: give the new state another name")
+        return TypeError(
+            f"the state {self.attribute} holds a value of the type {typename}, and is declared as {self.type.name}: "
+            f"declare it as Annotated[…, State(type={typename!r})], or give the new state another name"
+        )
 
     def begin_with(self, value: Any, declared: Field) -> None:
         """Learns the value that a new address has got."""
@@ -161,6 +183,75 @@ class Cell:
         return self._nest.around(data) if data else self._empty
 
 
+def _is_map(annotation: Any) -> bool:
+    return any((get_origin(each) or each) is Map for each in members(annotation))
+
+
+class MapCell(Cell):
+    """A field that is a Map. Its type and its check are those of one entry."""
+
+    def __init__(self, declared: Field, annotation: Any, namespace: str) -> None:
+        attribute, how = declared.name, _how(annotation) or _DEFAULT
+        kind, *others = members(annotation)
+        if others or not get_args(kind) or not declared.init:
+            raise TypeError(f"the map {attribute} must be declared as {attribute}: sf.Map[KEY, VALUE] = field(default_factory=sf.Map)")
+        key, value = get_args(kind)
+        if _how(key) or _how(value):
+            raise TypeError(f"the map {attribute} has State(…) within it: write Annotated[sf.Map[KEY, VALUE], sf.State(…)]")
+        if how.expire_after_call is not None:
+            raise TypeError(f"the map {attribute} cannot have expire_after_call: use expire_after_write, which applies to each entry")
+        try:
+            self.keys = DeclaredKeys(attribute, key)
+        except TypeError as error:
+            raise TypeError(f"the map {attribute} cannot be stored: {error}") from None
+        super().__init__(attribute, Annotated[value, how], namespace)
+
+    def _stored_members(self, annotation: Any) -> list[Any]:
+        """None is a value like any other."""
+        return members(annotation)
+
+    def _typenames(self) -> tuple[str, str, str]:
+        types = f"{self.keys.name}]{self.type.name}"
+        return MAP + types, VIEW + types, CHANGES + types
+
+    def wrong_type(self, typename: str) -> TypeError:
+        return TypeError(
+            f"the state {self.attribute} has the type {typename.replace(VIEW, MAP)}, and is declared as {self._typenames()[0]}: "
+            "keep the field as it was, give the new Map another name, and move the entries there with update(…)"
+        )
+
+    def refusal(self, fault: Unfit) -> ValueError:
+        return ValueError(f"an entry of the map {self.attribute} cannot be saved: {fault.within(f'{self.attribute}[…]')}")
+
+    def check_default(self, value: Any, other: Any) -> None:
+        """Gets the values of two new addresses."""
+        if not isinstance(value, Map) or value is other or value.range(limit=1):
+            raise TypeError(f"the map {self.attribute} must begin as a new, empty Map: give it default_factory=sf.Map")
+
+    def as_sent(self, stored: Stored | None) -> Map[Any, Any]:
+        """The map as it was before the call. Nothing comes of its changes."""
+        earlier: Map[Any, Any] = Map()
+        earlier._entries = StoredEntries(self, read_view(stored[1]) if stored else View({}, [ALL]), {})
+        return earlier
+
+    def entry(self, value: Any, stored: bytes | None) -> bytes:
+        """The bytes of a value. One that was only read keeps its bytes, whoever wrote them, because a write would put off its expiry."""
+        data = self.encode(value)
+        if type(value) is self.exact:
+            return data
+        try:
+            if data == stored and self.check.plain and self._is_json:
+                refuse_lost_numbers(value, data)
+                return data
+            if stored is not None:
+                before = self.read(stored)
+                if data == self.encode(before) and self.check.difference(value, before) is None:
+                    return stored
+            return self.check.readable(self.rounded(value), data, self.type.decode)
+        except Unfit as fault:
+            raise self.refusal(fault) from None
+
+
 class Layout:
     """The states of a function."""
 
@@ -173,10 +264,11 @@ class Layout:
         self._make: Callable[..., Any] = getattr(cls, "model_construct", cls)
         annotations = hints(cls) if hints else get_type_hints(cls, include_extras=True)
         fields = fields_of(cls) or ()
-        stored = [each for each in fields if each.init]
+        self.maps = [MapCell(each, annotations[each.name], namespace) for each in fields if _is_map(annotations.get(each.name))]
+        stored = [each for each in fields if each.init and not _is_map(annotations[each.name])]
         self.cells = [Cell(each.name, annotations[each.name], namespace) for each in stored]
-        self.specs = {cell.name: cell.spec for cell in self.cells}
-        if len(self.specs) < len(self.cells):
+        self.specs = {cell.name: cell.spec for cell in [*self.cells, *self.maps]}
+        if len(self.specs) < len(self.cells) + len(self.maps):
             raise TypeError(f"two fields of {cls.__name__} have the same name as states")
         try:
             cls()
@@ -185,6 +277,8 @@ class Layout:
             raise TypeError(f"{cls.__name__} needs a default for each field, which a new address has: {error}") from error
         for cell, declared in zip(self.cells, stored, strict=True):
             cell.begin_with(getattr(new, cell.attribute), declared)
+        for each in self.maps:
+            each.check_default(getattr(new, each.attribute), getattr(other, each.attribute))
         self._shared = [cell for cell in self.cells if _share(cell.first, getattr(other, cell.attribute))]
         self._unstored = [each.name for each in fields if not each.init and each.compare]
         # Whether the object can differ from the last call's although each stored value comes back.
@@ -196,19 +290,16 @@ class Layout:
         )
         self._can_wait = not self._may_differ and can_wait(cls)
 
-    def load(self, states: dict[bytes, Stored | None], lazily: bool = False) -> Any:
+    def load(self, states: dict[bytes, Stored | None], lazily: bool = False, maps: dict[str, Any] | None = None) -> Any:
         """The object with the values that came with the call. With lazily, a large value is read at its first use."""
-        values, waits = {}, False
+        values, waits = {} if maps is None else self._checked(maps, states), False
         for cell in self.cells:
             stored = states[cell.name]
             if stored is None:
                 continue
             typename, data = stored
             if typename != cell.typename:
-                raise TypeError(
-                    f"the state {cell.attribute} holds a value of the type {typename.decode()}, and is declared as {cell.type.name}: "
-                    f"declare it as Annotated[…, State(type={typename.decode()!r})], or give the new state another name"
-                )
+                raise cell.wrong_type(typename.decode())
             if len(data) >= LARGE and lazily and self._can_wait:
                 values[cell.attribute], waits = Unread(data, cell.read), True
             else:
@@ -223,6 +314,14 @@ class Layout:
         if waits:
             state.__class__ = waiting_class(self.cls)
         return state
+
+    def _checked(self, maps: dict[str, Any], states: dict[bytes, Stored | None]) -> dict[str, Any]:
+        """A copy of the maps by their fields. A field lacks its Map if the state has come with another type."""
+        for cell in self.maps:
+            stored = states.get(cell.name)
+            if stored and cell.attribute not in maps:
+                raise cell.wrong_type(stored[0].decode())
+        return dict(maps)
 
     def changes(self, state: Any, states: dict[bytes, Stored | None]) -> list[bytes]:
         """What has to be written. A state that the next call would not get as it is now is an error."""
@@ -262,8 +361,9 @@ class Layout:
 
     def _compare(self, state: Any, before: dict[bytes, Stored | None], after: dict[bytes, Stored | None]) -> None:
         """Makes the object of the next call, and refuses a state that differs from it."""
+        maps = {each.attribute: getattr(state, each.attribute) for each in self.maps} if self.maps else None
         try:
-            back = self.load(after)
+            back = self.load(after, maps=maps)
         except Exception as error:
             raise ValueError(f"the state {self.cls.__name__} cannot be saved: it could not be made again: {error}") from error
         # A field that is computed from others may be out of date, as long as the function has not changed it.
@@ -271,7 +371,7 @@ class Layout:
             name, value = cell.attribute, getattr(state, cell.attribute)
             deleted = value is None and not cell.optional
             fault = None if deleted else cell.check.difference(cell.rounded(value), getattr(back, name))
-            if fault and (self._differs(state, before, name) or self._differs(back, after | {cell.name: None}, name)):
+            if fault and (self._differs(state, before, name) or self._differs(back, after | {cell.name: None}, name, maps)):
                 raise cell.refusal(fault)
         for name in hidden(state) if self._is_model else self._unstored:
             if _differ(state, back, name) and self._differs(state, before, name):
@@ -280,11 +380,12 @@ class Layout:
                     "make it an ordinary field, or declare field(init=False, compare=False) if it may be lost"
                 )
 
-    def _differs(self, state: Any, states: dict[bytes, Stored | None], name: str) -> bool:
-        """Whether a call with these stored values would get another value of the field."""
+    def _differs(self, state: Any, states: dict[bytes, Stored | None], name: str, maps: dict[str, Any] | None = None) -> bool:
+        """Whether a call with these stored values would get another value of the field. By default, its maps are as they came."""
         try:
-            return _differ(state, self.load(states), name)
-        except Exception:  # the class does not take them
+            maps = maps or {cell.attribute: cell.as_sent(states[cell.name]) for cell in self.maps}
+            return _differ(state, self.load(states, maps=maps), name)
+        except (Exception, NotSent):  # the class does not take them
             return True
 
 

@@ -14,7 +14,7 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
-from .._codec.classes import TYPENAME
+from .._codec.classes import MAP_IS_NO_VALUE, TYPENAME, declares_map
 from .._codec.defaults import filling
 from .._codec.write import exact_json, to_json
 from .._wire.protobuf import field, fields, value_head
@@ -159,6 +159,8 @@ def message_types(annotation: Any, namespace: str) -> tuple[Type, ...]:
     """How messages of a Python type may come; the first is how they are sent."""
     if annotation in SIMPLE:
         return SIMPLE[annotation]
+    if declares_map(annotation):
+        raise TypeError(f"{annotation.__name__} cannot be a message: {MAP_IS_NO_VALUE}")
     if is_record(annotation) and annotation is not Value:
         return (json_type(annotation.__dict__.get(TYPENAME) or f"{namespace}/{annotation.__name__}", annotation),)
     raise TypeError(f"{annotation!r} cannot be a message: use a dataclass, str, int, float or bool, or statefun_kafka.Value for bytes")
@@ -166,6 +168,8 @@ def message_types(annotation: Any, namespace: str) -> tuple[Type, ...]:
 
 def state_type(annotation: Any, namespace: str, name: str | None) -> Type:
     """How a field of a state is stored, under a name of its own or the usual one."""
+    if declares_map(annotation):
+        raise TypeError(MAP_IS_NO_VALUE)
     for simple in SIMPLE.get(annotation, ()):
         if name in (None, simple.name):
             return simple

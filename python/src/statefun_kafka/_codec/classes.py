@@ -17,6 +17,14 @@ import msgspec
 TYPENAME = "__statefun_typename__"
 """The attribute in which @typename keeps the type name of a class."""
 
+MAP_IS_NO_VALUE = "a Map can only be a field of a function's state itself: use a dict here, such as dict(MAP.range(limit=100))"
+
+
+class MapBase:
+    """The base of Map, by which the codecs know and refuse one."""
+
+    __slots__ = ()
+
 
 class Field(NamedTuple):
     """A field of a class."""
@@ -134,6 +142,12 @@ def declared(annotation: Any) -> Iterator[Any]:
                 waiting += hints_of(each).values()
             elif origin is not Literal:
                 waiting += [*get_args(each), origin] if hints_of(origin) else get_args(each)
+
+
+def declares_map(annotation: Any) -> bool:
+    """Whether a Map is anywhere within the annotation."""
+    classes = (get_origin(each) or each for each in declared(annotation))
+    return any(isinstance(each, type) and issubclass(each, MapBase) for each in classes)
 
 
 def hints_of(cls: Any) -> dict[str, Any]:

@@ -29,7 +29,7 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 
-from .classes import compares_all_fields, declared, fields_of, has_hooks
+from .classes import MAP_IS_NO_VALUE, MapBase, compares_all_fields, declared, fields_of, has_hooks
 from .defaults import filler
 from .invalid import short
 from .leaves import MAPS, STANDARD, make_leaf, mismatch, read_leaf, write_leaf
@@ -184,6 +184,8 @@ def _write(value: Any, slot: Slot, step: str = "", place: Any = None) -> Any:
             return {TYPE: known.__name__, _MORE: _write_attributes(vars(value), needed=True)}
         return _write_leaf(value if known is cls else str.__str__(value) if known is str else known(value), slot)
     except Unfit as fault:
+        if isinstance(value, MapBase):
+            raise Unfit(step.format(place), f"cannot be written: {MAP_IS_NO_VALUE}") from None
         try:
             if _converting.get() and type(plain := as_declared(value, slot.classes)) is not cls:
                 return _write(plain, slot, step, place)

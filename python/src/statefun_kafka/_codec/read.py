@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from .annotations import Shapes
-from .classes import is_model
+from .classes import MAP_IS_NO_VALUE, declares_map, is_model
 from .defaults import filler
 from .invalid import REFUSALS
 from .json_fields import settings
@@ -33,6 +33,8 @@ class Reader:
 
     def __init__(self, cls: Any) -> None:
         """A TypeError says that JSON cannot be read into the class."""
+        if declares_map(cls):
+            raise TypeError(f"{cls!r} cannot be read from JSON: {MAP_IS_NO_VALUE}")
         shapes = Shapes(self._forget_shortcuts)
         self.shape = shapes.of(cls, Mode.MSGSPEC)
         shapes.check()

@@ -16,7 +16,7 @@ from typing import Any, Union, get_args, get_origin
 
 import msgspec
 
-from .classes import declared, fields_of, hints_of, is_model
+from .classes import MAP_IS_NO_VALUE, MapBase, declared, fields_of, hints_of, is_model
 from .defaults import filler
 from .invalid import short
 from .libraries import Inexact, as_base
@@ -124,7 +124,7 @@ def unwritable(value: Any, error: Exception) -> Unfit:
         if found is None:
             break
         path, value = path + found[0], found[1]
-    return Unfit(path, f"cannot be written: {short(str(error))}")
+    return Unfit(path, f"cannot be written: {MAP_IS_NO_VALUE if isinstance(value, MapBase) else short(str(error))}")
 
 
 # How many steps a path has at most. Each step encodes again, and a value may contain itself.

@@ -60,6 +60,8 @@ class Operations:
         name = _name_of(function)
         bound = self._bound(name)
         layout = bound.layout if bound and bound.layout and bound.layout.cls is cls else _layout_of(cls, self.app.namespace)
+        if layout.maps:
+            raise TypeError(f"clients cannot read the Map {layout.maps[0].attribute} of {name}: give a class without this field")
         closed = [each.decode() for each in layout.specs if bound and each.decode() not in bound.inputs.read]
         if closed:  # They would seem to have their defaults.
             raise TypeError(f"clients cannot read {closed} of {name}: add them to read=[…], or give a class without these fields")

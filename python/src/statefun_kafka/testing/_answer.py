@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._app.messages import DUE
-from .._wire.protobuf import Stored, field, fields, read_headers, typed_value
+from .._wire.protobuf import Stored, field, fields, missing_states, read_headers, typed_value
 
 
 class Expiration(NamedTuple):
@@ -34,13 +35,14 @@ class Delayed(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What a function answered. If states are missing, the call has to be made again with them."""
+    """What a function answered. If states or entries are missing, the call has to be made again with them."""
 
     missing: dict[bytes, tuple[str, Expiration]]
     states: dict[bytes, Stored | None]
     messages: list[Sent]
     delayed: list[Delayed]
     outputs: list[tuple[str, bytes]]  # the egress and a TypedValue
+    wanted: bytes = b""  # the entries that are missing, encoded
 
 
 def write_call(target: bytes, states: dict[bytes, Stored | None], messages: list[tuple[bytes, bytes]]) -> bytes:
@@ -52,6 +54,11 @@ def write_call(target: bytes, states: dict[bytes, Stored | None], messages: list
     for caller, content in messages:
         parts.append(field(b"\x1a", (field(b"\x0a", caller) if caller else b"") + field(b"\x12", content)))
     return field(b"\xa2\x06", b"".join(parts))
+
+
+def read_specs(specs: Iterable[bytes]) -> dict[bytes, tuple[str, Expiration]]:
+    """What a worker would learn of encoded states."""
+    return read_answer(missing_states(list(specs))).missing
 
 
 def read_value(data: bytes) -> Stored:
@@ -67,7 +74,9 @@ def read_answer(body: bytes) -> Answer:
         if not isinstance(content, bytes):
             continue
         for part, data in fields(content):
-            if isinstance(data, bytes):
+            if isinstance(data, bytes) and (key, part) == (0x32A, 0x322):
+                answer = answer._replace(wanted=data)
+            elif isinstance(data, bytes):
                 (_read_missing if key == 0x32A else _read_effect)(answer, part, data)
     return answer
 

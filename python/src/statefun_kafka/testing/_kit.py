@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import partial
@@ -14,19 +14,22 @@ import msgspec
 
 from .. import official
 from .._app.app import App, Bound, Function, Target
-from .._app.messages import Address, Answer, Headers, Tick, WebRequest
+from .._app.maps.map import Map
+from .._app.messages import MILLISECOND, Address, Answer, Headers, Tick, WebRequest
 from .._app.service import Service
+from .._app.state import MapCell
 from .._app.steps import StepFunction
 from .._app.topics import ingress_topics
 from .._app.types import Value
 from .._codec.invalid import InvalidMessage
 from .._codec.write import exact_json
+from .._wire.maps import CHANGES, MAP, write_changes
 from .._wire.protobuf import address, function_head, read_address
 from ..workflow._address.states import status_of_end
 from ..workflow._definition import Definition
 from ..workflow._format.journal import Ended
 from . import _records, _web
-from ._answer import read_value
+from ._answer import read_specs, read_value
 from ._clock import Clock
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_message
@@ -73,6 +76,11 @@ class TestKit(Clock):
         It logs a warning if a run of a workflow takes code in earlier=[…], and version= has not risen.
         """
         self._serve(app)
+        for head, bound in self._app._functions.items():  # A request has the declared types of a map, so these must be the new ones.
+            known = self._specs.get(head, {})
+            for name, spec in read_specs(bound.specs.values()).items():
+                if name in known and known[name][0].startswith(MAP):
+                    known[name] = spec
         for target, name in self._states:
             if name == b"journal" and (workflow := self._workflow(target)):
                 check_number(workflow, read_address(target)[1], partial(self._stored, target))
@@ -247,7 +255,7 @@ class TestKit(Clock):
         self._deliver()
 
     def state(self, function: Function[Any] | str, id: str) -> Any:
-        """The state of an address: that of a new one if it has none."""
+        """The state of an address: that of a new one if it has none. Each Map in it is a copy with all entries."""
         head = self._app._head(function)
         if not isinstance(self._handler, App):
             return self._storage(self._handler, head, id)
@@ -255,7 +263,39 @@ class TestKit(Clock):
         if bound is None or bound.layout is None:
             raise LookupError(f"{function} has no state here")
         target = address(head, id)
-        return bound.layout.load({cell.name: self._stored(target, cell.name) for cell in bound.layout.cells})
+        maps = {cell.attribute: Map(self.entries(function, id, cell.attribute)) for cell in bound.maps}
+        return bound.layout.load({cell.name: self._stored(target, cell.name) for cell in bound.layout.cells}, maps=maps)
+
+    def entries(self, function: Function[Any] | str, id: str, field: str) -> dict[Any, Any]:
+        """All entries of a Map of an address, in the order of their keys."""
+        cell, entries = self._map(function, id, field)
+        return {cell.keys.decode(key): cell.read(data) for key, data in sorted(entries.items())}
+
+    def put_entries(self, function: Function[Any] | str, id: str, field: str, entries: Mapping[Any, Any]) -> None:
+        """Writes entries into a Map of an address, without a call."""
+        cell, head = self._map(function, id, field)[0], self._app._head(function)
+        declared, expiration = self._specs.setdefault(head, {})[cell.name] = read_specs([cell.spec])[cell.name]
+        changes = write_changes(False, {cell.keys.encode(key): cell.entry(value, None) for key, value in entries.items()})
+        expires = self.now + expiration.milliseconds * MILLISECOND if expiration.mode else None
+        self._maps.change(address(head, id), cell.name, (declared.replace(MAP, CHANGES, 1).encode(), changes), self.now, expires)
+
+    def calls(self, function: Function[Any] | str) -> int:
+        """How many requests the function has got since the last look. Each time that it asks for entries of a Map adds one.
+
+        The request at which it declares its states does not count, and neither do the repetitions of repeat=True."""
+        return self._calls.pop(self._app._head(function), 0)
+
+    def _map(self, function: Function[Any] | str, id: str, field: str) -> tuple[MapCell, dict[bytes, bytes]]:
+        bound = self._bound(function)
+        cells = {cell.attribute: cell for cell in bound.maps}
+        if field not in cells:
+            raise LookupError(f"the state of {bound.name} has no Map {field!r}: choose from {list(cells)}")
+        cell, target = cells[field], address(function_head(bound.name), id)
+        typename, entries = self._maps.read(target, cell.name, cell.typename.decode(), self.now)
+        plain = self._stored(target, cell.name)
+        if plain or typename != cell.typename:
+            raise cell.wrong_type((plain[0] if plain else typename).decode())
+        return cell, entries.values
 
     def _for_web_client(self, function: Function[Any] | str) -> Bound:
         if self._workers_are_down:

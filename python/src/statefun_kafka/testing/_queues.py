@@ -14,6 +14,9 @@ from .._wire.protobuf import function_head, read_address
 # The largest batch that a seed makes.
 _LARGEST_BATCH = 8
 
+# The largest batch of a function with prefetch, without a seed. It is the default of a worker.
+_FULL_BATCH = 1000
+
 # Among more ways than these, a seed draws one and sees whether it is open, instead of looking at them all.
 _MANY_WAYS = 64
 
@@ -44,7 +47,7 @@ class Queued(NamedTuple):
 
 
 class Queues:
-    """Without a seed, messages are delivered singly and in the order of their arrival."""
+    """Without a seed, messages are delivered in the order of their arrival, and singly unless their function has prefetch."""
 
     def __init__(self, seed: int | None, may_forget: Callable[[], bool]) -> None:
         """In an application that may forget addresses, a timer without a token can be cancelled too."""
@@ -65,12 +68,12 @@ class Queues:
         if message.token:
             self._by_token.setdefault((way.target, message.token), []).append((way, message))
 
-    def take(self, held: Collection[bytes]) -> tuple[bytes, list[Queued]] | None:
+    def take(self, held: Collection[bytes], prefetching: Collection[bytes]) -> tuple[bytes, list[Queued]] | None:
         """Chooses an address of a function that is not held, and removes its next batch."""
-        oldest = [next(iter(orders.items())) for head, orders in self._by_function.items() if orders and head not in held]
-        if not oldest:
+        oldest = self._oldest(held)
+        if oldest is None:
             return None
-        first = min(oldest)[1] if self._random is None else self._draw(self._random, self._ways, held)
+        first = oldest if self._random is None else self._draw(self._random, self._ways, held)
         batch = [self._pop(first)]
         if self._random is not None:
             size = 1 + self._random.randrange(_LARGEST_BATCH)
@@ -80,8 +83,16 @@ class Queues:
                 if next_one.token or (next_one.due and way.sender == way.target and self._may_forget()):  # the batch may cancel it
                     break
                 batch.append(self._pop(way))
+        elif not first.sender and head_of(first.target) in prefetching:
+            while len(batch) < _FULL_BATCH and self._oldest(held) == first:
+                batch.append(self._pop(first))
         self._taken = min(batch).order
         return first.target, batch
+
+    def _oldest(self, held: Collection[bytes]) -> Way | None:
+        """The way of the message that has waited longest."""
+        oldest = [next(iter(orders.items())) for head, orders in self._by_function.items() if orders and head not in held]
+        return min(oldest)[1] if oldest else None
 
     def cancel(self, target: bytes, token: str) -> None:
         """The last batch of an address cancels a timer that is due. That works for an earlier batch, and by chance for a later one."""

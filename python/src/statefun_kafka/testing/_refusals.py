@@ -17,6 +17,7 @@ from urllib.parse import unquote_to_bytes
 from .._app.features import TOMBSTONE_TYPE
 from .._app.messages import ID, KEY, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
 from .._app.service import Service
+from .._wire.maps import CHANGES, LONGEST_KEY, read_changes
 from .._wire.protobuf import fields, read_address, read_headers
 from ._answer import Answer, Delayed, Expiration, read_value
 
@@ -111,7 +112,11 @@ def check_answer(deployment: Deployment, own: Collection[str], services: Mapping
     """Refuses the effects of an answer. The test runs the functions in own, whose program has declared the services."""
     id = len(read_address(sender)[1].encode())
     for name, stored in answer.states.items():
-        if stored is not None:
+        if stored is not None and stored[0].startswith(CHANGES.encode()):
+            with within(f"an entry of the map {name.decode()}"):
+                for value in read_changes(stored[1])[1].values():
+                    _check_row(deployment, value or b"", len(name) + LONGEST_KEY + id + _ROW)
+        elif stored is not None:
             with within(f"state {name.decode()}"):
                 _check_row(deployment, stored[1], 2 * len(name) + len(stored[0]) + id + _ROW)
     for message in answer.messages:

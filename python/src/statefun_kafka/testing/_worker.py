@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, insort
+from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -36,15 +37,17 @@ from .._app.module import required_features
 from .._app.topics import TOMBSTONE
 from .._app.types import Type, Value
 from .._codec.invalid import complaint
+from .._wire.maps import CHANGES, MAP
 from .._wire.protobuf import Stored, address, function_head, header, read_address, read_headers, typed_value
 from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._loops import complete, refuse_other_loop
+from ._maps import Maps, ReadsTooMuch, Rounds
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
-from ._refusals import WEB_CLIENTS, Deployment, check_answer, check_answer_size, check_message, check_states, within
+from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
 from ._runs import SetOrders
 from ._steps import run_of, run_step, withdrawn_runs
 from ._web import Response
@@ -119,6 +122,8 @@ class Worker:
         self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
+        self._maps = Maps()
+        self._calls: Counter[bytes] = Counter()  # by the function
         self._outputs = Outputs(deployment)
         self._outside: list[tuple[bytes, SentMessage]] = []
         self._responses: dict[bytes, Response] = {}  # by the address of the request, until it is answered
@@ -131,6 +136,7 @@ class Worker:
         self._app.names_mistakes = True
         self._names = frozenset(app.names())
         self._own = {function_head(name) for name in self._names}
+        self._prefetching = {head for head, bound in self._app._functions.items() if bound.prefetch}
         self._steps = {each.egress for each in self._app.steps.values()}
 
     def _put(
@@ -220,7 +226,7 @@ class Worker:
     def _deliver(self) -> None:
         """Calls functions until there is nothing to deliver at this time."""
         for _ in range(_MOST_CALLS):
-            taken = self._queues.take(self._held)
+            taken = self._queues.take(self._held, self._prefetching)
             if taken is None:
                 return
             target, batch = taken
@@ -231,14 +237,18 @@ class Worker:
         raise RecursionError(f"after {_MOST_CALLS} calls there are still messages: functions send to each other for ever")
 
     def _process_queued(self, target: bytes, batch: list[Queued]) -> list[Exception]:
-        """As a worker does, the kit ends a call before the first message at whose time a state has expired."""
-        first = batch[0].time
-        states = (self._states.get((target, name)) for name in self._specs.get(head_of(target), ()))
-        expiry = min((each.expires for each in states if each and each.expires and each.expires > first), default=None)
-        call = list(takewhile(lambda each: expiry is None or each.time < expiry, batch))
-        with self._at_time(first):
-            errors = self._process(target, [(each.sender, self._delivered(each)) for each in call])
-        return errors + self._process_queued(target, rest) if (rest := batch[len(call) :]) else errors
+        """As a worker does, the kit ends a call before the first message at whose time a state or an entry has expired."""
+        errors: list[Exception] = []
+        while batch:
+            first = batch[0].time
+            states = (self._states.get((target, name)) for name in self._specs.get(head_of(target), ()))
+            times = [each.expires for each in states if each and each.expires and each.expires > first]
+            expiry = min(times + self._maps.next_expiries(target, first), default=None)
+            size = next((at for at, each in enumerate(batch) if expiry and each.time >= expiry), len(batch))
+            with self._at_time(first):
+                errors += self._process(target, [(each.sender, self._delivered(each)) for each in batch[:size]])
+            batch = batch[size:]
+        return errors
 
     def _run_step(self, request: Queued) -> None:
         output = request.value.removeprefix(_STEP)
@@ -258,31 +268,46 @@ class Worker:
         return message.value + header(FIRED, b"%d %d" % (milliseconds(message.due), milliseconds(self.now)))
 
     def _process(self, target: bytes, batch: list[tuple[bytes, bytes]]) -> list[Exception]:
-        """Delivers a batch, and returns the errors of its invalid messages. As a worker does, it halves the batch to find them."""
-        try:
-            self._call(target, batch)
-        except Exception as error:
-            reason = complaint(error)
-            if reason is None:
-                raise
-            if half := len(batch) // 2:
-                return self._process(target, batch[:half]) + self._process(target, batch[half:])
-            sender, value = batch[0]
-            to = Address(*read_address(target))
-            if sender in self._responses:
-                self._respond(sender, _web.problem(400, f"function {to.function} does not take the message: {reason}"))
-                return []
-            if not self._keeps_dead_letters or sender or MessageInfo(to.function, value).topic is None:
-                return [error]
-            self._dead_letters.append(DeadLetter(to, reason))
+        """Delivers a batch, and returns the errors of its invalid messages. After a read has cut the batch, the calls grow again."""
+        errors: list[Exception] = []
+        done, limit = 0, len(batch)
+        while done < len(batch):
+            call = batch[done : done + limit]
+            try:
+                self._call(target, call)
+            except Exception as error:
+                if complaint(error) is None and not isinstance(error, ReadsTooMuch):
+                    raise
+                errors += self._after_refusal(target, call, error)
+            done, limit = done + len(call), 2 * len(call)
+        return errors
+
+    def _after_refusal(self, target: bytes, batch: list[tuple[bytes, bytes]], error: Exception) -> list[Exception]:
+        """As a worker does, the kit halves a batch to find the message that is invalid or reads too much."""
+        if half := len(batch) // 2:
+            return self._process(target, batch[:half]) + self._process(target, batch[half:])
+        sender, value = batch[0]
+        to, reason = Address(*read_address(target)), complaint(error)
+        if reason is None:
+            raise Refused(f"a worker fails the call of {to.function}: {error}") from None
+        if sender in self._responses:
+            self._respond(sender, _web.problem(400, f"function {to.function} does not take the message: {reason}"))
+            return []
+        if not self._keeps_dead_letters or sender or MessageInfo(to.function, value).topic is None:
+            return [error]
+        self._dead_letters.append(DeadLetter(to, reason))
         return []
 
     def _call(self, target: bytes, batch: list[tuple[bytes, bytes]]) -> None:
-        """Delivers a batch, as often as the function asks for further states, and applies the answer."""
-        specs = self._specs.setdefault(head_of(target), {})
+        """Delivers a batch, as often as the function asks for further states or entries, and applies the answer.
+
+        If a message asks for entries, the messages behind it are removed from the batch.
+        """
+        specs, rounds = self._specs.setdefault(head_of(target), {}), Rounds()
         refusal = f"a worker refuses the answer of {read_address(target)[0]}"
         while True:
-            body = write_call(target, {name: self._stored(target, name) for name in specs}, batch)
+            body = write_call(target, self._sent_states(target, rounds, len(batch)), batch)
+            self._calls[head_of(target)] += 1
             data = self._run(body)
             answer = read_answer(data)
             if self._repeat and read_answer(self._run(body)) != answer:
@@ -290,8 +315,12 @@ class Worker:
                     f"{read_address(target)[0]} answers the same call differently when it is repeated: "
                     "use ctx.now() and ctx.random() in place of the time and of random numbers or ids"
                 )
+            if answer.wanted:
+                del batch[rounds.add(answer.wanted) or len(batch) :]
+                continue
             if not answer.missing:
                 break
+            self._calls[head_of(target)] -= 1
             with within(refusal):
                 check_states(specs | answer.missing)
             specs.update(answer.missing)
@@ -304,6 +333,13 @@ class Worker:
         self._apply(target, specs, answer)
         if answer.states.get(b"journal") and (workflow := self._workflow(target)):
             self._set_orders.check(workflow, read_address(target)[1], partial(self._stored, target))
+
+    def _sent_states(self, target: bytes, rounds: Rounds, messages: int) -> dict[bytes, Stored | None]:
+        """The states of a request. What is stored comes as it was written, whatever the function declares now."""
+        specs, time = self._specs[head_of(target)], self._time or self.now
+        states = {name: self._stored(target, name) for name in specs}
+        names = [name for name in specs if states[name] is None and specs[name][0].startswith(MAP)] + self._maps.names(target, time)
+        return states | rounds.views({name: self._maps.read(target, name, specs[name][0], time) for name in names}, messages)
 
     def _workflow(self, target: bytes) -> Definition | None:
         name = read_address(target)[0]
@@ -334,7 +370,8 @@ class Worker:
         for delayed in answer.delayed:
             if delayed.forgets:
                 self._queues.forget(target)
-                self._states = {key: state for key, state in self._states.items() if key[0] != target}
+                for name in specs:
+                    self._delete(target, name)
             elif not delayed.target:
                 self._queues.cancel(target, delayed.token)
         for name, (_, expiration) in specs.items():
@@ -343,10 +380,14 @@ class Worker:
                 state.expires = self.now + expiration.milliseconds * MILLISECOND
         for name, value in answer.states.items():
             expiration = specs[name][1]
+            expires = self.now + expiration.milliseconds * MILLISECOND if value and expiration.mode else None
             if value is None:
+                self._delete(target, name)
+            elif value[0].startswith(CHANGES.encode()):
                 self._states.pop((target, name), None)
+                self._maps.change(target, name, value, self.now, expires)
             else:
-                expires = self.now + expiration.milliseconds * MILLISECOND if expiration.mode else None
+                self._maps.clear(target, name)
                 self._states[target, name] = _State(value, expires)
         message: Sent
         for message in answer.messages:
@@ -357,6 +398,10 @@ class Worker:
         for egress, output in answer.outputs:
             self._write(target, egress, output)
         self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
+
+    def _delete(self, target: bytes, name: bytes) -> None:
+        self._states.pop((target, name), None)
+        self._maps.clear(target, name)
 
     def _timers(self, target: bytes, answer: CallAnswer) -> list[Waiting]:
         """The delayed messages after an answer."""

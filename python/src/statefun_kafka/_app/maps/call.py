@@ -1,0 +1,147 @@
+"""Answers a call of a function whose state has maps."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Coroutine, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from ..._wire.maps import ALL, MAP, Reads, View, read_view, write_wanted
+from ..._wire.protobuf import Message, Stored, missing_states
+from ..context import Context, Effects
+from ..features import MAP_STATE, check_offer
+from ..functions import Bound
+from ..state import MapCell
+from .entries import NewEntries, NotSent, StoredEntries
+from .map import Map
+from .prefetch import prefetched
+
+
+def answer_with_maps(
+    bound: Bound, id: str, states: dict[bytes, Stored | None], messages: list[Message]
+) -> bytes | Coroutine[Any, Any, bytes]:
+    """The effects of the call, or the states or the entries that it needs first."""
+    undeclared = [cell.spec for cell in bound.maps if _is_sent_as_plain(states[cell.name])]
+    if undeclared:
+        check_offer([MAP_STATE])
+        return missing_states(undeclared)
+    call = MapCall(bound, id, states)
+    reads = call.prefetch(messages)
+    if reads:
+        return write_wanted(reads, 0)
+    return call.run_async(messages) if bound.is_async else call.run(messages)
+
+
+def _is_sent_as_plain(stored: Stored | None) -> bool:
+    """Whether the worker has no maps, or knows the name as a plain state of an earlier version."""
+    return stored is None or stored[0].startswith(MAP.encode())
+
+
+class MapCall(Effects):
+    """The effects of a call, with the changes of its maps."""
+
+    def __init__(self, bound: Bound, id: str, states: dict[bytes, Stored | None]) -> None:
+        super().__init__(bound, states)
+        self._bound, self._id = bound, id
+        self._wanted: Reads = {}
+        self._begun = 0  # how many messages
+        self._has_asked = False
+        self._current: dict[str, StoredEntries] = {}  # by the field
+        self._opened: list[StoredEntries] = []  # also those that were replaced or forgotten
+        self.maps: dict[str, Map[Any, Any]] = {}
+        for cell in bound.maps:
+            stored = states[cell.name]
+            if stored and stored[0] == cell.typename:  # As with any state, another type fails at the first use of ctx.state.
+                view = read_view(stored[1])
+                self._has_asked |= view.asked
+                self._attach(cell, Map(), view)
+
+    def _attach(self, cell: MapCell, map: Map[Any, Any], view: View) -> None:
+        map._entries = self._current[cell.attribute] = entries = StoredEntries(cell, view, self._wanted)
+        self.maps[cell.attribute] = map
+        self._opened.append(entries)
+
+    def forget(self) -> None:
+        super().forget()
+        for cell in self._bound.maps:
+            self._attach(cell, Map(), View({}, [ALL]))
+
+    def prefetch(self, messages: list[Message]) -> Reads:
+        find = self._bound.prefetch
+        if find is None or self._has_asked or len(self._current) < len(self._bound.maps):
+            return {}
+        return prefetched(self._bound, find, self._id, messages, self._current)
+
+    def run(self, messages: list[Message]) -> bytes:
+        with self._until_entries_lack():
+            for message in messages:
+                with self._context(message) as context:
+                    result = self._bound.call(context, self._bound.decode(message))
+                if result is not None and inspect.isawaitable(result):
+                    raise TypeError(f"{self._bound.name} returns something to wait for: declare it with async def")
+            return self.answer()
+        return write_wanted(self._wanted, self._begun)
+
+    async def run_async(self, messages: list[Message]) -> bytes:
+        with self._until_entries_lack():
+            for message in messages:
+                with self._context(message) as context:
+                    result = self._bound.call(context, self._bound.decode(message))
+                    if result is not None:  # of a decorator that waits itself
+                        await result
+            return self.answer()
+        return write_wanted(self._wanted, self._begun)
+
+    @contextmanager
+    def _until_entries_lack(self) -> Iterator[None]:
+        """After a read has lacked entries, no error counts: the function may have caught NotSent, and gone on without the value."""
+        try:
+            yield
+        except (NotSent, Exception, BaseExceptionGroup):
+            if not self._wanted:
+                raise
+        finally:
+            for entries in self._opened:
+                entries.is_open = False
+
+    @contextmanager
+    def _context(self, message: Message) -> Iterator[Context[Any]]:
+        """The context of one message. At its end, the maps take over what the message has changed."""
+        self._begun += 1
+        context: Context[Any] = Context(self._bound, self._id, self, message)
+        try:
+            yield context
+        except SystemExit as error:
+            raise RuntimeError(f"{self._bound.name} called sys.exit({error.code})") from error
+        finally:
+            context._effects = None
+        if self._wanted:
+            raise NotSent
+        for cell in () if self.state is None else self._bound.maps:
+            value = getattr(self.state, cell.attribute)
+            if value is None or value is not self.maps.get(cell.attribute):
+                self._replace(cell, value)
+            self._current[cell.attribute].settle()
+
+    def _replace(self, cell: MapCell, value: object) -> None:
+        """Makes a new Map, which the function has assigned, the map of the field."""
+        if not isinstance(value, Map):
+            raise TypeError(
+                f"the map {cell.attribute} cannot become a {type(value).__name__}: use its clear() and update(…), or assign sf.Map(…)"
+            )
+        if not isinstance(value._entries, NewEntries):
+            raise TypeError(
+                f"the map {cell.attribute} cannot become the Map of another field, of another call or of a forgotten state: "
+                "assign a new sf.Map(), and copy entries with update(OTHER.range(limit=100))"
+            )
+        items = value._entries.items()
+        self._attach(cell, value, View({}, []))
+        value.clear()
+        value.update(items)
+
+    def answer(self) -> bytes:
+        # The check of the other fields comes later. It may run a __post_init__ again, whose writes must not count.
+        changes = [(entries.cell, entries.changes()) for entries in self._current.values()]
+        self.mutations += b"".join(cell.change(data) for cell, data in changes if data)
+        return super().answer()

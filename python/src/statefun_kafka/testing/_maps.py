@@ -1,0 +1,175 @@
+"""Keeps the maps of a test, and answers reads of them as internal/protocol/mapstate does."""
+
+from __future__ import annotations
+
+from bisect import bisect_right, insort
+from datetime import datetime
+from operator import itemgetter
+
+from .._app.maps.sorted import Sorted
+from .._wire.maps import CHANGES, END, MAP, VIEW, Reads, Scan, Span, View, after, read_changes, read_wanted, write_view
+from .._wire.protobuf import Stored
+from ._refusals import Refused
+
+# The limits of the reads of one call, in all its maps together.
+_MOST_BYTES = 4 << 20
+_MOST_ROUNDS = 100
+_OVERHEAD = 8  # what each entry, absent key and range counts besides its bytes
+_WIDE_FROM_ROUND = 2
+
+
+class StoredMap:
+    """The entries of one map. Expired entries are only hidden, because a message of a backlog can have an earlier time."""
+
+    def __init__(self, types: str, time: datetime) -> None:
+        self.types = types  # the end of the map's type names
+        self._time = time
+        self._rows: dict[bytes, tuple[bytes, datetime | None]] = {}
+        self._expiries: list[tuple[datetime, bytes]] = []  # sorted by time, also those of earlier writes
+        self._live: Sorted[bytes] = Sorted({})
+
+    def write(self, key: bytes, value: bytes | None, expires: datetime | None) -> None:
+        if value is None:
+            self._rows.pop(key, None)
+        else:
+            self._rows[key] = value, expires
+            if expires is not None:
+                insort(self._expiries, (expires, key), key=itemgetter(0))
+        self._show(key)
+
+    def at(self, time: datetime) -> Sorted[bytes]:
+        """The entries that have not expired at a time."""
+        low, high = sorted(bisect_right(self._expiries, each, key=itemgetter(0)) for each in (self._time, time))
+        self._time = time
+        for _, key in self._expiries[low:high]:
+            self._show(key)
+        return self._live
+
+    def next_expiry(self, time: datetime) -> datetime | None:
+        at = bisect_right(self._expiries, time, key=itemgetter(0))
+        return self._expiries[at][0] if at < len(self._expiries) else None
+
+    def _show(self, key: bytes) -> None:
+        value, expires = self._rows.get(key, (None, None))
+        if value is None or (expires is not None and expires <= self._time):
+            self._live.discard(key)
+        else:
+            self._live.put(key, value)
+
+
+class Maps:
+    """The maps of all addresses."""
+
+    def __init__(self) -> None:
+        self._maps: dict[bytes, dict[bytes, StoredMap]] = {}
+
+    def read(self, target: bytes, name: bytes, declared: str, time: datetime) -> tuple[bytes, Sorted[bytes]]:
+        """The type name of the map's view, and its entries. A map with entries has the types with which they were written."""
+        stored = self._maps.get(target, {}).get(name)
+        if stored is None or not stored.at(time).values:
+            return declared.replace(MAP, VIEW, 1).encode(), Sorted({})
+        return (VIEW + stored.types).encode(), stored.at(time)
+
+    def names(self, target: bytes, time: datetime) -> list[bytes]:
+        """The maps of an address that have entries."""
+        return [name for name, stored in self._maps.get(target, {}).items() if stored.at(time).values]
+
+    def next_expiries(self, target: bytes, time: datetime) -> list[datetime]:
+        """For each map of an address, the first later time at which an entry may expire."""
+        return list(filter(None, (stored.next_expiry(time) for stored in self._maps.get(target, {}).values())))
+
+    def change(self, target: bytes, name: bytes, changes: Stored, now: datetime, expires: datetime | None) -> None:
+        maps, types = self._maps.setdefault(target, {}), changes[0].decode().removeprefix(CHANGES)
+        clear, entries = read_changes(changes[1])
+        if clear or name not in maps or maps[name].types != types:
+            maps[name] = StoredMap(types, now)
+        for key, value in entries.items():
+            maps[name].write(key, value, expires)
+
+    def clear(self, target: bytes, name: bytes) -> None:
+        self._maps.get(target, {}).pop(name, None)
+
+
+class ReadsTooMuch(Refused):
+    """A call has passed a limit of its reads."""
+
+
+class Rounds:
+    """What one call has asked for so far."""
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._prefetch: Reads = {}
+        self._reads: Reads = {}
+        self._bytes = 0
+
+    def add(self, wanted: bytes) -> int:
+        """Notes an answer that asks for entries. It returns after how many messages the batch ends, or 0 for a prefetch."""
+        reads, messages = read_wanted(wanted)
+        self._count += 1
+        for name, asked in reads.items():
+            (self._reads if messages else self._prefetch).setdefault(name, {}).update(asked)
+        return messages
+
+    def views(self, maps: dict[bytes, tuple[bytes, Sorted[bytes]]], messages: int) -> dict[bytes, Stored]:
+        """The encoded views of the next request.
+
+        Unlike a worker, the kit does not tell unasked that a map is empty. So the first read of the smallest test ends its call.
+        """
+        if self._count > _MOST_ROUNDS:
+            raise ReadsTooMuch(
+                f"one message has asked for entries {_MOST_ROUNDS} times: read many entries at once with get_many or "
+                "a range with a limit, and read no keys that come from the clock or from random numbers"
+            )
+        self._bytes = 0
+        try:
+            return {name: (typename, write_view(self._view(name, entries))) for name, (typename, entries) in maps.items()}
+        except ReadsTooMuch:
+            if messages > 1 or not self._prefetch:
+                raise
+        self._prefetch = {}
+        return self.views(maps, messages)
+
+    def _view(self, name: bytes, entries: Sorted[bytes]) -> View:
+        found: dict[bytes, bytes] = {}
+        covered: list[Span] = []
+        for asked in [*self._prefetch.get(name, ()), *self._reads.get(name, ())]:
+            keys = entries.scan(asked) if isinstance(asked, Scan) else [asked]
+            for key in keys:
+                self._spend(len(key) + len(entries.values.get(key, b"")))
+                if key in entries.values:
+                    found[key] = entries.values[key]
+                else:
+                    covered.append((key, after(key)))
+            if isinstance(asked, Scan):
+                self._spend(len(asked.start) + len(asked.stop))
+                covered.append(self._covered_by(asked, keys, entries))
+        return View(found, _joined(covered), asked=self._count > 0)
+
+    def _spend(self, size: int) -> None:
+        self._bytes += size + _OVERHEAD
+        if self._bytes > _MOST_BYTES:
+            raise ReadsTooMuch(
+                f"one message reads more than {_MOST_BYTES >> 20} MiB of entries: give ranges a lower limit and get_many fewer keys, "
+                "and go on in a message to the same address"
+            )
+
+    def _covered_by(self, scan: Scan, keys: list[bytes], entries: Sorted[bytes]) -> Span:
+        """Later rounds also cover the gaps on both sides. A range that ends at the present time would otherwise never be covered."""
+        start, stop = scan.start, scan.stop
+        if len(keys) == scan.limit:
+            start, stop = (keys[-1], stop) if scan.reverse else (start, after(keys[-1]))
+        if self._count < _WIDE_FROM_ROUND:
+            return start, stop
+        below, above = entries.scan(Scan(b"", start, 1, reverse=True)), entries.scan(Scan(stop, END, 1, reverse=False))
+        return after(below[0]) if below else b"", above[0] if above else END
+
+
+def _joined(spans: list[Span]) -> list[Span]:
+    joined: list[Span] = []
+    for start, stop in sorted(spans):
+        if joined and start <= joined[-1][1]:
+            joined[-1] = joined[-1][0], max(joined[-1][1], stop)
+        else:
+            joined.append((start, stop))
+    return joined
