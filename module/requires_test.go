@@ -18,7 +18,7 @@ func TestRequiredFeaturesAddUpAndArePrinted(t *testing.T) {
 
 func TestAnUnknownFeatureIsRefusedByName(t *testing.T) {
 	checkOwnProblems(t, map[string]string{
-		docOf(kindRequires, "spec", "features: [forget, map-state]"): `own.yaml:3: spec.features[1]: this version of statefun-kafka lacks the feature "map-state"`,
+		docOf(kindRequires, "spec", "features: [map-state, mirror]"): `own.yaml:3: spec.features[1]: this version of statefun-kafka lacks the feature "mirror"`,
 		docOf(kindRequires, "spec", "features: forget"):              `own.yaml:3: spec.features: must be a list`,
 	})
 }
