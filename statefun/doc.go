@@ -43,10 +43,13 @@
 // for instance when its name is known at run time only: then Get returns [ErrStateNotSent], the runtime is
 // asked for it, and the call is repeated.
 //
+// Each call carries the whole value. For state that grows, [MapOf] and [MapBy] make a [MapSpec]: a
+// sorted map of which a call carries only the entries that it uses.
+//
 // # Errors
 //
 // A function that returns an error, or panics, has had no effect at all; the runtime calls it again, by the policy of
-// its endpoint. Set, Remove, Send, SendAfter, SendAt, Cancel, Reply and Egress return no error, because there is nothing
+// its endpoint. Set, Remove, Clear, Send, SendAfter, SendAt, Cancel, Reply and Egress return no error, because there is nothing
 // better to do with one than to give up: the first that fails makes the call fail, whatever the function
 // returns, and [Context.Failure] tells. Effects outside of the runtime, such as a call to another
 // service, may happen again: a function may be called more than once for one message.

@@ -28,7 +28,7 @@ func (ctx *Context) Forget() {
 	w.answer.Delayed = append(w.answer.Delayed, protocol.DelayedMessage{Cancel: true, Forget: true})
 	for i := range w.cells { // Each deletion is also a mutation, by which recorded calls tell what the state has become.
 		c := &w.cells[i]
-		c.value, c.present, c.changed = nil, false, c.changed || c.present
+		c.value, c.entries, c.present, c.changed = nil, nil, false, c.changed || c.present
 	}
 }
 
@@ -63,11 +63,16 @@ func (h *Handler) checkOffer(ctx context.Context, w *work) error {
 		if !noted || slices.ContainsFunc(strings.Split(offer, ","), func(one string) bool { return strings.TrimSpace(one) == feature }) {
 			continue
 		}
-		err := fmt.Errorf("the worker does not offer the feature %s: %w", feature, errNotOffered)
-		if minute := h.now().Unix()/60 + 1; h.warnedOfOffer.Swap(minute) != minute {
-			h.logger().WarnContext(ctx, "messages wait for a newer worker", "function", w.target.Type.String(), "error", err)
-		}
-		return &BusyError{After: offerPause, Err: err}
+		return h.notOffered(ctx, w, feature)
 	}
 	return nil
+}
+
+// notOffered returns the error with which messages wait for a feature, and logs it once a minute.
+func (h *Handler) notOffered(ctx context.Context, w *work, feature string) error {
+	err := fmt.Errorf("the worker does not offer the feature %s: %w", feature, errNotOffered)
+	if minute := h.now().Unix()/60 + 1; h.warnedOfOffer.Swap(minute) != minute {
+		h.logger().WarnContext(ctx, "messages wait for a newer worker", "function", w.target.Type.String(), "error", err)
+	}
+	return &BusyError{After: offerPause, Err: err}
 }

@@ -16,6 +16,7 @@ func init() {
 func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
 	w := h.work()
 	defer h.release(w)
+	w.reader, w.attempt = r.Maps, ctx
 	err := w.take(r)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", errRequest, err)

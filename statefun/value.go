@@ -9,7 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// A State is a [ValueSpec] of any type: what a function declares in [Function.States].
+// A State is a [ValueSpec] or a [MapSpec] of any type: what a function declares in [Function.States].
 type State interface {
 	spec() *stateSpec
 }
@@ -120,6 +120,7 @@ type stateSpec struct {
 	expiration  Expiration
 	expirations int
 	noCodec     bool
+	asMap       *mapDetails // nil for a value
 }
 
 // check refuses what a runtime would refuse later, or take for something else.
@@ -131,8 +132,10 @@ func (s *stateSpec) check() error {
 	if s.noCodec {
 		faults = append(faults, errNoCodec)
 	}
-	if err := checkStateType(s.typename); err != nil {
-		faults = append(faults, err)
+	if s.asMap != nil {
+		faults = append(faults, s.asMap.fault)
+	} else {
+		faults = append(faults, checkStateType(s.typename))
 	}
 	if s.expirations > 1 {
 		faults = append(faults, errors.New("there are several expirations"))

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/RaduBerinde/btreemap"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -22,6 +25,7 @@ type stored struct {
 	typename string
 	value    []byte
 	expires  time.Time
+	entries  *btreemap.BTreeMap[string, entry] // nil unless the state is a map
 }
 
 // A worker refuses a function that asks for further states more often than maxHandshakes in one call, or has more than maxStates.
@@ -30,38 +34,56 @@ const (
 	maxStates     = 20_000
 )
 
-// call delivers a batch, as often as the function asks for further states, and applies the answer.
-func (h *Harness) call(ctx context.Context, target protocol.Address, batch []message) error {
+// call delivers a batch, as often as the function asks for further states or entries, and applies
+// the answer. It may shorten the batch.
+func (h *Harness) call(ctx context.Context, target protocol.Address, r *rounds) error {
 	self := fromWire(target)
-	invocations := make([][]byte, len(batch))
-	for i, in := range batch {
-		invocations[i] = protocol.AppendInvocation(nil, in.caller, in.argument)
-	}
-	for range maxHandshakes + 1 {
-		request := protocol.AppendToFunction(nil, target, h.statesOf(self, batch[0].time), invocations)
-		body, err := h.handler.Invoke(ctx, request)
-		if err != nil {
+	for handshakes := 0; handshakes <= maxHandshakes; {
+		answer, err := h.request(ctx, target, r)
+		switch {
+		case err != nil:
 			return err
-		}
-		if err := h.deployment.checkAnswerSize(body, len(batch)); err != nil {
-			return fmt.Errorf("a worker refuses the answer of %s: %w", self, err)
-		}
-		answer, err := protocol.ParseAnswer(body)
-		if err != nil {
-			return fmt.Errorf("read the answer of %s: %w", self, err)
-		}
-		if answer.Incomplete {
+		case len(answer.Wanted) > 0:
+			if err := r.want(answer.Wanted); err != nil {
+				return fmt.Errorf("call %s: %w", self, err)
+			}
+		case answer.Incomplete:
+			handshakes++
 			if err := h.register(self.Type, answer.Missing); err != nil {
 				return err
 			}
-			continue
+		default:
+			if err := h.apply(target, answer, r.batch[0].time); err != nil {
+				return fmt.Errorf("apply the answer of %s: %w", self, err)
+			}
+			return nil
 		}
-		if err := h.apply(target, answer, batch[0].time); err != nil {
-			return fmt.Errorf("apply the answer of %s: %w", self, err)
-		}
-		return nil
 	}
 	return fmt.Errorf("call %s: it asked for further states more than %d times: declare them in Function.States", self, maxHandshakes)
+}
+
+// request sends the function one request, and returns its answer.
+func (h *Harness) request(ctx context.Context, target protocol.Address, r *rounds) (answer protocol.Answer, err error) {
+	self := fromWire(target)
+	states, err := h.statesOf(self, r)
+	if err != nil {
+		return answer, fmt.Errorf("call %s: %w", self, err)
+	}
+	invocations := make([][]byte, len(r.batch))
+	for i, in := range r.batch {
+		invocations[i] = protocol.AppendInvocation(nil, in.caller, in.argument)
+	}
+	body, err := h.handler.Invoke(ctx, protocol.AppendToFunction(nil, target, states, invocations))
+	if err != nil {
+		return answer, err
+	}
+	if err := h.deployment.checkAnswerSize(body, len(r.batch)); err != nil {
+		return answer, fmt.Errorf("a worker refuses the answer of %s: %w", self, err)
+	}
+	if answer, err = protocol.ParseAnswer(body); err != nil {
+		return answer, fmt.Errorf("read the answer of %s: %w", self, err)
+	}
+	return answer, nil
 }
 
 // register learns the states of a function type, as a runtime does: from what its functions miss.
@@ -84,15 +106,27 @@ func (h *Harness) register(function statefun.TypeName, missing []protocol.StateS
 	return nil
 }
 
-// statesOf are the states of an instance, all that its function is known to have.
-func (h *Harness) statesOf(a statefun.Address, at time.Time) []protocol.StateValue {
-	var states []protocol.StateValue
+// statesOf are the states of an instance, all that its function is known to have. The error says
+// that the function has asked for too many entries.
+func (h *Harness) statesOf(a statefun.Address, r *rounds) (states []protocol.StateValue, err error) {
+	reader := &mapstate.Reader{Round: r.count}
 	for _, name := range slices.Sorted(maps.Keys(h.specs[a.Type])) {
-		spec := h.specs[a.Type][name]
-		s, present := h.stored(stateKey{a, name}, at)
-		states = append(states, protocol.StateValue{Name: name, Type: spec.Type, Value: s.value, Present: present})
+		key, typename := stateKey{a, name}, h.specs[a.Type][name].Type
+		s, present := h.stored(key, r.batch[0].time)
+		if mapstate.IsType(typename) {
+			s = h.head(key, typename)
+			typename = s.typename // SetState may have put a plain value there.
+		}
+		state := protocol.StateValue{Name: name, Type: typename, Value: s.value, Present: present}
+		if s.entries != nil {
+			state, err = r.view(reader, name, s)
+		}
+		if err != nil {
+			return nil, err
+		}
+		states = append(states, state)
 	}
-	return states
+	return states, nil
 }
 
 // stored is a value that has not expired at a time.
@@ -112,7 +146,7 @@ func (h *Harness) apply(target protocol.Address, answer protocol.Answer, at time
 		if !known {
 			return fmt.Errorf("state %q is not registered", m.Name)
 		}
-		if !m.Delete && m.Type != spec.Type {
+		if !m.Delete && m.Type != spec.Type && m.Type != mapstate.ChangesTypeOf(spec.Type) {
 			return fmt.Errorf("state %q is of type %s, and set to a %s", m.Name, spec.Type, m.Type)
 		}
 	}
@@ -138,10 +172,12 @@ func (h *Harness) apply(target protocol.Address, answer protocol.Answer, at time
 	}
 	h.touch(self, at)
 	for _, m := range answer.Mutations {
-		key := stateKey{self, m.Name}
-		if m.Delete {
+		switch key := (stateKey{self, m.Name}); {
+		case m.Delete:
 			delete(h.states, key)
-		} else {
+		case mapstate.IsChangesType(m.Type):
+			h.changeMap(key, m.Value)
+		default:
 			h.states[key] = stored{typename: m.Type, value: m.Value, expires: h.expiry(self.Type, m.Name)}
 		}
 	}

@@ -22,6 +22,12 @@
 // [statefun.TypedValue.WithHeaders] gives a message headers, and [Forwarded] the place of a Kafka record, as an ingress with
 // forwardHeaders does.
 //
+// # Maps
+//
+// A function gets the entries of a map as it does from a worker: it asks for them and is called again,
+// within the same limits. So code before a read runs twice here too, unless the map is empty or the
+// entry was prefetched. [SetEntry] fills a map, and [Entries] shows it.
+//
 // # Time
 //
 // The clock stands still until [Harness.Advance] turns it. On the way, delayed messages are delivered, each at its time,

@@ -29,7 +29,12 @@ func (h *Harness) DeadLetters() []DeadLetter {
 
 // process delivers a batch and notes the first failure. As a worker does, it halves a batch with an invalid message until the message is alone.
 func (h *Harness) process(target protocol.Address, batch []message) {
-	err := h.call(context.Background(), target, batch)
+	r := &rounds{batch: batch}
+	err := h.call(context.Background(), target, r)
+	for r.shrink(err) {
+		err = h.call(context.Background(), target, r)
+	}
+	batch, rest := r.batch, batch[len(r.batch):]
 	invalid, isInvalid := errors.AsType[*statefun.InvalidMessageError](err)
 	switch {
 	case isInvalid && len(batch) > 1:
@@ -39,6 +44,9 @@ func (h *Harness) process(target protocol.Address, batch []message) {
 		h.deadLetters = append(h.deadLetters, DeadLetter{To: fromWire(target), Message: messageOf(batch[0].argument), Err: invalid})
 	case h.failure == nil:
 		h.failure = err
+	}
+	if len(rest) > 0 {
+		h.process(target, rest)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/httprequest"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -45,11 +46,16 @@ func Deployed(d Deployment) Option { return func(h *Harness) { h.deployment = d 
 
 // check says why a worker would refuse an answer. The cases in testdata/refusals.json hold it to the worker's own checks.
 func (h *Harness) check(self protocol.Address, answer *protocol.Answer) error {
-	d := &h.deployment
+	d, keyBytes := &h.deployment, 0
 	for _, m := range answer.Mutations {
-		if err := d.checkRow(m.Value, 2*len(m.Name)+len(m.Type)+len(self.ID)+rowBytes); err != nil {
+		size, err := d.checkMutation(self, &m)
+		if err != nil {
 			return fmt.Errorf("state %q: %w", m.Name, err)
 		}
+		keyBytes += size
+	}
+	if keyBytes > mapstate.MaxRowKeyBytes {
+		return mapstate.ErrTooManyChanges
 	}
 	for _, m := range answer.Messages {
 		if err := h.checkSent(self, m.Target, m.Argument); err != nil {

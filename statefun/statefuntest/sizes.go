@@ -19,6 +19,7 @@ const (
 	uncompressedBytes  = 16 << 20 // what a record of the application's own topics may have before it is compressed
 	rowBytes           = 1 << 10  // what a row adds to a state or a message
 	outboxBytes        = 4 << 10  // what a row adds to a request or to the value for a sink
+	entryKeyBytes      = 170      // what the row key of a map's entry adds to the address and the name of the map
 )
 
 // checkRow refuses a payload that fits no record of the application's own topics, with the overhead of its row. The worker compresses a large
