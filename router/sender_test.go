@@ -17,8 +17,9 @@ import (
 // empty is the store of a partition without rows.
 type empty struct{}
 
-func (empty) Get([]byte) ([]byte, error)                                    { return nil, nil }
-func (empty) Scan([]byte, []byte, int, func(key, value []byte) error) error { return nil }
+func (empty) Get([]byte) ([]byte, error)                                        { return nil, nil }
+func (empty) Scan([]byte, []byte, int, func(key, value []byte) error) error     { return nil }
+func (empty) ScanBack([]byte, []byte, int, func(key, value []byte) error) error { return nil }
 
 // The first message is written to the topic. The second may go straight into the task, but not before the first is read.
 func TestAMessageWaitsForThoseInTheTopic(t *testing.T) {

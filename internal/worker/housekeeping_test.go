@@ -61,8 +61,9 @@ func testLooksForNewPartitionsThatAloneFailAreLogged(t *testing.T) {
 
 type noRows struct{}
 
-func (noRows) Get([]byte) ([]byte, error)                               { return nil, nil }
-func (noRows) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }
+func (noRows) Get([]byte) ([]byte, error)                                   { return nil, nil }
+func (noRows) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error     { return nil }
+func (noRows) ScanBack(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }
 
 // The loop waits for the search for the oldest messages. It may not take longer because a worker has more partitions.
 func TestAllPartitionsTogetherAreSearchedForTheOldestInputBitByBit(t *testing.T) {

@@ -48,14 +48,15 @@ type member struct {
 	found     func(reading.Preview)
 }
 
-func (*member) Direct(int32) bool                                        { return true }
-func (*member) Sort(_, _ func(protocol.Envelope) bool)                   {}
-func (*member) Realign(int)                                              {}
-func (*member) InTransit() bool                                          { return false }
-func (*member) IsDown(protocol.TypeName) bool                            { return false }
-func (*member) Get([]byte) ([]byte, error)                               { return nil, nil }
-func (*member) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }
-func (m *member) Throttled() map[*task.Source]bool                       { return maps.Clone(m.throttled) }
+func (*member) Direct(int32) bool                                            { return true }
+func (*member) Sort(_, _ func(protocol.Envelope) bool)                       {}
+func (*member) Realign(int)                                                  {}
+func (*member) InTransit() bool                                              { return false }
+func (*member) IsDown(protocol.TypeName) bool                                { return false }
+func (*member) Get([]byte) ([]byte, error)                                   { return nil, nil }
+func (*member) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error     { return nil }
+func (*member) ScanBack(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }
+func (m *member) Throttled() map[*task.Source]bool                           { return maps.Clone(m.throttled) }
 
 func (m *member) PreviewMailboxes(_ map[int32]int64, found func(reading.Preview)) func() {
 	m.found = found
