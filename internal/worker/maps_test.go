@@ -1,0 +1,222 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// A mapLab has a function with a map whose entries expire after a minute. A message is a verb, the
+// number of an entry and a count of entries. The function publishes how many entries it has read.
+type mapLab struct {
+	*lab
+	id      string
+	direct  bool // the function reads without rounds
+	down    atomic.Bool
+	proxied atomic.Bool // requests may have 1 MiB
+}
+
+var labEntries = statefun.MapBy[int]("entries", statefun.String, statefun.ExpireAfterWrite(time.Minute))
+
+func commandOf(m statefun.Message) (verb string, first, count int) {
+	_, _ = fmt.Sscan(string(m.Bytes()), &verb, &first, &count)
+	return verb, first, count
+}
+
+func (l *mapLab) obey(ctx *statefun.Context, m statefun.Message) error {
+	if l.down.Load() {
+		return errors.New("down")
+	}
+	verb, first, count := commandOf(m)
+	var found []statefun.Entry[int, string]
+	for key := first; key < first+count; key++ {
+		switch verb {
+		case "put":
+			labEntries.Set(ctx, key, "v")
+		case "put-large":
+			labEntries.Set(ctx, key, strings.Repeat("v", 500_000))
+		case "get":
+			if _, present, _ := labEntries.Lookup(ctx, key); present {
+				found = append(found, statefun.Entry[int, string]{})
+			}
+		}
+	}
+	switch verb {
+	case "range":
+		found, _ = labEntries.Range(ctx, statefun.Range{Start: first, Limit: count})
+	case "until-now":
+		time.Sleep(time.Millisecond)
+		found, _ = labEntries.Range(ctx, statefun.Range{Stop: int(time.Now().UnixMilli()), Limit: 100})
+	}
+	ctx.Egress("test/out", statefun.KafkaRecord{Topic: "out", Key: l.id, Value: fmt.Append(nil, len(found))})
+	return nil
+}
+
+func prefetchOf(_ *statefun.Context, m statefun.Message) ([]int, []statefun.Range) {
+	if verb, first, count := commandOf(m); verb == "range" || verb == "prefetch" {
+		return nil, []statefun.Range{{Start: first, Limit: count}}
+	}
+	return nil, nil
+}
+
+// newMapLab starts a worker. Spec has further lines of the endpoint.
+func newMapLab(t *testing.T, direct bool, spec string) *mapLab {
+	l := &mapLab{id: idIn(0, 2, 0), direct: direct}
+	handler, err := statefun.NewHandler(statefun.Function{Type: "test/f", States: []statefun.State{labEntries.WithPrefetch(prefetchOf)}, Invoke: l.obey})
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler.Logger = slog.New(slog.DiscardHandler)
+	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l.proxied.Load() && r.ContentLength > 1<<20 {
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		handler.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	l.lab = newLab(t, setting{module: replaced("http://localhost:1/", server.URL+"\n  "+spec), change: func(c *Config) {
+		c.Functions = nil
+		if direct {
+			c.Functions = inprocess.Of(handler)
+		}
+	}}, echo)
+	l.up()
+	return l
+}
+
+func withMapLabs(t *testing.T, test func(t *testing.T, l *mapLab)) {
+	for name, direct := range map[string]bool{"in rounds": false, "directly": true} {
+		virtual.Subtest(t, name, func(t *testing.T) { test(t, newMapLab(t, direct, "")) })
+	}
+}
+
+// tell sends messages in one batch.
+func (l *mapLab) tell(commands ...string) {
+	l.putMany("in", 0, len(commands), func(i int) (string, string) { return l.id, commands[i] })
+}
+
+func (l *mapLab) stateRows() (n int) {
+	for row := range l.rows() {
+		if row.key[0] == state.KindValue {
+			n++
+		}
+	}
+	return n
+}
+
+func TestEntriesExpireByTheTimesOfWaitingRecords(t *testing.T) {
+	for name, begin := range map[string]func(l *mapLab) (end func()){
+		"worker":      func(l *mapLab) func() { l.killAndWipe(); return l.start },
+		"transaction": func(l *mapLab) func() { return l.block("in", 0) },
+		"function":    func(l *mapLab) func() { l.down.Store(true); return func() { l.kill(); l.down.Store(false); l.start() } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMapLabs(t, func(t *testing.T, l *mapLab) {
+				l.tell("put 0 1")
+				time.Sleep(8 * time.Second)
+				l.tell("put 1 1")
+				time.Sleep(48 * time.Second)
+				end := begin(l)
+				for range 3 {
+					l.tell("get 0 2", "range 0 9")
+					time.Sleep(8 * time.Second)
+				}
+				end()
+				l.expect(l.id, "0", "0", "2", "2", "1", "1", "0", "0")
+				time.Sleep(20 * time.Second)
+				if n := l.stateRows(); n > 0 {
+					t.Errorf("the sweep has left %d rows", n)
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyASingleMessageFailsOverTheLimitOfReads(t *testing.T) {
+	withMapLabs(t, func(t *testing.T, l *mapLab) {
+		l.tell("put-large 0 9")
+		l.expect(l.id, "0")
+		l.tell("range 0 5", "range 4 5", "prefetch 0 9", "until-now 0 0", "put 20 1")
+		l.expect(l.id, "0", "5", "5", "0")
+		l.says("reads more than 4 MiB", "get_many")
+		if n := l.stateRows(); n != 10 || l.metric("statefun_worker_map_limits_total", "limit", "bytes") == 0 {
+			t.Errorf("the map has %d rows, want 10, or the metric does not count the limit", n)
+		}
+	})
+}
+
+func TestRoundsAreNoFailuresUpToTheirLimit(t *testing.T) {
+	withMapLabs(t, func(t *testing.T, l *mapLab) {
+		l.tell("put 0 3")
+		l.expect(l.id, "0")
+		l.tell("until-now 0 0", "get 0 100")
+		l.expect(l.id, "0", "3", "3")
+		if rounds := l.metric("statefun_function_map_rounds_total"); (rounds == 0) != l.direct || l.metric("statefun_function_failures_total") > 0 {
+			t.Errorf("there were %v rounds, or some have counted as failures", rounds)
+		}
+		l.tell("get 0 101")
+		if l.direct {
+			l.expect(l.id, "0", "3", "3", "3")
+		} else {
+			l.says("asked for entries 100 times")
+		}
+	})
+}
+
+func TestAnAnswerCannotMakeAHugeTransactionOfSmallEntries(t *testing.T) {
+	withMapLabs(t, func(t *testing.T, l *mapLab) {
+		l.id = strings.Repeat("i", 40_000)
+		l.tell("put 0 1000")
+		l.says("more than 32 MiB of keys")
+		if n := l.stateRows(); n > 0 {
+			t.Errorf("the refused answer has left %d rows", n)
+		}
+	})
+}
+
+func TestAPrefetchThatAProxyRefusesOnlyCostsTime(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newMapLab(t, false, "")
+		l.proxied.Store(true)
+		l.tell("put-large 0 3")
+		l.expect(l.id, "0")
+		l.tell("prefetch 0 3", "get 0 1")
+		l.expect(l.id, "0", "0", "1")
+	})
+}
+
+// The function still asks for its entries, and fails only once it has them.
+func TestRoundsDoNotHideAnOutage(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const addresses = 40
+		l := newMapLab(t, false, "onFailure: dead-letter")
+		tellAll := func(command string) {
+			l.putMany("in", 0, addresses, func(i int) (string, string) { return fmt.Sprint(i), command })
+		}
+		outputs := func() int { return len(l.outputs()[l.id]) }
+		tellAll("put 0 1")
+		l.reaches(addresses, "the outputs are", outputs)
+		l.down.Store(true)
+		tellAll("range 0 1")
+		time.Sleep(10 * time.Second)
+		if n := l.metric("statefun_invoker_circuit_openings_total"); n != 1 {
+			t.Errorf("the circuit has opened %v times, want once", n)
+		}
+		l.down.Store(false)
+		l.reaches(2*addresses, "the outputs are", outputs)
+	})
+}
