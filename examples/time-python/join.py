@@ -2,42 +2,35 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from typing import Annotated
 
 import statefun_kafka as sf
 
 app = sf.App("join", backlog_order="time")
 WITHIN = timedelta(minutes=10)
 GRACE = timedelta(seconds=5)
+ALL = 1_000_000  # more than a call can read, so too many partners fail the call and none is left out
 
-
-@dataclass
-class Event:
-    topic: str | None
-    time: datetime
-    value: str
-
-
-@dataclass
-class Forget:
-    pass
+# The id of the message keeps records of the same time apart.
+Records = Annotated[sf.Map[tuple[datetime, str], str], sf.State(expire_after_write=WITHIN + GRACE)]
 
 
 @dataclass
 class Recent:
-    events: list[Event] = field(default_factory=list)
+    clicks: Records = field(default_factory=sf.Map)
+    purchases: Records = field(default_factory=sf.Map)
 
 
-@app.function(topic=["clicks", "purchases"])
-async def customer(ctx: sf.Context[Recent], message: str | Forget) -> None:
-    if isinstance(message, Forget):
-        ctx.state.events = [each for each in ctx.state.events if each.time + WITHIN + GRACE > ctx.now()]
-        if not ctx.state.events:
-            ctx.forget()  # An empty list would be stored for ever.
-        return
-    new = Event(ctx.message.topic, ctx.now(), message)
-    for old in ctx.state.events:
-        if old.topic != new.topic and abs(new.time - old.time) < WITHIN:
-            click, purchase = (new, old) if new.topic == "clicks" else (old, new)
-            ctx.publish("pairs", {"click": click.value, "purchase": purchase.value})
-    ctx.state.events.append(new)
-    ctx.send(customer, ctx.id, Forget(), at=new.time + WITHIN + GRACE)
+def prefetch(ctx: sf.Context[Recent], value: str) -> dict[str, list[sf.Range]]:
+    others = "purchases" if ctx.message.topic == "clicks" else "clicks"
+    return {others: [sf.Range((ctx.now() - WITHIN,), (ctx.now() + WITHIN,), limit=ALL)]}
+
+
+@app.function(topic=["clicks", "purchases"], prefetch=prefetch)
+async def customer(ctx: sf.Context[Recent], value: str) -> None:
+    now, is_click = ctx.now(), ctx.message.topic == "clicks"
+    own, others = (ctx.state.clicks, ctx.state.purchases) if is_click else (ctx.state.purchases, ctx.state.clicks)
+    for _, partner in others.range((now - WITHIN + timedelta.resolution,), (now + WITHIN,), limit=ALL):
+        click, purchase = (value, partner) if is_click else (partner, value)
+        ctx.publish("pairs", {"click": click, "purchase": purchase})
+    own[now, ctx.message.id] = value

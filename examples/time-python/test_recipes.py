@@ -106,7 +106,7 @@ def test_join() -> None:
         ]
         kit = play(seed, join.app, join.customer, records)
         assert sorted((each.json()["click"], each.json()["purchase"]) for each in kit.published("pairs")) == sorted(wanted), seed
-        assert not kit._states, "the key has left a row"
+        assert kit.entries(join.customer, "key", "clicks") == kit.entries(join.customer, "key", "purchases") == {}
 
 
 def test_the_backlog_of_a_join_may_be_larger_than_a_state() -> None:
@@ -117,3 +117,12 @@ def test_the_backlog_of_a_join_may_be_larger_than_a_state() -> None:
             kit.send(join.customer, "a/b", random.randbytes(50_000).hex(), topic="clicks")
             kit.send(join.customer, "a/b", "tea", topic="purchases")
     assert [each.key for each in kit.published("pairs")] == ["a/b"] * 30
+
+
+def test_the_partners_of_a_record_may_be_larger_than_a_state() -> None:
+    kit, chance = TestKit(join.app), random.Random(0)
+    clicks = [chance.randbytes(50_000).hex() for _ in range(30)]
+    for click in clicks:
+        kit.send(join.customer, "ada", click, topic="clicks")
+    kit.send(join.customer, "ada", "tea", topic="purchases")
+    assert sorted(each.json()["click"] for each in kit.published("pairs")) == sorted(clicks)
