@@ -58,7 +58,9 @@ func (s *session) printStatus(o *adminapi.Status) error {
 		}
 		fmt.Fprintf(s.Out, "%s\n  next: %s\n\n", text, s.nextStep(t))
 	}
-	if o.Healthy {
+	if o.Healthy && len(o.Unknown) > 0 {
+		fmt.Fprintln(s.Out, "no problem was found, but not everything could be checked")
+	} else if o.Healthy {
 		fmt.Fprintln(s.Out, "all is well")
 	}
 	for _, unknown := range o.Unknown {

@@ -1,6 +1,8 @@
 package admin_test
 
 import (
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -83,4 +85,18 @@ func testStatusTellsOfRefusedModuleFiles(t *testing.T) {
 	if strings.Contains(out, "all is well") {
 		t.Errorf("status says %q", out)
 	}
+}
+
+func TestStatusDoesNotCallWellWhatItCouldNotCheck(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		worker := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"healthy": true, "unknown": ["it is unknown whether runs of workflows have failed"]}`)
+		}))
+		out, _ := clitest.Run(t, clitest.ExitOK, []string{"status", "--check", "--admin", worker.URL})
+		clitest.HasInOrder(t, out, "not everything could be checked", "it is unknown whether")
+		if strings.Contains(out, "all is well") {
+			t.Errorf("status says %q", out)
+		}
+	})
 }
