@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -84,11 +85,15 @@ func (v View) Of() statefun.Address { return v.of }
 // Empty tells that the instance has no state at all.
 func (v View) Empty() bool { return !v.values.Found }
 
-// Read is a value of a view; present tells an absent one, or one that has expired, from a zero one.
+// Read is a value of a view; present tells an absent one, or one that has expired, from a zero one. A view has no entries of maps, and
+// Read refuses a state that is one.
 func Read[T any](v View, spec *statefun.ValueSpec[T]) (value T, present bool, err error) {
 	stored, present := v.values.Values[spec.Name()]
 	if !present {
 		return value, false, nil
+	}
+	if mapstate.IsType(stored.Type) {
+		return value, true, fmt.Errorf("state %q of %s is a map, which a view cannot read: let the function read its entries", spec.Name(), v.of)
 	}
 	if stored.Type != string(spec.Type().Name()) {
 		return value, true, fmt.Errorf("state %q of %s holds a value of type %s, not %s", spec.Name(), v.of, stored.Type, spec.Type().Name())

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -170,6 +171,9 @@ func (o *stateObject) visit(name string, v state.Value) error {
 
 // add appends a state. Its errors wrap errUnreadable.
 func (o *stateObject) add(name string, v state.Value) error {
+	if mapstate.IsType(v.Type) {
+		return fmt.Errorf("%w: state %q is a map: take it out of read in the HTTP ingress, and let the function answer with its entries", errUnreadable, name)
+	}
 	if o.text.Len() == 0 {
 		o.text.WriteByte('{')
 	} else {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -98,6 +99,13 @@ func TestAValueIsReadAsStoredOrRefusedByName(t *testing.T) {
 			a.store("c-7", "limit", typename, "\xff")
 			w.request("GET", "/shop/account/c-7", "").gets(502, `state \"limit\", of type `+typename)
 		}
+	})
+}
+
+func TestAReadRefusesAMapByName(t *testing.T) {
+	readAtBoth(t, unchanged, func(_ *testing.T, a *application, w *fake) {
+		a.store("c-7", "limit", mapstate.Type("text", "shop/bytes"), "0123456789abcdef")
+		w.request("GET", "/shop/account/c-7", "").gets(502, `state \"limit\" is a map`)
 	})
 }
 
