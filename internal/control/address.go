@@ -74,7 +74,7 @@ type Value struct {
 // StateValue is one value of an address' state.
 type StateValue struct {
 	Name    string     `json:"name"`
-	Value   Value      `json:"value"`
+	Value   Value      `json:"value" doc:"A map has the type statefun.kafka.map[KEY]ENTRY, and neither bytes nor an ETag: list its entries"`
 	Expires *time.Time `json:"expires,omitempty"`
 	ETag    string     `json:"etag" doc:"Changes with the value; send it as If-Match to change only what you have seen"`
 }

@@ -16,7 +16,7 @@ type Audit interface {
 	Audit(ctx context.Context, q AuditQuery) (AuditPage, error)
 }
 
-// AuditEntry tells of one change that was made. It has the names of what was changed and no values.
+// AuditEntry tells of one change that was made. It has the names of what was changed, and neither values nor keys of maps.
 type AuditEntry struct {
 	Time     time.Time `json:"time"`
 	Caller   string    `json:"caller" doc:"Who asked for it"`
@@ -60,6 +60,8 @@ type AuditPage struct {
 var changed = map[string]string{
 	string(ActionSetState):               "wrote state %q of ",
 	string(ActionDeleteState):            "deleted state %q of ",
+	string(ActionSetEntry):               "wrote an entry of map %q of ",
+	string(ActionDeleteEntry):            "deleted an entry of map %q of ",
 	string(ActionForget):                 "deleted the states and timers of ",
 	string(ActionRevert):                 "reverted the state of ",
 	string(ActionCancelTimer):            "deleted a delayed message of ",

@@ -8,7 +8,9 @@ type Action string
 // The actions.
 const (
 	ActionSetState    Action = "set-state"    // writes one value
-	ActionDeleteState Action = "delete-state" // deletes one value
+	ActionDeleteState Action = "delete-state" // deletes one value, or a whole map
+	ActionSetEntry    Action = "set-entry"    // writes one entry of a map
+	ActionDeleteEntry Action = "delete-entry" // deletes one entry of a map
 	ActionForget      Action = "forget"       // deletes all values, and the delayed messages of the address to itself
 	ActionSend        Action = "send"         // sends a message to the address
 	ActionRetry       Action = "retry"        // calls a failing address at once
@@ -24,8 +26,9 @@ const ActionReload = "reload-module"
 // Change is what an operator wants to have done to one address.
 type Change struct {
 	Action Action
-	State  string // name of the value, for ActionSetState and ActionDeleteState
-	Type   string // type name of Value, for ActionSetState and ActionSend; empty for a known state: as it is
+	State  string // name of the value or the map
+	Key    string // of the entry, in its stored form
+	Type   string // type name of Value, or of the map whose entry is changed; empty for a known state: as it is
 	Value  []byte
 	Match  string // ETag that the value, or the message to be skipped, must have; "*": any that exists; empty: do not check
 	Token  string // for ActionCancelTimer
@@ -37,7 +40,8 @@ type Change struct {
 	// DryRun checks everything and changes nothing.
 	DryRun bool
 	// Masks selects the states whose values the caller may not see; nil: none. A revert writes them even if they are as they were: else
-	// the caller could set one, and learn from a dry run whether that was its value.
+	// the caller could set one, and learn from a dry run whether that was its value. Likewise the deletion of an entry does not tell
+	// whether there was one.
 	Masks func(name string) bool
 
 	Caller string // who asks, for the audit record

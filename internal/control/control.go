@@ -5,7 +5,7 @@
 //
 //	control.go   the worker as the API sees it
 //	resources.go what is shown: workers, partitions, endpoints, functions
-//	address.go   what is shown of one address: messages, state, delayed messages
+//	address.go   what is shown of one address: messages, state, delayed messages; entry.go: of its maps
 //	change.go    what can be changed about an address, function.go: about a function
 //	import.go    many values that are written together
 //	letter.go    dead letters: what is shown of them, and what can be done with one
@@ -65,6 +65,9 @@ type Worker interface {
 	// State lists the committed values of an address, by name. The error is ErrNotFound if there are none and no endpoint serves the
 	// function.
 	State(ctx context.Context, a protocol.Address) ([]StateValue, error)
+	// Entries lists committed entries of a map in the order of their keys. A map that is declared and not stored is empty. The error is
+	// ErrNotFound for any other name, also that of a plain state.
+	Entries(ctx context.Context, a protocol.Address, q EntryQuery) (EntryPage, error)
 	// Timers lists the delayed messages that an address has sent, in the order in which they are due.
 	Timers(ctx context.Context, a protocol.Address, limit int) ([]Timer, error)
 

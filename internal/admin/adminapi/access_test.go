@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 )
@@ -55,6 +56,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 			{"GET", address, "", 0}, {"GET", address + "/state", "", 0}, {"GET", address + "/state/name", "", 0},
 			{"GET", address + "/inputs", "", 0}, {"GET", address + "/timers", "", 0},
 			{"PUT", address + "/state/name", body, 2}, {"DELETE", address + "/state/name", "", 2}, {"DELETE", address + "/timers/token", "", 2},
+			{"GET", address + "/state/names/entries", "", 1}, {"GET", address + "/state/names/entry?key=Ada", "", 1},
+			{"PUT", address + "/state/names/entry?key=Ada", body, 2}, {"DELETE", address + "/state/names/entry?key=Ada", "", 2},
 			{"POST", address + "/send", body, 2}, {"POST", address + "/retry", "", 2}, {"POST", address + "/skip", "", 2},
 			{"POST", address + "/pause", "", 2}, {"POST", address + "/resume", "", 2},
 			{"POST", "/states", `{"values": [{"function": "example/greeter", "id": "ada", "state": "name", "type": "io.statefun.types/string", "bytes": "CgNBZGE="}]}`, 2},
@@ -110,6 +113,7 @@ func (r route) try(t *testing.T, app *controltest.Application, base string) {
 func refill(app *controltest.Application) {
 	ada := greeterAt("ada")
 	app.SetState(ada, "name", "io.statefun.types/string", []byte("\x0a\x03Ada"))
+	app.SetEntry(ada, "names", mapstate.Type("text", "io.statefun.types/string"), "Ada", nil)
 	app.Send(ada, "io.statefun.types/string", []byte("\x0a\x03Ada"))
 	app.Fail(ada, "call http://localhost:8000/: status: status 500: there is no user Ada (1 attempt)")
 	app.Delay(ada, "token", time.Now())

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -111,6 +112,10 @@ func (s *Server) stateList(ctx context.Context, in *StateListInput) (*body[State
 
 // show takes away what the caller may not see of a state. An ETag may let somebody guess a short value.
 func (s *Server) show(shown *shown, v *control.StateValue) {
+	if v.IsMap() { // The head says nothing of the entries. Without a text, older clients would show an empty value.
+		v.Value, v.ETag = control.Value{Type: v.Value.Type, Text: "(a map)"}, ""
+		return
+	}
 	if !shown.allowed || s.isMasked(v.Name) {
 		v.Value.Bytes, v.Value.Text, v.ETag = nil, "", ""
 		return
@@ -139,7 +144,7 @@ func (s *Server) stateValue(ctx context.Context, in *StateInput) (*stateAnswer, 
 	return answer, nil
 }
 
-// findState returns one committed value.
+// findState returns one committed value, or a map that is declared and empty.
 func (s *Server) findState(ctx context.Context, name string) (control.StateValue, error) {
 	what := "state " + name + " of " + quoted(addressOf(ctx))
 	all, err := s.worker.State(ctx, addressOf(ctx))
@@ -147,10 +152,17 @@ func (s *Server) findState(ctx context.Context, name string) (control.StateValue
 		return control.StateValue{}, problem(what, err)
 	}
 	i := slices.IndexFunc(all, func(v control.StateValue) bool { return v.Name == name })
-	if i < 0 {
-		return control.StateValue{}, problem(what, control.ErrNotFound)
+	if i >= 0 {
+		return all[i], nil
 	}
-	return all[i], nil
+	mapType, err := s.mapType(ctx, name)
+	if errors.Is(err, control.ErrNotFound) {
+		err = control.ErrNotFound // The caller has not asked for a map.
+	}
+	if err != nil {
+		return control.StateValue{}, problem(what, err)
+	}
+	return control.StateValue{Name: name, Value: control.Value{Type: mapType}}, nil
 }
 
 // inputs asks for one more than the answer has, to tell whether there are more. So does timers.

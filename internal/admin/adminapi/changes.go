@@ -54,7 +54,7 @@ func (s *Server) change(id, method, path, summary string) huma.Operation {
 
 func (s *Server) addChanges() {
 	huma.Register(s.api, s.change("setState", http.MethodPut, "/state/{state}", "Write one value of the state"), s.setState)
-	huma.Register(s.api, s.change("deleteState", http.MethodDelete, "/state/{state}", "Delete one value of the state"),
+	huma.Register(s.api, s.change("deleteState", http.MethodDelete, "/state/{state}", "Delete one value of the state, or a whole map"),
 		func(ctx context.Context, in *MatchInput) (*body[control.Committed], error) {
 			match, err := s.match(in)
 			if err != nil {

@@ -70,6 +70,11 @@ func (p *paths) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
+	// Package url drops a parameter that it cannot read, and without it a change could hit something else.
+	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil && isChange(method) {
+		writeProblem(w, huma.Error422UnprocessableEntity("the query cannot be read: write % as %25, and ; as %3B"))
+		return
+	}
 	parts := strings.Split(r.URL.EscapedPath(), "/")
 	var others []string
 	for _, known := range p.all {

@@ -8,6 +8,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -51,7 +52,8 @@ func (c *Control) isFree(partition int32, a protocol.Address, o *control.Change)
 
 func needsIdle(a control.Action) bool {
 	switch a {
-	case control.ActionSetState, control.ActionDeleteState, control.ActionForget, control.ActionSkip, control.ActionRevert:
+	case control.ActionSetState, control.ActionDeleteState, control.ActionSetEntry, control.ActionDeleteEntry,
+		control.ActionForget, control.ActionSkip, control.ActionRevert:
 		return true
 	}
 	return false
@@ -66,6 +68,8 @@ func (c *Control) change(partition int32, a protocol.Address, o *control.Change)
 	switch o.Action {
 	case control.ActionSetState, control.ActionDeleteState:
 		return c.editState(t, a, o)
+	case control.ActionSetEntry, control.ActionDeleteEntry:
+		return c.editEntry(t, a, o)
 	case control.ActionForget:
 		return c.forget(t, a, o)
 	case control.ActionSend:
@@ -94,13 +98,16 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	}
 	if o.Action == control.ActionDeleteState {
 		err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Delete: true})
+		if mapstate.IsType(before.Type) {
+			return fmt.Sprintf("deleted map %q of %s; its entries %s", o.State, a, sweptLater), err
+		}
 		return fmt.Sprintf("deleted state %q of %s, a value of type %s (%d bytes)", o.State, a, before.Type, len(before.Bytes)), err
 	}
 	after := state.Value{Type: cmp.Or(o.Type, before.Type), Bytes: o.Value}
 	if after.Type == "" {
 		return "", fmt.Errorf("%w: %s has no state %q yet, so the value needs a type", control.ErrInvalid, a, o.State)
 	}
-	if err := cmp.Or(c.checkSize(a, o.State, after.Type, after.Bytes), t.CheckValue(a, o.State, after.Type)); err != nil {
+	if err := cmp.Or(checkPlain(o.State, before.Type, after.Type), c.checkSize(a, o.State, after.Type, after.Bytes), t.CheckValue(a, o.State, after.Type)); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})

@@ -4,6 +4,7 @@
 //	control.go   what operators see of partitions, endpoints, functions and addresses
 //	request.go   how a change goes through the loop into a transaction
 //	change.go    what can be changed about an address, function.go: about a function
+//	entries.go   the entries of maps
 //	import.go    many values that are written together
 //	letters.go   dead letters
 //	requests.go  HTTP requests of functions

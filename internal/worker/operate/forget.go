@@ -2,9 +2,11 @@ package operate
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -22,6 +24,12 @@ func (c *Control) forget(t *task.Task, a protocol.Address, o *control.Change) (d
 	}
 	done = fmt.Sprintf("deleted %s of %s, and %s to itself%s",
 		wording.Count(len(r.States), "state", "states"), a, wording.Count(r.Timers(), "delayed message", "delayed messages"), notForgotten(t, a))
+	if slices.ContainsFunc(r.States, func(name string) bool {
+		v, _, _ := t.Value(a, name) // A value that cannot be read is forgotten too.
+		return mapstate.IsType(v.Type)
+	}) {
+		done += "; the entries of its maps " + sweptLater
+	}
 	if o.DryRun {
 		return done, nil
 	}

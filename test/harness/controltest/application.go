@@ -4,6 +4,7 @@
 //	read.go         what a worker tells
 //	change.go       what it changes; import.go: many values together
 //	request.go      HTTP requests of functions, letter.go: dead letters
+//	entries.go      maps
 //	call.go         recorded calls
 //	event.go        what has happened, and what was changed
 package controltest
@@ -49,6 +50,7 @@ type Made struct {
 type address struct {
 	partition int32
 	state     map[string]control.Value
+	entries   map[string]map[string][]byte // of the states that are maps
 	messages  []control.Input
 	timers    []control.Timer
 	failure   *control.Failure

@@ -41,6 +41,8 @@ func (e *address) plan(c control.Change) (apply func(), err error) {
 	switch c.Action {
 	case control.ActionSetState, control.ActionDeleteState:
 		return e.planState(c)
+	case control.ActionSetEntry, control.ActionDeleteEntry:
+		return e.planEntry(c)
 	case control.ActionForget:
 		if len(e.state)+len(e.timers) == 0 {
 			return nil, fmt.Errorf("%w: the address has no state and no delayed message to itself", control.ErrNotFound)

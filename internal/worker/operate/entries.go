@@ -1,0 +1,132 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
+)
+
+// sweptLater ends a sentence about a map that is deleted as a whole, which deletes only its head.
+const sweptLater = "are unreadable at once, and their rows are deleted shortly after"
+
+// Entries reads a page from the disk, beside the loop. It fails if the partition has been with another
+// worker meanwhile, because a replay writes old rows to the disk.
+func (c *Control) Entries(ctx context.Context, a protocol.Address, q control.EntryQuery) (page control.EntryPage, err error) {
+	maps, before, err := c.mapsOf(ctx, a)
+	if err != nil {
+		return page, err
+	}
+	page, unread := maps.Entries(ctx, q)
+	_, since, err := c.mapsOf(ctx, a)
+	if err == nil && since != before {
+		err = control.ErrRestoring
+	}
+	return page, cmp.Or(err, unread)
+}
+
+// mapsOf returns the reader of an address's maps, and the epoch of its partition.
+func (c *Control) mapsOf(ctx context.Context, a protocol.Address) (maps view.Maps, epoch any, err error) {
+	asked := c.ask(ctx, func() {
+		var t *task.Task
+		t, epoch, err = c.loop.Owned(c.partitionOf(a))
+		if err == nil {
+			maps = view.Maps{Store: c.app.Store, Partition: t.Partition, Address: a, Declared: slices.Clone(t.Registry.States(a.Type)), Now: time.Now()}
+		}
+	})
+	return maps, epoch, cmp.Or(asked, err)
+}
+
+// checkPlain refuses to write a map as one value. The head of a map would bring cleared entries back,
+// and any other value would drop all entries.
+func checkPlain(name, storedType, writtenType string) error {
+	switch {
+	case mapstate.IsType(storedType):
+		return fmt.Errorf("state %q is a map: write one entry by its key, or delete the map first", name)
+	case mapstate.IsType(writtenType), mapstate.IsViewType(writtenType), mapstate.IsChangesType(writtenType):
+		return fmt.Errorf("type %s is reserved for maps: write one entry by its key", writtenType)
+	}
+	return nil
+}
+
+// editEntry writes or deletes one entry of a map.
+func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
+	if err := checkMap(t, a, o); err != nil {
+		return "", err
+	}
+	keyType, _ := mapstate.SplitType(o.Type)
+	what := fmt.Sprintf("entry %q of map %q of %s", mapkey.Show(keyType, o.Key), o.State, a)
+	masked := o.Masks != nil && o.Masks(o.State)
+	if masked {
+		what = fmt.Sprintf("the entry of the masked map %q of %s", o.State, a)
+	}
+	before, exists, err := t.Entry(a, o.State, o.Key)
+	switch {
+	case err != nil:
+		return "", err
+	case masked && o.Match != "":
+		return "", fmt.Errorf("%w: map %q is masked, so no change may depend on its entries: leave If-Match out", control.ErrInvalid, o.State)
+	case !exists && !masked && (o.Action == control.ActionDeleteEntry || o.Match != ""):
+		return "", fmt.Errorf("%w: there is no %s", control.ErrNotFound, what)
+	case o.Match != "" && o.Match != "*" && o.Match != view.EntryOf(o.Type, o.Key, before).ETag:
+		return "", fmt.Errorf("%w: %s was changed in the meantime", control.ErrConflict, what)
+	case o.Action == control.ActionSetEntry:
+		return c.setEntry(t, a, o, what)
+	case masked:
+		what += ", if there was one"
+	}
+	return "deleted " + what, c.writeEntry(t, a, o, nil)
+}
+
+// checkMap refuses a change of an entry that does not fit the stored map.
+func checkMap(t *task.Task, a protocol.Address, o *control.Change) error {
+	if _, entryType := mapstate.SplitType(o.Type); !mapstate.IsType(o.Type) || entryType == "" {
+		return fmt.Errorf("%w: %q is no type of a map: want %s", control.ErrInvalid, o.Type, mapstate.Type("KEY", "ENTRY"))
+	}
+	if err := mapstate.CheckKey(o.Key); err != nil {
+		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	}
+	head, exists, err := t.Value(a, o.State)
+	if exists && head.Type != o.Type {
+		return fmt.Errorf("%w: state %q of %s has type %s, not %s: use that type, or delete the state first", control.ErrInvalid, o.State, a, head.Type, o.Type)
+	}
+	return err
+}
+
+func (c *Control) setEntry(t *task.Task, a protocol.Address, o *control.Change, what string) (done string, err error) {
+	rowKey := string(state.NewMap(a, o.State).Keys().Row(o.Key)) // All generations have row keys of one length.
+	if err := cmp.Or(c.checkSize(a, rowKey, o.Type, o.Value), t.CheckValue(a, o.State, o.Type)); err != nil {
+		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	}
+	_, entryType := mapstate.SplitType(o.Type)
+	done = fmt.Sprintf("set %s to a value of type %s (%d bytes)", what, entryType, len(o.Value))
+	if !slices.ContainsFunc(t.Registry.States(a.Type), func(s protocol.StateSpec) bool { return s.Name == o.State }) {
+		done += "; the entry does not expire, because no call has declared the map since the worker started"
+	}
+	return done, c.writeEntry(t, a, o, append([]byte{}, o.Value...))
+}
+
+// writeEntry records and makes the change, unless it is a dry run. A nil value deletes the entry.
+func (c *Control) writeEntry(t *task.Task, a protocol.Address, o *control.Change, value []byte) error {
+	if o.DryRun {
+		return nil
+	}
+	c.abandonCall(t, a)
+	changes := mapstate.Changes{Entries: []mapstate.Entry{{Key: o.Key, Value: value}}}
+	mutation := protocol.Mutation{Name: o.State, Type: mapstate.ChangesTypeOf(o.Type), Value: changes.Append(nil)}
+	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), mutation)
+	if value != nil {
+		return t.SetEntry(a, o.State, o.Type, o.Key, value, c.loop.Now())
+	}
+	t.Touch() // A masked map may lack the entry, and only an offset of the group proves the commit.
+	return t.DeleteEntry(a, o.State, o.Key, c.loop.Now())
+}
