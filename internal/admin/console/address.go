@@ -1,6 +1,7 @@
 package console
 
 import (
+	"net/http"
 	"net/url"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
@@ -67,6 +68,10 @@ func editState(r *request) error {
 	path, query := at(page.Function, page.ID, "state", name)
 	if err := r.get(path, query, &page.Value); err != nil {
 		return err
+	}
+	if page.Value.IsMap() {
+		http.Redirect(r.w, r.http, mapPath(page.Function, page.ID, name), http.StatusSeeOther)
+		return nil
 	}
 	return r.show("state", name, &page)
 }

@@ -27,6 +27,8 @@ var buttons = map[string]button{
 	"cancel-timer":    {true, ofAddress(http.MethodDelete, "timers", "token")},
 	"delete-state":    {true, ofAddress(http.MethodDelete, "state", "name")},
 	"set-state":       {false, withValue(http.MethodPut, "state", "name")},
+	"delete-entry":    {true, ofEntry(ofAddress(http.MethodDelete, "state", "name"))},
+	"set-entry":       {false, ofEntry(withValue(http.MethodPut, "state", "name"))},
 	"revert":          {true, ofRevert},
 	"send":            {false, withValue(http.MethodPost, "send")},
 	"retry-function":  {false, ofFunction("retry")},

@@ -15,6 +15,7 @@
 //	chart.go      drawings of the last ten minutes
 //	topology.go   a drawing of what flows
 //	address.go    one address
+//	entries.go    the entries of its maps
 //	calls.go      its recorded calls
 //	workflow.go   the steps of its run, if it is a workflow
 //	addresses.go  lists of addresses
@@ -81,6 +82,9 @@ func New(api http.Handler, logger *slog.Logger) (*Server, error) {
 		"GET /addresses":    addresses,
 		"GET /address":      address,
 		"GET /state":        editState,
+		"GET /map":          mapEntries,
+		"POST /map":         findEntries,
+		"GET /entry":        editEntry,
 		"GET /message":      editMessage,
 		"GET /dead-letters": letters,
 		"GET /workflows":    runs,

@@ -85,7 +85,7 @@ type navLink struct {
 // sections has the pages that one reaches from those of nav.
 var sections = map[string]string{
 	"/function": "/", "/service": "/requests", "/address": "/addresses", "/state": "/addresses", "/message": "/addresses", "/operation": "/changes",
-	"/run": "/workflows",
+	"/run": "/workflows", "/map": "/addresses", "/entry": "/addresses",
 }
 
 // nav is the way to the other pages.

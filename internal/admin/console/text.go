@@ -26,7 +26,7 @@ var functions = template.FuncMap{
 	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow,
 	"value": shownValue, "novalue": func() control.Value { return control.Value{} }, "base64": base64.StdEncoding.EncodeToString, "lossy": lossy,
 	// parts of pages, and ways to others
-	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink,
+	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink, "mapPath": mapPath,
 	"addressPath": addressPath, "functionPath": functionPath, "operationPath": operationPath, "senderPath": senderPath, "servicePath": servicePath,
 }
 
