@@ -32,6 +32,17 @@ func AddAlias(flags *pflag.FlagSet, name, alias string) {
 	_ = flags.SetAnnotation(name, otherName, []string{alias}) // the flag exists
 }
 
+// noVariable is the annotation of the flags of IgnoreVariables.
+const noVariable = "no-variable"
+
+// IgnoreVariables lets only the command line set some flags. It is for new flags of a released command
+// whose variables scripts may have set for other commands.
+func IgnoreVariables(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		_ = flags.SetAnnotation(name, noVariable, []string{"true"}) // the flag exists
+	}
+}
+
 // readEnvironment fills every flag that was not given from its STATEFUN_ variable. Several values of a flag that may be
 // repeated are separated by commas.
 func readEnvironment(flags *pflag.FlagSet, lookup func(string) (string, bool)) error {
@@ -46,7 +57,8 @@ func readEnvironment(flags *pflag.FlagSet, lookup func(string) (string, bool)) e
 	flags.VisitAll(func(f *pflag.Flag) {
 		name := EnvName(f.Name)
 		value, ok := lookup(name)
-		if !ok || value == "" || given[f.Name] || given[exclusiveFlags[f.Name]] || f.Name == "help" { // an empty variable counts as unset
+		ignored := f.Name == "help" || f.Annotations[noVariable] != nil
+		if !ok || value == "" || given[f.Name] || given[exclusiveFlags[f.Name]] || ignored { // an empty variable counts as unset
 			return
 		}
 		values := []string{value}

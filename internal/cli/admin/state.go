@@ -16,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -53,14 +54,16 @@ has changed after it was shown.`,
 func newStateGet(p *cli.Program) *cobra.Command {
 	var admin sessionFlags
 	var past cli.TimeFlag
+	var page client.EntryFilter
 	cmd := &cobra.Command{
 		Use:   "get NAMESPACE/NAME/ID [STATE]",
 		Short: "Print the state of an address, or one value of it",
-		Long: `Print the state of an address as a table, or one value of it alone.
+		Long: `Print the state of an address as a table, or one value of it alone. Of a map it prints a page of entries, or with --key one value.
 
 The official simple types are printed as text, and so is every other value that is text. Other bytes are shown as base64:…, a form that state set accepts too.`,
 		Example: `  statefun-kafka state get shop/cart/ada
   statefun-kafka state get shop/cart/ada total
+  statefun-kafka state get shop/merchant/acme orders --key o-17
   statefun-kafka state get shop/cart/ada --at 10:01`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
@@ -71,27 +74,34 @@ The official simple types are printed as text, and so is every other value that 
 		ValidArgsFunction: admin.completeState(p),
 	}
 	cmd.Flags().Var(&past, "at", "the state at this time, from the recorded calls: 2h ago is 2h, or a time like 10:01 or 2026-01-31T12:00:00Z")
+	key := addKeyFlag(cmd.Flags())
+	addPageFlags(cmd.Flags(), &page)
 	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
-		if cmd.Flags().Changed("at") {
+		paged := page.From != "" || page.Cursor != ""
+		switch {
+		case key.Changed && paged:
+			return cli.Usagef("--key names one entry: leave out --from and --cursor")
+		case (key.Changed || paged) && len(args) == 1:
+			return cli.Usagef("--key, --from and --cursor need the name of a map after the address")
+		case (key.Changed || paged) && cmd.Flags().Changed("at"):
+			return cli.Usagef("the entries of a map are known only as they are now: leave out --at")
+		case cmd.Flags().Changed("at"):
 			return s.printStateAt(ctx, at, past.Time, args[1:])
+		case key.Changed:
+			return s.printEntry(ctx, entryName{at, args[1], key.Value.String()})
+		case len(args) == 2:
+			return s.printNamedState(ctx, at, args[1], page)
 		}
-		if len(args) == 1 {
-			answer, err := s.api.State(ctx, at)
-			if err != nil {
-				return err
-			}
-			return s.print(answer, func() error {
-				if len(answer.State) == 0 {
-					fmt.Fprintln(s.Out, "no state")
-				}
-				return s.printState(answer.State)
-			})
-		}
-		value, err := s.api.StateValue(ctx, at, args[1])
+		answer, err := s.api.State(ctx, at)
 		if err != nil {
 			return err
 		}
-		return s.printValue(value, args[1], &value.Value)
+		return s.print(answer, func() error {
+			if len(answer.State) == 0 {
+				fmt.Fprintln(s.Out, "no state")
+			}
+			return s.printState(answer.State)
+		})
 	})
 }
 
@@ -127,11 +137,13 @@ func newStateSet(p *cli.Program) *cobra.Command {
 		Use:   "set NAMESPACE/NAME/ID STATE [VALUE]",
 		Short: "Write one value of the state of an address",
 		Long: `Write one value of the state of an address. The value keeps its type unless --type names another one.
+A map is written entry by entry, with --key. If the worker does not know the map yet, --type is that of the map.
 
 For simple types, give text such as 12 or true. For protobuf messages, give JSON if the worker knows them (run --admin-descriptors).
 For all other types, the text is the value's bytes; write other bytes as base64:…, or read them from a file.`,
 		Example: `  statefun-kafka state set shop/cart/ada total 12
   statefun-kafka state set shop/cart/ada total 12 --type io.statefun.types/int    # a new value needs a type
+  statefun-kafka state set shop/merchant/acme orders 1250 --key o-17
   statefun-kafka state set shop/cart/ada items --file items.json --yes`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if file != "" {
@@ -147,54 +159,79 @@ For all other types, the text is the value's bytes; write other bytes as base64:
 	change.add(cmd.Flags())
 	cmd.Flags().StringVar(&typename, "type", "", "type of the value, like io.statefun.types/int; default: the one it has")
 	cmd.Flags().StringVar(&file, "file", "", "read the value's bytes from this file; - is standard input")
+	key := addKeyFlag(cmd.Flags())
 	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
-		old, err := s.currentState(ctx, at, args[1])
-		if err != nil {
-			return err
-		}
 		if full := "io.statefun.types/" + typename; values.IsWrapped(full) {
 			return cli.Usagef("--type %s: the type is called %s", typename, full)
 		}
-		value := control.Value{Type: typename}
-		if value.Type == "" && old != nil {
-			value.Type = old.Value.Type
-		}
-		if value.Type == "" {
-			return cli.Usagef("%s has no state %s yet: give its type with --type, like io.statefun.types/string",
-				wording.AddressWord(at.String()), wording.ShellWord(args[1]))
-		}
-		if file != "" {
-			value.Bytes, err = s.readFile(file)
-		} else {
-			err = setText(&value, args[2])
-		}
-		if err != nil {
+		fill := func(v *control.Value) (err error) {
+			if file == "" {
+				return setText(v, args[2])
+			}
+			v.Bytes, err = s.readFile(file)
 			return err
 		}
-		what := fmt.Sprintf("set state %s of %s\n  now: %s\n  new: %s", wording.ShellWord(args[1]), wording.AddressWord(at.String()), stateText(old), typedText(&value))
-		return s.changeState(ctx, &change, what, client.SetState(at, args[1], newValue(&value)), old)
+		if key.Changed {
+			return s.setEntry(ctx, &change, entryName{at, args[1], key.Value.String()}, typename, fill)
+		}
+		return s.setValue(ctx, &change, at, args[1], typename, fill)
 	})
+}
+
+// setValue writes a plain state. The type is that of --type, and fill gives a value of a type its content.
+func (s *session) setValue(ctx context.Context, c *changeFlags, at protocol.Address, name, typename string, fill func(*control.Value) error) error {
+	old, err := s.currentState(ctx, at, name)
+	if err != nil {
+		return err
+	}
+	if old != nil && old.IsMap() || mapstate.IsType(typename) { // An older worker would overwrite the head.
+		return cli.Usagef("a map is written entry by entry: name the entry of %s with --key", wording.ShellWord(name))
+	}
+	value := control.Value{Type: typename}
+	if value.Type == "" && old != nil {
+		value.Type = old.Value.Type
+	}
+	if value.Type == "" {
+		return cli.Usagef("%s has no state %s yet: give its type with --type, like io.statefun.types/string",
+			wording.AddressWord(at.String()), wording.ShellWord(name))
+	}
+	if err := fill(&value); err != nil {
+		return err
+	}
+	what := fmt.Sprintf("set state %s of %s\n  now: %s\n  new: %s", wording.ShellWord(name), wording.AddressWord(at.String()), stateText(old), typedText(&value))
+	return s.changeState(ctx, c, what, client.SetState(at, name, newValue(&value)), old)
 }
 
 func newStateDelete(p *cli.Program) *cobra.Command {
 	var admin sessionFlags
 	var change changeFlags
 	cmd := &cobra.Command{
-		Use:     "delete NAMESPACE/NAME/ID STATE",
-		Short:   "Delete one value of the state of an address",
-		Example: `  statefun-kafka state delete shop/cart/ada total`,
+		Use:   "delete NAMESPACE/NAME/ID STATE",
+		Short: "Delete one value of the state of an address",
+		Long: `Delete one value of the state of an address, or with --key one entry of a map.
+
+Without --key, a map is deleted with all its entries, also those that calls have written since you looked.`,
+		Example: `  statefun-kafka state delete shop/cart/ada total
+  statefun-kafka state delete shop/merchant/acme orders --key o-17`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			return cli.ExactArgs(cmd, args, "NAMESPACE/NAME/ID", "STATE")
 		},
 		ValidArgsFunction: admin.completeState(p),
 	}
 	change.add(cmd.Flags())
+	key := addKeyFlag(cmd.Flags())
 	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, args []string) error {
+		if key.Changed {
+			return s.deleteEntry(ctx, &change, entryName{at, args[1], key.Value.String()})
+		}
 		old, err := s.currentState(ctx, at, args[1])
 		if err != nil {
 			return err
 		}
 		what := fmt.Sprintf("delete state %s of %s\n  now: %s", wording.ShellWord(args[1]), wording.AddressWord(at.String()), stateText(old))
+		if old != nil && old.IsMap() {
+			what = fmt.Sprintf("delete map %s of %s with all its entries", wording.ShellWord(args[1]), wording.AddressWord(at.String()))
+		}
 		return s.changeState(ctx, &change, what, client.DeleteState(at, args[1]), old)
 	})
 }
@@ -306,7 +343,11 @@ func (s *session) printState(list []control.StateValue) error {
 	}
 	t := cli.NewTable("STATE", "TYPE", "EXPIRES", "VALUE")
 	for i := range list {
-		t.Add(wording.ShellWord(list[i].Name), cli.QuoteUnprintable(list[i].Value.Type), until(list[i].Expires), valueText(&list[i].Value))
+		text := valueText(&list[i].Value)
+		if list[i].IsMap() {
+			text = "(a map: state get with its name lists the entries)"
+		}
+		t.Add(wording.ShellWord(list[i].Name), cli.QuoteUnprintable(list[i].Value.Type), until(list[i].Expires), text)
 	}
 	return t.Print(s.Out)
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +19,7 @@ func newStateForget(p *cli.Program) *cobra.Command {
 		Use:   "forget NAMESPACE/NAME/ID",
 		Short: "Delete all states of an address, and its timers",
 		Long: `Delete all states of an address, and the delayed messages that it has sent to itself, in one transaction.
+The entries of its maps are unreadable at once, and their rows are deleted shortly after.
 
 Waiting messages stay, and so do delayed messages to and from other addresses. The function is not called, so it publishes no tombstone.
 If there is nothing to delete, the exit code is 5. The run of a workflow has to end first.`,
@@ -32,10 +32,6 @@ If there is nothing to delete, the exit code is 5. The run of a workflow has to 
 	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, _ []string) error {
 		what := "delete all states of " + wording.AddressWord(at.String()) + ", and its delayed messages to itself"
 		err := s.changeOne(ctx, &change, what, client.ChangeAddress(at, control.ActionForget))
-		if e, is := errors.AsType[*client.Error](err); is && e.IsNoPath() && e.Facts.UnknownPath {
-			return &cli.Failure{Title: "Older version", ExitCode: cli.ExitFailure, // ExitNotFound would say that nothing is stored.
-				Detail: "a worker runs an older version, which cannot forget an address; nothing was changed: upgrade all workers"}
-		}
-		return err
+		return explainOlderWorker(err, "cannot forget an address")
 	})
 }
