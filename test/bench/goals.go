@@ -67,6 +67,9 @@ func (t table) busy(scenario string) bool {
 	return false
 }
 
+// mostResidentMiB is the memory that a worker with default limits may take.
+const mostResidentMiB = 400
+
 // goals holds the worker's results against the project's goals; those whose scenario was not run are left out.
 func (t table) goals() []goal {
 	out := append(t.comparisons(), t.stepGoals()...)
@@ -91,6 +94,7 @@ func (t table) goals() []goal {
 	t.troubleGoals(add)
 	t.waitingGoals(add)
 	t.sagaGoals(add)
+	t.mapGoals(add)
 	t.tenGoals(add)
 	t.promiseGoals(add)
 	t.punctualityGoals(add)
@@ -100,7 +104,7 @@ func (t table) goals() []goal {
 			peak = max(peak, r.PeakRSSMiB)
 		}
 	}
-	add("", "resident memory, highest of the drains", "MiB", 400, peak, false)
+	add("", "resident memory, highest of the drains", "MiB", mostResidentMiB, peak, false)
 	return out
 }
 

@@ -40,6 +40,7 @@ type options struct {
 	pressureOptions
 	waitingOptions
 	tenOptions
+	mapOptions
 }
 
 // fleetOptions are about several workers of one application.
@@ -76,7 +77,7 @@ func (o *fleetOptions) check() error {
 
 // usualScenarios are those of make bench.
 const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
-	"id-key,id-field,id-field-time,saga-all,steps-all,promises-all," + distinctRestart
+	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
 var families = strings.NewReplacer(
@@ -88,6 +89,7 @@ var families = strings.NewReplacer(
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
 	"saga-all", "saga-hand,saga-workflow,saga-replay",
 	"steps-all", "steps-3,steps-100,steps-1000",
+	"map-all", "map-none,map-small,map-large,map-queue,map-expiring",
 	"promises-all", "restart,timers,timers-aligned,timers-crossing,hang,states,stop,stop-stalled",
 	"ten-all", tenNames(),
 	"scaling-all", "scaling-1,scaling-2,scaling-4")
@@ -134,6 +136,7 @@ func parseFlags() (options, error) {
 	o.pressureOptions.add()
 	o.waitingOptions.add()
 	o.tenOptions.add()
+	o.mapOptions.add()
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return o, fmt.Errorf("unknown argument %q", flag.Arg(0))
@@ -157,7 +160,7 @@ func parseFlags() (options, error) {
 		return o, fmt.Errorf("the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
 	}
 	return o, errors.Join(o.clusterOptions.check(o.Brokers),
-		o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check())
+		o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check(), o.mapOptions.check())
 }
 
 // wants tells whether one of the systems with these names is to be measured.

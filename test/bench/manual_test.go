@@ -15,7 +15,7 @@ func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 	for page, claimed := range map[string]string{
 		"docs/operate/measure.md":      "promises-all",
 		"docs/reference/guarantees.md": "ten-all,storm",
-		"test/bench/README.md":         "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python,saga-all,steps-all,distinct-restart",
+		"test/bench/README.md":         "drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python,saga-all,steps-all,map-all,distinct-restart",
 	} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {

@@ -50,6 +50,8 @@ type result struct {
 	Reads       *readCosts    `json:"reads,omitempty"`
 	Replay      *replayCosts  `json:"replayMicros,omitempty"`
 	Steps       *stepCosts    `json:"steps,omitempty"`
+	Change      *changeCosts  `json:"change,omitempty"`
+	Parts       []busyPart    `json:"parts,omitempty"`
 	// Requests are those of the system to Kafka, if they were counted.
 	Requests requestRates `json:"requestsPerSecond,omitempty"`
 	// Threads are those that Kafka Streams has run with.
@@ -152,6 +154,10 @@ func (r *result) mainFigure() float64 {
 		return r.Reads.Beside.P50 / r.Reads.Alone.P50
 	case r.Steps != nil:
 		return r.Steps.StepMicros / 1000
+	case r.Change != nil:
+		return r.Change.BacklogMicros
+	case r.Parts != nil:
+		return quotient(r.Parts[len(r.Parts)-1].Micros, r.Parts[0].Micros)
 	case r.Replay != nil:
 		return r.Replay.Replay
 	case r.PerSecond > 0:

@@ -43,7 +43,7 @@ func scenarios(o options) []scenario {
 	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
 	return slices.Concat(start, drains(o), latencies, formats(o), crossings(o), webs(o), reads(o), disruptions(o), scalings(o),
 		[]scenario{storm(o), inside(o), paging(o), watching(o)},
-		pressures(o), waitings(o), pythons(o), sagas(o), stepScenarios(o), tens(o), promises(o), punctuality(o), []scenario{restartOnStates(o)})
+		pressures(o), waitings(o), pythons(o), sagas(o), stepScenarios(o), tens(o), promises(o), punctuality(o), mapScenarios(o), []scenario{restartOnStates(o)})
 }
 
 // startUp is what a system costs before its first output.

@@ -130,8 +130,8 @@ func (s system) runs(q scenario) bool {
 		return embeds || s.Name == "worker" || s.Name == earlier
 	case q.Name == sagaAsWorkflow:
 		return s.Name == "worker" || s.Name == "restate"
-	case q.Name == sagaByHand || q.Name == sagaReplay || q.Name == idFromField || q.Name == idByTime: // Earlier workers may lack what these need.
-		return s.Name == "worker"
+	case q.Name == sagaByHand || q.Name == sagaReplay || q.Name == idFromField || q.Name == idByTime || strings.HasPrefix(q.Name, mapPrefix):
+		return s.Name == "worker" // Earlier workers may lack what these need.
 	case strings.Contains(q.Name, "python"): // The two systems with the official Go SDK would only repeat the others.
 		return s.Name == "worker" || s.Name == earlier
 	}

@@ -1,6 +1,6 @@
 // Command own serves the benchmark's functions on this project's Go SDK, which takes many calls in one request.
 //
-// It has the functions and the flags of test/bench/function, but for the function in trouble.
+// It has the functions and the flags of test/bench/function, but for the function in trouble. It also has functions with maps.
 package main
 
 import (
@@ -143,7 +143,7 @@ func functions(m *meter, o options) []statefun.Function {
 			ctx.Send(next.At(ctx.Self().ID), values.Of(value))
 		}))
 	}
-	return all
+	return append(all, mapFunctions(out)...)
 }
 
 func hopName(n int) string { return "bench/hop" + strconv.Itoa(n) }
@@ -184,5 +184,7 @@ func serve(listen string, o options) error {
 	}
 	mux.HandleFunc("/functions", metered)
 	mux.HandleFunc("/functions/", metered) // endpoints with a path of their own
-	return http.Serve(l, mux)
+	counted := &traffic{Listener: l}
+	mux.Handle("/traffic", counted)
+	return http.Serve(counted, mux)
 }
