@@ -50,3 +50,15 @@ func TestAPageOfEntriesIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestEntriesAreNoStatesOfAnAddress(t *testing.T) {
+	r := Reader{Store: newStore(t)}
+	row := state.Row{Key: state.NewMap(functionAt("ada"), "m").Keys().Row("k"), Value: state.AppendEntry(nil, state.Entry{})}
+	if err := r.Store.Apply([]state.Change{{Rows: []state.Row{row}, Position: state.Position{Offset: 1, TopicID: [16]byte{1}}}}); err != nil {
+		t.Fatal(err)
+	}
+	under, _, _ := state.ParseValueKey(row.Key)
+	if v, err := r.readState(t.Context(), 0, under, nil); err != nil || v.Found {
+		t.Error(v, err)
+	}
+}

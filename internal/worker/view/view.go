@@ -163,6 +163,9 @@ func (r *Reader) addValue(to *State, a protocol.Address, name string, row []byte
 // readValues reads the rows of all values of an address, by their names.
 func (r *Reader) readValues(id int32, a protocol.Address) (map[string]string, error) {
 	rows := map[string]string{}
+	if a.Type.Namespace == state.EntryNamespace || a.Type.Namespace == state.MarkNamespace {
+		return rows, nil // As states, all entries of a map would be read at once, and without its mask.
+	}
 	from, to := state.PrefixRange(state.ValuePrefix(a))
 	err := r.Store.Scan(id, from, to, 0, func(key, value []byte) error {
 		_, name, err := state.ParseValueKey(key)
