@@ -293,6 +293,15 @@ def test_only_a_single_message_fails_for_reading_too_much(prefetch):
         kit.send(F, "a", -1)
 
 
+def test_only_a_single_message_fails_for_changing_too_much():
+    kit = TestKit(app_of(Queue, lambda ctx, n: ctx.state.m.update(dict.fromkeys(range(n, 2 * n), 0)), prefetch=lambda _: None))
+    id = "a" * 100_000  # The row of each entry repeats it.
+    kit.send_all(F, id, 150, 300)
+    assert (len(kit.entries(F, id, "m")), kit.calls(F)) == (450, 3)
+    with pytest.raises(AssertionError, match="32 MiB of keys: change fewer"):
+        kit.send(F, id, 450)
+
+
 def test_a_message_may_ask_a_hundred_times():
     kit = TestKit(app_of(Queue, lambda ctx, n: [key in ctx.state.m for key in range(n)]))
     kit.send(F, "a", 100)
@@ -336,7 +345,7 @@ def test_the_work_of_a_busy_queue_grows_with_its_messages():
         assert (kit.calls(F), min(kit.entries(F, "a", "m"))) == (2, 1000)
         return next(lines)
 
-    assert lines_run(400) < 9 * lines_run(50)
+    assert lines_run(400) < 8.5 * lines_run(50)
 
 
 def keep_over_forget(ctx):

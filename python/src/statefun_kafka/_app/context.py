@@ -125,7 +125,7 @@ class Context(Generic[S]):
         if effects.state is None:
             if effects.layout is None:
                 raise TypeError(f"{self._bound.name} has no state: declare it with ctx: Context[…]")
-            effects.state = effects.layout.load(effects.states, lazily=True, maps=effects.maps)
+            effects.state = effects.layout.load(effects.states, True, effects.maps)
         return effects.state  # type: ignore[no-any-return]
 
     @state.setter

@@ -11,11 +11,13 @@ from .._wire.maps import CHANGES, END, MAP, VIEW, Reads, Scan, Span, View, after
 from .._wire.protobuf import Stored
 from ._refusals import Refused
 
-# The limits of the reads of one call, in all its maps together.
+# The limits of one call, in all its maps together.
 _MOST_BYTES = 4 << 20
 _MOST_ROUNDS = 100
 _OVERHEAD = 8  # what each entry, absent key and range counts besides its bytes
 _WIDE_FROM_ROUND = 2
+_MOST_ROW_KEY_BYTES = 32 << 20
+_ROW_KEY = 164  # the row key of an entry, without the encoded address and the name of the map
 
 
 class StoredMap:
@@ -90,8 +92,18 @@ class Maps:
         self._maps.get(target, {}).pop(name, None)
 
 
-class ReadsTooMuch(Refused):
-    """A call has passed a limit of its reads."""
+class PastMapLimit(Refused):
+    """A call reads or changes too many entries. One with fewer messages may not."""
+
+
+def check_changes(target: bytes, states: dict[bytes, Stored | None]) -> None:
+    """Refuses an answer that changes too many entries."""
+    maps = {name: read_changes(stored[1])[1] for name, stored in states.items() if stored and stored[0].startswith(CHANGES.encode())}
+    if sum(len(entries) * (_ROW_KEY + len(target) + len(name)) for name, entries in maps.items()) > _MOST_ROW_KEY_BYTES:
+        raise PastMapLimit(
+            f"one message changes so many entries that their rows have more than {_MOST_ROW_KEY_BYTES >> 20} MiB of keys: "
+            "change fewer, and go on in a message to the same address"
+        )
 
 
 class Rounds:
@@ -117,14 +129,14 @@ class Rounds:
         Unlike a worker, the kit does not tell unasked that a map is empty. So the first read of the smallest test ends its call.
         """
         if self._count > _MOST_ROUNDS:
-            raise ReadsTooMuch(
+            raise PastMapLimit(
                 f"one message has asked for entries {_MOST_ROUNDS} times: read many entries at once with get_many or "
                 "a range with a limit, and read no keys that come from the clock or from random numbers"
             )
         self._bytes = 0
         try:
             return {name: (typename, write_view(self._view(name, entries))) for name, (typename, entries) in maps.items()}
-        except ReadsTooMuch:
+        except PastMapLimit:
             if messages > 1 or not self._prefetch:
                 raise
         self._prefetch = {}
@@ -133,7 +145,7 @@ class Rounds:
     def _view(self, name: bytes, entries: Sorted[bytes]) -> View:
         found: dict[bytes, bytes] = {}
         covered: list[Span] = []
-        for asked in [*self._prefetch.get(name, ()), *self._reads.get(name, ())]:
+        for asked in self._prefetch.get(name, {}) | self._reads.get(name, {}):
             keys = entries.scan(asked) if isinstance(asked, Scan) else [asked]
             for key in keys:
                 self._spend(len(key) + len(entries.values.get(key, b"")))
@@ -149,7 +161,7 @@ class Rounds:
     def _spend(self, size: int) -> None:
         self._bytes += size + _OVERHEAD
         if self._bytes > _MOST_BYTES:
-            raise ReadsTooMuch(
+            raise PastMapLimit(
                 f"one message reads more than {_MOST_BYTES >> 20} MiB of entries: give ranges a lower limit and get_many fewer keys, "
                 "and go on in a message to the same address"
             )

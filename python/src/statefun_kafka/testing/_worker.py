@@ -44,7 +44,7 @@ from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._loops import complete, refuse_other_loop
-from ._maps import Maps, ReadsTooMuch, Rounds
+from ._maps import Maps, PastMapLimit, Rounds, check_changes
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
@@ -276,14 +276,14 @@ class Worker:
             try:
                 self._call(target, call)
             except Exception as error:
-                if complaint(error) is None and not isinstance(error, ReadsTooMuch):
+                if complaint(error) is None and not isinstance(error, PastMapLimit):
                     raise
                 errors += self._after_refusal(target, call, error)
             done, limit = done + len(call), 2 * len(call)
         return errors
 
     def _after_refusal(self, target: bytes, batch: list[tuple[bytes, bytes]], error: Exception) -> list[Exception]:
-        """As a worker does, the kit halves a batch to find the message that is invalid or reads too much."""
+        """As a worker does, the kit halves a batch to find the message that is invalid or passes a limit of maps."""
         if half := len(batch) // 2:
             return self._process(target, batch[:half]) + self._process(target, batch[half:])
         sender, value = batch[0]
@@ -324,6 +324,7 @@ class Worker:
             with within(refusal):
                 check_states(specs | answer.missing)
             specs.update(answer.missing)
+        check_changes(target, answer.states)
         with within(refusal):
             check_answer_size(self._deployment, data, len(batch))
             outputs = [each for each in answer.outputs if each[0] not in self._steps]  # The request for a step need not fit a record.
