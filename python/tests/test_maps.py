@@ -2,6 +2,7 @@
 
 import asyncio
 import copy
+import gc
 import struct
 import sys
 from contextlib import suppress
@@ -337,6 +338,7 @@ def test_the_work_of_a_busy_queue_grows_with_its_messages():
             next(lines)
             return trace
 
+        gc.collect()  # The finalizers of earlier tests would count.
         sys.settrace(trace)
         try:
             kit.send_all(F, "a", *range(size))
@@ -345,7 +347,7 @@ def test_the_work_of_a_busy_queue_grows_with_its_messages():
         assert (kit.calls(F), min(kit.entries(F, "a", "m"))) == (2, 1000)
         return next(lines)
 
-    assert lines_run(400) < 8.5 * lines_run(50)
+    assert lines_run(600) < 3.3 * lines_run(200)  # A request of under 16 KiB would take a quicker parser.
 
 
 def keep_over_forget(ctx):

@@ -13,15 +13,19 @@ T = TypeVar("T")
 class Sorted(Generic[T]):
     """The keys are sorted at the first scan, so a map that is never scanned does not pay for the order."""
 
-    __slots__ = ("_keys", "values")
+    __slots__ = ("_inserted", "_keys", "values")
 
     def __init__(self, values: dict[bytes, T]) -> None:
         self.values = values
         self._keys: list[bytes] | None = None
+        self._inserted = 0  # since the last scan
 
     def put(self, key: bytes, value: T) -> None:
         if self._keys is not None and key not in self.values:
             insort(self._keys, key)
+            self._inserted += 1
+            if self._inserted > len(self._keys) // 16:  # Each insertion moves keys, so sorting again costs less than many of them.
+                self._keys = None
         self.values[key] = value
 
     def discard(self, key: bytes) -> None:
@@ -31,6 +35,7 @@ class Sorted(Generic[T]):
 
     def scan(self, scan: Scan) -> list[bytes]:
         """The keys that a scan finds, in its direction."""
+        self._inserted = 0
         if self._keys is None:
             self._keys = sorted(self.values)
         low, high = bisect_left(self._keys, scan.start), bisect_left(self._keys, scan.stop)
