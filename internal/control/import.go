@@ -26,6 +26,9 @@ type NewState struct {
 	Type    string
 	Value   []byte
 	Expires time.Time // zero: never
+	// Key makes the value an entry of the map Name, whose other entries stay. It is written as
+	// mapkey.Show does, and Type is the type of the map.
+	Key *string
 }
 
 // Imported is what came of an Import.

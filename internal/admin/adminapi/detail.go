@@ -15,6 +15,7 @@ type Detail struct {
 	Fault            string // what is wrong with that parameter
 	UnknownParameter bool   // the worker's version does not have that parameter
 	UnknownPath      bool   // the worker's version does not have the path
+	UnknownEntries   bool   // the worker's version cannot import entries of maps
 	AboutCertificate bool   // with status 401: the client's certificate is missing or not valid
 }
 
@@ -26,6 +27,9 @@ const (
 // parameterFault matches what explain makes of huma's error about a query parameter.
 var parameterFault = regexp.MustCompile(`(?s)^query\.(\w+): (.*)`)
 
+// unknownKey matches the error with which a worker without maps refuses a whole import that has an entry.
+var unknownKey = regexp.MustCompile(`body\.values\[\d+\]\.key: unexpected property`)
+
 // unknownPath is the detail for a path that the API does not have.
 func unknownPath(path string) string {
 	return fmt.Sprintf("there is no %s; %s/%s. A / in a name is written %%2F", path, Prefix, listsAllPaths)
@@ -34,6 +38,7 @@ func unknownPath(path string) string {
 // ParseDetail reads the detail of an error that a worker has answered with.
 func ParseDetail(text string) Detail {
 	d := Detail{UnknownPath: strings.Contains(text, listsAllPaths), AboutCertificate: strings.Contains(text, access.ClientCertificate)}
+	d.UnknownEntries = unknownKey.MatchString(text)
 	if parts := parameterFault.FindStringSubmatch(text); parts != nil {
 		d.Parameter, d.Fault, d.UnknownParameter = parts[1], parts[2], strings.HasPrefix(parts[2], "unknown")
 	}

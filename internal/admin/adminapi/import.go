@@ -37,6 +37,7 @@ type NewState struct {
 	Type     string     `json:"type" minLength:"1" doc:"Type name, as the function declares it" example:"io.statefun.types/string"`
 	Bytes    []byte     `json:"bytes" nullable:"false" doc:"The value in base64" pattern:"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$" patternDescription:"base64"`
 	Expires  *time.Time `json:"expires,omitempty" nullable:"true" doc:"When the value expires; absent if it never does"`
+	Key      *string    `json:"key,omitempty" doc:"Makes the value an entry of the map that state names, whose other entries stay. The type is then that of the map"`
 }
 
 // TransformSchema implements huma.SchemaTransformer, as that of NewValue does.
@@ -173,7 +174,7 @@ func (s *Server) importHere(ctx context.Context, name string, values []NewState,
 	in := control.Import{DryRun: dryRun, Caller: from.Name, From: from.address}
 	for i := range values {
 		v := &values[i]
-		one := control.NewState{Address: addressIn(v), Name: v.State, Type: v.Type, Value: v.Bytes}
+		one := control.NewState{Address: addressIn(v), Name: v.State, Type: v.Type, Value: v.Bytes, Key: v.Key}
 		if v.Expires != nil {
 			one.Expires = *v.Expires
 		}
@@ -215,6 +216,9 @@ func (s *Server) importThere(ctx context.Context, to control.Member, values []Ne
 		return answer, huma.Error501NotImplemented(fmt.Sprintf(
 			"worker %s runs an older version, which cannot import while the application runs: update it, or stop all workers and import then. "+
 				"Values of other workers may have been written", to.Name))
+	case ParseDetail(no.Detail).UnknownEntries:
+		return answer, huma.Error501NotImplemented(fmt.Sprintf(
+			"worker %s runs an older version, which has no maps: update it, and import again. Values of other workers may have been written", to.Name))
 	}
 	return answer, huma.NewError(no.Status, fmt.Sprintf("worker %s: %s", to.Name, no.Detail))
 }

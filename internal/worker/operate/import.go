@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,10 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -31,6 +35,12 @@ type importing struct {
 	request Request
 	tired   *time.Timer // ends the wait for a free address; nil: nothing has waited
 	done    control.Imported
+	types   map[importedState]string // of the values that were accepted, which the tasks do not have yet
+}
+
+type importedState struct {
+	address protocol.Address
+	name    string
 }
 
 // Import is control.Worker's.
@@ -43,7 +53,7 @@ func (c *Control) Import(ctx context.Context, in control.Import) (control.Import
 			return control.Imported{}, err
 		}
 	}
-	i := &importing{Import: in, c: c}
+	i := &importing{Import: in, c: c, types: map[importedState]string{}}
 	i.request.free, i.request.apply = i.free, i.apply
 	committed, err := c.await(ctx, &i.request)
 	if errors.Is(err, control.ErrBusy) {
@@ -100,11 +110,12 @@ func (i *importing) apply() (done string, err error) {
 	functions := map[string]int{}
 	for n := range i.Values {
 		v := &i.Values[n]
-		if err := i.c.takes(v, i.DryRun); err != nil {
+		if err := i.takes(v); err != nil {
 			i.done.Left = append(i.done.Left, control.Left{Index: n, Err: err})
 			continue
 		}
 		written = append(written, v)
+		i.types[importedState{v.Address, v.Name}] = v.Type
 		functions[v.Address.Type.String()]++
 	}
 	i.done.Written = len(written)
@@ -121,17 +132,43 @@ func (i *importing) apply() (done string, err error) {
 	}
 	note := changeNote(control.ActionImport, i.Caller)
 	for _, v := range written {
-		t := i.c.task(i.c.partitionOf(v.Address))
-		if t.Busy(v.Address) { // with a call that fails
-			i.c.abandonCall(t, v.Address)
+		if err := i.write(v, note); err != nil { // the values before it are in the transaction
+			return "", fmt.Errorf("%w: %w", control.ErrUnknown, err)
 		}
-		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
-		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
 	}
 	for t, list := range notices {
 		i.c.notify(t, list)
 	}
 	return done, nil
+}
+
+// write records and writes a value that takes has accepted.
+func (i *importing) write(v *control.NewState, note string) error {
+	t := i.c.task(i.c.partitionOf(v.Address))
+	if t.Busy(v.Address) { // with a call that fails
+		i.c.abandonCall(t, v.Address)
+	}
+	if v.Key == nil {
+		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
+		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
+		return nil
+	}
+	key, err := importedKey(v)
+	if err != nil {
+		return err
+	}
+	changes := mapstate.Changes{Entries: []mapstate.Entry{{Key: key, Value: append([]byte{}, v.Value...)}}} // a nil value would be a deletion
+	i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: mapstate.ChangesTypeOf(v.Type), Value: changes.Append(nil)})
+	return t.ImportEntry(v.Address, v.Name, v.Type, key, state.Entry{Expires: v.Expires, Bytes: v.Value})
+}
+
+// importedKey returns the key of an entry as it is stored.
+func importedKey(v *control.NewState) (string, error) {
+	keyType, entryType := mapstate.SplitType(v.Type)
+	if !mapstate.IsType(v.Type) || entryType == "" {
+		return "", fmt.Errorf("a value with a key needs the type of its map, such as %s", mapstate.Type(mapkey.Text, "shop/Order"))
+	}
+	return mapkey.Parse(keyType, *v.Key)
 }
 
 // notices returns what runs have to be told when the values are written, by the task that sends it.
@@ -154,9 +191,9 @@ func (i *importing) notices(values []*control.NewState) (map[*task.Task][]protoc
 }
 
 // takes says why a value cannot be written, or not now.
-func (c *Control) takes(v *control.NewState, dryRun bool) error {
-	partition := c.partitionOf(v.Address)
-	tooLarge := c.checkSize(v.Address, v.Name, v.Type, v.Value)
+func (i *importing) takes(v *control.NewState) error {
+	c, partition := i.c, i.c.partitionOf(v.Address)
+	tooLarge := i.checkSize(v)
 	switch err := c.ownedNow(partition); {
 	case err != nil:
 		return err
@@ -166,13 +203,41 @@ func (c *Control) takes(v *control.NewState, dryRun bool) error {
 		return fmt.Errorf("%w: the value needs a name and a type", control.ErrInvalid)
 	case tooLarge != nil:
 		return fmt.Errorf("%w: %w", control.ErrInvalid, tooLarge)
-	case !dryRun && c.isBusy(v.Address):
+	case !i.DryRun && c.isBusy(v.Address):
 		return control.ErrBusy
 	}
-	if err := c.task(partition).CheckValue(v.Address, v.Name, v.Type); err != nil {
+	t := c.task(partition)
+	if err := cmp.Or(t.CheckValue(v.Address, v.Name, v.Type), i.checkStored(t, v)); err != nil {
 		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return nil
+}
+
+// checkSize takes every entry that a call can write.
+func (i *importing) checkSize(v *control.NewState) error {
+	if v.Key == nil {
+		return i.c.checkSize(v.Address, v.Name, v.Type, v.Value)
+	}
+	if most := i.c.app.Sizes.Largest() - state.EntryKeyBytes(v.Address, v.Name) - recordsize.RowOverhead; len(v.Value) > most {
+		return fmt.Errorf("an entry has %d bytes, and the changelog topic has room for %d: raise its max.message.bytes", len(v.Value), most)
+	}
+	return nil
+}
+
+// checkStored refuses an entry for any state but its map, and a plain value for a map.
+func (i *importing) checkStored(t *task.Task, v *control.NewState) error {
+	stored, _, err := t.Value(v.Address, v.Name)
+	has := cmp.Or(i.types[importedState{v.Address, v.Name}], stored.Type)
+	switch {
+	case v.Key == nil: // a value that cannot be read may still be replaced
+		return checkPlain(v.Name, has, v.Type)
+	case err != nil:
+		return err
+	case has != "" && has != v.Type:
+		return fmt.Errorf("the state has type %s, and the entry is for %s: correct the types, or delete the state first", has, v.Type)
+	}
+	_, err = importedKey(v)
+	return err
 }
 
 // entry is the audit's, from the number of values of each function.
