@@ -17,8 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
@@ -264,9 +266,15 @@ func (s *stocked) stock(look func()) {
 	s.gets("t/f/open", "say nothing", "202")
 	s.shows("dead-letters", "t/f/letter")
 	s.change("drop --function t/f")
+	s.offline("state", "import", "--admin", s.admin, writeLines(s.t, entryLine("shelf", "books", "emma", "lent")))
 	look()
 	stop()
 	s.stopped = time.Now()
+	// So a worker leaves a map that it has cleared, if it stops before its sweep.
+	cleared := state.NewMap(functionAt("shelf"), "books")
+	for _, key := range [][]byte{cleared.Keys().Row("ulysses"), cleared.MarkKey()} {
+		s.produce(changelog.Encode("app-changelog", router.Partition("shelf", 4), state.Row{Key: key, Value: state.AppendEntry(nil, state.Entry{Expires: s.stopped})}))
+	}
 	// So another worker leaves an answer for the owner of the request.
 	request := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: *s.asker.Load()}, ID: "mailed"}
 	key, value := router.Encode(protocol.Envelope{Target: request, Invocation: protocol.AppendInvocation(nil, nil, protocol.AppendTypedValue(nil, "t/Command", []byte("77")))})
@@ -283,7 +291,7 @@ type handling struct {
 }
 
 var handlings = map[task.RowKind]handling{
-	task.RowState: {rows: 7, exported: "7 states exported",
+	task.RowState: {rows: 8, exported: "7 states and", // the head of a map is a state too
 		shown:  map[string]string{"state get t/f/kept n": "\n1\n", "/address?function=t/f&id=kept": "io.statefun.types/int"},
 		goesOn: func(s *stocked) { s.shows("state get t/f/kept n", "\n1\n") }},
 	task.RowExpiry: {exempt: "it is exported in the line of its state",
@@ -338,6 +346,10 @@ var handlings = map[task.RowKind]handling{
 		goesOn: func(s *stocked) { // a schedule that has lost its position would begin after this time
 			s.hears.Await(s.t, s.stopped.Truncate(time.Minute).Add(time.Minute).UTC().Format(time.RFC3339))
 		}},
+	task.RowEntry: {rows: 2, exported: "1 entry of a map exported",
+		shown:  map[string]string{"state get t/f/shelf books": "emma", "/address?function=t/f&id=shelf": "books"},
+		goesOn: func(s *stocked) { s.shows("state get t/f/shelf books --key emma", "lent") }},
+	task.RowMapMark: {rows: 1, exempt: "it only tells the sweep of entries that nobody can read"},
 }
 
 func TestEachKindOfRowIsHandledOrExempt(t *testing.T) {
@@ -465,9 +477,9 @@ func testAnExportNamesEachKindOfRowThatItLeavesOut(t *testing.T) {
 	if err := os.WriteFile(file, lines, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	clitest.Has(t, s.offline("state", "import", file), "7 states imported", "1 kept answer or Idempotency-Key of a web client is not imported")
+	clitest.Has(t, s.offline("state", "import", file), "7 states and 1 entry of a map imported", "1 kept answer or Idempotency-Key of a web client is not imported")
 	s.goOn()
 
 	s.lose("app-mailbox")
-	clitest.Has(t, s.offline("state", "export", file), "8 states exported", "it is unknown how many messages wait in the mailbox")
+	clitest.Has(t, s.offline("state", "export", file), "8 states and 1 entry of a map exported", "it is unknown how many messages wait in the mailbox")
 }

@@ -133,7 +133,11 @@ func printRunningWorkflows(out io.Writer, r *statefile.Report) {
 
 func printStateReport(out io.Writer, r *statefile.Report) error {
 	what := map[bool]string{true: "checked", false: r.Command + "ed"}[r.DryRun]
-	fmt.Fprintf(out, "application %s: %s %s, %d bytes, %.1f s\n", r.Application, cli.Count(int(r.Values), "state"), what, r.Bytes, float64(r.TookMs)/1000)
+	values := cli.Count(int(r.Values-r.Entries), "state")
+	if r.Entries > 0 {
+		values += " and " + wording.Count(int(r.Entries), "entry of a map", "entries of maps")
+	}
+	fmt.Fprintf(out, "application %s: %s %s, %d bytes, %.1f s\n", r.Application, values, what, r.Bytes, float64(r.TookMs)/1000)
 	if len(r.States) > 0 {
 		fmt.Fprintln(out)
 		t := cli.NewTable("FUNCTION", "STATE", "TYPE", "VALUES", "BYTES")
@@ -159,6 +163,7 @@ func printStateReport(out io.Writer, r *statefile.Report) error {
 		" last use, which only the functions know: it counts from the next write")
 	printCount(out, r.WebRequests, "kept answer or Idempotency-Key of a web client is", "kept answers and Idempotency-Keys of web clients are",
 		" not imported: a request that is repeated takes effect again")
+	printCount(out, r.StrayKeys, "state has", "states have", " a key, which is ignored: an entry of a map needs keyType and entryType in place of type")
 	printCount(out, r.Refused, "state was", "states were", " refused:")
 	for _, problem := range r.Problems {
 		fmt.Fprintf(out, "  %s\n", cli.QuoteUnprintable(problem))

@@ -97,6 +97,9 @@ func (t apiWriter) Write(ctx context.Context, values []*statefile.Value, dryRun 
 		if !v.Expires.IsZero() {
 			one.Expires = &v.Expires
 		}
+		if v.Key != nil {
+			one.Key = new(v.ShownKey())
+		}
 		sent, indexes = append(sent, one), append(indexes, i)
 	}
 	if len(indexes) == 0 {
@@ -118,6 +121,8 @@ func (t apiWriter) Write(ctx context.Context, values []*statefile.Value, dryRun 
 	case apiErr != nil && apiErr.IsNoPath():
 		return nil, fmt.Errorf(
 			"the worker at %s runs an older version, which cannot import while the application runs: update the workers, or stop them all and import then", t.api.URL())
+	case apiErr != nil && apiErr.Facts.UnknownEntries:
+		return nil, fmt.Errorf("the worker at %s runs an older version, which has no maps: update the workers, and import again", t.api.URL())
 	default:
 		return nil, err
 	}
@@ -134,6 +139,9 @@ func whyUnsendable(v *statefile.Value) string {
 		if !utf8.ValidString(text) {
 			return "its names are not UTF-8, which the admin API requires: stop the workers to import it"
 		}
+	}
+	if v.HasOddKey() {
+		return "its key is not of the map's key type, which the admin API requires: stop the workers to import it"
 	}
 	if len(v.Bytes) > maxValueBytes {
 		return fmt.Sprintf("it has %d bytes, the admin API allows %d: stop the workers to import it", len(v.Bytes), maxValueBytes)

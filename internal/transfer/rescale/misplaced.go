@@ -15,9 +15,11 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
+	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
 )
 
 // Somebody may have given the application's topics more partitions, as with kafka-topics.sh --alter. Its rows then lie where the earlier
@@ -45,7 +47,7 @@ func (e *misplacedError) Error() string {
 type Duplicates struct {
 	// Addresses have the states that they had before the partitions were added.
 	Addresses int64 `json:"addresses"`
-	// States are those that are not kept. They are in File, which state import reads, and in the old topics.
+	// States are those that are not kept, where each entry of a map counts. They are in File, which state import reads, and in the old topics.
 	States int64  `json:"states"`
 	File   string `json:"file,omitempty"`
 }
@@ -122,6 +124,9 @@ func (r *repair) run() error {
 			a, _, err := state.ParseValueKey(c.row.Key)
 			if err != nil {
 				return err
+			}
+			if state.IsEntryKey(c.row.Key) { // its generation keeps it apart from a map that began again
+				return r.mover.move(c)
 			}
 			if task.IsReserved(a.Type) {
 				return r.mark(c)
@@ -216,12 +221,13 @@ func (r *repair) mark(c *carried) error {
 }
 
 // setAside removes the states with which an address began again from the store, and writes them to the file.
+// Of a map it removes only the head: the next worker sweeps up the entries.
 func (r *repair) setAside(a protocol.Address, p int32) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
 	prefix := state.ValuePrefix(a)
-	var states []duplicateState
+	before := r.duplicates.States
 	from, to := state.PrefixRange(prefix)
 	err := r.store.Scan(p, from, to, 0, func(key, value []byte) error {
 		_, name, err := state.ParseValueKey(key)
@@ -232,16 +238,17 @@ func (r *repair) setAside(a protocol.Address, p int32) error {
 		if err != nil {
 			return err
 		}
-		states = append(states, duplicateState{Function: a.Type.String(), ID: a.ID, State: name, Type: v.Type, Bytes: bytes.Clone(v.Bytes)})
 		r.rows[p] = append(r.rows[p], state.Row{Key: bytes.Clone(key)}, state.Row{Key: state.ExpiryKey(a, name)})
-		return nil
+		duplicate := &statefile.Value{Address: a, State: name, Value: v}
+		if mapstate.IsType(v.Type) {
+			return statefile.VisitEntries(r.store, p, duplicate, r.write)
+		}
+		return r.write(duplicate)
 	})
-	if err != nil || len(states) == 0 {
-		return err
+	if r.duplicates.States > before {
+		r.duplicates.Addresses++
 	}
-	r.duplicates.Addresses++
-	r.duplicates.States += int64(len(states))
-	return r.write(states)
+	return err
 }
 
 // duplicateState is a line of the file, as state import reads it.
@@ -268,24 +275,28 @@ func (s duplicateState) readable() duplicateState {
 	return s
 }
 
-// write writes states to the file, which it opens on first use. A command that changes nothing writes no file.
-func (r *repair) write(states []duplicateState) (err error) {
+// write counts a state or an entry and writes it to the file, which it opens on first use. A command that changes nothing writes no file.
+func (r *repair) write(v *statefile.Value) (err error) {
+	r.duplicates.States++
 	if r.report.Command != whatRescale && r.report.Command != whatRestore {
 		return nil
 	}
 	if r.file == nil {
 		if r.OpenDuplicates == nil {
-			return refuse("function %s has states of id %q in two partitions, and there is no file for the later ones", states[0].Function, states[0].ID)
+			return refuse("function %s has states of id %q in two partitions, and there is no file for the later ones", v.Address.Type, v.Address.ID)
 		}
 		if r.file, r.duplicates.File, err = r.OpenDuplicates(); err != nil {
 			return fmt.Errorf("open a file for states that addresses have twice: %w", err)
 		}
 	}
-	encoder := json.NewEncoder(r.file)
-	for _, s := range states {
-		if err := encoder.Encode(s.readable()); err != nil {
-			return fmt.Errorf("write %s: %w", r.duplicates.File, err)
-		}
+	if v.Key == nil {
+		s := duplicateState{Function: v.Address.Type.String(), ID: v.Address.ID, State: v.State, Type: v.Type, Bytes: v.Bytes}
+		err = json.NewEncoder(r.file).Encode(s.readable())
+	} else {
+		_, err = r.file.Write(append(statefile.AppendLine(nil, v), '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", r.duplicates.File, err)
 	}
 	return nil
 }

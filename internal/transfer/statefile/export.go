@@ -2,23 +2,16 @@ package statefile
 
 import (
 	"context"
+	"errors"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
-
-// Selection says which values are exported.
-type Selection struct {
-	Functions []protocol.TypeName // none: of all functions
-	Prefix    string              // of ids
-}
 
 // levelWithin is how short the last look at the changelog is. What is written while it is read may replace older records, which
 // Kafka then removes before they are read. So it is read on until nearly nothing was written meanwhile.
@@ -60,27 +53,19 @@ func export(ctx context.Context, c Config, s Selection, w writer) (*Report, erro
 
 type exporter struct {
 	*offline.Application
-	report     *Report
-	selection  Selection
-	store      *state.Store
-	now        time.Time
-	mailbox    string
-	generation int
-	kinds      map[task.RowKind]int64 // of the rows, and of the unread messages of the mailbox
+	report         *Report
+	selection      Selection
+	store          *state.Store
+	now            time.Time
+	mailbox        string
+	generation     int
+	kinds          map[task.RowKind]int64 // of the rows, and of the unread messages of the mailbox
+	expiredEntries int64
 }
 
 func (e *exporter) run(ctx context.Context, w writer) error {
-	partitions, err := e.find(ctx)
+	partitions, err := e.open(ctx)
 	if err != nil {
-		return err
-	}
-	if err := e.CheckLayout(ctx, e.report.Changelog, partitions); err != nil {
-		return err
-	}
-	if err := e.CheckMarkers(ctx, e.report.Changelog); err != nil {
-		return err
-	}
-	if e.store, err = e.OpenStore("changelog"); err != nil {
 		return err
 	}
 	// The end of the mailbox is taken first, so that only messages count that were there when the changelog was read.
@@ -94,7 +79,11 @@ func (e *exporter) run(ctx context.Context, w writer) error {
 	if uncounted != nil { // the states need no right to read the mailbox
 		e.report.Uncounted = uncounted.Error()
 	}
-	head := &Header{Version: fileVersion, Application: e.report.Application, Changelog: e.report.Changelog, Time: e.now.UTC(), Offsets: e.report.Offsets}
+	version, err := e.version(ctx, partitions)
+	if err != nil {
+		return err
+	}
+	head := &Header{Version: version, Application: e.report.Application, Changelog: e.report.Changelog, Time: e.now.UTC(), Offsets: e.report.Offsets}
 	if err := w.begin(head); err != nil {
 		return err
 	}
@@ -106,12 +95,28 @@ func (e *exporter) run(ctx context.Context, w writer) error {
 		}
 	}
 	e.report.leaveOut(e.kinds, int64(partitions))
+	e.report.leaveOutExpired(e.expiredEntries)
 	for _, fn := range e.selection.Functions {
 		if !e.report.has(fn.String()) {
 			e.report.Stateless = append(e.report.Stateless, fn.String())
 		}
 	}
 	return w.end()
+}
+
+// open checks that the changelog can be read, and opens an empty store for it.
+func (e *exporter) open(ctx context.Context) (partitions int32, err error) {
+	if partitions, err = e.find(ctx); err != nil {
+		return 0, err
+	}
+	if err := e.CheckLayout(ctx, e.report.Changelog, partitions); err != nil {
+		return 0, err
+	}
+	if err := e.CheckMarkers(ctx, e.report.Changelog); err != nil {
+		return 0, err
+	}
+	e.store, err = e.OpenStore("changelog")
+	return partitions, err
 }
 
 // find looks for the changelog.
@@ -176,55 +181,45 @@ func (e *exporter) load(ctx context.Context, partitions int32) error {
 	}
 }
 
-// export writes the states of a partition, and counts what else waits there.
-func (e *exporter) export(ctx context.Context, p int32, w writer) error {
-	for _, span := range e.spans() {
-		x := &expiries{store: e.store, partition: p, from: append([]byte{state.KindExpiry}, span[0][1:]...)}
-		err := e.store.Scan(p, span[0], span[1], 0, func(key, value []byte) error {
-			if e.Meter.Add(1); e.Meter.Now.Done%1024 == 0 && ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			return e.put(w, key, value, x)
-		})
+// version returns the lowest version that the file can have.
+func (e *exporter) version(ctx context.Context, partitions int32) (int, error) {
+	from, to := state.PrefixRange(state.NamespacePrefix(state.KindValue, state.EntryNamespace))
+	stopAtEntry := func(v *Value) error {
+		if v.Key != nil && !e.hasExpired(v) {
+			return errEnough
+		}
+		return nil
+	}
+	for p := range partitions { // a partition without rows of entries is not walked
+		err := e.store.Scan(p, from, to, 1, func(_, _ []byte) error { return e.selection.walk(ctx, e.store, p, stopAtEntry) })
+		if errors.Is(err, errEnough) {
+			return entriesVersion, nil
+		}
 		if err != nil {
-			return err
+			return 0, err
 		}
 	}
-	return e.countRows(ctx, p)
+	return fileVersion, nil
 }
 
-// spans are the ranges of keys that have the values of the selected functions.
-func (e *exporter) spans() (all [][2][]byte) {
-	for _, fn := range e.selection.Functions {
-		from, to := state.PrefixRange(state.FunctionPrefix(state.KindValue, fn))
-		all = append(all, [2][]byte{from, to})
-	}
-	if len(all) == 0 {
-		from, to := state.KindRange(state.KindValue)
-		all = append(all, [2][]byte{from, to})
-	}
-	return all
-}
+func (e *exporter) hasExpired(v *Value) bool { return !v.Expires.IsZero() && !v.Expires.After(e.now) }
 
-func (e *exporter) put(w writer, key, row []byte, x *expiries) error {
-	at, name, err := state.ParseValueKey(key)
+// export writes the states of a partition, and counts what else waits there.
+func (e *exporter) export(ctx context.Context, p int32, w writer) error {
+	err := e.selection.walk(ctx, e.store, p, func(v *Value) error {
+		e.Meter.Add(1)
+		switch {
+		case e.hasExpired(v) && v.Key != nil:
+			e.expiredEntries++
+			return nil
+		case e.hasExpired(v): // whether the state is gone depends on what its function declares now, which only the function knows
+			e.report.Expired++
+		}
+		e.report.add(v)
+		return w.put(v)
+	})
 	if err != nil {
 		return err
 	}
-	if task.KindOf(state.Row{Key: key, Value: row}) != task.RowState || !strings.HasPrefix(at.ID, e.selection.Prefix) {
-		return nil
-	}
-	v := Value{Address: at, State: name}
-	if v.Value, err = state.ParseValue(row); err != nil {
-		return err
-	}
-	if v.Expires, err = x.of(key); err != nil {
-		return err
-	}
-	// Whether a value whose time is over is gone depends on what its function declares now, which only the function knows.
-	if !v.Expires.IsZero() && !v.Expires.After(e.now) {
-		e.report.Expired++
-	}
-	e.report.add(&v)
-	return w.put(&v)
+	return e.countRows(ctx, p)
 }

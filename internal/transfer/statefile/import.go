@@ -29,7 +29,8 @@ const (
 )
 
 // Import writes the values of a file into the changelog of a stopped application, whose topics it creates if there are none. A
-// value that exists is replaced. Workers find the values when they start. If a run is cut short, the same run again ends it.
+// value that exists is replaced, and a map keeps its other entries. Workers find the values when they start.
+// If a run is cut short, the same run again ends it.
 //
 // See ImportRunning for an application that runs.
 func Import(ctx context.Context, c Config, from io.Reader, dryRun bool) (*Report, error) {
@@ -74,9 +75,11 @@ type importer struct {
 	unserved   map[string]bool
 	partitions int32
 	topicIDs   map[string][16]byte
-	most       int  // bytes of a row
-	replaces   bool // there may be older values
-	anew       bool // the application has run on topics that are deleted
+	most       int    // bytes of a row
+	replaces   bool   // there may be older values
+	anew       bool   // the application has run on topics that are deleted
+	exists     bool   // the application has a changelog
+	heads      *heads // nil until the first entry of a map
 
 	next map[int32]int64 // offsets that the next row of a partition has at least
 
@@ -116,6 +119,7 @@ func (i *importer) run(ctx context.Context, cancel context.CancelCauseFunc, fill
 func (i *importer) follow(plan *topics.Plan) {
 	i.partitions, i.report.Changelog, i.topicIDs = plan.Partitions, plan.ChangelogName(), plan.IDs()
 	i.most = int(plan.MaxRecordBytes()) - recordOverhead
+	i.exists = plan.Has(topics.RoleChangelog)
 }
 
 func (i *importer) plan(ctx context.Context) (*topics.Plan, error) {
@@ -227,7 +231,11 @@ func (i *importer) take(ctx context.Context, v *Value, line int) error {
 		i.refuse(line, err)
 		return nil
 	}
-	i.write(ctx, v)
+	if v.Key == nil && !v.strayKey {
+		i.write(ctx, v)
+	} else if err := i.takeKeyed(ctx, v, line); err != nil {
+		return err
+	}
 	return i.endIfFull(ctx)
 }
 
@@ -238,6 +246,14 @@ func (i *importer) refuse(line int, err error) {
 	i.report.refuse(err)
 }
 
+// cutShort says what to do after an error that ends the import.
+func (i *importer) cutShort(err error) error {
+	if i.report.DryRun || i.report.Values == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %d states were imported before: run the same command again, it begins anew", err, i.report.Values)
+}
+
 // check finds values that no application can have.
 func (i *importer) check(v *Value) error {
 	if task.IsReserved(v.Address.Type) {
@@ -246,20 +262,35 @@ func (i *importer) check(v *Value) error {
 	if _, served := i.endpoints.Endpoint(v.Address.Type); !served && !i.config.Module.Bare {
 		i.unserved[v.Address.Type.String()] = true
 	}
-	if values.IsWrapped(v.Type) {
-		if _, err := values.Decode(v.Type, v.Bytes); err != nil {
-			return fmt.Errorf("state %s of %.100s: %w", v.State, v.Address, err)
-		}
+	typename := v.content().Type
+	err := checkPlainType(typename)
+	if values.IsWrapped(typename) {
+		_, err = values.Decode(typename, v.Bytes)
 	}
-	if size := len(state.ValueKey(v.Address, v.State)) + len(v.Type) + len(v.Bytes); size > i.most {
+	if err != nil {
+		return fmt.Errorf("state %s of %.100s: %w", v.State, v.Address, err)
+	}
+	if size := v.rowBytes(); size > i.most {
 		return fmt.Errorf("state %s of %.100s has %d bytes, %s allows %d: raise its max.message.bytes", v.State, v.Address, size, i.report.Changelog, i.most)
 	}
 	return nil
 }
 
 func (i *importer) write(ctx context.Context, v *Value) {
+	i.count(v)
+	i.putState(ctx, v)
+}
+
+func (i *importer) count(v *Value) {
 	i.report.add(v)
 	i.Meter.Add(1)
+}
+
+// putState writes a state or the head of a map. If the state replaces a map, the next worker sweeps up its entries.
+func (i *importer) putState(ctx context.Context, v *Value) {
+	if i.heads != nil {
+		i.heads.set(v.Address, v.State, v.Value)
+	}
 	if i.report.DryRun {
 		return
 	}
@@ -286,6 +317,11 @@ func (i *importer) putPending(ctx context.Context, e protocol.Envelope) {
 
 // endIfFull goes on with another transaction when this one has enough.
 func (i *importer) endIfFull(ctx context.Context) error {
+	if i.heads != nil {
+		if err := i.heads.spill(); err != nil {
+			return err
+		}
+	}
 	if i.report.DryRun {
 		return context.Cause(ctx)
 	}

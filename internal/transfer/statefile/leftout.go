@@ -49,6 +49,15 @@ func kindOfMessage(value []byte) task.RowKind {
 	return task.KindOf(state.Row{Key: state.PendingPrefix(message.Target)})
 }
 
+// leaveOutExpired notes entries of maps that workers keep only for messages from before their expiry.
+func (r *Report) leaveOutExpired(entries int64) {
+	if entries > 0 {
+		r.LeftOut = append(r.LeftOut, LeftOut{
+			Kind: task.RowEntry, Count: entries, What: "expired entries of maps", Loss: "records from before their expiry do not see them",
+		})
+	}
+}
+
 // leaveOut notes how many there are of each kind that a user has to be told of.
 func (r *Report) leaveOut(kinds map[task.RowKind]int64, partitions int64) {
 	kinds[task.RowFunctionPause] = (kinds[task.RowFunctionPause] + partitions - 1) / partitions // each partition has a row of a pause

@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	// fileVersion is that of the format. A newer one is refused.
+	// fileVersion is that of a file without entries of maps, which all releases can read.
 	fileVersion = 1
+	// entriesVersion is that of a file with entries. A newer one is refused.
+	entriesVersion = 2
 	// LongestLine is how far the end of a line is looked for: a file with a longer one is none of these.
 	LongestLine = 512 << 20
 	// readAhead is the buffer for reading and writing.
@@ -35,8 +37,8 @@ type Header struct {
 }
 
 func (h *Header) check() error {
-	if h.Version > fileVersion {
-		return fmt.Errorf("the file has version %d, this program knows up to %d: use a newer one", h.Version, fileVersion)
+	if h.Version > entriesVersion {
+		return fmt.Errorf("the file has version %d, this program knows up to %d: use a newer one", h.Version, entriesVersion)
 	}
 	return nil
 }
@@ -65,7 +67,7 @@ func (w *lineWriter) begin(h *Header) error {
 }
 
 func (w *lineWriter) put(v *Value) error {
-	w.buffer = append(appendLine(w.buffer[:0], v), '\n')
+	w.buffer = append(AppendLine(w.buffer[:0], v), '\n')
 	_, err := w.out.Write(w.buffer)
 	return err
 }

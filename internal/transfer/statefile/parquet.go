@@ -13,6 +13,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
@@ -50,11 +51,41 @@ type parquetRow struct {
 	Binary   *string `parquet:"binary"` // as JSON
 }
 
+// parquetEntryRow is a row of a file that has entries of maps. The type of an entry is empty.
+type parquetEntryRow struct {
+	parquetRow
+	Key       *string `parquet:"key"`
+	KeyType   *string `parquet:"keyType,dict"`
+	EntryType *string `parquet:"entryType,dict"`
+}
+
+// parquetTable is the library's writer, for either kind of row.
+type parquetTable interface {
+	Write([]parquetEntryRow) (int, error)
+	SetKeyValueMetadata(key, value string)
+	Flush() error
+	Close() error
+}
+
+// plainTable leaves out the columns of entries.
+type plainTable struct {
+	*parquet.GenericWriter[parquetRow]
+}
+
+// Write implements parquetTable.
+func (t plainTable) Write(rows []parquetEntryRow) (int, error) {
+	plain := make([]parquetRow, len(rows))
+	for i := range rows {
+		plain[i] = rows[i].parquetRow
+	}
+	return t.GenericWriter.Write(plain)
+}
+
 // parquetWriter writes a Parquet file.
 type parquetWriter struct {
-	out   *parquet.GenericWriter[parquetRow]
+	out   parquetTable
 	file  *summed
-	batch []parquetRow
+	batch []parquetEntryRow
 	bytes int // in batch
 
 	rows, size int // in the row group
@@ -63,15 +94,20 @@ type parquetWriter struct {
 
 func newParquetWriter(to io.Writer) *parquetWriter {
 	file := &summed{out: bufio.NewWriterSize(to, readAhead), sum: crc32.New(castagnoli)}
+	return &parquetWriter{file: file, most: groupRows}
+}
+
+func (w *parquetWriter) begin(h *Header) error {
 	options := []parquet.WriterOption{parquet.Compression(&parquet.Snappy), parquet.WriteBufferSize(0)} // a buffer would hide bytes from the sum
 	// The least and the greatest value of a column would be there in full, with each page.
 	for _, column := range []string{"value", "bytes", "binary"} {
 		options = append(options, parquet.SkipPageBounds(column), parquet.SkipPageStatistics(column))
 	}
-	return &parquetWriter{out: parquet.NewGenericWriter[parquetRow](file, options...), file: file, most: groupRows}
-}
-
-func (w *parquetWriter) begin(h *Header) error {
+	if h.Version == entriesVersion {
+		w.out = parquet.NewGenericWriter[parquetEntryRow](w.file, options...)
+	} else {
+		w.out = plainTable{parquet.NewGenericWriter[parquetRow](w.file, options...)}
+	}
 	text, err := json.Marshal(h)
 	w.out.SetKeyValueMetadata(headerKey, string(text))
 	return err
@@ -79,8 +115,14 @@ func (w *parquetWriter) begin(h *Header) error {
 
 func (w *parquetWriter) put(v *Value) error {
 	fn := v.Address.Type.String()
-	row := parquetRow{Function: valid(fn), ID: valid(v.Address.ID), State: valid(v.State), Type: valid(v.Type), Bytes: append([]byte{}, v.Bytes...)}
-	if text, is := readable(&v.Value); is {
+	var row parquetEntryRow
+	row.parquetRow = parquetRow{Function: valid(fn), ID: valid(v.Address.ID), State: valid(v.State), Type: valid(v.Type), Bytes: append([]byte{}, v.Bytes...)}
+	if v.Key != nil {
+		keyType, entryType := mapstate.SplitType(v.Type)
+		row.Type, row.Key, row.KeyType, row.EntryType = "", new(v.ShownKey()), new(valid(keyType)), new(valid(entryType))
+		w.bytes += len(*row.Key)
+	}
+	if text, is := readable(new(v.content())); is {
 		row.Value = &text
 	}
 	if !v.Expires.IsZero() {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"time"
+	"unicode/utf8"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
@@ -90,23 +91,8 @@ func (r *parquetReader) read(file io.ReaderAt, size int64) (err error) {
 // find looks for the columns.
 func (r *parquetReader) find(s *parquet.Schema) error {
 	r.set = make([]setter, len(s.Columns()))
-	for name, field := range map[string]func(*line, string){
-		"function": func(l *line, text string) { l.Function = text },
-		"id":       func(l *line, text string) { l.ID = (*id)(&text) },
-		"state":    func(l *line, text string) { l.State = text },
-		"type":     func(l *line, text string) { l.Type = text },
-		"value":    func(l *line, text string) { l.Value = appendText(nil, text) },
-	} {
-		column, is := s.Lookup(name)
-		if !is && name != "value" {
-			return unfit{fmt.Errorf("there is no column %s: a file needs function, id, state, type, and bytes or value", name)}
-		}
-		if is {
-			if !isText(column.Node.Type()) {
-				return wrongType(name, column, "text")
-			}
-			r.set[column.ColumnIndex] = func(l *line, v *parquet.Value) error { field(l, textIn(v)); return nil }
-		}
+	if err := r.findTexts(s); err != nil {
+		return err
 	}
 	if column, is := s.Lookup("bytes"); is {
 		if t := column.Node.Type(); t.Kind() != parquet.ByteArray || t.LogicalType() != nil {
@@ -135,6 +121,40 @@ func (r *parquetReader) find(s *parquet.Schema) error {
 		}
 	}
 	return nil
+}
+
+// findTexts looks for the columns that have texts.
+func (r *parquetReader) findTexts(s *parquet.Schema) error {
+	_, hasEntries := s.Lookup("entryType")
+	needed := map[string]bool{"function": true, "id": true, "state": true, "type": !hasEntries}
+	for name, field := range map[string]func(*line, string){
+		"function":  func(l *line, text string) { l.Function = text },
+		"id":        func(l *line, text string) { l.ID = (*id)(&text) },
+		"state":     func(l *line, text string) { l.State = text },
+		"type":      func(l *line, text string) { l.Type = text },
+		"value":     func(l *line, text string) { l.Value = appendText(nil, text) },
+		"key":       setKey,
+		"keyType":   func(l *line, text string) { l.KeyType = text },
+		"entryType": func(l *line, text string) { l.EntryType = text },
+	} {
+		switch column, is := s.Lookup(name); {
+		case !is && needed[name]:
+			return unfit{fmt.Errorf("there is no column %s: a file needs function, id, state, type, and bytes or value", name)}
+		case is && isText(column.Node.Type()):
+			r.set[column.ColumnIndex] = func(l *line, v *parquet.Value) error { field(l, textIn(v)); return nil }
+		case is && (name != "key" || hasEntries): // a file of states may have a column key of its own
+			return wrongType(name, column, "text")
+		}
+	}
+	return nil
+}
+
+// setKey leaves a key that is not UTF-8 without quotes, because quoting would change it into a key that is not refused.
+func setKey(l *line, text string) {
+	l.Key = []byte(text)
+	if utf8.ValidString(text) {
+		l.Key = appendText(nil, text)
+	}
 }
 
 func wrongType(name string, column parquet.LeafColumn, want string) error {

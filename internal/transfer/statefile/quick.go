@@ -8,21 +8,20 @@ import (
 	"unicode/utf8"
 )
 
-// quick takes a line apart that looks as appendLine writes it.
+// quick takes a line apart that looks as AppendLine writes it.
 type quick struct{ rest []byte }
 
-// parse is json.Unmarshal in a fraction of the time, for plain lines in the order of appendLine. It reports false for any other line,
+// parse is json.Unmarshal in a fraction of the time, for plain lines in the order of AppendLine. It reports false for any other line,
 // which may be as good.
 func (l *line) parse(text []byte) bool {
 	q := quick{text}
 	function, ok1 := q.text(`{"function":`)
 	name, ok2 := q.text(`,"id":`)
 	state, ok3 := q.text(`,"state":`)
-	typename, ok4 := q.text(`,"type":`)
-	if !ok1 || !ok2 || !ok3 || !ok4 {
+	if !ok1 || !ok2 || !ok3 || !l.parseTypes(&q) {
 		return false
 	}
-	l.Function, l.ID, l.State, l.Type = string(function), (*id)(new(string)), string(state), string(typename)
+	l.Function, l.ID, l.State = string(function), (*id)(new(string)), string(state)
 	*l.ID = id(name)
 	if q.cut(`,"value":`) {
 		end := bytes.IndexByte(q.rest, ',')
@@ -52,6 +51,19 @@ func (l *line) parse(text []byte) bool {
 		l.Expires = &moment{at.UTC()}
 	}
 	return string(q.rest) == "}"
+}
+
+// parseTypes reads the type of a state, or the key and the types of an entry.
+func (l *line) parseTypes(q *quick) bool {
+	if typename, is := q.text(`,"type":`); is {
+		l.Type = string(typename)
+		return true
+	}
+	key, ok1 := q.text(`,"key":`)
+	keyType, ok2 := q.text(`,"keyType":`)
+	entryType, ok3 := q.text(`,"entryType":`)
+	l.Key, l.KeyType, l.EntryType = appendText(nil, string(key)), string(keyType), string(entryType)
+	return ok1 && ok2 && ok3
 }
 
 func (q *quick) cut(key string) bool {

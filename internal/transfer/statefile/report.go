@@ -19,6 +19,10 @@ type Report struct {
 	Changelog   string  `json:"changelog,omitempty"`
 	Offsets     []int64 `json:"offsets,omitempty"`
 	States      []State `json:"states"`
+	// Entries is how many of the values are entries of maps.
+	Entries int64 `json:"entries,omitempty"`
+	// StrayKeys is how many of the values were taken as states, although their lines have a key.
+	StrayKeys int64 `json:"strayKeys,omitempty"`
 	// Deleted is of how many keys the last record in a topic has no value, which deletes the state.
 	Deleted int64 `json:"deleted,omitempty"`
 	// Hidden is how many offsets at the end of a topic could not be read, because a transaction is open before them.
@@ -100,6 +104,12 @@ func (r *Report) add(v *Value) {
 	s.Bytes += size
 	r.Values++
 	r.Bytes += size
+	if v.Key != nil {
+		r.Entries++
+	}
+	if v.strayKey {
+		r.StrayKeys++
+	}
 }
 
 func (r *Report) has(function string) bool {

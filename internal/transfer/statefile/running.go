@@ -97,6 +97,8 @@ type running struct {
 type valueName struct {
 	address protocol.Address
 	state   string
+	key     string
+	hasKey  bool
 }
 
 // entry is a value on its way.
@@ -108,7 +110,13 @@ type entry struct {
 	reason string    // why it could not be written the last time
 }
 
-func (e *entry) name() valueName { return valueName{e.Address, e.State} }
+func (e *entry) name() valueName {
+	name := valueName{address: e.Address, state: e.State}
+	if e.Key != nil {
+		name.key, name.hasKey = *e.Key, true
+	}
+	return name
+}
 
 func (r *running) run(ctx context.Context, from io.Reader) error {
 	plan, err := r.plan(ctx)
@@ -174,7 +182,7 @@ func (b *batch) add(e *entry) {
 
 // size is about what a value takes in a request.
 func (e *entry) size() int {
-	return len(e.Bytes) + len(e.Address.Type.Namespace) + len(e.Address.Type.Name) + len(e.Address.ID) + len(e.State) + len(e.Type)
+	return len(e.Bytes) + len(e.Address.Type.Namespace) + len(e.Address.Type.Name) + len(e.Address.ID) + len(e.State) + len(e.Type) + len(e.name().key)
 }
 
 // continues reports whether a value must be written together with the one before: a journal is of use only as a whole, and its run goes on at once.
@@ -232,17 +240,8 @@ func (r *running) send(ctx context.Context, entries []*entry) error {
 	return nil
 }
 
-// cutShort says what to do after an error that ends the import.
-func (r *running) cutShort(err error) error {
-	if r.report.DryRun || r.report.Values == 0 {
-		return err
-	}
-	return fmt.Errorf("%w; %d states were imported before: run the same command again, it begins anew", err, r.report.Values)
-}
-
 func (r *running) written(e *entry) {
-	r.report.add(e.Value)
-	r.Meter.Add(1)
+	r.count(e.Value)
 	r.moved = time.Now()
 }
 

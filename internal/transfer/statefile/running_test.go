@@ -40,7 +40,7 @@ func (w *someWorkers) Write(_ context.Context, values []*Value, _ bool) (left []
 		if seen[id]%2 == 1 && strings.HasPrefix(id, "pair") {
 			w.halves++
 		}
-		w.has[id+" "+v.State] = string(v.Bytes)
+		w.has[id+" "+v.State+(&entry{Value: v}).name().key] = string(v.Bytes)
 	}
 	for id := range seen {
 		w.obstacles[id]--

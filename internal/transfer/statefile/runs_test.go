@@ -15,7 +15,7 @@ import (
 func journalLines(id string, pages int) (lines []string) {
 	lineFor := func(name, typename, value string) string {
 		at := protocol.Address{Type: protocol.SplitTypeName("t/f"), ID: id}
-		return string(appendLine(nil, &Value{Address: at, State: name, Value: state.Value{Type: typename, Bytes: []byte(value)}})) + "\n"
+		return string(AppendLine(nil, &Value{Address: at, State: name, Value: state.Value{Type: typename, Bytes: []byte(value)}})) + "\n"
 	}
 	var sizes []string
 	for i := range pages {

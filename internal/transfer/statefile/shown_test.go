@@ -18,7 +18,7 @@ func exportedAndEdited(typename, stored, value string) (string, error) {
 	v := Value{Address: protocol.Address{Type: protocol.TypeName{Namespace: "n", Name: "f"}, ID: "ada"}, State: "s"}
 	v.Value = state.Value{Type: typename, Bytes: []byte(stored)}
 	var keys map[string]json.RawMessage
-	if err := json.Unmarshal(appendLine(nil, &v), &keys); err != nil {
+	if err := json.Unmarshal(AppendLine(nil, &v), &keys); err != nil {
 		return "", err
 	}
 	delete(keys, "bytes")

@@ -1,12 +1,12 @@
 // Package statefile writes the states of an application to a file, and brings them from a file into the same application or
 // another one.
 //
-//	value.go   one state as a line of JSON
+//	value.go   one state as a line of JSON; entry.go: one entry of a map
 //	lines.go   files of such lines; quick.go reads the plain ones
 //	parquet.go, parquetread.go  Parquet files
-//	export.go  from the changelog into a file
+//	export.go  from the changelog into a file; selection.go finds the values
 //	visit.go   from the changelog or a file to a function
-//	import.go  into the changelog of a stopped application, from a file
+//	import.go  into the changelog of a stopped application, from a file; heads.go finds the maps that it has
 //	running.go through the workers of a running application
 //	topic.go   the same from a topic; importsavepoint.go: from a savepoint of Flink StateFun
 //	journal.go keeps workers from starting with a part of a savepoint

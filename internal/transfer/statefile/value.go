@@ -10,15 +10,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
-// Value is one state of one address.
+// Value is one state of one address, or one entry of a map.
 type Value struct {
 	Address protocol.Address
 	State   string
 	state.Value
 	Expires time.Time // zero: never
+	// Key is the stored key of an entry, and nil for a state. The Type of an entry is that of its map.
+	Key *string
+
+	strayKey bool // the line of this state has a key, which may have been meant for a map
 }
 
 // line is a value in a file. Bytes are what is imported; Value is for people and other programs, and for lines that they have written.
@@ -31,9 +36,13 @@ type line struct {
 	Value    json.RawMessage `json:"value,omitempty"`
 	Bytes    []byte          `json:"bytes"`
 	Expires  *moment         `json:"expires,omitempty"`
+	// An entry of a map has these three in place of Type.
+	Key       json.RawMessage `json:"key,omitempty"`
+	KeyType   string          `json:"keyType,omitempty"`
+	EntryType string          `json:"entryType,omitempty"`
 	// ValueFormat says whether Value is the JSON that is stored, or a text whose content is stored. "open" could be either.
 	ValueFormat string `json:"valueFormat,omitempty"`
-	// Binary has the texts above that are not UTF-8, by their names: JSON cannot carry them.
+	// Binary has the texts above that are not UTF-8, by their names: JSON cannot carry them. It also has an odd key, as it is stored.
 	Binary map[string][]byte `json:"binary,omitempty"`
 	// Export is only in the first line of a file, which has no value.
 	Export *Header `json:"export,omitempty"`
@@ -41,14 +50,21 @@ type line struct {
 	Backup int `json:"backup,omitempty"`
 }
 
-// appendLine appends the line of a value, without its end. It writes what json.Marshal would, in a fraction of the time.
-func appendLine(dst []byte, v *Value) []byte {
+// AppendLine appends the line of a value, without its end. It writes what json.Marshal would, in a fraction of the time.
+func AppendLine(dst []byte, v *Value) []byte {
 	fn := v.Address.Type.String()
 	dst = appendText(append(dst, `{"function":`...), fn)
 	dst = appendText(append(dst, `,"id":`...), v.Address.ID)
 	dst = appendText(append(dst, `,"state":`...), v.State)
-	dst = appendText(append(dst, `,"type":`...), v.Type)
-	if value, format := shown(&v.Value); value != nil {
+	if v.Key == nil {
+		dst = appendText(append(dst, `,"type":`...), v.Type)
+	} else {
+		keyType, entryType := mapstate.SplitType(v.Type)
+		dst = appendText(append(dst, `,"key":`...), v.ShownKey())
+		dst = appendText(append(dst, `,"keyType":`...), keyType)
+		dst = appendText(append(dst, `,"entryType":`...), entryType)
+	}
+	if value, format := shown(new(v.content())); value != nil {
 		dst = append(append(dst, `,"value":`...), value...)
 		if format != "" {
 			dst = appendText(append(dst, `,"valueFormat":`...), format)
@@ -66,13 +82,22 @@ func appendLine(dst []byte, v *Value) []byte {
 	return append(dst, '}')
 }
 
-// binaryTexts has the texts of a value that are not UTF-8, as JSON; nil: all are.
+// binaryTexts returns line.Binary as JSON, or nil if the value needs none.
 func binaryTexts(fn string, v *Value) []byte {
-	if utf8.ValidString(fn) && utf8.ValidString(v.Address.ID) && utf8.ValidString(v.State) && utf8.ValidString(v.Type) {
+	if utf8.ValidString(fn) && utf8.ValidString(v.Address.ID) && utf8.ValidString(v.State) && utf8.ValidString(v.Type) && !v.HasOddKey() {
 		return nil
 	}
 	binary := map[string][]byte{}
-	for name, text := range map[string]string{"function": fn, "id": v.Address.ID, "state": v.State, "type": v.Type} {
+	if v.HasOddKey() {
+		binary["key"] = []byte(*v.Key)
+	}
+	texts := map[string]string{"function": fn, "id": v.Address.ID, "state": v.State}
+	if v.Key == nil {
+		texts["type"] = v.Type
+	} else {
+		texts["keyType"], texts["entryType"] = mapstate.SplitType(v.Type)
+	}
+	for name, text := range texts {
 		if !utf8.ValidString(text) {
 			binary[name] = []byte(text)
 		}
@@ -92,10 +117,13 @@ func appendText(dst []byte, text string) []byte {
 }
 
 func (l *line) texts() map[string]*string {
-	return map[string]*string{"function": &l.Function, "id": (*string)(l.ID), "state": &l.State, "type": &l.Type}
+	return map[string]*string{
+		"function": &l.Function, "id": (*string)(l.ID), "state": &l.State, "type": &l.Type, "keyType": &l.KeyType, "entryType": &l.EntryType,
+		"key": new(string), // storedKey reads it
+	}
 }
 
-// value is the reverse of appendLine.
+// value is the reverse of AppendLine.
 func (l *line) value() (*Value, error) {
 	if l.Backup != 0 {
 		return nil, errors.New("the file is a backup: bring it back with statefun-kafka restore")
@@ -112,6 +140,21 @@ func (l *line) value() (*Value, error) {
 			*texts[name] = string(b)
 		}
 	}
+	if l.KeyType != "" || l.EntryType != "" || l.Type == "" && l.hasKey() {
+		return l.entry()
+	}
+	if err := l.checkNoMapRow(); err != nil {
+		return nil, err
+	}
+	v, err := l.state()
+	if err == nil {
+		v.strayKey = l.hasKey()
+	}
+	return v, err
+}
+
+// state reads the fields that states and entries have in common.
+func (l *line) state() (*Value, error) {
 	fn, err := protocol.ParseTypeName(l.Function)
 	switch {
 	case err != nil:
@@ -145,7 +188,7 @@ func CheckType(typename string) error {
 	if strings.HasPrefix(typename, protocol.SimpleTypes+"/") && !protocol.IsSimpleType(typename) {
 		return fmt.Errorf("%s is not a type of the SDKs: use %s", typename, strings.Join(protocol.SimpleTypeNames(), ", "))
 	}
-	return nil
+	return checkPlainType(typename)
 }
 
 // id may be a number for other programs.

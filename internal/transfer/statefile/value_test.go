@@ -62,7 +62,8 @@ func comeBack(t *testing.T, f Format) {
 		var want []Value
 		var file bytes.Buffer
 		w := f.writer(&file)
-		if err := w.begin(&Header{Version: fileVersion, Application: "app"}); err != nil {
+		version := rapid.IntRange(fileVersion, entriesVersion).Draw(t, "version")
+		if err := w.begin(&Header{Version: version, Application: "app"}); err != nil {
 			t.Fatal(err)
 		}
 		for range rapid.IntRange(0, 20).Draw(t, "values") {
@@ -77,6 +78,9 @@ func comeBack(t *testing.T, f Format) {
 			}
 			if rapid.Bool().Draw(t, "expires") {
 				v.Expires = time.UnixMilli(rapid.Int64Range(0, 253402300799999).Draw(t, "at")).UTC()
+			}
+			if version == entriesVersion && rapid.Bool().Draw(t, "entry") {
+				makeEntry(t, &v)
 			}
 			want = append(want, v)
 			if err := w.put(&v); err != nil {
