@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -13,9 +15,9 @@ import (
 // The figures are those of docs/operate/kafka.md.
 func TestAWorkerWithoutTimersAsksLittleBesideItsCommits(t *testing.T) {
 	const seconds, perSecond = 20, 10
-	for interval, most := range map[string]struct{ commits, lookupsEach int64 }{
+	for interval, most := range map[string]struct{ commits, lookupsForTwo int64 }{
 		"0s": {seconds * perSecond, 1},
-		"2s": {seconds/2 + 1, 4}, // a transactional id that rests also looks for the marker of its offsets
+		"2s": {seconds/2 + 1, 8}, // a transactional id that rests also looks for the marker of its offsets
 	} {
 		virtual.Subtest(t, "commitInterval "+interval, func(t *testing.T) {
 			l := newLab(t, setting{partitions: 1, module: replaced("  id: app\n", "  id: app\n  commitInterval: "+interval+"\n")}, echo)
@@ -37,9 +39,55 @@ func TestAWorkerWithoutTimersAsksLittleBesideItsCommits(t *testing.T) {
 				time.Sleep(time.Second / perSecond)
 			}
 			t.Logf("%d commits and %d lookups in %d s", commits.Load(), lookups.Load(), seconds)
-			if n := commits.Load(); n == 0 || n > most.commits || lookups.Load() > 4*seconds+n*most.lookupsEach {
-				t.Errorf("want at most %d commits, %d lookups for each, and four more a second", most.commits, most.lookupsEach)
+			if n := commits.Load(); n == 0 || n > most.commits || lookups.Load() > 4*seconds+n*most.lookupsForTwo/2 {
+				t.Errorf("want at most %d commits, %d lookups for two of them, and four more a second", most.commits, most.lookupsForTwo)
 			}
+		})
+	}
+}
+
+// commitRecord puts a record, and waits until the group has its offset.
+func (l *lab) commitRecord(value string) {
+	l.t.Helper()
+	offset := l.put("in", 0, "K", value)
+	l.until("the record is committed", func() bool { return l.groupOffset("in", 0) > offset })
+}
+
+func TestNoCommitWaitsUntilALookIsShared(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 1}, echo)
+		l.up()
+		l.slowestCommit(2)
+		l.commitRecord("a")
+		time.Sleep(50 * time.Millisecond) // the look at this commit now waits for the next look
+		began := time.Now()
+		l.commitRecord("b")
+		l.commitRecord("c")
+		if took := time.Since(began); took >= 20*time.Millisecond {
+			t.Errorf("two commits took %v, which is as long as the next look takes to come", took)
+		}
+	})
+}
+
+// The last transaction would abort the commit if it ran under the same id before the markers are written.
+func TestASharedLookConfirmsNoCommitWithoutMarkers(t *testing.T) {
+	const pause = 100 * time.Millisecond
+	for name, before := range map[string]time.Duration{"the first of two": 2 * time.Second, "the second of two": pause} {
+		t.Run(name, func(t *testing.T) {
+			bothProtocols(t, func(t *testing.T, version string) {
+				l := markersLab(t, version)
+				l.slowestCommit(2)
+				l.commitRecord("a")
+				time.Sleep(before)
+				l.commitWithoutMarkers()
+				time.Sleep(pause)
+				l.commitRecord("c")
+				time.Sleep(pause)
+				l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.UnknownServerError, Count: 1})
+				l.put("in", 0, "K", "d")
+				l.says("transaction aborted")
+				l.expect("K", "1:a", "2:a", "3:a", "4:a", "5:b", "6:c", "7:d")
+			})
 		})
 	}
 }

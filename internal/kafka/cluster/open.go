@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -110,6 +111,21 @@ func (c *Client) OpenNow(ctx context.Context, logs []Log) Open {
 		s.listOffsets(ctx, readUncommitted, func(l *Log, end int64) { l.Below = max(l.Below, end) })
 		s.run(ctx)
 	})
+}
+
+// StableOffsets returns the last stable offsets of the partitions whose leaders answer, with one
+// request for each leader. An offset can be too low, but never too high.
+func (c *Client) StableOffsets(ctx context.Context, logs []Log) map[module.TopicPartition]int64 {
+	var mu sync.Mutex
+	offsets := map[module.TopicPartition]int64{}
+	c.search(logs, func(s *search) {
+		s.listOffsets(ctx, readCommitted, func(l *Log, stable int64) {
+			mu.Lock()
+			defer mu.Unlock()
+			offsets[l.TopicPartition] = stable
+		})
+	})
+	return offsets
 }
 
 // search asks all leaders at once, so that a silent one does not use up the time of the others.

@@ -37,6 +37,7 @@ type Finisher struct {
 	written sync.Map      // the topics that producers of this process have written to
 	denied  sync.Map      // by topic, when the brokers last refused to describe its producers
 	wake    chan struct{} // see SweepSoon
+	shared  sharedLooks
 
 	claiming sync.Mutex
 	claims   map[string]*claim // by their ids; missing markers are too rare for the map to need pruning
@@ -44,7 +45,10 @@ type Finisher struct {
 
 // NewFinisher returns a Finisher for transactions that commit offsets of a consumer group.
 func NewFinisher(brokers *cluster.Client, producing kafka.Settings, group string, log *slog.Logger) *Finisher {
-	return &Finisher{OnMarker: func() {}, cluster: brokers, kafka: producing, group: group, log: log, wake: make(chan struct{}, 1), claims: map[string]*claim{}}
+	return &Finisher{
+		OnMarker: func() {}, cluster: brokers, kafka: producing, group: group, log: log,
+		wake: make(chan struct{}, 1), shared: sharedLooks{waiting: make(chan waitingLook)}, claims: map[string]*claim{},
+	}
 }
 
 var (

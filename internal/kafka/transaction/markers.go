@@ -105,8 +105,8 @@ func isDelay(err error) bool {
 	return dial.TimedOut(err) || isBusy(err)
 }
 
-// lookAtRecords returns nil if the leaders say that the markers behind the producer's records are written.
-func (p *Producer) lookAtRecords(ctx context.Context) error {
+// unconfirmed returns the partitions on which the marker of the last commit is still to be looked for.
+func (p *Producer) unconfirmed() []cluster.Log {
 	logs := make([]cluster.Log, 0, len(p.scope.written))
 	for at, last := range p.scope.written {
 		if when, is := p.Finisher.denied.Load(at.Topic); !is || time.Since(when.(time.Time)) > deniedFor {
@@ -114,7 +114,12 @@ func (p *Producer) lookAtRecords(ctx context.Context) error {
 			logs = append(logs, cluster.Log{TopicPartition: at, Leader: leader, LeaderEpoch: epoch, Below: last + 1})
 		}
 	}
-	found := p.leaders.OpenBelow(ctx, logs)
+	return logs
+}
+
+// lookAtRecords returns nil if the leaders say that the markers behind the producer's records are written.
+func (p *Producer) lookAtRecords(ctx context.Context) error {
+	found := p.leaders.OpenBelow(ctx, p.unconfirmed())
 	p.Finisher.noteDenied(found.Denied)
 	if kerr.IsRetriable(found.Err()) { // the leader has probably moved
 		p.client.ForceMetadataRefresh()
@@ -167,6 +172,7 @@ func (f *Finisher) noteDenied(topics []string) {
 type markerCheck struct {
 	records, offsets *time.Timer   // until the look at the markers of each
 	now              chan struct{} // takes the place of records
+	wanted           chan struct{} // ends the wait for a shared look, because the next transaction wants the id
 	passed           chan struct{} // gets one for each look that finds all markers; closed when the goroutine has ended
 	cancel           context.CancelFunc
 	unused           context.Context    // of the look at the offsets
@@ -176,7 +182,10 @@ type markerCheck struct {
 
 func newMarkerCheck(p *Producer) *markerCheck {
 	ctx, cancel := context.WithCancel(p.client.Context())
-	c := &markerCheck{records: stoppedTimer(), offsets: stoppedTimer(), now: make(chan struct{}, 1), passed: make(chan struct{}, 2), cancel: cancel}
+	c := &markerCheck{
+		records: stoppedTimer(), offsets: stoppedTimer(), cancel: cancel,
+		now: make(chan struct{}, 1), wanted: make(chan struct{}, 1), passed: make(chan struct{}, 2),
+	}
 	go c.run(ctx, p) // markerCheck.close waits for it
 	return c
 }
@@ -204,17 +213,23 @@ func (c *markerCheck) run(ctx context.Context, p *Producer) {
 // leader, no transaction gets through, so the id does stay unused. If that is over sooner, a later abort can take the offsets of this commit with it.
 // No result changes by that, because the positions in the changelog count.
 func (c *markerCheck) look(ctx context.Context, p *Producer) error {
+	asking, untilOffsets := ctx, offsetsCheckDelay
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-c.offsets.C:
 		return p.checkOffsetsMarker(c.unused)
 	case <-c.records.C:
+		began := time.Now()
+		bounded, cancel := context.WithTimeout(ctx, answerPatience) // for both ways of asking together
+		defer cancel()
+		c.share(bounded, p)
+		asking, untilOffsets = bounded, offsetsCheckDelay-min(time.Since(began), sharePatience)
 	case <-c.now:
 	}
 	c.unused, c.use = context.WithCancel(ctx)
-	defer c.offsets.Reset(offsetsCheckDelay)
-	return p.AwaitMarkers(ctx)
+	defer c.offsets.Reset(untilOffsets)
+	return p.AwaitMarkers(asking)
 }
 
 // checkOffsetsMarker asks until it has an answer, or the id is used again. It fails only if the marker is missing.
@@ -240,6 +255,10 @@ func (p *Producer) checkOffsetsMarker(unused context.Context) error {
 // comes too early is repeated until they are written.
 func (c *markerCheck) begin(endTook time.Duration) {
 	c.begun = true
+	select {
+	case <-c.wanted: // the last look did not wait
+	default:
+	}
 	c.records.Reset(min(checkDelay+3*endTook, markersPatience))
 }
 
@@ -257,6 +276,7 @@ func (c *markerCheck) await(ctx context.Context) bool {
 	}
 	c.begun = false
 	c.hurry()
+	c.wanted <- struct{}{} // begin has made room
 	if !c.awaitLook(ctx) {
 		return false
 	}

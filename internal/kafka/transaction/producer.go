@@ -12,6 +12,7 @@
 //	again.go       the transaction without records that writes such a marker
 //	claim.go       lets only one InitProducerId precede that transaction
 //	markers.go     a producer looks for the markers of its commit
+//	shared.go      one look serves two commits while little happens
 //	fence.go       takes an id from another producer, without erasing the outcome of its transaction
 //	release.go     gives an id back at a clean stop
 //	scope.go       where a transaction can be open
