@@ -140,6 +140,11 @@ func TestAStateNearItsLimitIsReported(t *testing.T) {
 			if l.isHindered(control.HindranceLargeState, `state "count" of test/f`) != step.reported {
 				t.Errorf("%s: the worker reports %v", step.name, l.hindrances())
 			}
+			for _, h := range l.hindrances() {
+				if h.Kind == control.HindranceLargeState && !strings.Contains(h.Advice, "into a map") {
+					t.Errorf("%s: the advice does not name maps: %s", step.name, h.Advice)
+				}
+			}
 		}
 	})
 }

@@ -99,6 +99,7 @@ func (c *Calls) Hindrances() []control.Hindrance {
 		Kind: control.HindranceLargeState, What: what,
 		Why: fmt.Sprintf("it has %d bytes, and a record of %s may have %d after compression and %d before", l.all[nearest].bytes, c.Changelog,
 			c.Sizes.RecordBytes(), c.Sizes.Largest()),
-		Advice: "Keep less in the state, divide it among several states or ids, or raise max.message.bytes of the application's topics",
+		Advice: "Move a state that grows into a map, which stores each entry by itself (docs/write/maps.md). " +
+			"Otherwise keep less in it, divide it among several ids, or raise max.message.bytes of the application's topics",
 	}}
 }
