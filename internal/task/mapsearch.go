@@ -125,7 +125,8 @@ func (s *MapSearch) searchMarks() (err error) {
 	})
 	for i := 0; i < len(s.found) && err == nil; i++ {
 		f := &s.found[i]
-		if err = s.searchMarked(f); f.more {
+		err = s.searchMarked(f)
+		if f.more {
 			s.found, s.from = s.found[:i+1], f.MarkKey()
 		}
 	}

@@ -87,7 +87,8 @@ func (s *mapSource) Scan(span mapstate.Span, reverse bool, visit func(mapstate.E
 		}
 		before.exclude(key)
 		var value []byte
-		if value, damage = s.valueOf(row); damage != nil || value != nil && !visit(mapstate.Entry{Key: key, Value: value}) {
+		value, damage = s.valueOf(row)
+		if damage != nil || value != nil && !visit(mapstate.Entry{Key: key, Value: value}) {
 			return errEnough
 		}
 		return nil
