@@ -152,6 +152,7 @@ func (t *Task) giveBack(q *Queue) {
 // Rest gives the messages of a call back that was refused because there were too many. The address is ready, and its caller
 // has to remember it: Ready is not told.
 func (c *Call) Rest() {
+	c.Task.keepReads(c)
 	q := c.Queue
 	q.flight, q.turn = nil, hasTurn
 	if q.attempts > 0 || q.paused { // neither holds anybody's window

@@ -19,6 +19,7 @@ type mapReads struct {
 	maps   []*calledMap
 	wanted map[string]*wantedEntries // by the names of the maps
 	reader mapstate.Reader
+	began  time.Time // of the first round
 
 	asked      bool // see mapstate.View
 	prefetched bool // see HasPrefetched
@@ -65,10 +66,18 @@ func (r *mapReads) want(read mapstate.Read) {
 	}
 }
 
+// Began is when the first round of a call began. Started is of the round at hand.
+func (c *Call) Began() time.Time {
+	if c.reads != nil {
+		return c.reads.began
+	}
+	return c.Started
+}
+
 // attachMap is attach for a state that is a map.
 func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 	if c.reads == nil {
-		c.reads = &mapReads{wanted: map[string]*wantedEntries{}}
+		c.reads = &mapReads{wanted: map[string]*wantedEntries{}, began: c.Started}
 	}
 	if spec.Mode != protocol.ExpireNone {
 		t.expiry.note(c.Target.Type, true)
@@ -193,7 +202,7 @@ func (c *Call) NextRound(err error) {
 			}
 		}
 	default: // Half of the batch begins anew, or a single message without its prefetch.
-		*r = mapReads{wanted: map[string]*wantedEntries{}, asked: messages == 1}
+		*r = mapReads{wanted: map[string]*wantedEntries{}, began: r.began, asked: messages == 1}
 		messages = max(messages/2, 1)
 	}
 	if messages < len(c.messages) {

@@ -29,7 +29,7 @@ func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 		Paused: q.paused, Held: t.isFunctionPaused(a.Type),
 	}
 	if q.flight != nil {
-		s.CallBegan = q.flight.Started
+		s.CallBegan = q.flight.Began()
 	}
 	if q.retryAt > 0 && q.retryAt != never {
 		s.RetryAt = time.UnixMilli(q.retryAt)

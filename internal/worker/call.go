@@ -252,7 +252,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 		w.next.begun += len(c.Effects.Messages)
 	}
 	if w.recorder.Wants(c.Target, recording.Answered) {
-		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: c.Ended.Sub(c.Started)}
+		head := recording.Head{Outcome: recording.Answered, Generation: c.Spec.Generation, Time: w.now, Took: c.Ended.Sub(c.Began())}
 		w.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 	since := c.Since()

@@ -39,7 +39,7 @@ func newCanaryMetrics(f factory) canaryMetrics {
 func (m *canaryMetrics) succeeded(c *calls.Call, version string) {
 	name := c.Endpoint().Name()
 	m.answered.WithLabelValues(name, version).Inc()
-	m.duration.WithLabelValues(name, version).Observe(c.Ended.Sub(c.Started).Seconds())
+	m.duration.WithLabelValues(name, version).Observe(c.Ended.Sub(c.Began()).Seconds())
 }
 
 // openWithCanary is openCaller for an endpoint with a canary, and begins the canary's trial. A failure of the canary does not count as a failure
@@ -145,7 +145,7 @@ func (w *runningWorker) oldAnswered(c *calls.Call, trial *canary.Trial) (settled
 		}
 	default:
 		w.states.Heard(fn)
-		trial.OldAnswered(fn, c.Ended.Sub(c.Started))
+		trial.OldAnswered(fn, c.Ended.Sub(c.Began()))
 		w.metrics.canaries.succeeded(c, "old")
 	}
 	return false
@@ -182,7 +182,7 @@ func (w *runningWorker) canaryAnswered(c *calls.Call, trial *canary.Trial) (sett
 		}
 	default:
 		if err = w.checkCanary(c, trial); err == nil {
-			trial.Answered(c.Target.Type, c.Ended.Sub(c.Started), w.now)
+			trial.Answered(c.Target.Type, c.Ended.Sub(c.Began()), w.now)
 			w.metrics.canaries.succeeded(c, "canary")
 			w.metrics.function(c.Target.Type).succeeded(c)
 			return false

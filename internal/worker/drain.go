@@ -231,7 +231,7 @@ func (w *runningWorker) countCalls(d *drain) {
 			continue
 		}
 		d.calls[c.Target.Type]++
-		older := c.Started.Sub(d.since) < briefDrain
+		older := c.Began().Sub(d.since) < briefDrain
 		d.older = d.older || older
 		if older || w.now.Sub(c.Started) >= health.SlowCall {
 			d.slow[c.Target.Type] = true

@@ -22,10 +22,12 @@ import (
 // number of an entry and a count of entries. The function publishes how many entries it has read.
 type mapLab struct {
 	*lab
-	id      string
-	direct  bool // the function reads without rounds
-	down    atomic.Bool
-	proxied atomic.Bool // requests may have 1 MiB
+	id       string
+	direct   bool // the function reads without rounds
+	down     atomic.Bool
+	proxied  atomic.Bool // requests may have 1 MiB
+	limited  atomic.Bool // every second request is refused
+	requests atomic.Int32
 }
 
 var labEntries = statefun.MapBy[int]("entries", statefun.String, statefun.ExpireAfterWrite(time.Minute))
@@ -83,6 +85,10 @@ func newMapLab(t *testing.T, direct bool, spec string) *mapLab {
 		if l.proxied.Load() && r.ContentLength > 1<<20 {
 			_, _ = io.Copy(io.Discard, r.Body)
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		if l.limited.Load() && l.requests.Add(1)%2 == 0 {
+			w.WriteHeader(http.StatusTooManyRequests)
 			return
 		}
 		handler.ServeHTTP(w, r)
@@ -196,6 +202,17 @@ func TestAPrefetchThatAProxyRefusesOnlyCostsTime(t *testing.T) {
 		l.expect(l.id, "0")
 		l.tell("prefetch 0 3", "get 0 1")
 		l.expect(l.id, "0", "0", "1")
+	})
+}
+
+func TestACallGoesOnWithTheRoundThatARateLimitHasRefused(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newMapLab(t, false, "")
+		l.tell("put 0 3")
+		l.expect(l.id, "0")
+		l.limited.Store(true)
+		l.tell("get 0 4", "range 0 2")
+		l.expect(l.id, "0", "3", "2")
 	})
 }
 
