@@ -5,11 +5,13 @@
 //
 //	call.go   a call as people and programs look at it, and what is hidden of it
 //	entry.go  a call as bytes
+//	maps.go   the entries of a map that a call has read and changed
 //	page.go   the calls of one transaction and partition; runs, by which gaps are found
 package recording
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -64,7 +66,7 @@ type Head struct {
 type Call struct {
 	Head
 	Target protocol.Address
-	// States are those that the function had declared, as they were before the call.
+	// States are those that the function had declared, as they were before the call. MapOf reads those that are maps.
 	States []protocol.StateValue
 	Inputs []Input
 	// Answer is empty unless the outcome is Answered or Changed.
@@ -138,7 +140,10 @@ func (c *Call) Entry() Entry {
 // Mask hides the values of the states, types and egresses whose names masks selects. The error of a masked call goes too: functions put
 // values into their errors.
 func (c *Call) Mask(masks func(name string) bool) {
-	if c.hide(func(name, typename string, _ int) bool { return name != "" && masks(name) || masks(typename) }) {
+	selects := func(name, typename string, _ int) bool {
+		return name != "" && masks(name) || slices.ContainsFunc(typeNames(typename), masks)
+	}
+	if c.hide(selects) {
 		c.Masked = true
 	}
 	if c.Masked && c.Outcome != Changed {
@@ -152,7 +157,9 @@ func (c *Call) EachName(visit func(name string)) {
 		if name != "" {
 			visit(name)
 		}
-		visit(typename)
+		for _, one := range typeNames(typename) {
+			visit(one)
+		}
 		return false
 	})
 }

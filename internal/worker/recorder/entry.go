@@ -2,7 +2,6 @@ package recorder
 
 import (
 	"encoding/binary"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -66,19 +65,6 @@ func (r *Recorder) masksSome(c *task.Call, g protocol.Generation, answer []byte)
 	}
 	seen.Mask(r.run.setting.Masks)
 	return seen.Masked
-}
-
-// AddChange records what an operator is about to do to the states of an address that Wants has selected.
-func (r *Recorder) AddChange(t *task.Task, a protocol.Address, note string, changes []protocol.Mutation, now time.Time) {
-	c := recording.Call{Head: recording.Head{Outcome: recording.Changed, Time: now, Note: note}, Target: a, Answer: protocol.Answer{Mutations: changes}}
-	for _, m := range changes {
-		before, exists, err := t.Value(a, m.Name)
-		if err != nil { // a value that cannot be read may still be replaced
-			c.Omitted, exists, before.Type = true, true, recording.HiddenType
-		}
-		c.States = append(c.States, protocol.StateValue{Name: m.Name, Type: before.Type, Value: before.Bytes, Present: exists})
-	}
-	r.collect(t, c.Entry())
 }
 
 // collect adds an entry to the pages of its partition.

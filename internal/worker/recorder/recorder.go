@@ -8,6 +8,7 @@
 //
 //	recorder.go  runs, and what is collected
 //	entry.go     a call becomes an entry that fits the topic
+//	change.go    an operator's change becomes such an entry
 //	masks.go     values are hidden, and masks are reported that hide none
 //	pages.go     what a transaction takes along
 //	rate.go      how much of the share the rate allows
