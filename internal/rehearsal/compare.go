@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
 
@@ -21,6 +22,9 @@ type result struct {
 	failures     []finding // why there is no answer; each has a text in now
 	began, ended time.Time
 }
+
+// wantsEntries reports whether the function has ended the call for entries that it was not sent.
+func (r *result) wantsEntries() bool { return len(r.answer.Wanted) > 0 && len(r.answer.Missing) == 0 }
 
 // A finding is one difference of one call.
 type finding struct {
@@ -51,6 +55,8 @@ type comparison struct {
 	found   []finding
 	changes int // also those beyond mostPlaces, and several in one place
 	ignored []ignoring
+	// lacksEntries says that there is nothing to compare.
+	lacksEntries bool
 }
 
 // ignorable is what the user has asked to ignore.
@@ -137,6 +143,8 @@ func (c *comparison) call(states []protocol.StateValue) {
 				c.differs(f.kind, f.where, f.before, f.now)
 			}
 		}
+	case c.before.wantsEntries() || slices.ContainsFunc(c.now, (*result).wantsEntries):
+		c.lacksEntries = true
 	case c.before.failures != nil:
 		c.differs(NoLongerFails, c.before.failures[0].where, c.before.failures[0].now, "")
 	default:
@@ -152,7 +160,9 @@ func (c *comparison) states() {
 	after := func(r *result) map[string]protocol.StateValue {
 		all := map[string]protocol.StateValue{}
 		for _, s := range c.sent {
-			all[s.Name] = s
+			if !mapstate.IsViewType(s.Type) { // The type of an empty map may change, and stateFor has checked the others.
+				all[s.Name] = s
+			}
 		}
 		for _, m := range r.answer.Mutations {
 			names[m.Name], all[m.Name] = true, protocol.StateValue{Type: m.Type, Value: m.Value, Present: !m.Delete}
@@ -162,16 +172,17 @@ func (c *comparison) states() {
 	before, now := after(c.before), mapped(c.now, after)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		tree := func(all map[string]protocol.StateValue) any {
-			if s := all[name]; s.Present {
+			if s := all[name]; s.Present && !mapstate.IsChangesType(s.Type) {
 				return treeOf(s.Type, s.Value)
 			}
 			return absent{}
 		}
 		if was, is := before[name], now[0][name]; was.Present && is.Present && was.Type != is.Type {
-			c.differs(StateType, name, was.Type, is.Type)
-		} else {
-			c.value(place{kind: State, where: name}, tree(before), mapped(now, tree))
+			c.differs(StateType, name, declaredType(was), declaredType(is))
+			continue
 		}
+		c.value(place{kind: State, where: name}, tree(before), mapped(now, tree))
+		c.entries(name)
 	}
 }
 

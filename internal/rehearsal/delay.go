@@ -43,7 +43,7 @@ func (c *comparison) waitsForDeadline(where string, before any, now []any) bool 
 // wasGiven reports whether an input or a state of the call has a time of a period.
 func (c *comparison) wasGiven(p period) bool {
 	return slices.ContainsFunc(c.inputs, func(in recording.Input) bool { return p.isIn(partsOf(in.Argument), 0) }) ||
-		slices.ContainsFunc(c.sent, func(s protocol.StateValue) bool { return s.Present && p.isIn(treeOf(s.Type, s.Value), 0) })
+		slices.ContainsFunc(c.sent, func(s protocol.StateValue) bool { return s.Present && p.isIn(stateTree(s), 0) })
 }
 
 // isIn reports whether a leaf of a tree is a time of the period.

@@ -10,6 +10,7 @@
 //	endpoint.go  one call of one version, with the states that it declares
 //	compare.go   the differences of a call: failures, states, and what is sent
 //	effects.go   what an answer sends, and which of it belongs to which of another answer
+//	maps.go      the entries that a call is sent, and the differences of those that it changes
 //	fields.go    the differences of a value
 //	tree.go      a value as fields
 //	clock.go     whether a value is the time of its call
@@ -18,5 +19,6 @@
 //	report.go    the differences of all calls
 //	write.go     a call as a line of JSON
 //	read.go      the reverse, for lines that people have edited
+//	maplines.go  a map in such a line, in both directions
 //	lines.go     the lines of a file, and how some of them are replaced
 package rehearsal

@@ -7,7 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
-// A channel is what effects are compared within: a function that gets messages, or an egress with its topic. Ids and keys are no part of
+// A channel is what effects are compared within: a function that gets messages, a map, or an egress with its topic. Ids and keys are no part of
 // it, because they may be random.
 type channel struct {
 	what  string // begins the kinds of its differences
@@ -34,12 +34,13 @@ func placeOf(fn protocol.TypeName) string {
 
 // The beginnings of kinds.
 const (
-	message = "message"
-	delayed = "delayed"
-	record  = "record"
+	message  = "message"
+	delayed  = "delayed"
+	record   = "record"
+	mapEntry = "entry"
 )
 
-// An effect is one message, delayed message, cancellation or record.
+// An effect is one message, delayed message, cancellation, record or changed entry.
 type effect struct {
 	// receiver is the same for effects whose order counts.
 	receiver string

@@ -72,7 +72,7 @@ func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error)
 			return nil, err
 		}
 		r, err := e.exchange(ctx, c, request)
-		if err != nil || !r.answer.Incomplete {
+		if err != nil || !r.answer.Incomplete || r.wantsEntries() {
 			return r, err
 		}
 		e.declare(c.Target.Type, r.answer.Missing)
@@ -89,12 +89,9 @@ func (e *endpoint) states(c *recording.Call, asked []protocol.StateSpec) (states
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, spec := range e.declared[c.Target.Type] {
-		s := protocol.StateValue{Name: spec.Name}
-		if i := slices.IndexFunc(c.States, func(s protocol.StateValue) bool { return s.Name == spec.Name }); i >= 0 {
-			s = c.States[i]
-		}
-		if s.Present && spec.Refuses(s.Type) != nil {
-			retyped = append(retyped, finding{StateType, s.Name, s.Type, spec.Type})
+		s, stored := stateFor(&spec, c.States)
+		if stored != "" && spec.Refuses(stored) != nil {
+			retyped = append(retyped, finding{StateType, s.Name, stored, spec.Type})
 		}
 		states = append(states, s)
 	}
@@ -154,6 +151,9 @@ func (e *endpoint) exchange(ctx context.Context, c *recording.Call, request []by
 	answer, err := c.Generation.ParseAnswer(body)
 	if err != nil {
 		return failure(refused, err.Error()), e.saw(false, fmt.Errorf("%w: the server does not speak StateFun %s: %w", ErrUnreachable, c.Generation, err))
+	}
+	if err := checkMaps(&answer); err != nil {
+		return failure(refused, err.Error()), e.saw(true, nil)
 	}
 	return &result{answer: answer, size: len(body), began: began, ended: time.Now()}, e.saw(true, nil)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
 
@@ -40,6 +41,7 @@ type savedValue struct {
 
 type savedState struct {
 	savedValue
+	savedMap
 	State, Type string
 	Delete      bool
 }
@@ -212,6 +214,10 @@ func compact(b []byte) []byte {
 var errNoType = errors.New("the type is missing, like " + protocol.TypeString)
 
 func (s *savedState) state() (protocol.StateValue, error) {
+	if s.isMap() {
+		view, err := s.view()
+		return protocol.StateValue{Name: s.State, Type: mapstate.ViewTypeOf(s.Type), Value: view, Present: true}, err
+	}
 	value, err := s.read(s.Type)
 	switch {
 	case s.State == "":
@@ -225,6 +231,10 @@ func (s *savedState) state() (protocol.StateValue, error) {
 func (s *savedState) write() (protocol.Mutation, error) {
 	if s.Delete {
 		s.savedValue = savedValue{Value: []byte("null")}
+	}
+	if s.isMap() {
+		changes, err := s.changes()
+		return protocol.Mutation{Name: s.State, Type: mapstate.ChangesTypeOf(s.Type), Value: changes}, err
 	}
 	v, err := s.state()
 	if !v.Present {

@@ -9,7 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 )
 
-// A Kind says what is different. Beside these there are message, delayed and record, each with -missing, -added and -changed.
+// A Kind says what is different. Beside these there are entry, message, delayed and record, each with -missing, -added and -changed.
 type Kind string
 
 // The kinds that do not depend on what is sent.
@@ -22,7 +22,8 @@ const (
 )
 
 // kinds has all of them, the worst first.
-var kinds = []Kind{Fails, StateType, State, "message-missing", "message-added", "message-changed", "delayed-missing", "delayed-added", "delayed-changed",
+var kinds = []Kind{Fails, StateType, State, "entry-missing", "entry-added", "entry-changed",
+	"message-missing", "message-added", "message-changed", "delayed-missing", "delayed-added", "delayed-changed",
 	"record-missing", "record-added", "record-changed", Order, NoLongerFails}
 
 // A Reason says why a place is ignored, or why a call is not rehearsed.
@@ -44,6 +45,8 @@ const (
 	Unknown  Reason = "unknown-outcome"
 	// OldFails: the call was answered, but fails at Options.Old now, so there is no answer to compare with.
 	OldFails Reason = "old-fails"
+	// Unread: the function asks for entries of a map that the recorded call has not read, so nobody knows what they were.
+	Unread Reason = "entries-not-recorded"
 )
 
 // A Report is the outcome of a rehearsal, as scripts get it.
@@ -120,6 +123,10 @@ func rowIn[T any](rows map[row]*T, r row, counted map[row]bool) (key row, first 
 }
 
 func (r *Report) add(t *trial) {
+	if t.lacksEntries {
+		r.NotRehearsed[Unread]++
+		return
+	}
 	if len(t.found) == 0 && t.call.Outcome == recording.Answered && t.before.failures != nil {
 		r.NotRehearsed[OldFails]++
 		return

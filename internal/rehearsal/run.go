@@ -81,6 +81,8 @@ type trial struct {
 	found   []finding
 	ignored []ignoring
 	fails   bool // in a new run
+	// lacksEntries says that nothing was compared, because a run has asked for entries.
+	lacksEntries bool
 }
 
 // New checks the options. It connects to nothing.
@@ -252,7 +254,8 @@ func recorded(c *recording.Call) *result {
 
 func (r *Rehearsal) secondRun(ctx context.Context, t *trial) (more bool, err error) {
 	runs := []*result{t.first}
-	if broke := t.first.failures != nil && t.first.failures[0].where == invoker.KindClosed; !broke { // else it was repeated, and may end a process
+	broke := t.first.failures != nil && t.first.failures[0].where == invoker.KindClosed // It was repeated, and may end a process.
+	if !broke && !t.first.wantsEntries() {
 		backoff.Sleep(ctx, time.Until(t.firstAt.Add(r.Pause)))
 		second, err := r.next.call(ctx, t.call)
 		if err != nil {
@@ -272,6 +275,9 @@ func (r *Rehearsal) furtherRuns(ctx context.Context, t *trial) (more bool, err e
 		if err != nil {
 			return false, err
 		}
+		if run.wantsEntries() { // The difference of the other runs stands.
+			break
+		}
 		runs = append(runs, run)
 		r.compare(t, runs)
 		r.count(&r.done.Further)
@@ -283,7 +289,7 @@ func (r *Rehearsal) compare(t *trial, runs []*result) {
 	c := comparison{before: t.before, now: runs, asked: r.asked, inputs: t.call.Inputs}
 	c.isUnsteady = func(where string) bool { return r.isUnsteady(t, where) }
 	c.call(t.call.States)
-	t.found, t.ignored, t.fails = c.found, c.ignored, c.failed() != nil
+	t.found, t.ignored, t.fails, t.lacksEntries = c.found, c.ignored, c.failed() != nil, c.lacksEntries
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, i := range t.ignored {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 )
 
 // sampleBytes bounds the calls of a sample.
@@ -122,7 +123,9 @@ func shapeOf(c *recording.Call) [sha256.Size]byte {
 		marks = append(marks, "input "+from+" "+typeOf(in.Argument))
 	}
 	for _, s := range c.States {
-		if s.Present {
+		if mapstate.IsViewType(s.Type) {
+			marks = append(marks, mapMark(c, s.Name))
+		} else if s.Present {
 			marks = append(marks, "state "+s.Name)
 		}
 	}

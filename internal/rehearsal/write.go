@@ -18,7 +18,7 @@ import (
 )
 
 // WriteCall writes a call as one line of JSON, from which a Reader gets the same call: every value has the same bytes again. Only the delay
-// of a message for a date is lost, which counts for nothing.
+// of a message for a date is lost, and whether the function had asked for entries. Neither counts.
 //
 // A value is written once, so that it can be edited in one place: as "value" if that gives its bytes back, else as "bytes" in base64.
 func WriteCall(w io.Writer, c *recording.Call) error {
@@ -119,6 +119,9 @@ func stateObject(s *protocol.StateValue) object {
 	if !s.Present {
 		return o.raw("value", []byte("null"))
 	}
+	if entries := mapObject(s.Name, s.Type, s.Value); entries != nil {
+		return entries
+	}
 	return o.value(s.Type, s.Value)
 }
 
@@ -137,6 +140,9 @@ func writeObject(m *protocol.Mutation) object {
 	o := object{}.text("state", m.Name)
 	if m.Delete {
 		return o.flag("delete", true)
+	}
+	if entries := mapObject(m.Name, m.Type, m.Value); entries != nil {
+		return entries
 	}
 	return o.text("type", m.Type).value(m.Type, m.Value)
 }

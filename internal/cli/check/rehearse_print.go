@@ -48,6 +48,7 @@ var rehearsalReasons = map[rehearsal.Reason]string{
 	rehearsal.TooLarge: "too large to be recorded whole",
 	rehearsal.NoAnswer: "that failed outside of the function",
 	rehearsal.OldFails: "that the old version fails now",
+	rehearsal.Unread:   "for which the function reads entries of a map that were not recorded",
 	rehearsal.Unknown:  "of a newer version of this program",
 }
 
