@@ -134,6 +134,9 @@ const (
 	BasisUnknown  Basis = "unknown"
 )
 
+// MapDoubt is the Doubt of a PastState that is a map.
+const MapDoubt = "it is a map, and recorded calls have only the entries that they read or changed"
+
 // PastState is one state of an address at an earlier time.
 type PastState struct {
 	Name  string     `json:"name"`
@@ -141,6 +144,7 @@ type PastState struct {
 	Basis Basis      `json:"basis" enum:"last-call,next-call,today,unknown" doc:"last-call: a call before has left it; next-call: a call afterwards has found it"`
 	Seen  *time.Time `json:"seen,omitempty" doc:"When that call was"`
 	Doubt string     `json:"doubt,omitempty" doc:"Why the value is unknown, or may have been another one"`
+	Map   bool       `json:"map,omitempty" doc:"The state is a map. Maps are left out, so the basis is unknown"`
 }
 
 // Refuse returns an error that is of a kind, such as ErrInvalid, and has none of its words.

@@ -20,7 +20,8 @@ type RecordedCall struct {
 	Note     string      `json:"note,omitempty" doc:"The error of a call that failed; who made which change"`
 	Partial  bool        `json:"partial,omitempty" doc:"It was too large to record: inputs, state and sent are empty"`
 	Inputs   []CallInput `json:"inputs" nullable:"false"`
-	State    []CallState `json:"state" nullable:"false" doc:"The states that had a value or got one"`
+	State    []CallState `json:"state" nullable:"false" doc:"The states that had a value or got one, without maps"`
+	Maps     []CallMap   `json:"maps,omitempty" doc:"The maps of which the call read or changed entries"`
 	Sent     []CallSent  `json:"sent" nullable:"false"`
 }
 
@@ -62,7 +63,7 @@ type CallSent struct {
 func (s *shown) call(c *recording.Call) RecordedCall {
 	one := RecordedCall{
 		Time: c.Time.UTC(), Seconds: c.Took.Seconds(), Function: c.Target.Type.String(), ID: c.Target.ID, Outcome: c.Outcome.String(), Note: c.Note,
-		Partial: c.Partial, Inputs: make([]CallInput, len(c.Inputs)), State: s.states(c), Sent: s.sent(&c.Answer),
+		Partial: c.Partial, Inputs: make([]CallInput, len(c.Inputs)), State: s.states(c), Maps: s.maps(c), Sent: s.sent(&c.Answer),
 	}
 	if !s.allowed && c.Outcome != recording.Changed {
 		one.Note = reasonWithoutValues("", c.Note)
@@ -79,14 +80,14 @@ func (s *shown) call(c *recording.Call) RecordedCall {
 func (s *shown) states(c *recording.Call) []CallState {
 	list := []CallState{}
 	for _, v := range c.States {
-		if v.Present {
+		if v.Present && recording.MapType(v.Type, v.Value) == "" {
 			list = append(list, CallState{Name: v.Name, Before: s.value(v.Type, v.Value)})
 		}
 	}
 	for _, m := range c.Answer.Mutations {
 		i := slices.IndexFunc(list, func(known CallState) bool { return known.Name == m.Name })
 		switch {
-		case i < 0 && m.Delete:
+		case i < 0 && m.Delete, recording.MapType(m.Type, m.Value) != "":
 		case i < 0:
 			list = append(list, CallState{Name: m.Name, Written: true, After: s.value(m.Type, m.Value)})
 		case m.Delete:

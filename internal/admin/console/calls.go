@@ -15,7 +15,7 @@ import (
 const updateHeader = "Statefun-Update"
 
 const (
-	// callRows is how many calls a page has, and callParts how many inputs or messages it shows of one.
+	// callRows is how many calls a page has, and callParts how many inputs, messages or entries of a map it shows of one.
 	callRows, callParts = "20", 5
 	callTime            = "2006-01-02 15:04:05.000"
 )
@@ -66,6 +66,9 @@ func callRowsOf(calls []adminapi.RecordedCall, gaps []control.Gap) (rows []callR
 		c := calls[0]
 		row := callRow{RecordedCall: c, MoreInputs: max(len(c.Inputs)-callParts, 0), MoreSent: max(len(c.Sent)-callParts, 0)}
 		row.Inputs, row.Sent = c.Inputs[:min(len(c.Inputs), callParts)], c.Sent[:min(len(c.Sent), callParts)]
+		for i, m := range row.Maps {
+			row.Maps[i].Entries = m.Entries[:min(len(m.Entries), callParts)]
+		}
 		if slices.ContainsFunc(c.State, func(s adminapi.CallState) bool { return s.Written }) {
 			row.Left = c.Time.Add(time.Microsecond).Format(time.RFC3339Nano)
 		}

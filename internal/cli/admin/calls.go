@@ -162,8 +162,7 @@ func (s *session) printCalls(answer *client.Calls, withAddress bool) error {
 		if c.Partial && note == "" {
 			note = "too large to record"
 		}
-		written := slices.DeleteFunc(slices.Clone(c.State), func(v adminapi.CallState) bool { return !v.Written })
-		t.Add(cli.LocalTime(c.Time), address, outcome, joinFirst(c.Inputs, inputText), joinFirst(written, writtenText), joinFirst(c.Sent, sentText), note)
+		t.Add(cli.LocalTime(c.Time), address, outcome, joinFirst(c.Inputs, inputText), stateCell(c), joinFirst(c.Sent, sentText), note)
 	}
 	if len(answer.Calls) == 0 {
 		fmt.Fprintln(s.Out, "no call")
@@ -213,15 +212,56 @@ func inputText(in *adminapi.CallInput) string {
 	return briefValue(&in.Value)
 }
 
-func writtenText(v *adminapi.CallState) string {
-	switch name := cli.Truncate(wording.ShellWord(v.Name), maxValueWidth); {
-	case v.After == nil:
-		return name + " deleted"
-	case v.Before == nil:
-		return name + " = " + briefValue(v.After)
-	default:
-		return name + " " + briefValue(v.Before) + " → " + briefValue(v.After)
+// stateCell has the states that a call has written, and then its maps.
+func stateCell(c *adminapi.RecordedCall) string {
+	var parts []string
+	for _, v := range c.State {
+		if v.Written {
+			parts = append(parts, writtenText(briefName(v.Name), v.Before, v.After))
+		}
 	}
+	for i := range c.Maps {
+		parts = append(parts, callMapText(&c.Maps[i]))
+	}
+	return joinFirst(parts, func(part *string) string { return *part })
+}
+
+// callMapText has the first changed entries of a map, and counts the others and the reads.
+func callMapText(m *adminapi.CallMap) string {
+	var parts []string
+	if m.Cleared {
+		parts = append(parts, "cleared")
+	}
+	changed := m.Entries[:min(m.Changed, len(m.Entries), maxCallParts)]
+	for _, e := range changed {
+		key := "(hidden)"
+		if e.Key != nil {
+			key = briefName(*e.Key)
+		}
+		parts = append(parts, writtenText(key, e.Before, e.After))
+	}
+	if more := m.Changed - len(changed); more > 0 {
+		parts = append(parts, fmt.Sprintf("%d more changed", more))
+	}
+	if m.Read > 0 {
+		parts = append(parts, fmt.Sprintf("%d read", m.Read))
+	}
+	if m.Hidden {
+		parts = append(parts, "(hidden)")
+	}
+	return briefName(m.Name) + " [" + strings.Join(parts, ", ") + "]"
+}
+
+func briefName(name string) string { return cli.Truncate(wording.ShellWord(name), maxValueWidth) }
+
+func writtenText(name string, before, after *adminapi.CallValue) string {
+	switch {
+	case after == nil:
+		return name + " deleted"
+	case before == nil:
+		return name + " = " + briefValue(after)
+	}
+	return name + " " + briefValue(before) + " → " + briefValue(after)
 }
 
 func sentText(m *adminapi.CallSent) string {

@@ -30,7 +30,8 @@ func newStateRevert(p *cli.Program) *cobra.Command {
 		Use:   "revert NAMESPACE/NAME/ID --to TIME",
 		Short: "Bring back the state that an address had at an earlier time",
 		Long: `Give an address all states that it had at an earlier time, in one transaction. They come from the recorded calls.
-With --state only the named states come back, and the others stay as they are.
+With --state only the named states come back, and the others stay as they are. A map cannot come back, so an address with a
+map needs --state.
 
 Messages and records that the address has sent since are neither taken back nor sent again. The revert is recorded too, and prints the
 time that undoes it.`,
@@ -113,12 +114,22 @@ func knownEqual(a, b *control.Value) bool {
 
 func pastText(v *control.PastState, text func(*control.Value) string) string {
 	switch {
+	case v.Map:
+		return "(a map)"
 	case v.Basis == control.BasisUnknown:
 		return "(unknown)"
 	case v.Value == nil:
 		return stateText(nil)
 	}
 	return text(v.Value)
+}
+
+// doubtText ends a sentence about a state that has a doubt.
+func doubtText(v *control.PastState) string {
+	if v.Map {
+		return "is left out: " + cli.Flatten(v.Doubt)
+	}
+	return "is not certain: " + cli.Flatten(v.Doubt)
 }
 
 // printStateAt prints all states of an address at a time, or only the state names[0] if names is not empty.
@@ -136,7 +147,7 @@ func (s *session) printStateAt(ctx context.Context, a protocol.Address, at time.
 	case i < 0:
 		return &cli.Failure{Title: "Not Found", ExitCode: cli.ExitNotFound, Detail: "there was no " + what}
 	case answer.Past[i].Doubt != "": // a script would treat an uncertain value as a fact
-		return &cli.Failure{Title: "Not known", ExitCode: cli.ExitConflict, Detail: what + " is not certain: " + cli.Flatten(answer.Past[i].Doubt)}
+		return &cli.Failure{Title: "Not known", ExitCode: cli.ExitConflict, Detail: what + " " + doubtText(&answer.Past[i])}
 	}
 	return s.printValue(answer.Past[i], names[0], answer.Past[i].Value)
 }
@@ -162,7 +173,7 @@ func (s *session) printPast(answer *adminapi.StateList) error {
 		}
 		t.Add(wording.ShellWord(v.Name), typename, seen, pastText(&v, valueText))
 		if v.Doubt != "" {
-			doubts += fmt.Sprintf("%s is not certain: %s\n", wording.ShellWord(v.Name), cli.Flatten(v.Doubt))
+			doubts += fmt.Sprintf("%s %s\n", wording.ShellWord(v.Name), doubtText(&v))
 		}
 	}
 	if err := t.Print(s.Out); err != nil {

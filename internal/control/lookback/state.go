@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 )
 
 // StateQuery asks for the states of an address at a time: after all calls and changes before it, and before one of that very microsecond.
@@ -75,7 +76,7 @@ type search struct {
 
 // StateAt returns the states that an address had, may have had, or has today. Each has the value that the last call before the time has left,
 // else the one that the next call has found, else today's. Expiry and imports without a running worker are not recorded: where they show, or
-// may be hidden, the state has a Doubt. So has a state that depends on which of two clocks was right.
+// may be hidden, the state has a Doubt. So has a state that depends on which of two clocks was right. Maps are only named.
 func StateAt(ctx context.Context, topic Topic, q StateQuery) ([]control.PastState, error) {
 	if q.At.After(time.Now().Add(time.Minute)) { // the caller's clock may be ahead
 		return nil, control.Refuse(control.ErrInvalid, "%s is in the future", clock(q.At))
@@ -235,7 +236,20 @@ func (s *search) reachToday() {
 
 // enough reports whether later calls could tell nothing more.
 func (s *search) enough() bool {
-	return s.next.whole && !slices.ContainsFunc(s.names(), func(name string) bool { return s.next.seen[name] == nil || s.unchanged[name] })
+	isOpen := func(name string) bool { return (s.next.seen[name] == nil || s.unchanged[name]) && !s.isMap(name) }
+	return s.next.whole && !slices.ContainsFunc(s.names(), isOpen)
+}
+
+// isMap reports whether a state was a map at the time. Unless a call near the time has a value of
+// the state, it goes by today.
+func (s *search) isMap(name string) bool {
+	for _, seen := range []*sighting{s.last.seen[name], s.next.seen[name]} {
+		if seen != nil && seen.Present {
+			return recording.MapType(seen.Type, seen.Value) != ""
+		}
+	}
+	return slices.ContainsFunc(s.Today, func(v control.StateValue) bool { return v.Name == name && mapstate.IsType(v.Value.Type) }) ||
+		slices.ContainsFunc(s.Declared, func(spec protocol.StateSpec) bool { return spec.Name == name && mapstate.IsType(spec.Type) })
 }
 
 // backwards reads from a page on, until it has an answered call. States that this has not are left to the other side.
@@ -325,6 +339,8 @@ func (s *search) names() []string {
 func (s *search) state(name string) control.PastState {
 	last, next := s.last.seen[name], s.next.seen[name]
 	switch {
+	case s.isMap(name):
+		return control.PastState{Name: name, Basis: control.BasisUnknown, Doubt: control.MapDoubt, Map: true}
 	case next == nil && s.today:
 		next = &sighting{basis: control.BasisToday}
 	case next != nil && next.basis == control.BasisUnknown && last == nil:

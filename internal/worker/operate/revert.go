@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/lookback"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -69,7 +70,7 @@ func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, 
 	}
 	for _, s := range r.past {
 		if s.Basis == control.BasisUnknown {
-			return done, fmt.Errorf("%w: state %q cannot be brought back: %s. Name the other states to bring only those back", control.ErrInvalid, s.Name, s.Doubt)
+			return done, cannotRevert(s.Name, s.Doubt)
 		}
 	}
 	var entry *control.AuditEntry
@@ -83,6 +84,10 @@ func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, 
 	done, err = c.commit(ctx, entry, &Request{free: func() bool { return c.isFree(partition, a, &r.Change) }, apply: r.apply})
 	done.Partition = partition
 	return done, err
+}
+
+func cannotRevert(name, why string) error {
+	return fmt.Errorf("%w: state %q cannot be brought back: %s. Name the other states to bring only those back", control.ErrInvalid, name, why)
 }
 
 // selectStates drops the states that the revert does not name, if it names any. A name that the address never had is refused, because it is probably
@@ -170,6 +175,8 @@ func (r *reverting) changes(t *task.Task) (changes []protocol.Mutation, err erro
 		switch {
 		case err != nil:
 			return nil, err
+		case exists && mapstate.IsType(now.Type): // It has become one since, and no revert could bring its entries back.
+			return nil, cannotRevert(s.Name, control.MapDoubt)
 		case s.Value == nil && exists:
 			changes = append(changes, protocol.Mutation{Name: s.Name, Delete: true})
 		case s.Value == nil, exists && now.Type == s.Value.Type && bytes.Equal(now.Bytes, s.Value.Bytes) && r.wasAlive(s.Name) && !r.hides(s.Name):
