@@ -85,8 +85,8 @@ func (c *Cache) lastSpan(within btreemap.UpperBound[string]) mapstate.Span {
 
 // Lookup returns the value of a key, which is nil if there is no such entry or if that is not known.
 func (c *Cache) Lookup(key string) (value []byte, known bool) {
-	if value, known = c.written[key]; known {
-		return value, true
+	if written, is := c.written[key]; is {
+		return written, true
 	}
 	_, value, known = c.live.Get(key)
 	return value, known || c.lastSpan(btreemap.LE(key)).Has(key)
