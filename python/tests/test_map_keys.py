@@ -2,9 +2,10 @@
 
 import json
 from datetime import UTC, date, datetime, timedelta, timezone
+from decimal import Decimal
 from enum import Enum, IntEnum
 from pathlib import Path
-from typing import Any, NamedTuple, NewType
+from typing import Any, Literal, NamedTuple, NewType
 from uuid import UUID
 
 import pytest
@@ -37,6 +38,8 @@ def test_keys_have_the_shared_form():
     ("annotation", "key", "name", "data"),
     [
         (NewType("Id", str), "a", "text", b"a"),
+        (tuple[Literal["buy", "sell"], Literal[7]], ("buy", 7), "text,int", b"buy\x010000000000000000007"),
+        (Literal[Colour.RED], Colour.RED, "text", b"red"),
         (UUID, UUID(int=10), "text", b"00000000-0000-0000-0000-00000000000a"),
         (Level, Level.HIGH, "int", b"0000000000000000007"),
         (Slot, Slot(date(999, 1, 2), Colour.RED), "text,text", b"0999-01-02\x01red"),
@@ -49,8 +52,14 @@ def test_other_types_are_written_as_shared_ones(annotation, key, name, data):
     assert type(keys.decode(data)) is type(key)
 
 
+@pytest.mark.parametrize("annotation", [float, Decimal, tuple[Decimal, int]])
+def test_a_fraction_is_refused_with_advice_that_keeps_the_order(annotation):
+    with pytest.raises(TypeError, match="cannot be the key of a Map: use an int in the smallest unit"):
+        DeclaredKeys("m", annotation)
+
+
 @pytest.mark.parametrize(
-    "annotation", [float, bool, bytes, Any, str | int, str | None, tuple, tuple[str, ...], tuple[str, tuple[int, int]]]
+    "annotation", [Literal["a", 1], bool, bytes, Any, str | int, str | None, tuple, tuple[str, ...], tuple[str, tuple[int, int]]]
 )
 def test_other_types_are_refused(annotation):
     with pytest.raises(TypeError, match="cannot be the key of a Map: use str"):
@@ -79,3 +88,11 @@ def test_a_key_that_would_not_come_back_is_refused(annotation, key, text):
 def test_a_stored_key_that_python_cannot_hold_is_refused(annotation, data):
     with pytest.raises(ValueError, match="does not fit its declared type"):
         DeclaredKeys("m", annotation).decode(data)
+
+
+def test_an_aware_datetime_of_pydantic_is_a_time():
+    pydantic = pytest.importorskip("pydantic")
+    keys, key = DeclaredKeys("m", pydantic.AwareDatetime), datetime(2026, 1, 1, tzinfo=UTC)
+    assert (keys.name, keys.decode(keys.encode(key))) == ("time", key)
+    with pytest.raises(TypeError, match="cannot be the key"):
+        DeclaredKeys("m", pydantic.NaiveDatetime)

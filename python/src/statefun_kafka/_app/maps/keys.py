@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, date, datetime
+from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
-from typing import Any, NamedTuple, get_args, get_origin
+from typing import Any, Literal, NamedTuple, get_args, get_origin
 from uuid import UUID
 
 from ..._codec.classes import hints_of
@@ -72,13 +73,25 @@ _PARTS = (
 
 
 def _part(annotation: Any) -> Part:
-    cls, *others = members(annotation)
+    cls, *others = {each for member in members(annotation) for each in _classes_of(member)}
     for part in () if others else _PARTS:
         if cls is part.cls:
             return part
         if isinstance(cls, type) and issubclass(cls, Enum) and all(type(each.value) is part.cls for each in cls):
             return _enum_part(cls, part)
-    raise TypeError(f"{annotation!r} cannot be the key of a Map: use str, int, datetime, date, UUID, an enum, or a flat tuple of these")
+    advice = "use str, int, datetime, date, UUID, an enum, or a flat tuple of these"
+    if cls in (Decimal, float) and not others:
+        advice = "use an int in the smallest unit, such as cents. As a text, 10 would sort before 9"
+    raise TypeError(f"{annotation!r} cannot be the key of a Map: {advice}")
+
+
+def _classes_of(annotation: Any) -> list[Any]:
+    """The classes that the keys have. Some annotations only narrow a class."""
+    if get_origin(annotation) is Literal:
+        return [type(each) for each in get_args(annotation)]
+    if getattr(annotation, "__module__", "") == "pydantic.types" and annotation.__name__ == "AwareDatetime":
+        return [datetime]
+    return [get_origin(annotation) or annotation]
 
 
 def _enum_part(cls: type[Enum], value: Part) -> Part:
