@@ -10,7 +10,7 @@ from uuid import UUID
 
 import pytest
 
-from statefun_kafka._app.maps.keys import DeclaredKeys, Keys
+from statefun_kafka._app.maps.keys import DeclaredKeys, Keys, Range
 
 VECTORS = Path(__file__).parents[2] / "internal/protocol/mapkey/testdata/keys.json"
 Colour = Enum("Colour", {"RED": "red"})
@@ -96,3 +96,16 @@ def test_an_aware_datetime_of_pydantic_is_a_time():
     assert (keys.name, keys.decode(keys.encode(key))) == ("time", key)
     with pytest.raises(TypeError, match="cannot be the key"):
         DeclaredKeys("m", pydantic.NaiveDatetime)
+
+
+def test_a_bound_with_nul_divides_the_keys_as_python_does():
+    texts, with_nul = ["", "a", "a\x02", "ab", "b"], ["\0", "a\0", "a\0z"]
+    pairs = [(first, second) for first in texts for second in texts]
+    pair_bounds = [bound for each in with_nul for bound in [(each,), (each, "b"), ("a", each)]]
+    for annotation, stored, bounds in [(str, [*texts, "a\x01"], with_nul), (tuple[str, str], pairs, pair_bounds)]:
+        keys = DeclaredKeys("m", annotation)
+        for bound in bounds:
+            scan = keys.scan(Range(bound, bound, limit=1))
+            assert scan.start == scan.stop
+            assert b"\0" not in scan.start
+            assert [key for key in stored if keys.encode(key) >= scan.start] == [key for key in stored if key >= bound]

@@ -121,14 +121,24 @@ class Keys:
     def scan(self, asked: Range) -> Scan:
         if not isinstance(asked.limit, int) or asked.limit < 0:
             raise ValueError(f"a range of {self._label} has limit={asked.limit!r}: give the most entries that one message may read")
-        start = b"" if asked.start is None else self._encode(asked.start, is_bound=True)
-        stop = END if asked.stop is None else self._encode(asked.stop, is_bound=True)
+        start = b"" if asked.start is None else self._bound(asked.start)
+        stop = END if asked.stop is None else self._bound(asked.stop)
         if asked.prefix is not None:
             if not isinstance(asked.prefix, str | tuple):
                 raise TypeError(f"a prefix of {self._label} must be the beginning of a text or of a tuple: else give start and stop")
             prefix = self._encode(asked.prefix, is_bound=True)
             start, stop = max(start, prefix), min(stop, prefix + (END if isinstance(asked.prefix, str) else b"\x02"))
         return Scan(start, stop, min(asked.limit, HIGHEST_LIMIT), bool(asked.reverse))
+
+    def _bound(self, key: Any) -> bytes:
+        """No key has NUL, so a text with NUL stands for the lowest possible text above it. In a tuple, that has no U+0001 either."""
+        if isinstance(key, str) and "\0" in key:
+            key = key.partition("\0")[0] + "\x01"
+        elif isinstance(key, tuple):
+            for at, part in enumerate(key):
+                if isinstance(part, str) and "\0" in part:
+                    return self._encode((*key[:at], part.partition("\0")[0] + "\x02"), is_bound=True)
+        return self._encode(key, is_bound=True)
 
     def _encode(self, key: Any, is_bound: bool) -> bytes:
         if isinstance(key, tuple):
