@@ -127,6 +127,9 @@ func (s *sim) undelivered() string {
 			return missing[0]
 		}
 	}
+	if s.maps != nil && s.maps.Missing() > 0 {
+		return fmt.Sprintf("%d results of commands on maps", s.maps.Missing())
+	}
 	all := s.arrivals()
 	for _, a := range all {
 		if a.count() < len(s.want) {

@@ -36,6 +36,7 @@ type shape struct {
 	timed    bool // there are deadlines and windows
 	whole    bool // timers wait for the records of all functions
 	ordered  bool // backlogOrder: time, with a timeline
+	maps     bool // functions make random operations on maps
 }
 
 func shapeOf(seed uint64) shape {
@@ -50,6 +51,8 @@ func shapeOf(seed uint64) shape {
 	s.timed = !s.ticks && seed%5 < 3
 	s.whole = s.timed && seed%5 == 0
 	s.ordered = !s.ticks && !s.timed && seed > 40 // the planted bugs are found with earlier seeds
+
+	s.maps = !s.timed || s.rebuilt && seed > 2 // the planted bugs of timers need the calm of the first two seeds
 	switch seed % 8 {
 	case 1, 6:
 		s.kind, s.workers = "one worker", 1
@@ -128,6 +131,9 @@ func (s shape) String() string {
 	}
 	if s.ordered {
 		also = append(also, "in the order of time")
+	}
+	if s.maps {
+		also = append(also, "maps")
 	}
 	if s.recorded {
 		also = append(also, "recorded calls")

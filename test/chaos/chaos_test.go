@@ -135,6 +135,9 @@ func playShort(t *testing.T, runs int, seed uint64, form ...string) report {
 	if r.Bad > 0 || len(r.Runs) != runs {
 		t.Errorf("%d of %d runs are bad, %d were made", r.Bad, runs, len(r.Runs))
 	}
+	if r.Totals.Operations == 0 {
+		t.Error("no operation on a map was compared")
+	}
 	return r
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/audit"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/manycalls"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -32,8 +33,13 @@ type deadlines struct {
 	server *httptest.Server
 }
 
+// sideFunctions are the functions beside those of package load. The names of their topics begin with prefix.
+func sideFunctions(prefix string) []statefun.Function {
+	return append(mapops.Functions(egressName, prefix), timed.Function(egressName, prefix))
+}
+
 func newDeadlines(r *run) (*deadlines, error) {
-	functions, err := statefun.NewHandler(timed.Function(egressName, r.topic("")))
+	functions, err := statefun.NewHandler(sideFunctions(r.topic(""))...)
 	if err != nil {
 		return nil, err
 	}
@@ -51,13 +57,17 @@ func newDeadlines(r *run) (*deadlines, error) {
 
 // endpoint is the module's document of the functions.
 func (d *deadlines) endpoint() string {
+	return endpointDocument(timed.Namespace, d.server.URL, callBudget)
+}
+
+func endpointDocument(namespace, url string, call time.Duration) string {
 	return fmt.Sprintf(`---
 kind: io.statefun.endpoints.v2/http
 spec:
   functions: %s/*
   urlPathTemplate: %s
   transport: {type: io.statefun.transports.v1/async, call: %s, connect: 1s}
-`, timed.Namespace, d.server.URL, callBudget)
+`, namespace, url, call)
 }
 
 // setsTimers reports whether the suite sets the module's keys about timers. A program of another version may not know them, and keeps its defaults.

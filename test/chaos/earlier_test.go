@@ -44,6 +44,7 @@ func playBeside(t *testing.T, s suite, c *cluster, release string) {
 	}
 	r := s.playOne(t.Context(), c, plan{
 		Seed: s.options.Seed, Fleet: fleetCommand, Workers: 3, Standbys: 1, Faults: []plannedFault{{Kind: "kill-each", AfterMs: 1000, Draw: 1}},
+		Maps: release == process.FifthRelease, // the last one without maps; such a run ends with an upgrade
 	})
 	t.Logf("%+v", r.Figures)
 	if !r.good() {
@@ -53,6 +54,9 @@ func playBeside(t *testing.T, s suite, c *cluster, release string) {
 	removable := 3
 	if release == process.FirstRelease {
 		removable = 2 // it tells nobody its admin address, so nobody may remove it from the group, neither while it lives nor when it has died
+	}
+	if r.Plan.Maps {
+		removable++ // the worker that stops for its upgrade
 	}
 	if f := r.Figures; f.Kills != 3 || f.Removed == 0 || f.Removed > removable || f.Mistaken > 0 {
 		t.Errorf("%d workers were killed, and others removed %d of them and %d that lived; want 3, 1 to %d, and 0", f.Kills, f.Removed, f.Mistaken, removable)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import advice
+import mapops
 import statefun_kafka as sf
 import trips
 from statefun_kafka._app.steps import PREFIX
@@ -28,6 +29,7 @@ settings = json.loads(options.settings)  # the constants of the suite; times are
 folder = Path(options.dir)
 
 app = sf.App("e2e.load", egress=options.egress)
+maps_app = mapops.new_app(options.egress, settings["mapResults"])
 
 
 @sf.typename("e2e.load/command")
@@ -155,7 +157,7 @@ class Moody:
         return file.read_text() if file.exists() else "well"
 
     async def answer(self, mood: str, body: bytes) -> bytes:
-        _, id, _, messages = protobuf.read_call(body)
+        function, id, _, messages = protobuf.read_call(body)
         if (mood in ("busy", "later") and self.calls > settings["atOnce"]) or (mood == "picks" and zlib.crc32(id.encode()) % 2):
             raise sf.Busy(after=timedelta(seconds=1) if mood == "later" else None)
         pauses = {
@@ -167,7 +169,7 @@ class Moody:
         }
         if mood in pauses:
             await asyncio.sleep(pauses[mood])
-        result = app.call(body)
+        result = (maps_app if mapops.NAMESPACE.encode() in function else app).call(body)
         answer = result if isinstance(result, bytes) else await result
         if mood == "twice" and random.randrange(settings["lostOf"]) == 0:
             if random.randrange(2):

@@ -60,6 +60,7 @@ entry, in order and under one id. Where functions ask an HTTP service, that each
 answer. Where web clients ask functions, that each request had one effect and the answer that was committed, also one without a key
 that was sent again after a 503. Where the log of an ingress was cut off, every record that is left in it must be done once.
 Each run has deadlines and windows, whose timers must not overtake a record that Kafka had acknowledged more than 250 ms before they were due.
+Random operations on maps must give the results of a plain sorted map.
 With workflows, that each run of a saga ended with one result, that each ticket was charged once, and that no seat is held without one.
 Also that each step kept its key and acted only on committed results, and that the topic of runs has each run once.
 While work stands still, status --check must fail, and in the end it must pass. Some runs end with a slow or a silent broker under a light

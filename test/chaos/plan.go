@@ -23,6 +23,8 @@ type plan struct {
 	Web bool `json:"webClients"`
 	// Workflows lets a saga in Python run beside the load, and deploys a second version of it.
 	Workflows bool `json:"workflows"`
+	// Maps adds random operations on maps to the load.
+	Maps bool `json:"maps"`
 	// NoMarkers hides WriteTxnMarkers from the workers, which then get a missing marker only by an empty transaction.
 	NoMarkers bool `json:"noWriteTxnMarkers"`
 	// Transfers lets the run end with moves of all states, in each way that an operator has.

@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 )
@@ -126,7 +127,7 @@ func (p *program) app(appended *embedded.GoIngress[load.Command], sink *sink) *e
 	}
 	app.Ingress(appended)
 	functions := load.Functions{Egress: egressName, Topic: outTopic(p.id), Sink: sinkName, Service: p.service, FailureRate: failureRate, Repaired: repairedIn(p.dir), Now: time.Now}
-	for _, f := range append(functions.InProcess(ownFunctions...), timed.Function(egressName, p.id+"-")) {
+	for _, f := range append(functions.InProcess(ownFunctions...), sideFunctions(p.id+"-")...) {
 		f.Invoke = p.moody(f.Invoke)
 		app.Function(f, embedded.CallTimeout(callBudget))
 	}
@@ -134,6 +135,7 @@ func (p *program) app(appended *embedded.GoIngress[load.Command], sink *sink) *e
 		id := statefun.TypeName(timed.Namespace + "/" + topic)
 		app.Ingress(embedded.Topics(id, timed.Events, embedded.ByKey[timed.Event](timed.Targets(topic)...), p.id+"-"+topic).FromEarliest())
 	}
+	app.Ingress(embedded.Topics(mapops.Namespace+"/in", mapops.Commands, embedded.ByKey[mapops.Command](mapops.Targets...), p.id+"-"+mapops.Ingress).FromEarliest())
 	app.Remote(load.Namespace+"/*", p.url, embedded.CallTimeout(callBudget), embedded.ConnectTimeout(time.Second))
 	app.Egress(egressName)
 	embedded.Sink(app, sinkName, load.Entries, sink.deliver)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
@@ -20,7 +21,7 @@ const (
 	functionsPython = "python" // this project's
 )
 
-//go:embed advice.py function.py trips.py
+//go:embed advice.py function.py mapops.py trips.py
 var pythonSources embed.FS
 
 // findPython gives the arguments of env for a Python with this project's SDK, as it is in this checkout. It may have to install one, which is why
@@ -48,6 +49,7 @@ func startPython(python []string, dir, topic, service string, tripVersion int) (
 		"failureRate": failureRate, "lostOf": lostOf, "atOnce": atOnce, "answerPerInput": answerPerInput, "moodFile": moodFile, "tookShared": tookShared,
 		"slowest": slowest.Seconds(), "callBudget": budget(tripVersion > 0).Seconds(), "inputTime": inputTime.Seconds(),
 		"tripVersion": tripVersion, "misfit": misfit(tripVersion), "attemptsFile": attemptsFile,
+		"mapResults": strings.TrimSuffix(topic, "out") + mapops.Results,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("encode the settings of the Python functions: %w", err)

@@ -132,6 +132,8 @@ func (r report) writeChecked(t io.Writer) {
 		{"deadlines and windows whose records were in time, each with the result of a run without faults", f.InTime},
 		{"deadlines and windows whose records were written too late to tell", f.TooLate},
 		{"deadlines without a payment, each with its timer", f.Unpaid},
+		{"operations on maps, each with the result of a plain sorted map", f.Operations},
+		{"entries of maps in the changelog against that map", f.MapEntries},
 		{"appends that were told to be durable, among the inputs", f.Appended},
 		{"appends of which nobody knows, there or not", f.Doubtful},
 		{"appends that were refused, and stayed away", f.Refused},

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
@@ -52,6 +54,7 @@ type run struct {
 	service    *httpService // nil: functions ask none
 	web        []*webClient
 	deadlines  *deadlines
+	maps       *mapLoad
 	trips      *trips       // nil: there are no workflows
 	balancer   *balancer    // before the function processes, where there are workflows
 	processes  atomic.Int64 // numbers the log files
@@ -121,6 +124,7 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 	if r.deadlines, err = newDeadlines(r); err != nil {
 		return nil, err
 	}
+	r.maps = &mapLoad{Load: mapops.NewLoad(r.topic(""), partitions, p.Seed), run: r}
 	module := filepath.Join(dir, "module.yaml")
 	if err := os.WriteFile(module, []byte(r.moduleText(r.id, !p.embedded())), 0o644); err != nil {
 		return nil, fmt.Errorf("write the module: %w", err)
@@ -139,6 +143,7 @@ func newRun(ctx context.Context, o options, p plan, c *cluster, dir, worker stri
 // createTopics creates the ingress and egress topics.
 func (r *run) createTopics(ctx context.Context) error {
 	topics := timed.Topics(r.topic(""), partitions)
+	maps.Copy(topics, mapops.Topics(r.topic(""), partitions))
 	topics[r.out] = 4
 	cut := map[string]int32{}
 	for _, in := range r.ingresses {
@@ -249,7 +254,7 @@ spec:
 			text += fmt.Sprintf("        - %s/%s\n", load.Namespace, target)
 		}
 	}
-	return text + timed.ModuleTopics(r.topic("")) + r.trips.module() + r.deadlines.endpoint()
+	return text + timed.ModuleTopics(r.topic("")) + mapops.ModuleTopic(r.topic("")) + r.trips.module() + r.deadlines.endpoint() + r.maps.endpoint()
 }
 
 // settings are further lines of the application's document.
@@ -351,6 +356,7 @@ func (r *run) play(ctx context.Context) error {
 	busy.Go(func() { r.operator.work(feeding, ctx) })
 	busy.Go(func() { r.trouble(ctx, r.service, r.plan.Seed) })
 	busy.Go(func() { r.deadlines.work(feeding, falling, ctx) })
+	busy.Go(func() { r.maps.work(feeding, falling, ctx) })
 	busy.Go(func() { r.standstills = r.watchStatus(falling) })
 	busy.Go(func() { r.trips.work(feeding, ctx) })
 	for _, c := range r.web {

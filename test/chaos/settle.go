@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/chaos/audit"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/history"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -81,6 +82,8 @@ type figures struct {
 	TooLate    int `json:"deadlinesUndecided"`
 	Unpaid     int `json:"deadlinesUnpaid"`
 	Punctual   int `json:"approvalsInTime"`
+	Operations int `json:"mapOperations"`
+	MapEntries int `json:"mapEntries"`
 	Probes     int `json:"probes"`
 	Alarms     int `json:"statusChecksFailed"`
 	Healthy    int `json:"statusChecksPassed"`
@@ -89,6 +92,9 @@ type figures struct {
 // short is for a line of progress.
 func (f *figures) short() string {
 	text := fmt.Sprintf("%d inputs, %d changes, %d deadlines and windows", f.Inputs, f.Changes, f.InTime)
+	if f.Operations > 0 {
+		text += fmt.Sprintf(", %d operations on maps", f.Operations)
+	}
 	if f.Appended > 0 {
 		text += fmt.Sprintf(", %d appends, %d deliveries", f.Appended, f.Delivered)
 	}
@@ -163,6 +169,8 @@ func (f *figures) add(o figures) {
 	f.TooLate += o.TooLate
 	f.Unpaid += o.Unpaid
 	f.Punctual += o.Punctual
+	f.Operations += o.Operations
+	f.MapEntries += o.MapEntries
 	f.Probes += o.Probes
 	f.Alarms += o.Alarms
 	f.Healthy += o.Healthy
@@ -181,7 +189,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	r.note("%d records of the load were cut off", gone)
-	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.injectIsolated(ctx) && r.deadlines.finish(ctx)
+	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.maps.catchUp(ctx) && r.injectIsolated(ctx) && r.deadlines.finish(ctx)
 	if complete {
 		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected(), r.began.Add(r.options.Load/2)).Add(lateSlack)))
 		for _, f := range r.plan.Faults {
@@ -190,7 +198,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 			}
 		}
 		r.askAll(ctx)
-		complete = r.awaitAll(ctx, "the questions") && r.awaitSink(ctx) && r.awaitAnswers(ctx)
+		complete = r.awaitAll(ctx, "the questions") && r.awaitSink(ctx) && r.awaitAnswers(ctx) && r.maps.finish(ctx)
 	}
 	if complete {
 		r.expectHealthy(ctx)
@@ -225,7 +233,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 	if err := r.audit(ctx, list, &f); err != nil || !r.plan.Transfers {
 		return f, err
 	}
-	if f.Carried, err = r.transferStates(ctx, f.States); err != nil {
+	if f.Carried, err = r.transferStates(ctx, f.States, f.MapEntries); err != nil {
 		return f, err
 	}
 	return f, r.checkNoneOpen(ctx)
@@ -330,6 +338,9 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 	for _, topic := range timed.Ingresses {
 		a.Ingresses = append(a.Ingresses, r.topic(topic))
 	}
+	if r.plan.Maps {
+		a.Ingresses = append(a.Ingresses, r.topic(mapops.Ingress))
+	}
 	if r.plan.Workflows {
 		a.Ingresses = append(a.Ingresses, r.topic("trips"), r.topic("approvals"), r.topic("cancels"))
 	}
@@ -358,6 +369,9 @@ func (r *run) audit(ctx context.Context, list []history.Entry, f *figures) error
 		return err
 	}
 	if err := r.deadlines.check(ctx, a, f); err != nil {
+		return err
+	}
+	if err := r.maps.check(ctx, a, report.OfMaps, f); err != nil {
 		return err
 	}
 	r.progress()

@@ -98,6 +98,7 @@ func (s *suite) plan(n int, k kind) plan {
 	} else if s.options.Worker != "" {
 		p.Fleet = fleetCommand // an embedded program would test this checkout instead
 	}
+	p.Maps = s.options.Worker == "" // another program may not have them
 	if s.options.Workflows {
 		p.addWorkflows(s.options.Load)
 	}

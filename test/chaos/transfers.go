@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
@@ -42,8 +43,9 @@ type transfer struct {
 	exported bool // an export has had its trouble
 }
 
-// transferStates is the last part of a run that has it. audited is how many addresses have states by then.
-func (r *run) transferStates(ctx context.Context, audited int) (compared int, err error) {
+// transferStates is the last part of a run that has it. audited is how many addresses have states by then,
+// and entries how many entries their maps have.
+func (r *run) transferStates(ctx context.Context, audited, entries int) (compared int, err error) {
 	t := transfer{run: r, random: rand.New(rand.NewPCG(r.plan.Seed, 0x7a4f5))}
 	more := t.file("more.jsonl.gz")
 	if err := writeStates(more, moreStates); err != nil {
@@ -61,6 +63,9 @@ func (r *run) transferStates(ctx context.Context, audited int) (compared int, er
 	}
 	if len(t.states) < audited+moreStates {
 		r.violate("transfer", "an export has %d states, there are %d addresses that have some", len(t.states), audited+moreStates)
+	}
+	if n := t.entries(); n != entries {
+		r.violate("transfer", "an export has %d lines of maps, which have %d entries", n, entries)
 	}
 	backup, copied, imported := t.file("transfer.backup.gz"), r.id+"-copied", r.id+"-imported"
 	module := t.file("imported.yaml") // without one, an import creates no topics
@@ -87,6 +92,16 @@ func (r *run) transferStates(ctx context.Context, audited int) (compared int, er
 }
 
 func (t *transfer) file(name string) string { return filepath.Join(t.run.dir, name) }
+
+// entries counts the exported lines of the functions that have only maps.
+func (t *transfer) entries() (n int) {
+	for line := range t.states {
+		if strings.Contains(line, `"function":"`+mapops.Namespace+"/") {
+			n++
+		}
+	}
+	return n
+}
 
 // same exports the states of an application, and compares them with those that there were.
 func (t *transfer) same(ctx context.Context, application string) bool {

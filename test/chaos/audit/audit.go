@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 )
 
 // Rule names what a violation breaks.
@@ -106,6 +107,8 @@ type Report struct {
 	Pages int
 	// OfTrips are the states of trips and flights by address and name, which CheckTrips judges.
 	OfTrips map[string]map[string][]byte
+	// OfMaps are the heads, entries and marks of maps by their keys, which package mapops judges.
+	OfMaps map[string][]byte
 }
 
 func (r *Report) violate(rule Rule, format string, args ...any) {
@@ -125,7 +128,7 @@ func (r rows) apply(row Row) {
 
 // Check audits the evidence.
 func Check(e Evidence) Report {
-	r := Report{Rows: len(e.Changelog), OfTrips: map[string]map[string][]byte{}}
+	r := Report{Rows: len(e.Changelog), OfTrips: map[string]map[string][]byte{}, OfMaps: map[string][]byte{}}
 	logs := map[int32][]Row{}
 	for _, row := range e.Changelog {
 		logs[row.Partition] = append(logs[row.Partition], row)
@@ -201,8 +204,8 @@ func (r *Report) collect(e *Evidence, found map[string]map[string][]byte, p int3
 		r.violate(RuleState, "partition %d: %v", p, err)
 		return
 	}
-	web := task.IsWebRequest(&a)
-	if task.IsReserved(a.Type) && !web {
+	web, ofMap := task.IsWebRequest(&a), mapops.Owns([]byte(key))
+	if task.IsReserved(a.Type) && !web && !ofMap {
 		if a.Type != control.LetterAddress(0).Type { // which tells what has become of dead letters
 			r.violate(RuleLeftover, "%s is paused: %s", a, name)
 		}
@@ -215,6 +218,10 @@ func (r *Report) collect(e *Evidence, found map[string]map[string][]byte, p int3
 	}
 	if owner := e.Owner(a.ID); owner != p {
 		r.violate(RulePlace, "state %s of %s lies in partition %d, its owner is %d", name, a, p, owner)
+	}
+	if ofMap {
+		r.OfMaps[key] = row
+		return
 	}
 	if web { // its client may ask for the answer again
 		return
