@@ -52,7 +52,8 @@ func shapeOf(seed uint64) shape {
 	s.whole = s.timed && seed%5 == 0
 	s.ordered = !s.ticks && !s.timed && seed > 40 // the planted bugs are found with earlier seeds
 
-	s.maps = !s.timed || s.rebuilt && seed > 2 // the planted bugs of timers need the calm of the first two seeds
+	// The planted bugs of timers need the calm of the first two seeds, and ordered worlds are slow already.
+	s.maps = (!s.timed || s.rebuilt && seed > 2) && (!s.ordered || seed%2 == 1)
 	switch seed % 8 {
 	case 1, 6:
 		s.kind, s.workers = "one worker", 1
