@@ -3,6 +3,7 @@ package adminapi_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -101,6 +102,26 @@ func TestAWorkerOfAnOlderVersionIsNamed(t *testing.T) {
 		}))
 		app.Join("b", 1).Advertise(old)
 		if a := ask(t, "POST", base+"/states", states(t, 20)); a.status != http.StatusNotImplemented || !strings.Contains(a.body, "worker b runs an older version") {
+			t.Errorf("%d %s", a.status, a.body)
+		}
+	})
+}
+
+func TestAWorkerWithoutMapsIsNamed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		app := controltest.New(2)
+		base := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{})
+		app.Join("b", 1).Advertise(start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); !strings.Contains(string(body), `"key":""`) {
+				t.Errorf("without its empty key, the worker would store the entry as a state: %s", body)
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			fmt.Fprint(w, `{"title": "Unprocessable Entity", "status": 422, "detail": "body.values[0].key: unexpected property"}`)
+		})))
+		a := ask(t, "POST", base+"/states", strings.ReplaceAll(states(t, 20), `"type"`, `"key":"","type"`))
+		if a.status != http.StatusNotImplemented || !strings.Contains(a.body, "worker b runs an older version, which has no maps") {
 			t.Errorf("%d %s", a.status, a.body)
 		}
 	})
