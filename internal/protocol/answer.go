@@ -12,7 +12,7 @@ type Answer struct {
 	// Delayed holds delayed messages and cancellations in the order that they take effect.
 	Delayed  []DelayedMessage
 	Egresses []EgressMessage
-	// Wanted is an encoded mapstate.Wanted, a view of the answer's body.
+	// Wanted names entries of maps. It is still encoded, and is a view of the answer's body.
 	Wanted []byte
 }
 

@@ -21,41 +21,11 @@ type View struct {
 // Lookup returns the value of a key, which is nil if the map has no such entry. Known is false if
 // the view does not tell.
 func (v *View) Lookup(key string) (value []byte, known bool) {
-	if i := v.search(key); i < len(v.Entries) && v.Entries[i].Key == key {
+	if i, found := slices.BinarySearchFunc(v.Entries, key, func(e Entry, key string) int { return strings.Compare(e.Key, key) }); found {
 		return v.Entries[i].Value, true
 	}
-	_, rest := v.Known(Span{key, After(key)}, false)
-	return nil, rest.IsEmpty()
-}
-
-// Known splits a span where the view stops covering it, seen from its start or in reverse from its
-// end. It returns the entries of the covered part in ascending order, and the other part.
-func (v *View) Known(s Span, reverse bool) (entries []Entry, rest Span) {
-	i := sort.Search(len(v.Covered), func(i int) bool {
-		if reverse {
-			return v.Covered[i].Stop >= s.Stop
-		}
-		return v.Covered[i].Stop > s.Start
-	})
-	rest = s
-	switch {
-	case s.IsEmpty() || i == len(v.Covered):
-		return nil, rest
-	case reverse && v.Covered[i].Start < s.Stop:
-		s.Start = max(s.Start, v.Covered[i].Start)
-		rest.Stop = s.Start
-	case !reverse && v.Covered[i].Start <= s.Start:
-		s.Stop = min(s.Stop, v.Covered[i].Stop)
-		rest.Start = s.Stop
-	default:
-		return nil, rest
-	}
-	return v.Entries[v.search(s.Start):v.search(s.Stop)], rest
-}
-
-// search returns the index of the first entry that is not below a bound.
-func (v *View) search(bound string) int {
-	return sort.Search(len(v.Entries), func(i int) bool { return v.Entries[i].Key >= bound })
+	i := sort.Search(len(v.Covered), func(i int) bool { return v.Covered[i].Stop > key })
+	return nil, i < len(v.Covered) && v.Covered[i].Has(key)
 }
 
 // Join returns a view that tells all that some views of the same map tell. Their lists may be in
