@@ -13,9 +13,7 @@ import (
 // a pause, until one is answered, another one cannot help, or the time of the call is up. What becomes of the messages then is
 // decided in internal/worker/failures.
 //
-// try makes an attempt, and keeps its answer. An interim answer only asks for entries of maps. It tells
-// the circuit nothing, because a function that fails each message still gives such answers.
-// explain makes an Inquiry after an attempt that the function has answered with a failure.
+// try makes an attempt, and keeps its answer. explain makes an Inquiry after an attempt that the function has answered with a failure.
 func (c *calls) call(ctx context.Context, address protocol.Address, t *target, begin time.Time,
 	try func(attempt int, begin, deadline time.Time) (interim bool, failure *Error), explain func(deadline time.Time) bool) error {
 	if err := c.stopped(ctx); err != nil {
@@ -31,9 +29,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 		end := begin.Add(took)
 		t.latency.Observe(took.Seconds())
 		if failure == nil {
-			if !interim {
-				c.circuit.alive(begin, end)
-			}
+			c.noteAnswer(interim, begin, end)
 			return nil
 		}
 		if err := c.stopped(ctx); err != nil {
