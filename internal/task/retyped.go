@@ -1,6 +1,11 @@
 package task
 
-import "github.com/statefun-kafka/statefun-kafka/internal/protocol"
+import (
+	"slices"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+)
 
 // Retyped is why a call is not made, or its answer refused: the function, the registry and what is stored do not agree on the type of a
 // state, or on whether the function has it. The function may have been deployed anew since it declared its states.
@@ -14,6 +19,11 @@ func (r *Retyped) Error() string { return r.Err.Error() }
 
 // Unwrap returns the error.
 func (r *Retyped) Unwrap() error { return r.Err }
+
+// HoldsMap reports whether Complete has found a map under the name of a state.
+func (c *Call) HoldsMap(name string) bool {
+	return slices.ContainsFunc(c.states, func(k known) bool { return k.spec.Name == name && mapstate.IsType(k.value.Type) })
+}
 
 // Doubt keeps why the answer to a call was refused. The call can then be sent once more to find out what the function declares now:
 // Complete returns the error. It reports false when that was done already.

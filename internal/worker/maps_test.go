@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
@@ -213,6 +214,22 @@ func TestACallGoesOnWithTheRoundThatARateLimitHasRefused(t *testing.T) {
 		l.limited.Store(true)
 		l.tell("get 0 4", "range 0 2")
 		l.expect(l.id, "0", "3", "2")
+	})
+}
+
+func TestAMapWithOtherTypesFailsTheCallAndStays(t *testing.T) {
+	withMapLabs(t, func(t *testing.T, l *mapLab) {
+		l.loop(func(w *runningWorker) {
+			if err := w.partitions[0].task.ImportEntry(functionAt(l.id), "entries", mapstate.Type("text", "test/old"), "k", state.Entry{}); err != nil {
+				t.Error(err)
+			}
+		})
+		l.tell("put 0 5")
+		l.says("give the state a new name", "delete the map with all its entries")
+		time.Sleep(10 * time.Second)
+		if n := l.stateRows(); n != 2 {
+			t.Errorf("the map has %d rows, want its head and one entry", n)
+		}
 	})
 }
 
