@@ -1,7 +1,9 @@
 package sdks
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -146,6 +148,9 @@ func openMapStage(t *testing.T) *mapStage {
 	// Without idle connections, no server can close one under a request, which would be counted twice.
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Transport: &http.Transport{DisableKeepAlives: true}, Rewrite: func(r *httputil.ProxyRequest) {
 		s.requests.Add(1)
+		if body, err := io.ReadAll(r.In.Body); err == nil { // A quick answer would close a body that is still being passed on.
+			r.Out.Body = io.NopCloser(bytes.NewReader(body))
+		}
 		r.SetURL(&url.URL{Scheme: "http", Host: "127.0.0.1:" + s.serving.Load().port})
 	}})
 	t.Cleanup(proxy.Close)
