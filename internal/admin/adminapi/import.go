@@ -37,7 +37,7 @@ type NewState struct {
 	Type     string     `json:"type" minLength:"1" doc:"Type name, as the function declares it" example:"io.statefun.types/string"`
 	Bytes    []byte     `json:"bytes" nullable:"false" doc:"The value in base64" pattern:"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$" patternDescription:"base64"`
 	Expires  *time.Time `json:"expires,omitempty" nullable:"true" doc:"When the value expires; absent if it never does"`
-	Key      *string    `json:"key,omitempty" doc:"Makes the value an entry of the map that state names, whose other entries stay. The type is then that of the map"`
+	Key      *string    `json:"key,omitempty" nullable:"true" doc:"Makes the value an entry of the map that state names, whose other entries stay. The type is then that of the map"`
 }
 
 // TransformSchema implements huma.SchemaTransformer, as that of NewValue does.
