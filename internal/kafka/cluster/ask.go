@@ -46,12 +46,14 @@ func askEach(ctx context.Context, client *kgo.Client, requests map[int32]kmsg.Re
 const (
 	// hedgeAfter is how long a broker has to answer before the next one is asked too.
 	hedgeAfter = 300 * time.Millisecond
-	// mostHedges bounds the requests of one call of hedged.
-	mostHedges = 3
+	// mostHedges bounds the requests of one call of hedged. The client can pick one broker three times
+	// in a row: as the last of a round, as a bootstrap address, and as the first of the next round.
+	// Other requests take turns in between.
+	mostHedges = 6
 )
 
 // hedged returns the first result of a request that the client sends to a random broker. While no
-// result has come, hedged sends the request again, which the client then gives to another broker.
+// result has come, hedged sends the request again, which the client mostly gives to another broker.
 func hedged[T any](ctx context.Context, request func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		response T
