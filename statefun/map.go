@@ -123,7 +123,8 @@ func (m *MapSpec[K, V]) lookup(ctx *Context, keys []K, found func(K, V)) error {
 }
 
 // Range returns entries in the order of their keys. If they are fewer than the limit, the range has
-// no others. The function may change the map while it goes over the result.
+// no others. The function may change the map while it goes over the result. The runtime reads ahead
+// for a loop that goes on where its last range ended, so even a Limit of 1 takes few requests.
 func (m *MapSpec[K, V]) Range(ctx *Context, r Range) (entries []Entry[K, V], err error) {
 	err = ctx.readMap(&m.state, func(c *cell) error {
 		asked, err := m.encodeRange(r)

@@ -108,7 +108,7 @@ func (w *mapWorld) call(to string) *Call {
 // view reads as a function in process does.
 func (w *mapWorld) view(to string, read mapstate.Read) mapstate.View {
 	c := w.call(to)
-	clear(c.reads.wanted)
+	c.reads.Rounds = mapstate.Rounds{Reader: c.reads.Reader}
 	w.check(c.Complete(w.Get, w.now))
 	read.Map = "m"
 	v, ok := c.ReadMap(read)
@@ -167,7 +167,7 @@ func (w *mapWorld) stepCall(keys []string) {
 	to, bounds := modelAddresses[n(3)], append(slices.Clone(modelKeys), "", "", mapstate.End, mapstate.End, mapstate.End, mapstate.After(modelKeys[7]))
 	switch n(4) {
 	case 0:
-		w.call(to).reads.reader.Round = n(mapstate.WideFromRound + 1)
+		w.call(to).reads.Round = n(mapstate.WideFromRound + 1)
 	case 1:
 		span := mapstate.Span{Start: bounds[n(len(bounds))], Stop: bounds[n(len(bounds))]}
 		w.compare(to, keys[n(len(keys))], mapstate.Range{Span: span, Limit: 1 + n(4), Reverse: n(2) == 0})

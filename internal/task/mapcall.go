@@ -11,19 +11,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
-// A call of a function with maps takes rounds. Each round reads anew all that the function has
-// wanted so far, so the function sees one moment of each map, whatever was committed in between.
-
 // mapReads is what a call keeps of its maps. It is nil for a function without maps.
 type mapReads struct {
-	maps   []*calledMap
-	wanted map[string]*wantedEntries // by the names of the maps
-	reader mapstate.Reader
-	began  time.Time // of the first round
+	mapstate.Rounds
+	maps  []*calledMap
+	began time.Time // of the first round
 
-	asked      bool // see mapstate.View
-	prefetched bool // see HasPrefetched
-	cutBehind  int  // the number of messages with which the last answer wants to be called again
+	asked     bool // The function has asked for entries, perhaps before the call began anew.
+	cutBehind int  // the number of messages with which the last answer wants to be called again
 }
 
 // calledMap is a map in one round.
@@ -33,12 +28,6 @@ type calledMap struct {
 	views          []mapstate.View // that of the request, and those of direct reads
 }
 
-// wantedEntries has each key and range once, because an attempt that is repeated reads them again.
-type wantedEntries struct {
-	mapstate.Read
-	has map[mapstate.Range]bool // a key is a range without a limit
-}
-
 func (r *mapReads) find(name string) *calledMap {
 	for i := 0; r != nil && i < len(r.maps); i++ {
 		if r.maps[i].name == name {
@@ -46,24 +35,6 @@ func (r *mapReads) find(name string) *calledMap {
 		}
 	}
 	return nil
-}
-
-func (r *mapReads) want(read mapstate.Read) {
-	w := r.wanted[read.Map]
-	if w == nil {
-		w = &wantedEntries{has: map[mapstate.Range]bool{}}
-		r.wanted[read.Map] = w
-	}
-	for _, key := range read.Keys {
-		if one := (mapstate.Range{Span: mapstate.Span{Start: key}}); !w.has[one] {
-			w.Keys, w.has[one] = append(w.Keys, key), true
-		}
-	}
-	for _, one := range read.Ranges {
-		if !w.has[one] {
-			w.Ranges, w.has[one] = append(w.Ranges, one), true
-		}
-	}
 }
 
 // Began is when the first round of a call began. Started is of the round at hand.
@@ -77,7 +48,7 @@ func (c *Call) Began() time.Time {
 // attachMap is attach for a state that is a map.
 func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 	if c.reads == nil {
-		c.reads = &mapReads{wanted: map[string]*wantedEntries{}, began: c.Started}
+		c.reads = &mapReads{began: c.Started}
 	}
 	if spec.Mode != protocol.ExpireNone {
 		t.expiry.note(c.Target.Type, true)
@@ -92,11 +63,7 @@ func (c *Call) completeMap(k *known, now time.Time) error {
 	if head, exists := state.MapOf(c.Target, k.spec.Name, k.value); exists {
 		k.asMap.source.open(head, c.judgedAt(now), time.UnixMilli(c.first))
 	}
-	var read mapstate.Read
-	if w := c.reads.wanted[k.spec.Name]; w != nil {
-		read = w.Read
-	}
-	_, err := c.readMap(k.asMap, &read)
+	_, err := c.readMap(k.asMap, func(s mapstate.Source) (mapstate.View, error) { return c.reads.View(s, k.spec.Name) })
 	return err
 }
 
@@ -104,10 +71,10 @@ func (c *Call) completeMap(k *known, now time.Time) error {
 // later one.
 var errExpiresWithin = errors.New("an entry expires between two messages of the batch")
 
-func (c *Call) readMap(m *calledMap, read *mapstate.Read) (v mapstate.View, err error) {
+func (c *Call) readMap(m *calledMap, read func(mapstate.Source) (mapstate.View, error)) (v mapstate.View, err error) {
 	if m.source.keys == "" {
 		v.Covered = []mapstate.Span{mapstate.All}
-	} else if v, err = c.reads.reader.Read(&m.source, read); err != nil {
+	} else if v, err = read(&m.source); err != nil {
 		return v, err
 	}
 	if _, within := c.expiryWithin(m); within {
@@ -127,7 +94,7 @@ func (c *Call) expiryWithin(m *calledMap) (millis int64, is bool) {
 // mapValue returns a map as a request has it.
 func (c *Call) mapValue(m *calledMap) protocol.StateValue {
 	v := mapstate.Join(m.views...)
-	v.Asked = c.reads.asked
+	v.Asked = c.reads.Asked()
 	return protocol.StateValue{Name: m.name, Type: mapstate.ViewTypeOf(m.typename), Value: v.Append([]byte{}), Present: true}
 }
 
@@ -138,8 +105,8 @@ func (c *Call) ReadMap(read mapstate.Read) (v mapstate.View, ok bool) {
 	if m == nil {
 		return v, false
 	}
-	c.reads.want(read)
-	v, err := c.readMap(m, &read)
+	c.reads.Add(read)
+	v, err := c.readMap(m, func(s mapstate.Source) (mapstate.View, error) { return c.reads.Read(s, &read) })
 	return v, err == nil
 }
 
@@ -157,22 +124,14 @@ func (c *Call) Want(encoded []byte) error {
 		if r.find(read.Map) == nil {
 			return fmt.Errorf("the function asks for entries of %q, which it has not declared as a map", read.Map)
 		}
-		r.want(read)
-	}
-	if r.reader.Round >= mapstate.MaxRounds {
-		return mapstate.ErrTooManyRounds
-	}
-	r.reader.Round++
-	r.prefetched, r.cutBehind = r.prefetched || w.Messages == 0 && !r.asked, w.Messages
-	if w.Messages == 0 {
-		r.cutBehind = len(c.messages)
 	}
 	r.asked = true
-	return nil
+	r.cutBehind, err = r.Want(w, len(c.messages))
+	return err
 }
 
-// HasPrefetched reports whether the request has entries that perhaps no message reads.
-func (c *Call) HasPrefetched() bool { return c.reads != nil && c.reads.prefetched }
+// HasSurplus reports whether the request has entries that perhaps no message reads.
+func (c *Call) HasSurplus() bool { return c.reads != nil && c.reads.HasSurplus() }
 
 // NeedsRound reports whether a call that has ended with err, which may be nil, is to be made once
 // more for the sake of its maps. That is no failure, and counts as no attempt.
@@ -182,10 +141,8 @@ func (c *Call) NeedsRound(err error) bool {
 		return false
 	case err == nil:
 		return r.cutBehind > 0
-	case mapstate.LimitOf(err) != "":
-		return len(c.messages) > 1 || r.prefetched && errors.Is(err, mapstate.ErrTooManyBytes)
 	}
-	return errors.Is(err, errExpiresWithin)
+	return errors.Is(err, errExpiresWithin) || c.reads.CanShrink(err, len(c.messages))
 }
 
 // NextRound prepares a call that NeedsRound.
@@ -195,15 +152,14 @@ func (c *Call) NextRound(err error) {
 	case err == nil:
 		messages = r.cutBehind
 	case errors.Is(err, errExpiresWithin):
-		r.prefetched = true // what the later messages have wanted stays
+		r.Prefetched = true // what the later messages have wanted stays
 		for _, m := range r.maps {
 			if at, within := c.expiryWithin(m); within {
 				messages = min(messages, slices.IndexFunc(c.Queue.head, func(m message) bool { return m.time >= at }))
 			}
 		}
-	default: // Half of the batch begins anew, or a single message without its prefetch.
-		*r = mapReads{wanted: map[string]*wantedEntries{}, began: r.began, asked: messages == 1}
-		messages = max(messages/2, 1)
+	default:
+		messages = r.Shrink(messages)
 	}
 	if messages < len(c.messages) {
 		c.keep(messages)
@@ -213,4 +169,4 @@ func (c *Call) NextRound(err error) {
 }
 
 // endRound forgets what a round has read, and keeps what was wanted.
-func (r *mapReads) endRound() { r.maps, r.reader.Bytes, r.cutBehind = nil, 0, 0 }
+func (r *mapReads) endRound() { r.maps, r.Bytes, r.cutBehind = nil, 0, 0 }

@@ -25,8 +25,8 @@ func (t *Task) keepReads(c *Call) {
 	if kept.of == nil {
 		kept.of = map[*Queue]*mapReads{}
 	}
-	kept.of[c.Queue] = &mapReads{wanted: c.reads.wanted, reader: c.reads.reader, asked: true, prefetched: c.reads.prefetched}
-	kept.bytes += refusedCallBytes + c.reads.reader.Bytes
+	kept.of[c.Queue] = &mapReads{Rounds: c.reads.Rounds, asked: true}
+	kept.bytes += refusedCallBytes + c.reads.Bytes
 	c.Queue.batchLimit = int32(len(c.messages)) // further messages would get no prefetch
 }
 
@@ -35,8 +35,8 @@ func (t *Task) resumeReads(c *Call) {
 	kept := &t.refusedReads
 	if r := kept.of[c.Queue]; r != nil {
 		delete(kept.of, c.Queue)
-		kept.bytes -= refusedCallBytes + r.reader.Bytes
+		kept.bytes -= refusedCallBytes + r.Bytes
 		c.reads, r.began = r, c.Started
-		r.prefetched = r.prefetched || len(c.messages) != int(c.Queue.batchLimit) // the message that reads may be left out
+		r.Prefetched = r.Prefetched || len(c.messages) != int(c.Queue.batchLimit) // the message that reads may be left out
 	}
 }

@@ -109,7 +109,7 @@ func (h *Harness) register(function statefun.TypeName, missing []protocol.StateS
 // statesOf are the states of an instance, all that its function is known to have. The error says
 // that the function has asked for too many entries.
 func (h *Harness) statesOf(a statefun.Address, r *rounds) (states []protocol.StateValue, err error) {
-	reader := &mapstate.Reader{Round: r.count}
+	r.Bytes = 0
 	for _, name := range slices.Sorted(maps.Keys(h.specs[a.Type])) {
 		key, typename := stateKey{a, name}, h.specs[a.Type][name].Type
 		s, present := h.stored(key, r.batch[0].time)
@@ -119,7 +119,7 @@ func (h *Harness) statesOf(a statefun.Address, r *rounds) (states []protocol.Sta
 		}
 		state := protocol.StateValue{Name: name, Type: typename, Value: s.value, Present: present}
 		if s.entries != nil {
-			state, err = r.view(reader, name, s)
+			state, err = r.view(name, s)
 		}
 		if err != nil {
 			return nil, err

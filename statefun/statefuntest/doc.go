@@ -25,8 +25,8 @@
 // # Maps
 //
 // A function gets the entries of a map as it does from a worker: it asks for them and is called again,
-// within the same limits. So code before a read runs twice here too, unless the map is empty or the
-// entry was prefetched. [SetEntry] fills a map, and [Entries] shows it.
+// within the same limits. So code before a read runs twice here too, unless the entry was prefetched.
+// Unlike in a worker, it does so even if the map is empty. [SetEntry] fills a map, and [Entries] shows it.
 //
 // # Time
 //

@@ -31,7 +31,8 @@ func (h *Harness) DeadLetters() []DeadLetter {
 func (h *Harness) process(target protocol.Address, batch []message) {
 	r := &rounds{batch: batch}
 	err := h.call(context.Background(), target, r)
-	for r.shrink(err) {
+	for r.CanShrink(err, len(r.batch)) {
+		r.batch = r.batch[:r.Shrink(len(r.batch))]
 		err = h.call(context.Background(), target, r)
 	}
 	batch, rest := r.batch, batch[len(r.batch):]

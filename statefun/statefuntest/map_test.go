@@ -45,6 +45,18 @@ func TestEachReadRunsTheFunctionAgainUpToTheLimit(t *testing.T) {
 	}
 }
 
+func TestCodeBeforeAReadRunsTwiceOnAnEmptyMapToo(t *testing.T) {
+	runs := 0
+	bookWith(t, pages, func(ctx *statefun.Context, n int64) error {
+		runs++
+		_, _, err := pages.Lookup(ctx, n)
+		return err
+	}).Send(book, statefun.Int64.Of(0))
+	if runs != 2 {
+		t.Errorf("%d runs", runs)
+	}
+}
+
 func TestOnlyAMessageThatItselfReadsTooMuchFails(t *testing.T) {
 	all := pages.WithPrefetch(func(*statefun.Context, statefun.Message) ([]int64, []statefun.Range) {
 		return nil, []statefun.Range{{Limit: 100}}

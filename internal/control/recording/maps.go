@@ -28,7 +28,7 @@ func MapType(typename string, value []byte) string {
 	if typename == HiddenType {
 		typename = string(value)
 	}
-	if mapstate.IsType(typename) || mapstate.IsViewType(typename) || mapstate.IsChangesType(typename) {
+	if mapstate.IsAnyType(typename) {
 		return mapstate.Type(mapstate.SplitType(typename))
 	}
 	return ""

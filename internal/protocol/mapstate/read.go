@@ -84,7 +84,10 @@ type Reader struct {
 }
 
 // Read returns the view that answers a read.
-func (r *Reader) Read(source Source, read *Read) (View, error) {
+func (r *Reader) Read(source Source, read *Read) (View, error) { return r.read(source, read, nil) }
+
+// read gives each range up to so many bytes of entries beyond its limit as ahead says.
+func (r *Reader) read(source Source, read *Read, ahead map[Range]int) (View, error) {
 	var v View
 	for _, key := range read.Keys {
 		value, err := source.Get(key)
@@ -100,7 +103,7 @@ func (r *Reader) Read(source Source, read *Read) (View, error) {
 		}
 	}
 	for _, asked := range read.Ranges {
-		if err := r.readRange(&v, source, asked); err != nil {
+		if err := r.readRange(&v, source, asked, ahead[asked]); err != nil {
 			return View{}, err
 		}
 	}
@@ -113,17 +116,23 @@ func (r *Reader) count(bytes int) bool {
 	return r.Bytes <= MaxReadBytes
 }
 
-func (r *Reader) readRange(v *View, source Source, asked Range) error {
+func (r *Reader) readRange(v *View, source Source, asked Range, ahead int) error {
 	covered, left := asked.Span, asked.Limit
 	err := source.Scan(asked.Span, asked.Reverse, func(e Entry) bool {
+		if left <= 0 {
+			ahead -= e.size() + EntryOverhead
+		}
+		if ahead < 0 {
+			return false
+		}
 		v.Entries = append(v.Entries, e)
 		left--
-		if left == 0 && asked.Reverse {
+		if left <= 0 && asked.Reverse {
 			covered.Start = e.Key
-		} else if left == 0 {
+		} else if left <= 0 {
 			covered.Stop = After(e.Key)
 		}
-		return r.count(len(e.Key)+len(e.Value)) && left > 0
+		return r.count(e.size()) && (left > 0 || ahead > 0)
 	})
 	if err == nil && !r.count(len(asked.Start)+len(asked.Stop)) {
 		err = ErrTooManyBytes

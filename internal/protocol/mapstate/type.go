@@ -42,6 +42,11 @@ func ChangesTypeOf(declared string) string {
 // IsChangesType reports whether a value of the type is Changes.
 func IsChangesType(typename string) bool { return strings.HasPrefix(typename, changesPrefix) }
 
+// IsAnyType reports whether a type is one of the three of a map, which no plain value may have.
+func IsAnyType(typename string) bool {
+	return IsType(typename) || IsViewType(typename) || IsChangesType(typename)
+}
+
 // SplitType is the reverse of Type. It also takes the type name of a View or of Changes.
 func SplitType(typename string) (keyType, entryType string) {
 	_, types, _ := strings.Cut(typename, "[")
@@ -87,6 +92,8 @@ type Entry struct {
 	Key   string
 	Value []byte
 }
+
+func (e Entry) size() int { return len(e.Key) + len(e.Value) }
 
 // Changes are what a call has done to a map: first Clear, and then the Entries in their order.
 type Changes struct {

@@ -17,7 +17,7 @@ func (c *Call) noteRound() {
 		if err := c.Want(c.Answer.Wanted); err != nil {
 			c.Err = fmt.Errorf("%w: %w", ErrRefused, err)
 		}
-	case c.HasPrefetched() && errors.Is(c.Err, invoker.ErrTooLarge): // A prefetch must not fail a message at a proxy's limit either.
+	case c.HasSurplus() && errors.Is(c.Err, invoker.ErrTooLarge): // Unread entries must not fail a message at a proxy's limit either.
 		c.Err = mapstate.ErrTooManyBytes
 	}
 }
