@@ -1,10 +1,10 @@
 package realkafka
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -47,12 +47,24 @@ func FreeAddress(t testing.TB) string {
 	return fmt.Sprintf("127.0.0.1:%d", port)
 }
 
+// portIsFree must not take the port from the program that it is meant for. So it binds without
+// listening, which on Linux is in no server's way. It also keeps other goroutines from starting a
+// process meanwhile, because the child would have a copy of the socket after it is closed here.
 func portIsFree(port int) error {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		err = errors.Join(
+			syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1),
+			syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}),
+			syscall.Close(socket),
+		)
+	}
 	if err != nil {
 		return fmt.Errorf("try port %d: %w", port, err)
 	}
-	return l.Close()
+	return nil
 }
 
 // openPromises opens the file in which processes lock one byte for each port that they have got. The system drops the locks of a process when

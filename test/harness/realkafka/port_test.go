@@ -1,11 +1,14 @@
 package realkafka
 
 import (
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -31,5 +34,37 @@ func TestAPortIsPromisedToOneProcess(t *testing.T) {
 	other.Env = append(os.Environ(), fmt.Sprint("REALKAFKA_PORT=", port))
 	if out, err := other.CombinedOutput(); err != nil || !strings.Contains(string(out), "promised: false") {
 		t.Errorf("another process asks for port %d: %v\n%s", port, err, out)
+	}
+}
+
+func TestAPortWithAListenerIsNotFree(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if err := portIsFree(l.Addr().(*net.TCPAddr).Port); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAPortStaysFreeWhileProcessesStart(t *testing.T) {
+	port, err := FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	started := make(chan error, 1)
+	go func() {
+		var err error
+		for range 50 {
+			err = errors.Join(err, exec.Command("true").Run())
+		}
+		started <- err
+	}()
+	for err == nil && len(started) == 0 {
+		err = portIsFree(port)
+	}
+	if err := errors.Join(err, <-started); err != nil {
+		t.Error(err)
 	}
 }
