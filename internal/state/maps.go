@@ -111,6 +111,15 @@ var entryPrefix, markPrefix = NamespacePrefix(KindValue, EntryNamespace), Namesp
 // IsEntryKey reports whether a row is an entry of some map.
 func IsEntryKey(row []byte) bool { return bytes.HasPrefix(row, entryPrefix) }
 
+// WithoutEntryKey returns the key of any row as a log may show it. The key of an entry is cut off,
+// because it is as private as a value.
+func WithoutEntryKey(row []byte) []byte {
+	if !IsEntryKey(row) {
+		return row
+	}
+	return row[:max(len(row)-mapstate.MaxKeyBytes, len(entryPrefix))]
+}
+
 // ParseEntryKey returns the map and the key of an entry's row. It also reads the key of a mark.
 func ParseEntryKey(row []byte) (m Map, key string, err error) {
 	a, padded, err := ParseValueKey(row)

@@ -26,3 +26,13 @@ func TestTheStoredFormOfAnEntry(t *testing.T) {
 		t.Errorf("the value %q is read as %v: %v", value, e, err)
 	}
 }
+
+func TestALogShowsTheMapOfAnEntryButNotItsKey(t *testing.T) {
+	a := protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "merchant"}, ID: "acme"}
+	keys, plain := NewMap(a, "cards").Keys(), ValueKey(a, "total")
+	for row, want := range map[string]string{string(keys.Row("4111")): string(keys), string(plain): string(plain)} {
+		if got := WithoutEntryKey([]byte(row)); string(got) != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
