@@ -3,6 +3,7 @@ package task
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 )
@@ -14,13 +15,24 @@ import (
 const (
 	gapsOfAMap   = 4
 	mapsWithGaps = 1024 // of one task
+	// longExpired is how long a row must have been expired to lie in a gap. The sweep leaves such rows
+	// while their address has a backlog. The margin lets a gap hold for messages with slightly earlier times.
+	longExpired = 2 * time.Second
 )
 
-// A gap is a span in which a map has no rows, not even expired ones. So it holds for later
-// generations too, and only a put can end it.
+// A gap is a span in which a map has no rows but expired ones. It holds for later generations too,
+// and only a put can end it.
 type gap struct {
 	mapstate.Span
-	reverse bool // the direction of the scan that has found it
+	reverse bool      // the direction of the scan that has found it
+	since   time.Time // when all its rows have expired. It holds for no call that judges by an earlier time
+}
+
+// holdsOnlyFrom notes that a gap has rows which are visible before a time.
+func (g *gap) holdsOnlyFrom(t time.Time) {
+	if t.After(g.since) {
+		g.since = t
+	}
 }
 
 // gaps has those of one map, the newest first.

@@ -46,6 +46,7 @@ func (t *Task) sourceOf(n mapName) mapSource {
 func (s *mapSource) open(m state.Map, at, first time.Time) {
 	s.keys, s.at, s.first = m.Keys(), at, first
 	s.layers = slices.DeleteFunc(s.layers, func(l layerMap) bool { return l.Generation != m.Generation })
+	s.gaps = slices.DeleteFunc(s.gaps, func(g gap) bool { return at.Before(g.since) })
 }
 
 // Get is mapstate.Source's.
@@ -79,10 +80,18 @@ func (s *mapSource) valueOf(row []byte) ([]byte, error) {
 
 // Scan is mapstate.Source's.
 func (s *mapSource) Scan(span mapstate.Span, reverse bool, visit func(mapstate.Entry) bool) error {
-	before := gaps{{span, reverse}} // the first row ends this gap
+	before := gaps{{Span: span, reverse: reverse}} // the first row that is not long expired ends this gap
+	for _, g := range s.gaps {
+		before[0].holdsOnlyFrom(g.since)
+	}
+	longAgo := s.at.Add(-longExpired)
 	var damage error
 	m := merge{mapSource: s, rest: s.gaps.skip(span), reverse: reverse, visit: func(key string, row []byte) error {
 		if row == nil {
+			return nil
+		}
+		if e, err := state.ParseEntry(row); err == nil && e.HasExpired(longAgo) {
+			before[0].holdsOnlyFrom(e.Expires)
 			return nil
 		}
 		before.exclude(key)
