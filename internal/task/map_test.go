@@ -76,7 +76,7 @@ func (w *mapWorld) stepTransaction() {
 func (w *mapWorld) stepSweep() {
 	switch {
 	case w.search == nil:
-		w.search, w.hasSearched = w.task.SearchMaps(w.now), false
+		w.search, w.hasSearched = w.task.SearchMaps(w.now, 100), false
 	case !w.hasSearched:
 		w.search.Run()
 		w.hasSearched = true
@@ -271,6 +271,28 @@ func TestTheScanOfAQueueBeginsBehindItsDeletedEntries(t *testing.T) {
 		if got := w.call("f/a").reads.maps[0].source.gaps.skip(mapstate.All); got != want {
 			t.Errorf("in reverse: %v: the next scan reads %q, want %q", reverse, got, want)
 		}
+	}
+}
+
+// The sweep leaves expired entries while their address has a backlog, whose times can go back.
+func TestScansSkipExpiredEntriesOnlyForLaterMessages(t *testing.T) {
+	w := newMapWorld(t, 0)
+	began := w.now
+	w.change("g/a", puts(0, 50), false)
+	w.now = began.Add(entryLife / 2)
+	w.change("g/a", puts(50, 60), false)
+	w.commit()
+	for i, step := range []struct {
+		after    time.Duration
+		first    string
+		mostRows int
+	}{{entryLife + longExpired, "n000050", 52}, {entryLife + longExpired, "n000050", 2}, {entryLife, "n000050", 2}, {entryLife - time.Second, "n000000", 2}} {
+		w.now, w.read = began.Add(step.after), 0
+		first := w.view("g/a", mapstate.Read{Ranges: []mapstate.Range{{Span: mapstate.All, Limit: 1}}}).Entries[0].Key
+		if first != step.first || w.read > step.mostRows {
+			t.Errorf("step %d finds %s in %d rows, want %+v", i, first, w.read, step)
+		}
+		w.change("g/a", mapstate.Changes{}, false)
 	}
 }
 

@@ -16,10 +16,17 @@ type refusedReads struct {
 	bytes int
 }
 
+// LosesReads reports whether a refused call has to begin anew, because its task keeps too much.
+func (c *Call) LosesReads() bool {
+	return c.hasAsked() && c.Task.refusedReads.bytes >= mostRefusedBytes
+}
+
+func (c *Call) hasAsked() bool { return c.reads != nil && c.reads.asked }
+
 // keepReads lets the next call of an address go on where a refused one has ended.
 func (t *Task) keepReads(c *Call) {
 	kept := &t.refusedReads
-	if c.reads == nil || !c.reads.asked || kept.bytes >= mostRefusedBytes {
+	if !c.hasAsked() || c.LosesReads() {
 		return
 	}
 	if kept.of == nil {

@@ -128,11 +128,13 @@ func (s *mapSweep) nextExpiry() int64 {
 
 // SearchMaps returns the next search that is due, or nil. Its caller runs it on any goroutine, and
 // then hands it to SweepMaps. The deletions of a transaction are bounded, by a limit that grows with
-// the puts, so that the sweep keeps up with them.
-func (t *Task) SearchMaps(now time.Time) *MapSearch {
+// the puts, so that the sweep keeps up with them. Beyond those, the sweeps of all tasks may still add
+// spare rows to the transaction.
+func (t *Task) SearchMaps(now time.Time, spare int) *MapSearch {
 	s := &t.mapSweep
 	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.isDue(now) })
-	room := t.limits.sweptEntries + 2*max(t.collecting.entriesPut, t.committing.entriesPut) - t.collecting.entriesSwept
+	share := min(t.limits.sweptEntries, max(spare+t.collecting.entriesSwept, 0))
+	room := share + 2*max(t.collecting.entriesPut, t.committing.entriesPut) - t.collecting.entriesSwept
 	if i < 0 || room <= 0 || s.search != nil {
 		return nil
 	}

@@ -265,7 +265,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 	}
 	w.traceApplied(c)
 	w.failingEnded(control.EventRecovered, w.book.Ended(c.Target))
-	w.progress.Answered(c.Target.Type, w.now.Sub(c.Started), w.now)
+	w.progress.Answered(c.Target.Type, w.now.Sub(c.Began()), w.now)
 	w.metrics.flows.answered(c)
 	sender := w.metrics.function(c.Target.Type)
 	w.next.latencies = append(w.next.latencies, latency{sender.latency, since})

@@ -26,7 +26,7 @@ func (w *runningWorker) sweepMaps() (again time.Time) {
 		if s.searching || len(w.drains) > 0 { // A drain waits until nothing is left to commit.
 			break
 		}
-		if search := p.task.SearchMaps(w.now); search != nil {
+		if search := p.task.SearchMaps(w.now, w.next.spareForSweeps()); search != nil {
 			w.searchMaps(p.task, search)
 		}
 	}
@@ -52,6 +52,7 @@ func (w *runningWorker) searchMaps(t *task.Task, search *task.MapSearch) {
 			if rows == 0 {
 				s.restUntil = w.now.Add(min(idleSearchRest*took, sweepEvery))
 			}
+			w.next.swept += rows
 			w.metrics.maps.swept.Add(float64(rows))
 		})
 	})

@@ -11,9 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -26,8 +28,8 @@ type mapLab struct {
 	id       string
 	direct   bool // the function reads without rounds
 	down     atomic.Bool
-	proxied  atomic.Bool // requests may have 1 MiB
-	limited  atomic.Bool // every second request is refused
+	tooLarge atomic.Int32 // if it is set, the status for requests of over 1 MiB
+	limited  atomic.Bool  // every second request is refused
 	requests atomic.Int32
 }
 
@@ -43,6 +45,9 @@ func (l *mapLab) obey(ctx *statefun.Context, m statefun.Message) error {
 		return errors.New("down")
 	}
 	verb, first, count := commandOf(m)
+	if verb == "get-slowly" {
+		time.Sleep(health.SlowCall / 4)
+	}
 	var found []statefun.Entry[int, string]
 	for key := first; key < first+count; key++ {
 		switch verb {
@@ -50,7 +55,7 @@ func (l *mapLab) obey(ctx *statefun.Context, m statefun.Message) error {
 			labEntries.Set(ctx, key, "v")
 		case "put-large":
 			labEntries.Set(ctx, key, strings.Repeat("v", 500_000))
-		case "get":
+		case "get", "get-slowly":
 			if _, present, _ := labEntries.Lookup(ctx, key); present {
 				found = append(found, statefun.Entry[int, string]{})
 			}
@@ -75,7 +80,7 @@ func prefetchOf(_ *statefun.Context, m statefun.Message) ([]int, []statefun.Rang
 }
 
 // newMapLab starts a worker. Spec has further lines of the endpoint.
-func newMapLab(t *testing.T, direct bool, spec string) *mapLab {
+func newMapLab(t *testing.T, direct bool, spec string, changes ...func(*Config)) *mapLab {
 	l := &mapLab{id: idIn(0, 2, 0), direct: direct}
 	handler, err := statefun.NewHandler(statefun.Function{Type: "test/f", States: []statefun.State{labEntries.WithPrefetch(prefetchOf)}, Invoke: l.obey})
 	if err != nil {
@@ -83,9 +88,9 @@ func newMapLab(t *testing.T, direct bool, spec string) *mapLab {
 	}
 	handler.Logger = slog.New(slog.DiscardHandler)
 	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if l.proxied.Load() && r.ContentLength > 1<<20 {
+		if status := l.tooLarge.Load(); status != 0 && r.ContentLength > 1<<20 {
 			_, _ = io.Copy(io.Discard, r.Body)
-			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			w.WriteHeader(int(status))
 			return
 		}
 		if l.limited.Load() && l.requests.Add(1)%2 == 0 {
@@ -96,6 +101,9 @@ func newMapLab(t *testing.T, direct bool, spec string) *mapLab {
 	}))
 	t.Cleanup(server.Close)
 	l.lab = newLab(t, setting{module: replaced("http://localhost:1/", server.URL+"\n  "+spec), change: func(c *Config) {
+		for _, change := range changes {
+			change(c)
+		}
 		c.Functions = nil
 		if direct {
 			c.Functions = inprocess.Of(handler)
@@ -198,7 +206,7 @@ func TestAnAnswerCannotMakeAHugeTransactionOfSmallEntries(t *testing.T) {
 func TestAPrefetchThatAProxyRefusesOnlyCostsTime(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newMapLab(t, false, "")
-		l.proxied.Store(true)
+		l.tooLarge.Store(http.StatusRequestEntityTooLarge)
 		l.tell("put-large 0 3")
 		l.expect(l.id, "0")
 		l.tell("prefetch 0 3", "get 0 1")
@@ -214,6 +222,53 @@ func TestACallGoesOnWithTheRoundThatARateLimitHasRefused(t *testing.T) {
 		l.limited.Store(true)
 		l.tell("get 0 4", "range 0 2")
 		l.expect(l.id, "0", "3", "2")
+	})
+}
+
+func TestRefusedCallsBeginAnewOnceTheirPartitionKeepsTooMuch(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newMapLab(t, false, "")
+		tellFour := func(command string) {
+			l.putMany("in", 0, 4, func(i int) (string, string) { return idIn(0, 2, i), command })
+		}
+		tellFour("put-large 0 6")
+		l.expect(l.id, "0", "0", "0", "0")
+		l.tooLarge.Store(http.StatusTooManyRequests)
+		tellFour("range 0 6")
+		l.until("the metric counts the limit", func() bool { return l.metric("statefun_worker_map_limits_total", "limit", "refused") > 0 })
+		l.tooLarge.Store(0)
+		l.expect(l.id, "0", "0", "0", "0", "6", "6", "6", "6")
+	})
+}
+
+func TestTheSweepsOfAllPartitionsStayWithinTheLimitOfATransaction(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const limit = 64
+		l := newMapLab(t, true, "", func(c *Config) { c.Module.Application.Limits.TransactionEffects = limit })
+		l.tell("put 0 500")
+		l.put("in", 1, idIn(1, 2, 0), "put 0 500")
+		l.expect(l.id, "0", "0")
+		time.Sleep(time.Second)
+		before, _ := l.above("statefun_worker_transaction_effects", limit)
+		time.Sleep(2 * time.Minute)
+		if large, _ := l.above("statefun_worker_transaction_effects", limit); large > before || l.stateRows() > 0 {
+			t.Errorf("%d transactions of the sweep were too large, and it has left %d rows", large-before, l.stateRows())
+		}
+	})
+}
+
+// A drain begins only calls of quick functions.
+func TestManyQuickRoundsMakeASlowCall(t *testing.T) {
+	withMapLabs(t, func(t *testing.T, l *mapLab) {
+		l.tell("put 0 1")
+		l.expect(l.id, "0")
+		l.tell("get-slowly 0 8")
+		l.expect(l.id, "0", "1")
+		l.loop(func(w *runningWorker) {
+			if quick := w.progress.IsQuick(protocol.TypeName{Namespace: "test", Name: "f"}); quick != l.direct {
+				t.Errorf("the function counts as quick: %v", quick)
+			}
+		})
 	})
 }
 

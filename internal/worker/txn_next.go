@@ -25,6 +25,7 @@ type nextTransaction struct {
 	records  []*kgo.Record // for mailbox, egresses and dead letters
 	bytes    int           // the size of records
 	bulk     bulk
+	swept    int           // rows that the sweeps of maps have changed
 	begun    int           // messages sent by answers that began chains; see chainShare
 	done     int           // messages of chains that were done at the last check
 	doneAt   time.Time     // when done last grew
@@ -114,6 +115,13 @@ func (n *nextTransaction) fullForDue() bool {
 	return count >= mostCount+mostCount/dueShare || int64(bytes) >= mostBytes+mostBytes/dueShare
 }
 
+// spareForSweeps returns how many more rows the sweeps of maps may add. They leave half of the
+// transaction to answers, and shrink with it after a time-out.
+func (n *nextTransaction) spareForSweeps() int {
+	most, _ := n.capacity()
+	return (most+1)/2 - n.swept
+}
+
 // any reports whether there is something to commit.
 func (n *nextTransaction) any() bool {
 	return len(n.records) > 0 || len(n.barriers) > 0 || slices.ContainsFunc(n.tasks, (*task.Task).Touched)
@@ -129,7 +137,7 @@ func (n *nextTransaction) drop() {
 // clear resets the collected records, barriers and waiters without answering anybody. After a cut they belong to the cutTransaction.
 func (n *nextTransaction) clear() {
 	n.letters, n.bytes, n.barriers = nil, 0, nil
-	n.bulk.bytes, n.begun, n.done, n.replies = 0, 0, 0, 0
+	n.bulk.bytes, n.swept, n.begun, n.done, n.replies = 0, 0, 0, 0, 0
 	n.records = make([]*kgo.Record, 0, len(n.records)) // the next transaction has about as many
 	n.waiters = waiters{latencies: make([]latency, 0, len(n.latencies))}
 }

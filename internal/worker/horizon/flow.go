@@ -131,7 +131,7 @@ func isSortable(e protocol.Envelope) bool {
 func (g *Gate) ageInCycles(c *task.Call, messages []protocol.Envelope) {
 	for i := range messages {
 		if e := &messages[i]; slices.Contains(g.flows[g.Lane(e.Target.Type)].returning, g.Lane(c.Target.Type)) && c.Origin(0).Topic == "" {
-			e.Time = min(e.Time+task.Precision+g.now.Sub(c.Started).Milliseconds(), g.now.UnixMilli())
+			e.Time = min(e.Time+task.Precision+g.now.Sub(c.Began()).Milliseconds(), g.now.UnixMilli())
 		}
 	}
 }
