@@ -236,7 +236,7 @@ func (h *Handler) Drop(c *calls.Call, deadLetter bool, err error, now time.Time)
 // recordFailure records a failed call. Call it BEFORE the task is told of the failure, while the messages still have their origins.
 func (h *Handler) recordFailure(c *calls.Call, outcome recording.Outcome, err error, now time.Time) {
 	if h.Recorder.Wants(c.Target, outcome) {
-		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Started), Note: err.Error()}
+		head := recording.Head{Outcome: outcome, Generation: c.Spec.Generation, Time: now, Took: now.Sub(c.Began()), Note: err.Error()}
 		h.Recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 }
