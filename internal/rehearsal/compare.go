@@ -63,6 +63,7 @@ type comparison struct {
 type ignorable struct {
 	kinds  []Kind
 	places *regexp.Regexp // nil: none
+	unread bool
 }
 
 // askedToIgnore takes each pattern for a kind or for places, never for both: a shop has a state with the name order. A place includes all
@@ -70,9 +71,12 @@ type ignorable struct {
 func askedToIgnore(patterns []string) (asked ignorable, err error) {
 	var quoted []string
 	for _, p := range mapped(patterns, strings.TrimSpace) {
-		if slices.Contains(kinds, Kind(p)) {
+		switch {
+		case slices.Contains(kinds, Kind(p)):
 			asked.kinds = append(asked.kinds, Kind(p))
-		} else {
+		case Reason(p) == Unread:
+			asked.unread = true
+		default:
 			quoted = append(quoted, strings.ReplaceAll(regexp.QuoteMeta(p), `\*`, ".*"))
 		}
 	}

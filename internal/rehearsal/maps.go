@@ -19,7 +19,7 @@ func stateFor(spec *protocol.StateSpec, recorded []protocol.StateValue) (s proto
 	m := recording.MapOf(spec.Name, recorded, &protocol.Answer{})
 	i := slices.IndexFunc(recorded, func(v protocol.StateValue) bool { return v.Name == spec.Name && v.Present })
 	if i >= 0 && !wasEmpty(&m) {
-		s, stored = recorded[i], cmp.Or(m.Type, recorded[i].Type)
+		s, stored = recorded[i], declaredType(recorded[i])
 	}
 	if mapstate.IsType(spec.Type) {
 		m.Read.Asked = true // or the function would prefetch entries that it may never read

@@ -40,6 +40,8 @@ const (
 const (
 	Masked   Reason = "masked"
 	TooLarge Reason = "too-large"
+	// NoStates: the call failed while the worker read its states, so only its error was recorded.
+	NoStates Reason = "states-not-read"
 	// NoAnswer: the call failed on its way, or the worker refused its answer. Neither says what the function should answer.
 	NoAnswer Reason = "no-answer"
 	Unknown  Reason = "unknown-outcome"
@@ -61,6 +63,9 @@ type Report struct {
 	NotRehearsed map[Reason]int `json:"notRehearsed"`
 	Differences  []*Difference  `json:"differences"`
 	Ignored      []*Ignored     `json:"ignored"`
+	// Undecided are the calls that are Unread, unless Options.Ignore names that reason. They are
+	// likely to be the very calls that the new version handles in another way.
+	Undecided int `json:"-"`
 
 	differences map[row]*Difference
 	ignored     map[row]*Ignored

@@ -30,7 +30,7 @@ type Options struct {
 	Login *login.Slot
 	// Dial makes connections; nil: the system does.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Ignore has places as a Difference names them, in which a star stands for any text, and kinds.
+	// Ignore has places as a Difference names them, in which a star stands for any text, and kinds. It may also have Unread.
 	Ignore []string
 	// Concurrency bounds the calls in flight, and Timeout each of them. Pause is the least time between the two runs of a call.
 	Concurrency    int
@@ -110,6 +110,8 @@ func (r *Rehearsal) Admit(c *recording.Call) bool {
 		reason = Unknown
 	case c.Masked:
 		reason = Masked
+	case c.FailedOverStates():
+		reason = NoStates
 	case !c.Whole():
 		reason = TooLarge
 	case c.Outcome != recording.Answered && r.old == nil && !isFunctionsFailure(c.Note):
@@ -149,10 +151,17 @@ func (r *Rehearsal) Run(ctx context.Context, source Source) (*Report, error) {
 			return nil, err
 		}
 		if !more {
-			r.report.sort()
-			return r.report, nil
+			return r.finish(), nil
 		}
 	}
+}
+
+func (r *Rehearsal) finish() *Report {
+	if !r.asked.unread {
+		r.report.Undecided = r.report.NotRehearsed[Unread]
+	}
+	r.report.sort()
+	return r.report
 }
 
 func (r *Rehearsal) batch(source Source) (batch []*trial, more bool, err error) {

@@ -106,11 +106,12 @@ func TestCallsAreMadeTwiceWithTheDeclaredStates(t *testing.T) {
 		saved("mended", failed("call http://f: status: status 500: Old (3 attempts)")) +
 		saved("retyped", `,"states":[{"state":"n","type":"a/old","value":7}]`) +
 		saved("m", `,"masked":true`) + saved("o", `,"omitted":true`) + saved("p", `,"partial":true`) + saved("c", `,"outcome":"changed"`) +
-		saved("down", failed("call http://f: connect: dial tcp: refused (1 attempt)")) + saved("lost", failed("answer refused: no such egress"))
+		saved("down", failed("call http://f: connect: dial tcp: refused (1 attempt)")) + saved("lost", failed("answer refused: no such egress")) +
+		saved("limit", `,"partial":true`+failed("one message reads more than 4 MiB")) + saved("huge", `,"partial":true,"outcome":"failed"`)
 	var last Runs
 	report := mustRehearse(t, Options{URL: url, Progress: func(r Runs) { last = r }}, file, "3 of 8 equal; fails status 500 x1 throws:  > KeyError; "+
 		"state-type n x1 retyped: a/old > a/t; record-changed a/out/t x2 small: 9 > 0; no-longer-fails status 500 x1 mended: Old > ")
-	if want := (map[Reason]int{Masked: 1, TooLarge: 2, NoAnswer: 2}); !reflect.DeepEqual(report.NotRehearsed, want) || report.FailAsBefore != 1 {
+	if want := (map[Reason]int{Masked: 1, TooLarge: 3, NoStates: 1, NoAnswer: 2}); !reflect.DeepEqual(report.NotRehearsed, want) || report.FailAsBefore != 1 {
 		t.Errorf("%+v", report)
 	}
 	if runs.Load() != 2*7 || last != (Runs{8, 8, 0}) {

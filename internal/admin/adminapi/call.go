@@ -18,7 +18,7 @@ type RecordedCall struct {
 	ID       string      `json:"id"`
 	Outcome  string      `json:"outcome" enum:"answered,failed,given-up,changed,unknown" doc:"changed: no call, but an operator's change"`
 	Note     string      `json:"note,omitempty" doc:"The error of a call that failed; who made which change"`
-	Partial  bool        `json:"partial,omitempty" doc:"It was too large to record: inputs, state and sent are empty"`
+	Partial  bool        `json:"partial,omitempty" doc:"It was too large to record, or failed while its states were read: inputs, state and sent are empty"`
 	Inputs   []CallInput `json:"inputs" nullable:"false"`
 	State    []CallState `json:"state" nullable:"false" doc:"The states that had a value or got one, without maps"`
 	Maps     []CallMap   `json:"maps,omitempty" doc:"The maps of which the call read or changed entries"`

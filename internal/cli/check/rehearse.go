@@ -32,7 +32,7 @@ The answers have no effect, but what the function does itself is real: it is cal
 answers at random. Its requests have the header Statefun-Rehearsal: 1. What differs between these runs is ignored, and so is the time of day.
 
 Exit codes: 0 equal, or updated; 1 different, or a failure; 2 wrong usage, or an invalid file; 3 the function or the application does not
-answer; 4 not allowed; 5 no call could be compared, or all fail as before.`
+answer; 4 not allowed; 5 no call could be compared, all fail as before, or the function reads entries of a map that were not recorded.`
 
 // maxConcurrency limits --concurrency, because each call in flight may have an answer of 32 MiB.
 const maxConcurrency = 256
@@ -69,7 +69,8 @@ func NewRehearse(p *cli.Program) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&f.options.URL, "url", "", "URL of the new version, as urlPathTemplate in a module")
 	flags.StringVar(&f.options.Old, "old", "", "URL of the old version: compare with what it answers now, for functions that ask other systems")
-	flags.StringArrayVar(&f.options.Ignore, "ignore", nil, "a place as under WHERE, with * for any text, or a difference such as no-longer-fails; can be repeated")
+	flags.StringArrayVar(&f.options.Ignore, "ignore", nil,
+		"a place as under WHERE, with * for any text, a difference such as no-longer-fails, or entries-not-recorded; can be repeated")
 	flags.StringVar(&f.file, "calls", "", "file of saved calls, in place of a running application; -: standard input")
 	flags.BoolVar(&f.update, "update", false, "write the new answers into the file of --calls")
 	flags.Var(&f.from, "from", "only calls that were recorded since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
@@ -205,13 +206,18 @@ func (f *rehearseFlags) unreachableAdvice(err error) string {
 	return advice + "; it may have refused the certificate in " + files.ClientCert
 }
 
-// verdict returns the error that decides the exit code. A pipeline must not pass if no answer was compared.
+// verdict returns the error that decides the exit code. A pipeline must not pass if no answer was compared,
+// or if the code on trial has kept a call from being compared.
 func (r *rehearseResult) verdict() error {
 	switch {
 	case r.Calls == r.FailAsBefore: // a version that fails every call would pass
 		return cli.StderrOnly(&cli.Failure{Detail: "no answer was compared", ExitCode: cli.ExitNotFound})
 	case r.Different > r.Accepted:
 		return cli.ErrReported
+	case r.Undecided > 0:
+		return cli.StderrOnly(&cli.Failure{ExitCode: cli.ExitNotFound, Detail: fmt.Sprintf(
+			"%s could not be compared, because the function reads entries that were not recorded: try the change with a canary, and give --ignore %s",
+			cli.Count(r.Undecided, "call"), rehearsal.Unread)})
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ var rehearsalReasons = map[rehearsal.Reason]string{
 	rehearsal.Asked:    "by --ignore",
 	rehearsal.Masked:   "with masked values",
 	rehearsal.TooLarge: "too large to be recorded whole",
+	rehearsal.NoStates: "that failed while the worker read the states, as at a limit of a map or over a changed type",
 	rehearsal.NoAnswer: "that failed outside of the function",
 	rehearsal.OldFails: "that the old version fails now",
 	rehearsal.Unread:   "for which the function reads entries of a map that were not recorded",

@@ -16,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/certs"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
@@ -24,7 +25,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
-// serveEcho is a function that writes its input to the state cart. It fails for the id throws.
+// serveEcho is a function that writes its input to the state cart. It fails for the id throws, and asks for an entry for the id reads.
 func serveEcho(t *testing.T) string {
 	t.Helper()
 	server := echoServer(t)
@@ -42,6 +43,10 @@ func echoServer(t *testing.T) *httptest.Server {
 			http.NotFound(w, r)
 		case err != nil || request.Target.ID == "throws":
 			http.Error(w, "KeyError 'discount'", http.StatusInternalServerError)
+		case request.Target.ID == "reads":
+			wanted := mapstate.Wanted{Messages: 1, Reads: []mapstate.Read{{Map: "orders", Keys: []string{"o1"}}}}
+			w.Header().Set("Content-Type", "application/octet-stream")
+			_, _ = w.Write(protocol.AppendAnswer(nil, &protocol.Answer{Incomplete: true, Wanted: wanted.Append(nil)}))
 		default:
 			_, argument, _ := protocol.ParseInvocation(request.Invocations[0])
 			_, _, value, _ := protocol.ParseTypedValue(argument)
@@ -130,6 +135,9 @@ func testRehearseUpdatesAFileButAcceptsNoFailure(t *testing.T) {
 	clitest.Run(t, clitest.ExitFailure, append(args, "--update"))
 	out, _ = clitest.Run(t, clitest.ExitFailure, args)
 	clitest.Has(t, out, "1 equal, 1 different", "status 500", "throws, line 2: KeyError 'discount'")
+	write(savedCalls(t, changed, clitest.EchoCall("reads", "a", "a", 0)))
+	out, advice := clitest.Run(t, clitest.ExitNotFound, append(args, "--update"))
+	clitest.Has(t, out+advice, "new answers of 1 call", "1 call could not be compared", "--ignore entries-not-recorded")
 }
 
 func TestRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
@@ -142,6 +150,7 @@ func testRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 	call.Omit(0)
 	throws := clitest.EchoCall("throws", "", "a", 0)
 	throws.Outcome, throws.Answer = recording.Failed, protocol.Answer{}
+	reads, differs := savedCalls(t, clitest.EchoCall("reads", "a", "a", 0)), savedCalls(t, clitest.EchoCall("ada", "a", "b", 0))
 	for _, c := range []struct {
 		code              int
 		input, args, want string
@@ -152,6 +161,12 @@ func testRehearsePassesOnlyIfCallsWereCompared(t *testing.T) {
 		{clitest.ExitNotFound, savedCalls(t, call), "", `"too-large": 1`},
 		{clitest.ExitNotFound, savedCalls(t, throws), "", `"failAsBefore": 1`},
 		{clitest.ExitOK, good + savedCalls(t, throws), "", `"failAsBefore": 1`},
+		{clitest.ExitOK, good + savedCalls(t, call), "", `"too-large": 1`},
+		{clitest.ExitNotFound, good + reads, "", `"entries-not-recorded": 1`},
+		{clitest.ExitNotFound, good + reads, "--ignore *", `"entries-not-recorded": 1`},
+		{clitest.ExitOK, good + reads, "--ignore entries-not-recorded", `"entries-not-recorded": 1`},
+		{clitest.ExitNotFound, reads, "--ignore entries-not-recorded", `"calls": 0`},
+		{clitest.ExitFailure, differs + reads, "", `"different": 1`},
 		{clitest.ExitUnavailable, good, "--url " + url + "/wrong", "status 404"},
 		{clitest.ExitUsage, good + "{}", "", "line 2"},
 		{clitest.ExitUsage, good, "--url localhost:8000", "http"},

@@ -53,7 +53,7 @@ type Head struct {
 	// Generation is the protocol that the function spoke. What is recorded has the form of 3.x in any case.
 	Generation protocol.Generation
 	// Masked says that values are hidden by a mask, Omitted that the call was too large to be recorded with all its values. Those values have
-	// the type HiddenType. Partial says that it was too large even without them: its states, inputs and effects are missing.
+	// the type HiddenType. Partial says that its states, inputs and effects are missing: it was too large even without values, or FailedOverStates.
 	Masked, Omitted, Partial bool
 	// Time is when the worker applied the outcome, by its own clock, and Took how long the call had lasted.
 	Time time.Time
@@ -92,6 +92,12 @@ const HiddenType = "statefun-kafka.v1/masked"
 
 // Whole reports whether the call has all its values, so that it can be made again.
 func (c *Call) Whole() bool { return !c.Masked && !c.Omitted && !c.Partial }
+
+// FailedOverStates reports whether the call failed before the worker had read all its states. Such a
+// call is Partial and has a note, whereas a call that is Partial for its size has none.
+func (c *Call) FailedOverStates() bool {
+	return c.Partial && c.Note != "" && (c.Outcome == Failed || c.Outcome == GivenUp)
+}
 
 // Invocations are the inputs as a request has them.
 func (c *Call) Invocations() [][]byte {

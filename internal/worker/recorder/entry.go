@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
@@ -20,6 +21,8 @@ const (
 	shortID = 512
 	// keptScratch bounds the buffers that are used again.
 	keptScratch = 1 << 20
+	// maskedStateError replaces a masked error, because a partial call without a note counts as too large.
+	maskedStateError = "the worker could not read the states of the call; the error is masked"
 )
 
 // Add records a call that Wants has selected, BEFORE the task applies or ends its messages: they know their origins until then. The answer is the
@@ -33,7 +36,7 @@ func (r *Recorder) Add(t *task.Task, c *task.Call, head recording.Head, answer [
 		answer = nil
 	}
 	if !c.Completed() { // it failed over its states, which are not known then
-		head.Partial = true
+		head.Partial, head.Note = true, cmp.Or(head.Note, maskedStateError)
 		r.collect(t, (&recording.Call{Head: head, Target: c.Target}).Entry())
 		return
 	}

@@ -197,7 +197,7 @@ func TestAMaskHoldsForAsLongAsTheSelectionThatItCameWith(t *testing.T) {
 
 // The function was sent the messages to find out what it declares, and has failed over them.
 func TestTheErrorOfACallWithoutStatesIsMaskedByItsMessages(t *testing.T) {
-	for mask, want := range map[string]string{"shop/Payment": "", "other": "card 4111"} {
+	for mask, want := range map[string]string{"shop/Payment": maskedStateError, "other": "card 4111"} {
 		r := running(1<<20, 1<<30, mask)
 		var ready *task.Queue
 		of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
@@ -207,7 +207,7 @@ func TestTheErrorOfACallWithoutStatesIsMaskedByItsMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Add(of, c, recording.Head{Outcome: recording.Failed, Note: "card 4111"}, nil)
-		if got := stored(t, r, 1<<20)[0]; got.Note != want || !got.Partial {
+		if got := stored(t, r, 1<<20)[0]; got.Note != want || !got.FailedOverStates() {
 			t.Errorf("with the mask %s the call is %+v", mask, got.Head)
 		}
 	}
