@@ -2,8 +2,10 @@ package embedded_test
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -34,11 +36,13 @@ func randomMapStep(r *rand.Rand) mapStep {
 	pick := func(choices ...string) string { return choices[r.IntN(len(choices))] }
 	key := func() string { return pick("", "a", "b", "c", "é") + pick("", "\x01", "a", "zz") }
 	bound := func() any { return []any{nil, key(), key() + "\x00"}[r.IntN(3)] }
-	s := mapStep{Do: pick("set", "set", "set", "set", "remove", "lookup", "many", "range", "range", "pop"), Shelf: r.IntN(len(shelves)),
+	s := mapStep{Do: pick("set", "set", "set", "set", "remove", "lookup", "many", "range", "range", "pop", "walk"), Shelf: r.IntN(len(shelves)),
 		Key: key(), Other: key(), Value: pick("", fmt.Sprint(r.IntN(1000))),
 		Range: statefun.Range{Start: bound(), Stop: bound(), Limit: 1 + r.IntN(6), Reverse: r.IntN(2) == 0}}
 	if r.IntN(100) == 0 {
 		s.Do = pick("clear", "forget")
+	} else if r.IntN(40) == 0 {
+		s.Do = "drain"
 	}
 	return s
 }
@@ -59,6 +63,11 @@ func (s *mapStep) onState(ctx *statefun.Context) (result any) {
 		return fmt.Sprint(value, present)
 	case "many":
 		result, _ = shelf.LookupMany(ctx, s.Key, s.Other)
+	case "walk", "drain":
+		return s.oneByOne(func(r statefun.Range) []statefun.Entry[string, string] {
+			entries, _ := shelf.Range(ctx, r)
+			return entries
+		}, func(key string) { shelf.Remove(ctx, key) })
 	default:
 		entries, _ := shelf.Range(ctx, s.Range)
 		if s.Do == "pop" && len(entries) > 0 {
@@ -87,6 +96,8 @@ func (s *mapStep) onModel(model []map[string]string) any {
 		found := maps.Clone(shelf)
 		maps.DeleteFunc(found, func(key, _ string) bool { return key != s.Key && key != s.Other })
 		return found
+	case "walk", "drain":
+		return s.oneByOne(func(r statefun.Range) []statefun.Entry[string, string] { return plainRange(shelf, r) }, func(key string) { delete(shelf, key) })
 	default:
 		entries := plainRange(shelf, s.Range)
 		if s.Do == "pop" && len(entries) > 0 {
@@ -95,6 +106,24 @@ func (s *mapStep) onModel(model []map[string]string) any {
 		return entries
 	}
 	return nil
+}
+
+// oneByOne goes through the range with a limit of 1, so that entries are read ahead.
+func (s *mapStep) oneByOne(read func(statefun.Range) []statefun.Entry[string, string], remove func(string)) (all []statefun.Entry[string, string]) {
+	r := s.Range
+	r.Limit = 1
+	for first := read(r); len(first) > 0 && len(all) < 3*s.Range.Limit; first = read(r) {
+		all = append(all, first[0])
+		switch key := first[0].Key; {
+		case s.Do == "drain":
+			remove(key)
+		case r.Reverse:
+			r.Stop = key
+		default:
+			r.Start = key + "\x01"
+		}
+	}
+	return all
 }
 
 func plainRange(shelf map[string]string, r statefun.Range) (entries []statefun.Entry[string, string]) {
@@ -224,6 +253,47 @@ func TestADirectReadPastTheLimitChangesNothingEvenIfItsErrorIsIgnored(t *testing
 		send(mapStep{Do: "lookup", Key: "mark"})
 		if got := texts(readerOf(t, brokersOf(t, app), "out").next(6))[5]; got != "k=lookup false\n" {
 			t.Errorf("the last output is %.100q", got)
+		}
+	})
+}
+
+// The walk reads four entries, which the proxy lets pass. A fifth one is read ahead.
+func TestReadingAheadFailsNoMessageAtTheLimitOfAProxy(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		handler, err := statefun.NewHandler(librarian(new(atomic.Int64)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var refused atomic.Bool
+		remote := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.ContentLength < 45_000 {
+				handler.ServeHTTP(w, r)
+				return
+			}
+			refused.Store(true)
+			io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+		}))
+		t.Cleanup(remote.Close)
+		app := embedded.New("library", quiet(t))
+		app.Remote("example/*", remote.URL)
+		in := embedded.Go("example/in", mapScript, embedded.ByKey[[]mapStep]("example/librarian"))
+		app.Ingress(in)
+		app.Egress("example/out")
+		start(t, app)
+		out, model := readerOf(t, brokersOf(t, app), "out"), []map[string]string{{}}
+		play := func(s mapStep) {
+			in.AppendAsync(wait.Context(t), "k", []mapStep{s}, nil)
+			if got := string(out.next(1)[0].Value); got != fmt.Sprintln(s.Do, s.onModel(model)) {
+				t.Fatalf("the output is %.100q", got)
+			}
+		}
+		for i := range 5 {
+			play(mapStep{Do: "set", Key: fmt.Sprint(i), Value: strings.Repeat("x", 10_000)})
+		}
+		play(mapStep{Do: "walk", Range: statefun.Range{Limit: 1}})
+		if !refused.Load() {
+			t.Error("the proxy has refused nothing")
 		}
 	})
 }

@@ -38,6 +38,14 @@ def random_range(chance, keys):
     return {"start": bound(0.4), "stop": bound(0.4), "limit": chance.randrange(6), "reverse": chance.random() < 0.5, "prefix": prefix}
 
 
+def drain(entries, bounds):
+    """Takes entries one at a time, so that they are read ahead."""
+    for _ in range(2 * bounds["limit"]):
+        for key, value in entries.range(**bounds | {"limit": 1}):
+            entries.discard(key)
+            yield key, value
+
+
 def operate(ctx, seed, keys, new_map, new_state):
     """Does what the seed says, and yields what it reads."""
     chance = random.Random(seed)
@@ -45,7 +53,7 @@ def operate(ctx, seed, keys, new_map, new_state):
         name, key, n = chance.choice(["one", "one", "two"]), chance.choice(keys), chance.randrange(100)
         entries = getattr(ctx.state, name)
         if n < 25:
-            entries.update({each: [n] for each in chance.sample(keys, 2)})
+            entries.update({each: [n] for each in chance.sample(keys, 10 if n < 6 else 2)})
         elif n < 35:
             entries.discard(key)
         elif n < 40:
@@ -56,12 +64,14 @@ def operate(ctx, seed, keys, new_map, new_state):
             yield key in entries, entries.get(key)
         elif n < 60:
             yield entries.get_many(chance.sample(keys, 4))
-        elif n < 94:
+        elif n < 82:
             found = entries.range(**random_range(chance, keys))
             yield found
             if found and n < 70:
                 found[-1][1].append(n)
                 del entries[found[0][0]]
+        elif n < 94:
+            yield from drain(entries, random_range(chance, keys))
         elif n == 94:
             entries.clear()
         elif n == 95:

@@ -7,7 +7,7 @@ from datetime import datetime
 from operator import itemgetter
 
 from .._app.maps.sorted import Sorted
-from .._wire.maps import CHANGES, END, MAP, VIEW, Reads, Scan, Span, View, after, read_changes, read_wanted, write_view
+from .._wire.maps import CHANGES, END, MAP, VIEW, Scan, Span, View, after, read_changes, read_wanted, write_view
 from .._wire.protobuf import Stored
 from ._refusals import Refused
 
@@ -107,20 +107,33 @@ def check_changes(target: bytes, states: dict[bytes, Stored | None]) -> None:
 
 
 class Rounds:
-    """What one call has asked for so far."""
+    """What one call has asked for so far.
+
+    A scan that begins where a widened span of the last view ends is read ahead, by as many bytes as that span has.
+    """
 
     def __init__(self) -> None:
+        self._begin(may_prefetch=True, may_read_ahead=True)
+
+    def _begin(self, *, may_prefetch: bool, may_read_ahead: bool) -> None:
+        self._may_prefetch, self._may_read_ahead = may_prefetch, may_read_ahead
+        self._prefetched = False
         self._count = 0
-        self._prefetch: Reads = {}
-        self._reads: Reads = {}
         self._bytes = 0
+        self._reads: dict[bytes, dict[bytes | Scan, int]] = {}  # with the bytes that each scan gets beyond its limit
+        self._last: dict[bytes, View] = {}
 
     def add(self, wanted: bytes) -> int:
         """Notes an answer that asks for entries. It returns after how many messages the batch ends, or 0 for a prefetch."""
         reads, messages = read_wanted(wanted)
+        room = (_MOST_BYTES - self._bytes) // 2 if self._may_read_ahead and self._count >= _WIDE_FROM_ROUND else 0
+        for name, lacking in reads.items():
+            noted = self._reads.setdefault(name, {})
+            for asked in lacking:
+                ahead = min(_bytes_behind(asked, self._last[name]), room) if room and isinstance(asked, Scan) else 0
+                room -= noted.setdefault(asked, ahead)
+        self._prefetched |= not messages
         self._count += 1
-        for name, asked in reads.items():
-            (self._reads if messages else self._prefetch).setdefault(name, {}).update(asked)
         return messages
 
     def views(self, maps: dict[bytes, tuple[bytes, Sorted[bytes]]], messages: int) -> dict[bytes, Stored]:
@@ -128,25 +141,44 @@ class Rounds:
 
         Unlike a worker, the kit does not tell unasked that a map is empty. So the first read of the smallest test ends its call.
         """
-        if self._count > _MOST_ROUNDS:
-            raise PastMapLimit(
-                f"one message has asked for entries {_MOST_ROUNDS} times: read many entries at once with get_many or "
-                "a range with a limit, and read no keys that come from the clock or from random numbers"
-            )
         self._bytes = 0
         try:
-            return {name: (typename, write_view(self._view(name, entries))) for name, (typename, entries) in maps.items()}
+            self._check_count()
+            self._last = {name: self._view(name, entries) for name, (_, entries) in maps.items()}
         except PastMapLimit:
-            if messages > 1 or not self._prefetch:
+            if messages > 1 or not self._shrink():
                 raise
-        self._prefetch = {}
-        return self.views(maps, messages)
+            return self.views(maps, messages)
+        return {name: (typename, write_view(self._last[name])) for name, (typename, _) in maps.items()}
+
+    def _check_count(self) -> None:
+        if self._count <= _MOST_ROUNDS:
+            return
+        text = (
+            f"one message has asked for entries {_MOST_ROUNDS} times: read many entries at once with get_many or "
+            "a range with a limit, and read no keys that come from the clock or from random numbers"
+        )
+        if not self._may_read_ahead:
+            text += ". Reading ahead has made the request too large: take fewer entries, and go on in a message to the same address"
+        raise PastMapLimit(text)
+
+    def _shrink(self) -> bool:
+        """Whether a single message begins anew: without reading ahead, then without its prefetch, and then without both."""
+        if self._count > _MOST_ROUNDS and self._may_read_ahead:
+            return False
+        if any(any(noted.values()) for noted in self._reads.values()):
+            self._begin(may_prefetch=self._may_prefetch, may_read_ahead=False)
+        elif self._prefetched:
+            self._begin(may_prefetch=False, may_read_ahead=True)
+        else:
+            return False
+        return True
 
     def _view(self, name: bytes, entries: Sorted[bytes]) -> View:
         found: dict[bytes, bytes] = {}
         covered: list[Span] = []
-        for asked in self._prefetch.get(name, {}) | self._reads.get(name, {}):
-            keys = entries.scan(asked) if isinstance(asked, Scan) else [asked]
+        for asked, ahead in self._reads.get(name, {}).items():
+            keys = _scan_ahead(entries, asked, ahead) if isinstance(asked, Scan) else [asked]
             for key in keys:
                 self._spend(len(key) + len(entries.values.get(key, b"")))
                 if key in entries.values:
@@ -156,7 +188,7 @@ class Rounds:
             if isinstance(asked, Scan):
                 self._spend(len(asked.start) + len(asked.stop))
                 covered.append(self._covered_by(asked, keys, entries))
-        return View(found, _joined(covered), asked=self._count > 0)
+        return View(found, _joined(covered), asked=self._count > 0 or not self._may_prefetch)
 
     def _spend(self, size: int) -> None:
         self._bytes += size + _OVERHEAD
@@ -169,12 +201,30 @@ class Rounds:
     def _covered_by(self, scan: Scan, keys: list[bytes], entries: Sorted[bytes]) -> Span:
         """Later rounds also cover the gaps on both sides. A range that ends at the present time would otherwise never be covered."""
         start, stop = scan.start, scan.stop
-        if len(keys) == scan.limit:
+        if len(keys) >= scan.limit:
             start, stop = (keys[-1], stop) if scan.reverse else (start, after(keys[-1]))
         if self._count < _WIDE_FROM_ROUND:
             return start, stop
         below, above = entries.scan(Scan(b"", start, 1, reverse=True)), entries.scan(Scan(stop, END, 1, reverse=False))
         return after(below[0]) if below else b"", above[0] if above else END
+
+
+def _bytes_behind(scan: Scan, view: View) -> int:
+    """The size of the covered span that a scan continues."""
+    for start, stop in view.covered:
+        if start == scan.stop if scan.reverse else stop == scan.start:
+            return sum(len(key) + len(value) + _OVERHEAD for key, value in view.entries.items() if start <= key < stop)
+    return 0
+
+
+def _scan_ahead(entries: Sorted[bytes], scan: Scan, ahead: int) -> list[bytes]:
+    """The keys that a scan finds, and those of up to so many bytes of entries beyond its limit."""
+    keys = entries.scan(scan._replace(limit=scan.limit + ahead // _OVERHEAD))
+    for at in range(scan.limit, len(keys)):
+        ahead -= len(keys[at]) + len(entries.values[keys[at]]) + _OVERHEAD
+        if ahead < 0:
+            return keys[:at]
+    return keys
 
 
 def _joined(spans: list[Span]) -> list[Span]:
