@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/benchmark/plot"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 const (
@@ -257,11 +257,8 @@ func (n neighbourhood) tenth(r *run) (*measured, string, error) {
 	if n.trouble != "refusing" {
 		return startServer(filepath.Join(r.dir, "trouble.log"), []string{r.lab.function, "--trouble", n.trouble, "--egress-topic", r.in + "-verbose"})
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, "", fmt.Errorf("look for a free port: %w", err)
-	}
-	return nil, l.Addr().String(), l.Close()
+	port, err := realkafka.FreePort()
+	return nil, fmt.Sprint("127.0.0.1:", port), err
 }
 
 func (n neighbourhood) measure(ctx context.Context, l *lab, s system, o options) (res result, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 )
 
 // poisonID is the id whose first message bench/counter cannot take.
@@ -39,8 +40,12 @@ type troubled struct {
 }
 
 func newTroubled(topic string, sleep time.Duration) (*troubled, error) {
+	port, err := realkafka.FreePort() // it has to stay free during an outage
+	if err != nil {
+		return nil, err
+	}
 	log.SetOutput(io.Discard) // the SDK logs every registration
-	t := &troubled{sleep: sleep, gate: make(chan struct{}), address: "127.0.0.1:0"}
+	t := &troubled{sleep: sleep, gate: make(chan struct{}), address: fmt.Sprint("127.0.0.1:", port)}
 	b := statefun.StatefulFunctionsBuilder()
 	for name, before := range map[string]func(statefun.Context, []byte) (bool, error){
 		"bench/counter": t.poison,
@@ -158,7 +163,7 @@ func (t *troubled) up() error {
 	}}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.address, t.server = listener.Addr().String(), server
+	t.server = server
 	go func() { _ = server.Serve(listener) }()
 	return nil
 }

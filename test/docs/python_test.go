@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
@@ -59,6 +60,10 @@ func (r *reader) activate() {
 // useInterpreter lets the commands of the active environment run on an interpreter.
 func (r *reader) useInterpreter(interpreter string) {
 	r.t.Helper()
+	// A process that another test starts meanwhile would inherit a script that is open for writing,
+	// and running the script would fail with "text file busy".
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for name, arguments := range map[string]string{"statefun-kafka": "-m statefun_kafka", "pytest": "-m pytest", "python": ""} {
 		r.must(os.WriteFile(filepath.Join(r.scripts, name), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' %s \"$@\"\n", interpreter, arguments), 0o755))
 	}

@@ -3,6 +3,7 @@ package proxy
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // Network is what happens to connections.
@@ -102,7 +105,13 @@ func (p *Proxy) Accept() error {
 	if p.closed || p.listener != nil {
 		return nil
 	}
-	listener, err := p.filter.listen(p.addr)
+	// A child process that was starting during Refuse has the old listener until it runs its program.
+	var listener net.Listener
+	var err error
+	wait.Eventually(context.Background(), func() bool {
+		listener, err = p.filter.listen(p.addr)
+		return !errors.Is(err, syscall.EADDRINUSE)
+	})
 	if err != nil {
 		return fmt.Errorf("listen again for clients of %s: %w", p.target, err)
 	}

@@ -232,6 +232,19 @@ func asHost(t *testing.T, target string) *Proxy {
 	return p
 }
 
+func TestAcceptWaitsUntilACopyOfTheOldListenerIsClosed(t *testing.T) {
+	p := asHost(t, echo(t))
+	inherited, err := p.listener.(*net.TCPListener).File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Refuse()
+	time.AfterFunc(10*time.Millisecond, func() { inherited.Close() })
+	if err := p.Accept(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestARefusalIsTheSystems(t *testing.T) {
 	p := asHost(t, echo(t))
 	open := dial(t, p)
