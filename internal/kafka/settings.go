@@ -68,16 +68,16 @@ func NewSettings(brokers []string, props []module.Property) (Settings, error) {
 // only when it cannot connect. Without it the client gives up its partitions, and the worker takes them over again from its own disk
 // when brokers answer. A broker that requires TLS closes connections in the same way, and that must be reported at the start.
 func (s Settings) Open(opts ...kgo.Opt) (*kgo.Client, error) {
+	if s.dialed == nil {
+		s.dialed = dial.NewBrokers(s.brokers)
+	}
 	limit := newFetchLimit()
 	all := append([]kgo.Opt{
 		kgo.SeedBrokers(s.brokers...), kgo.MetadataMinAge(leaderLook), kgo.MetadataMaxAge(staleLook), kgo.FetchMaxWait(fetchWait),
-		kgo.WithHooks(timestamps{}, limit, &throttleWatch{}), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(limit.backoff),
+		kgo.WithHooks(timestamps{}, limit, &throttleWatch{}), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(s.dialed.Backoff(limit.backoff)),
 	}, s.With(opts...).opts...)
 	if s.login != nil {
 		all = append(all, kgo.SASL(watched{s.login}))
-	}
-	if s.dialed == nil {
-		s.dialed = dial.NewBrokers(s.brokers)
 	}
 	client, err := kgo.NewClient(s.dialed.Options(s.tls, all)...)
 	if err != nil {

@@ -25,6 +25,9 @@ const (
 	probeEvery = 2 * time.Second
 	// mostWitnesses bounds the other brokers that are probed beside a suspect.
 	mostWitnesses = 3
+	// unluckyRetries is how many retries in a row may meet a silent broker by chance. The rest of the
+	// client's 20 retries still outlast its retry time-out of 30 s.
+	unluckyRetries = 7
 )
 
 // Brokers knows which brokers of one cluster are silent. Any goroutine may use it.
@@ -65,6 +68,18 @@ func (b *Brokers) Silent() (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+// Backoff makes a client's pause between retries grow later while a broker is silent. The client
+// picks a random broker for each try of a lookup, so it can pick the silent one five times in a row.
+// Pauses that double would then add up to eight seconds, although all other brokers answer.
+func (b *Brokers) Backoff(pause func(failures int) time.Duration) func(failures int) time.Duration {
+	return func(failures int) time.Duration {
+		if failures > 1 && len(b.Silent()) > 0 {
+			failures = max(1, failures-unluckyRetries)
+		}
+		return pause(failures)
+	}
 }
 
 func (b *Brokers) at(address string) *broker {
