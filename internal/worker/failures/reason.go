@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
@@ -27,7 +28,7 @@ func Reason(err error) string {
 	var call *invoker.Error
 	var retyped *task.Retyped
 	switch {
-	case errors.Is(err, calls.ErrRefused):
+	case errors.Is(err, calls.ErrRefused), mapstate.LimitOf(err) != "":
 		return "refused"
 	case errors.As(err, &retyped):
 		return "state-type"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -23,6 +24,11 @@ func TestTheReasonOfADeadLetter(t *testing.T) {
 	} {
 		if got := Reason(err); got != want {
 			t.Errorf("%v is %s, want %s", err, got, want)
+		}
+	}
+	for _, err := range []error{mapstate.ErrTooManyBytes, mapstate.ErrTooManyRounds} {
+		if got := Reason(err); got != "refused" {
+			t.Errorf("%v is %s, want refused", err, got)
 		}
 	}
 }
