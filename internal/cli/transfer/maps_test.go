@@ -164,13 +164,48 @@ func TestAnEntryThatDoesNotFitChangesNothing(t *testing.T) {
 	})
 }
 
+func TestAPlainStateDoesNotReplaceAMap(t *testing.T) {
+	stoppedAndRunning(t, func(f *flock, imports func(int, ...string) string) {
+		entry, plain, other := entryLine("ada", "books", "a", "1"), stateLine("ada", "books", "x"), stateLine("bob", "books", "x")
+		for _, file := range []string{writeLines(f.t, entry, plain), writeLines(f.t, other, plain)} {
+			for _, dryRun := range []string{"--dry-run", "--dry-run=false"} {
+				clitest.Has(f.t, imports(clitest.ExitFailure, file, dryRun), "line 2: state books of t/f/ada", "the state is a map")
+			}
+		}
+		f.exports([]string{entry, other})
+	})
+}
+
+func TestNoOtherSourceOfStatesReplacesAMap(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		savepoint := unpacked(t, "statefun-3.3.tgz") // This skips years, so it comes before any client.
+		f := newFlock(t)
+		entries := []string{entryLine("ada", "books", "a", "1"), entryLine("bob", "books", "a", "1")}
+		f.state(clitest.ExitOK, "import", writeLines(t, entries...))
+		value, tombstone := &kgo.Record{Topic: "in", Key: []byte("ada"), Value: []byte("x")}, &kgo.Record{Topic: "in", Key: []byte("bob")}
+		if err := f.producer().ProduceSync(t.Context(), value, tombstone).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		said := f.state(clitest.ExitFailure, "import", "--topic", "in", "--function", "t/f", "--state", "books", "--type", "t/raw")
+		clitest.Has(t, said, "state books of t/f/ada: the state is a map", "state books of t/f/bob: the state is a map")
+		clitest.Has(t, f.state(clitest.ExitFailure, "import", "--savepoint", savepoint), "import the maps after the savepoint")
+		f.exports(entries)
+	})
+}
+
 func TestAnExportHasOnlyTheLiveEntriesOfItsSelection(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		f := newFlock(t)
 		ada, other := entryLine("ada", "books", "", ""), strings.Replace(entryLine("adam", "books", "a", "1"), "t/f", "t/g", 1)
-		replaced, note := stateLine("bob", "books", "no map any more"), stateLine("ada", "note behind", "x")
+		note := stateLine("ada", "note behind", "x")
 		f.state(clitest.ExitOK, "import", writeLines(t,
-			ada, note, other, entryLine("bob", "books", "a", "1"), replaced, expiring(entryLine("bob", "seen", "a", "1"), time.Now().Add(-time.Second))))
+			ada, note, other, entryLine("bob", "books", "a", "1"), expiring(entryLine("bob", "seen", "a", "1"), time.Now().Add(-time.Second))))
+		cleared := changelog.Encode("app-changelog", router.Partition("bob", 4), state.Row{Key: state.ValueKey(functionAt("bob"), "books")})
+		if err := f.producer().ProduceSync(t.Context(), cleared).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		replaced := stateLine("bob", "books", "no map any more")
+		f.state(clitest.ExitOK, "import", writeLines(t, replaced))
 		clitest.Has(t, f.exports([]string{ada, note, other, replaced}), "expired entries of maps (1)")
 		f.exports([]string{ada, note, replaced}, "--function", "t/f")
 		f.exports([]string{other}, "--function", "t/g")
@@ -224,12 +259,32 @@ func TestAnImportWaitsForAHeadInAnOpenTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.putMap(late, 4, "ada", "a", "1")
-		c := clitest.Start(t, []string{"state", "import", "--module", f.module(4), writeLines(t, entryLine("ada", "books", "b", "2"))})
+		file := writeLines(t, stateLine("ada", "books", "refused"), entryLine("ada", "books", "b", "2"))
+		c := clitest.Start(t, []string{"state", "import", "--module", f.module(4), file})
 		c.Err.Await(t, "wait for open transactions")
-		if err := late.EndTransaction(t.Context(), kgo.TryCommit); err != nil || c.Wait(t) != clitest.ExitOK {
+		if err := late.EndTransaction(t.Context(), kgo.TryCommit); err != nil || c.Wait(t) != clitest.ExitFailure {
 			t.Fatal(err, c.Err)
 		}
 		f.exports([]string{entryLine("ada", "books", "a", "1"), entryLine("ada", "books", "b", "2")})
+	})
+}
+
+func TestAnImportWithoutMapsNeedsNoFolderAndWaitsForNoTransaction(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		f, file := newFlock(t), writeLines(t, stateLine("ada", "note", "x"))
+		f.state(clitest.ExitOK, "import", file)
+		late := f.producer(kgo.TransactionalID("late"), kgo.TransactionTimeout(10*time.Minute))
+		if err := late.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		deletion := changelog.Encode("app-changelog", router.Partition("bob", 4), state.Row{Key: state.ValueKey(functionAt("bob"), "note")})
+		if err := late.ProduceSync(t.Context(), deletion).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		f.state(clitest.ExitOK, "import", file, "--work-dir", filepath.Join(file, "no folder"))
+		if err := late.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+			t.Errorf("the transaction was not open any more: %v", err)
+		}
 	})
 }
 

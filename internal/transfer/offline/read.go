@@ -48,8 +48,15 @@ type Span struct{ From, Last int64 }
 // Spans are what there is to read of a topic: from its first offset, or a later one that is given, to its last committed one. It waits
 // while a partition gets another leader.
 func (a *Application) Spans(ctx context.Context, topic string, partitions int32, from map[int32]int64) (map[int32]Span, error) {
+	return a.spansTo(ctx, a.Adm.ListCommittedOffsets, topic, partitions, from)
+}
+
+// listEnds lists the offsets before which spans end.
+type listEnds func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+func (a *Application) spansTo(ctx context.Context, list listEnds, topic string, partitions int32, from map[int32]int64) (map[int32]Span, error) {
 	for began := time.Now(); ; {
-		spans, err := a.spansNow(ctx, topic, partitions, from)
+		spans, err := a.spansNow(ctx, list, topic, partitions, from)
 		electing := errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition)
 		if !electing || time.Since(began) > electionTime || !backoff.Sleep(ctx, electionPause) {
 			return spans, err
@@ -57,14 +64,14 @@ func (a *Application) Spans(ctx context.Context, topic string, partitions int32,
 	}
 }
 
-func (a *Application) spansNow(ctx context.Context, topic string, partitions int32, from map[int32]int64) (map[int32]Span, error) {
+func (a *Application) spansNow(ctx context.Context, list listEnds, topic string, partitions int32, from map[int32]int64) (map[int32]Span, error) {
 	starts, err := a.Adm.ListStartOffsets(ctx, topic)
 	if err == nil {
 		err = starts.Error()
 	}
 	var ends kadm.ListedOffsets
 	if err == nil {
-		ends, err = a.Adm.ListCommittedOffsets(ctx, topic)
+		ends, err = list(ctx, topic)
 	}
 	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
@@ -84,6 +91,37 @@ func (a *Application) spansNow(ctx context.Context, topic string, partitions int
 // Records gives the committed records of the spans, in the order of each partition. It ends when all of them were read, or fails: that
 // no records come says nothing, since the broker may be slow, or the client above its quota.
 func (a *Application) Records(ctx context.Context, topic string, spans map[int32]Span, take func(p int32, records []*kgo.Record) error) error {
+	return a.read(ctx, kgo.ReadCommitted(), topic, spans, take)
+}
+
+// errMatched ends the read of MayHave.
+var errMatched = errors.New("a record matches")
+
+// MayHave reports whether any record of a topic matches, committed or not. It also reads open
+// transactions and what lies behind them, so it need not wait for their end.
+func (a *Application) MayHave(ctx context.Context, topic string, partitions int32, phase string, matches func(*kgo.Record) bool) (bool, error) {
+	spans, err := a.spansTo(ctx, a.Adm.ListEndOffsets, topic, partitions, nil)
+	if err != nil {
+		return false, err
+	}
+	total := int64(0)
+	for _, s := range spans {
+		total += max(s.Last-s.From+1, 0)
+	}
+	a.Meter.Phase(phase, total)
+	err = a.read(ctx, kgo.ReadUncommitted(), topic, spans, func(_ int32, records []*kgo.Record) error {
+		if slices.ContainsFunc(records, matches) {
+			return errMatched
+		}
+		return nil
+	})
+	if errors.Is(err, errMatched) {
+		return true, nil
+	}
+	return false, err
+}
+
+func (a *Application) read(ctx context.Context, level kgo.IsolationLevel, topic string, spans map[int32]Span, take func(int32, []*kgo.Record) error) error {
 	r := &reading{Application: a, topic: topic, take: take, left: map[int32]Span{}, bytes: readFetchBytes, budget: kafka.NewFetchBudget()}
 	start := map[int32]kgo.Offset{}
 	for p, s := range spans {
@@ -96,7 +134,7 @@ func (a *Application) Records(ctx context.Context, topic string, spans map[int32
 	}
 	client, err := a.reading.Open(
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: start}), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
+		kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
 		kgo.FetchMaxBytes(readFetchBytes), kgo.FetchMaxPartitionBytes(readFetchBytes),
 		kgo.WithContext(kafka.WithFetchBudget(context.Background(), r.budget)),
 	)
@@ -113,7 +151,7 @@ func (a *Application) Records(ctx context.Context, topic string, spans map[int32
 	return nil
 }
 
-// reading is one call of Records.
+// reading is one call of read.
 type reading struct {
 	*Application
 	topic  string

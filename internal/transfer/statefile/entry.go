@@ -118,11 +118,3 @@ func (l *line) checkNoMapRow() error {
 	}
 	return nil
 }
-
-// checkPlainType refuses the types of maps for a value that is no entry.
-func checkPlainType(typename string) error {
-	if mapstate.IsType(typename) || mapstate.IsViewType(typename) || mapstate.IsChangesType(typename) {
-		return fmt.Errorf("%s is the type of a map: import its entries from a file, each with key, keyType and entryType", typename)
-	}
-	return nil
-}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
@@ -24,6 +26,7 @@ const (
 
 // heads knows which states a stopped application has, including those that the import has written.
 // An entry must get the generation of its map's head, because a new head would clear the map.
+// So would a plain value in place of the head.
 type heads struct {
 	store      *state.Store // a copy of the changelog
 	partitions int32
@@ -40,10 +43,11 @@ func (h *heads) get(a protocol.Address, name string) (state.Value, error) {
 		return state.Value{}, err
 	}
 	v, err := state.ParseValue(row)
-	if err == nil {
-		h.set(a, name, v)
+	if err != nil { // A plain value may still replace the state, but no entry fits it.
+		v = state.Value{Type: "(unreadable)"}
 	}
-	return v, err
+	h.set(a, name, v)
+	return v, nil
 }
 
 func (h *heads) set(a protocol.Address, name string, v state.Value) {
@@ -70,36 +74,64 @@ func (h *heads) spill() error {
 	return h.store.Apply(changes)
 }
 
-// takeKeyed takes a line that has a key.
-// It adds an entry to its map. The head of a new map is written in the transaction of its first entry.
-func (i *importer) takeKeyed(ctx context.Context, v *Value, line int) error {
-	if i.heads == nil {
-		if err := i.loadHeads(ctx); err != nil {
-			return err
-		}
+// findMaps loads the heads if the changelog has any. So an application without maps needs no room
+// for a copy, and does not wait for open transactions.
+func (i *importer) findMaps(ctx context.Context) error {
+	found, err := i.MayHave(ctx, i.report.Changelog, i.partitions, "look for maps in "+i.report.Changelog, isHead)
+	if err != nil {
+		return fmt.Errorf("look for the maps that the application has: %w", err)
 	}
-	head, err := i.heads.get(v.Address, v.State)
-	switch {
-	case err != nil:
-		return err
-	case v.strayKey && mapstate.IsType(head.Type): // the line is surely not meant to replace the map
-		i.refuse(line, fmt.Errorf("state %s of %.100s is a map: give keyType and entryType in place of type", v.State, v.Address))
-	case v.strayKey:
-		i.write(ctx, v)
-	case head.Type == "":
-		head = state.NewMap(v.Address, v.State).Head(v.Type)
-		i.putState(ctx, &Value{Address: v.Address, State: v.State, Value: head})
-		i.writeEntry(ctx, v, head)
-	case head.Type != v.Type:
-		i.refuse(line, fmt.Errorf("state %s of %.100s has type %s, and the entry is for %s: correct the types, or delete the state first",
-			v.State, v.Address, head.Type, v.Type))
-	default:
-		i.writeEntry(ctx, v, head)
+	if !found {
+		return nil
 	}
-	return nil
+	return i.loadHeads(ctx)
 }
 
+// isHead reports whether a record of the changelog writes the head of a map.
+func isHead(r *kgo.Record) bool {
+	if len(r.Key) == 0 || r.Key[0] != state.KindValue || r.Value == nil {
+		return false
+	}
+	v, err := state.ParseValue(r.Value)
+	return err == nil && mapstate.IsType(v.Type)
+}
+
+// stored returns what heads knows of the state to which a value belongs. While there are no maps, a
+// plain value may replace any state, so the result is empty.
+func (i *importer) stored(ctx context.Context, v *Value) (state.Value, error) {
+	if i.heads == nil {
+		if v.Key == nil {
+			return state.Value{}, nil
+		}
+		if err := i.loadHeads(ctx); err != nil {
+			return state.Value{}, err
+		}
+	}
+	return i.heads.get(v.Address, v.State)
+}
+
+// checkOver says why a value must not be written to a state, by the rules that workers have.
+func (v *Value) checkOver(stored state.Value) error {
+	check := mapstate.CheckEntryWrite
+	if v.Key == nil {
+		check = mapstate.CheckPlainWrite
+	}
+	err := check(stored.Type, v.Type)
+	switch {
+	case err == nil:
+		return nil
+	case v.strayKey:
+		return fmt.Errorf("state %s of %.100s is a map: give keyType and entryType in place of type", v.State, v.Address)
+	}
+	return fmt.Errorf("state %s of %.100s: %w", v.State, v.Address, err)
+}
+
+// writeEntry adds an entry to its map. The head of a new map is written in the transaction of its first entry.
 func (i *importer) writeEntry(ctx context.Context, v *Value, head state.Value) {
+	if head.Type == "" {
+		head = state.NewMap(v.Address, v.State).Head(v.Type)
+		i.putState(ctx, &Value{Address: v.Address, State: v.State, Value: head})
+	}
 	i.count(v)
 	if !i.report.DryRun {
 		m, _ := state.MapOf(v.Address, v.State, head)
@@ -107,7 +139,7 @@ func (i *importer) writeEntry(ctx context.Context, v *Value, head state.Value) {
 	}
 }
 
-// loadHeads reads the changelog. Only the first line with a key calls it, so other files do not pay for it.
+// loadHeads copies the changelog to the disk.
 func (i *importer) loadHeads(ctx context.Context) error {
 	if err := i.commit(ctx); err != nil { // the transaction would time out, and its states must be read too
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -35,7 +36,7 @@ const (
 // See ImportRunning for an application that runs.
 func Import(ctx context.Context, c Config, from io.Reader, dryRun bool) (*Report, error) {
 	return c.importFrom(ctx, dryRun, func(i *importer, ctx context.Context) error {
-		if err := i.checkLayout(ctx); err != nil {
+		if err := i.inspectChangelog(ctx); err != nil {
 			return err
 		}
 		i.measure(from)
@@ -79,7 +80,7 @@ type importer struct {
 	replaces   bool   // there may be older values
 	anew       bool   // the application has run on topics that are deleted
 	exists     bool   // the application has a changelog
-	heads      *heads // nil until the first entry of a map
+	heads      *heads // nil while neither the changelog nor the import has a map
 
 	next map[int32]int64 // offsets that the next row of a partition has at least
 
@@ -141,12 +142,19 @@ func (i *importer) prepare(ctx context.Context, cancel context.CancelCauseFunc, 
 	return i.plan(ctx)
 }
 
-// checkLayout refuses an application whose rows are not where its number of partitions puts them. One that is new has none.
-func (i *importer) checkLayout(ctx context.Context) error {
-	if i.report.DryRun || !i.replaces {
+// inspectChangelog refuses an application whose rows are not where its number of partitions puts
+// them, and finds its maps. An application that is new has no rows.
+func (i *importer) inspectChangelog(ctx context.Context) error {
+	switch {
+	case i.report.DryRun && i.exists:
+		return i.findMaps(ctx)
+	case !i.replaces:
 		return nil
 	}
-	return i.CheckLayout(ctx, i.report.Changelog, i.partitions)
+	if err := i.CheckLayout(ctx, i.report.Changelog, i.partitions); err != nil {
+		return err
+	}
+	return i.findMaps(ctx)
 }
 
 // openChangelog opens the producer, and looks where the changelog ends. It gives a new changelog its first rows.
@@ -231,10 +239,17 @@ func (i *importer) take(ctx context.Context, v *Value, line int) error {
 		i.refuse(line, err)
 		return nil
 	}
-	if v.Key == nil && !v.strayKey {
-		i.write(ctx, v)
-	} else if err := i.takeKeyed(ctx, v, line); err != nil {
+	stored, err := i.stored(ctx, v)
+	if err != nil {
 		return err
+	}
+	switch misfit := v.checkOver(stored); {
+	case misfit != nil:
+		i.refuse(line, misfit)
+	case v.Key == nil:
+		i.write(ctx, v)
+	default:
+		i.writeEntry(ctx, v, stored)
 	}
 	return i.endIfFull(ctx)
 }
@@ -263,7 +278,7 @@ func (i *importer) check(v *Value) error {
 		i.unserved[v.Address.Type.String()] = true
 	}
 	typename := v.content().Type
-	err := checkPlainType(typename)
+	err := mapstate.CheckPlainWrite("", typename)
 	if values.IsWrapped(typename) {
 		_, err = values.Decode(typename, v.Bytes)
 	}
@@ -286,7 +301,7 @@ func (i *importer) count(v *Value) {
 	i.Meter.Add(1)
 }
 
-// putState writes a state or the head of a map. If the state replaces a map, the next worker sweeps up its entries.
+// putState writes a state or the head of a map.
 func (i *importer) putState(ctx context.Context, v *Value) {
 	if i.heads != nil {
 		i.heads.set(v.Address, v.State, v.Value)

@@ -161,8 +161,10 @@ func (m *move) checkNew() error {
 		return err
 	}
 	found, by := false, "" // other rows than states, and the first transaction that one of them names
+	hasMaps := false
 	err = m.Records(m.ctx, m.report.Changelog, spans, func(_ int32, records []*kgo.Record) (err error) {
 		for _, r := range records {
+			hasMaps = hasMaps || isHead(r)
 			if len(r.Key) == 0 || r.Key[0] == state.KindValue || r.Key[0] == state.KindExpiry || changelog.IsFirst(r.Key) {
 				continue
 			}
@@ -183,6 +185,9 @@ func (m *move) checkNew() error {
 	switch {
 	case err != nil && !errors.Is(err, errEnough):
 		return err
+	case !found && hasMaps:
+		return fmt.Errorf("%w: application %s has imported maps, which states of the savepoint could replace: "+
+			"give another id with --application-id, and import the maps after the savepoint", ErrRefused, m.report.Application)
 	case !found && g.Importing:
 		return m.checkSame()
 	case !found:

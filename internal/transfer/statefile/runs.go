@@ -82,6 +82,16 @@ func (i *importer) refuseJournal(j *runJournal, why error) {
 // takeJournal writes a journal, and the notice by which its run asks again for what it waits for.
 func (i *importer) takeJournal(ctx context.Context, j *runJournal) error {
 	for _, v := range j.states {
+		stored, err := i.stored(ctx, v)
+		if err != nil {
+			return err
+		}
+		if misfit := v.checkOver(stored); misfit != nil {
+			i.refuseJournal(j, misfit)
+			return i.endIfFull(ctx)
+		}
+	}
+	for _, v := range j.states {
 		i.write(ctx, v)
 	}
 	for _, e := range notice.ForChange(j.address, &notice.Stored{}, j.stored) {

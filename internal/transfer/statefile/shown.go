@@ -20,9 +20,6 @@ const (
 	formatText = "text"
 )
 
-// holdsJSON reports whether a type's name says that its values are JSON. The Python SDK stores all its JSON as NAMESPACE/json.
-func holdsJSON(typename string) bool { return strings.HasSuffix(typename, "/json") }
-
 // shown is a value as JSON: what its type says, else the bytes if they are JSON or text; nil when they are neither.
 // The format is not empty if an import needs it to make such bytes of the value again, also after an edit.
 func shown(v *state.Value) (value json.RawMessage, format string) {
@@ -35,11 +32,11 @@ func shown(v *state.Value) (value json.RawMessage, format string) {
 		return nil, ""
 	case len(v.Bytes) > 0 && json.Compact(&compact, v.Bytes) == nil:
 		value = compact.Bytes()
-		if holdsJSON(v.Type) || value[0] == '"' || string(value) == "null" {
+		if values.HoldsJSON(v.Type) || value[0] == '"' || string(value) == "null" {
 			format = formatJSON
 		}
 		return value, format
-	case holdsJSON(v.Type):
+	case values.HoldsJSON(v.Type):
 		format = formatText
 	}
 	return quoted(string(v.Bytes)), format
@@ -83,7 +80,7 @@ func (l *line) bytesOfValue() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.ValueFormat != "" || !holdsJSON(l.Type) || json.Valid([]byte(text)) {
+	if l.ValueFormat != "" || !values.HoldsJSON(l.Type) || json.Valid([]byte(text)) {
 		return values.Encode(l.Type, text)
 	}
 	// Parquet and older exports have no valueFormat. No function could read this text without its quotes.

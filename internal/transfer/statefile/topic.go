@@ -75,9 +75,6 @@ func (t *Topic) findRegistry(m *module.Module) (*module.Registry, error) {
 }
 
 func (i *importer) copyTopic(ctx context.Context, t Topic) error {
-	if err := i.checkLayout(ctx); err != nil {
-		return err
-	}
 	g, err := topics.FindGenerations(ctx, i.Admin, i.report.Application)
 	if err != nil {
 		return err
@@ -85,6 +82,9 @@ func (i *importer) copyTopic(ctx context.Context, t Topic) error {
 	found, is := g.Topics[t.Name]
 	if !is {
 		return fmt.Errorf("%w: there is no topic %s on the application's cluster", ErrRefused, t.Name)
+	}
+	if err := i.inspectChangelog(ctx); err != nil {
+		return err
 	}
 	ends, err := i.Adm.ListEndOffsets(ctx, t.Name) // BEFORE the committed ones, which go on
 	if err = cmp.Or(err, ends.Error()); err != nil {
@@ -248,15 +248,28 @@ func (l *latest) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	v := &Value{Address: at, State: name, Value: value}
 	if value.Type != "" {
-		return l.take(ctx, &Value{Address: at, State: name, Value: value}, 0)
+		return l.take(ctx, v, 0)
+	}
+	return l.deleteState(ctx, v)
+}
+
+// deleteState takes a record without a value. The topic has plain states, so it must not delete a map.
+func (l *latest) deleteState(ctx context.Context, v *Value) error {
+	stored, err := l.stored(ctx, v)
+	if err != nil {
+		return err
+	}
+	if misfit := v.checkOver(stored); misfit != nil {
+		l.refuse(0, misfit)
+		return l.endIfFull(ctx)
 	}
 	l.report.Deleted++
-	if l.report.DryRun {
-		return context.Cause(ctx)
+	if !l.report.DryRun {
+		p := router.Partition(v.Address.ID, l.partitions)
+		l.put(ctx, p, state.Row{Key: state.ValueKey(v.Address, v.State)})
+		l.put(ctx, p, state.Row{Key: state.ExpiryKey(v.Address, v.State)})
 	}
-	p := router.Partition(at.ID, l.partitions)
-	l.put(ctx, p, state.Row{Key: state.ValueKey(at, name)})
-	l.put(ctx, p, state.Row{Key: state.ExpiryKey(at, name)})
 	return l.endIfFull(ctx)
 }

@@ -188,7 +188,7 @@ func CheckType(typename string) error {
 	if strings.HasPrefix(typename, protocol.SimpleTypes+"/") && !protocol.IsSimpleType(typename) {
 		return fmt.Errorf("%s is not a type of the SDKs: use %s", typename, strings.Join(protocol.SimpleTypeNames(), ", "))
 	}
-	return checkPlainType(typename)
+	return mapstate.CheckPlainWrite("", typename)
 }
 
 // id may be a number for other programs.
