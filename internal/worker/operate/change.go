@@ -24,6 +24,11 @@ func (c *Control) Change(ctx context.Context, a protocol.Address, change control
 	if task.IsReserved(a.Type) {
 		return done, fmt.Errorf("%w: %s is the worker's own: pauses and dead letters have commands", control.ErrInvalid, a.Type)
 	}
+	if change.Action == control.ActionSetState || change.Action == control.ActionSetEntry {
+		if err := c.checkSizeAnew(ctx, a, change.State, change.Type, change.Value); err != nil {
+			return done, err
+		}
+	}
 	partition := c.partitionOf(a)
 	var entry *control.AuditEntry
 	if !change.DryRun {
@@ -107,7 +112,10 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	if after.Type == "" {
 		return "", fmt.Errorf("%w: %s has no state %q yet, so the value needs a type", control.ErrInvalid, a, o.State)
 	}
-	if err := cmp.Or(checkPlain(o.State, before.Type, after.Type), c.checkSize(a, o.State, after.Type, after.Bytes), t.CheckValue(a, o.State, after.Type)); err != nil {
+	if err := mapstate.CheckPlainWrite(before.Type, after.Type); err != nil {
+		return "", invalidState(o.State, err)
+	}
+	if err := t.CheckValue(a, o.State, after.Type); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
@@ -136,14 +144,6 @@ func (c *Control) mutate(t *task.Task, a protocol.Address, note string, changes 
 			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, c.loop.Now())
 		}
 	}
-}
-
-// checkSize says why a value would not fit a record of the changelog.
-func (c *Control) checkSize(a protocol.Address, name, typename string, value []byte) error {
-	if most := c.app.Sizes.Largest(); 2*len(name)+len(typename)+len(value)+len(a.ID) > most {
-		return fmt.Errorf("a value of %d bytes is larger than the changelog topic's limit of %d", len(value), most)
-	}
-	return nil
 }
 
 // abandonCall cancels the call in flight for an address, if there is one. An answer that still arrives is dropped.

@@ -11,7 +11,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 )
@@ -46,18 +45,6 @@ func (c *Control) mapsOf(ctx context.Context, a protocol.Address) (maps view.Map
 	return maps, epoch, cmp.Or(asked, err)
 }
 
-// checkPlain refuses to write a map as one value. The head of a map would bring cleared entries back,
-// and any other value would drop all entries.
-func checkPlain(name, storedType, writtenType string) error {
-	switch {
-	case mapstate.IsType(storedType):
-		return fmt.Errorf("state %q is a map: write one entry by its key, or delete the map first", name)
-	case mapstate.IsType(writtenType), mapstate.IsViewType(writtenType), mapstate.IsChangesType(writtenType):
-		return fmt.Errorf("type %s is reserved for maps: write one entry by its key", writtenType)
-	}
-	return nil
-}
-
 // editEntry writes or deletes one entry of a map.
 func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
 	if err := checkMap(t, a, o); err != nil {
@@ -89,22 +76,22 @@ func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change)
 
 // checkMap refuses a change of an entry that does not fit the stored map.
 func checkMap(t *task.Task, a protocol.Address, o *control.Change) error {
-	if _, entryType := mapstate.SplitType(o.Type); !mapstate.IsType(o.Type) || entryType == "" {
-		return fmt.Errorf("%w: %q is no type of a map: want %s", control.ErrInvalid, o.Type, mapstate.Type("KEY", "ENTRY"))
+	head, _, err := t.Value(a, o.State)
+	if err != nil {
+		return err
 	}
-	if err := mapstate.CheckKey(o.Key); err != nil {
-		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	if err := cmp.Or(mapstate.CheckEntryWrite(head.Type, o.Type), mapstate.CheckKey(o.Key)); err != nil {
+		return invalidState(o.State, err)
 	}
-	head, exists, err := t.Value(a, o.State)
-	if exists && head.Type != o.Type {
-		return fmt.Errorf("%w: state %q of %s has type %s, not %s: use that type, or delete the state first", control.ErrInvalid, o.State, a, head.Type, o.Type)
-	}
-	return err
+	return nil
+}
+
+func invalidState(name string, why error) error {
+	return fmt.Errorf("%w: state %q: %w", control.ErrInvalid, name, why)
 }
 
 func (c *Control) setEntry(t *task.Task, a protocol.Address, o *control.Change, what string) (done string, err error) {
-	rowKey := string(state.NewMap(a, o.State).Keys().Row(o.Key)) // All generations have row keys of one length.
-	if err := cmp.Or(c.checkSize(a, rowKey, o.Type, o.Value), t.CheckValue(a, o.State, o.Type)); err != nil {
+	if err := t.CheckValue(a, o.State, o.Type); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	_, entryType := mapstate.SplitType(o.Type)
@@ -121,12 +108,16 @@ func (c *Control) writeEntry(t *task.Task, a protocol.Address, o *control.Change
 		return nil
 	}
 	c.abandonCall(t, a)
-	changes := mapstate.Changes{Entries: []mapstate.Entry{{Key: o.Key, Value: value}}}
-	mutation := protocol.Mutation{Name: o.State, Type: mapstate.ChangesTypeOf(o.Type), Value: changes.Append(nil)}
-	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), mutation)
+	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), entryMutation(o.State, o.Type, o.Key, value))
 	if value != nil {
 		return t.SetEntry(a, o.State, o.Type, o.Key, value, c.loop.Now())
 	}
 	t.Touch() // A masked map may lack the entry, and only an offset of the group proves the commit.
 	return t.DeleteEntry(a, o.State, o.Key, c.loop.Now())
+}
+
+// entryMutation is the change of one entry as the recorded calls have it. A nil value is a deletion.
+func entryMutation(name, mapType, key string, value []byte) protocol.Mutation {
+	changes := mapstate.Changes{Entries: []mapstate.Entry{{Key: key, Value: value}}}
+	return protocol.Mutation{Name: name, Type: mapstate.ChangesTypeOf(mapType), Value: changes.Append(nil)}
 }

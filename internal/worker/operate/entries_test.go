@@ -79,6 +79,7 @@ func TestAChangeThatWouldDamageAMapIsRefused(t *testing.T) {
 			{Action: plain, State: "new", Type: ordersType}, {Action: plain, State: "new", Type: mapstate.ViewTypeOf(ordersType)},
 			{Action: entry, State: "count", Type: ordersType}, {Action: entry, State: "orders", Type: mapstate.Type("int", "test/order")},
 			{Action: entry, State: "new", Type: mapstate.Type("text", "")}, ofOrder(entry, "\x00"),
+			{Action: entry, State: "new", Type: mapstate.Type("text", ordersType)},
 			{Action: entry, State: "orders", Type: ordersType, Value: make([]byte, c.app.Sizes.Largest()-mapstate.MaxKeyBytes)},
 		},
 		control.ErrConflict: {{Action: entry, State: "orders", Type: ordersType, Match: "old"}},

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
@@ -36,6 +35,8 @@ type importing struct {
 	tired   *time.Timer // ends the wait for a free address; nil: nothing has waited
 	done    control.Imported
 	types   map[importedState]string // of the values that were accepted, which the tasks do not have yet
+
+	tooLarge []error // by the index of the value; nil if it fits
 }
 
 type importedState struct {
@@ -54,6 +55,9 @@ func (c *Control) Import(ctx context.Context, in control.Import) (control.Import
 		}
 	}
 	i := &importing{Import: in, c: c, types: map[importedState]string{}}
+	for _, v := range in.Values {
+		i.tooLarge = append(i.tooLarge, c.checkSizeAnew(ctx, v.Address, v.Name, v.Type, v.Value))
+	}
 	i.request.free, i.request.apply = i.free, i.apply
 	committed, err := c.await(ctx, &i.request)
 	if errors.Is(err, control.ErrBusy) {
@@ -110,7 +114,7 @@ func (i *importing) apply() (done string, err error) {
 	functions := map[string]int{}
 	for n := range i.Values {
 		v := &i.Values[n]
-		if err := i.takes(v); err != nil {
+		if err := cmp.Or(i.tooLarge[n], i.takes(v)); err != nil {
 			i.done.Left = append(i.done.Left, control.Left{Index: n, Err: err})
 			continue
 		}
@@ -157,17 +161,13 @@ func (i *importing) write(v *control.NewState, note string) error {
 	if err != nil {
 		return err
 	}
-	changes := mapstate.Changes{Entries: []mapstate.Entry{{Key: key, Value: append([]byte{}, v.Value...)}}} // a nil value would be a deletion
-	i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: mapstate.ChangesTypeOf(v.Type), Value: changes.Append(nil)})
+	i.c.recordChange(t, v.Address, note, entryMutation(v.Name, v.Type, key, append([]byte{}, v.Value...)))
 	return t.ImportEntry(v.Address, v.Name, v.Type, key, state.Entry{Expires: v.Expires, Bytes: v.Value})
 }
 
 // importedKey returns the key of an entry as it is stored.
 func importedKey(v *control.NewState) (string, error) {
-	keyType, entryType := mapstate.SplitType(v.Type)
-	if !mapstate.IsType(v.Type) || entryType == "" {
-		return "", fmt.Errorf("a value with a key needs the type of its map, such as %s", mapstate.Type(mapkey.Text, "shop/Order"))
-	}
+	keyType, _ := mapstate.SplitType(v.Type)
 	return mapkey.Parse(keyType, *v.Key)
 }
 
@@ -193,7 +193,6 @@ func (i *importing) notices(values []*control.NewState) (map[*task.Task][]protoc
 // takes says why a value cannot be written, or not now.
 func (i *importing) takes(v *control.NewState) error {
 	c, partition := i.c, i.c.partitionOf(v.Address)
-	tooLarge := i.checkSize(v)
 	switch err := c.ownedNow(partition); {
 	case err != nil:
 		return err
@@ -201,8 +200,6 @@ func (i *importing) takes(v *control.NewState) error {
 		return fmt.Errorf("%w: the name of function %s is reserved", control.ErrInvalid, v.Address.Type)
 	case v.Name == "" || v.Type == "":
 		return fmt.Errorf("%w: the value needs a name and a type", control.ErrInvalid)
-	case tooLarge != nil:
-		return fmt.Errorf("%w: %w", control.ErrInvalid, tooLarge)
 	case !i.DryRun && c.isBusy(v.Address):
 		return control.ErrBusy
 	}
@@ -213,28 +210,15 @@ func (i *importing) takes(v *control.NewState) error {
 	return nil
 }
 
-// checkSize takes every entry that a call can write.
-func (i *importing) checkSize(v *control.NewState) error {
-	if v.Key == nil {
-		return i.c.checkSize(v.Address, v.Name, v.Type, v.Value)
-	}
-	if most := i.c.app.Sizes.Largest() - state.EntryKeyBytes(v.Address, v.Name) - recordsize.RowOverhead; len(v.Value) > most {
-		return fmt.Errorf("an entry has %d bytes, and the changelog topic has room for %d: raise its max.message.bytes", len(v.Value), most)
-	}
-	return nil
-}
-
 // checkStored refuses an entry for any state but its map, and a plain value for a map.
 func (i *importing) checkStored(t *task.Task, v *control.NewState) error {
 	stored, _, err := t.Value(v.Address, v.Name)
 	has := cmp.Or(i.types[importedState{v.Address, v.Name}], stored.Type)
-	switch {
-	case v.Key == nil: // a value that cannot be read may still be replaced
-		return checkPlain(v.Name, has, v.Type)
-	case err != nil:
+	if v.Key == nil { // a value that cannot be read may still be replaced
+		return mapstate.CheckPlainWrite(has, v.Type)
+	}
+	if err := cmp.Or(err, mapstate.CheckEntryWrite(has, v.Type)); err != nil {
 		return err
-	case has != "" && has != v.Type:
-		return fmt.Errorf("the state has type %s, and the entry is for %s: correct the types, or delete the state first", has, v.Type)
 	}
 	_, err = importedKey(v)
 	return err

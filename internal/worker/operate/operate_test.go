@@ -14,7 +14,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
-	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -73,7 +72,7 @@ func operated(t *testing.T) (*Control, *still) {
 	m := &module.Module{Endpoints: []module.Endpoint{{Functions: module.Pattern{Namespace: "test", Name: "*"}}}}
 	c := New(failures.NewBook(0), events.New(), nil)
 	c.Open(s, s, Parts{Dispatcher: &dispatch.Dispatcher{}, Recorder: recorder.New(recorder.Config{})}, Application{
-		ID: "app", Partitions: 1, Worker: "w1", Router: router.New(m), Sizes: recordsize.New(recordsize.Config{RecordBytes: 1 << 20}), Store: store, Ended: s.ended,
+		ID: "app", Partitions: 1, Worker: "w1", Router: router.New(m), Sizes: limitsOf("1048576"), Store: store, Ended: s.ended,
 	})
 	return c, s
 }
