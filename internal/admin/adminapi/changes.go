@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
 
 // ChangeInput is what every change may have.
@@ -114,11 +115,24 @@ func (s *Server) setState(ctx context.Context, in *SetStateInput) (*body[control
 		}
 		in.Body.Type = known.Value.Type
 	}
-	value, err := s.encode(&in.Body)
+	value, err := s.encodeState(&in.Body)
 	if err != nil {
 		return nil, err
 	}
 	return s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSetState, State: in.State, Type: in.Body.Type, Value: value, Match: match})
+}
+
+// encodeState is encode for a state or an entry. Unlike a message, a stored value that cannot be read
+// fails every call that needs it. Bytes stay unchecked, so that any value can be put back as it was.
+func (s *Server) encodeState(v *NewValue) ([]byte, error) {
+	value, err := s.encode(v)
+	if err != nil || v.Text == nil {
+		return value, err
+	}
+	if err := values.CheckJSON(v.Type, *v.Text); err != nil {
+		return nil, huma.Error422UnprocessableEntity(err.Error())
+	}
+	return value, nil
 }
 
 func (s *Server) send(ctx context.Context, in *SendInput) (*body[control.Committed], error) {

@@ -47,7 +47,7 @@ type SetEntryInput struct {
 // EntriesInput are the parameters of /entries.
 type EntriesInput struct {
 	StateInput
-	From   string `query:"from" doc:"Only entries from this key on"`
+	From   string `query:"from" doc:"Only entries from this key on. Of a tuple, the first parts are enough"`
 	Limit  int    `query:"limit" doc:"Most entries in the answer" minimum:"1" maximum:"1000" default:"100"`
 	Cursor string `query:"cursor" doc:"The cursor of the page before; empty for the first page"`
 }
@@ -83,7 +83,7 @@ func (s *Server) entries(ctx context.Context, in *EntriesInput) (*body[EntryList
 		return nil, err
 	}
 	if in.From != "" {
-		from, err := s.keyIn(ctx, in.State, "from")
+		from, err := s.keyIn(ctx, in.State, "from", mapkey.ParseBound)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func (s *Server) entries(ctx context.Context, in *EntriesInput) (*body[EntryList
 }
 
 func (s *Server) entry(ctx context.Context, in *EntryInput) (*entryAnswer, error) {
-	key, err := s.keyIn(ctx, in.State, "key")
+	key, err := s.keyIn(ctx, in.State, "key", mapkey.Parse)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (s *Server) setEntry(ctx context.Context, in *SetEntryInput) (*body[control
 		return nil, err
 	}
 	_, in.Body.Type = mapstate.SplitType(mapType)
-	value, err := s.encode(&in.Body)
+	value, err := s.encodeState(&in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (s *Server) deleteEntry(ctx context.Context, in *EntryChangeInput) (*body[c
 
 // changeEntry completes a change that has the type of its map, and makes it.
 func (s *Server) changeEntry(ctx context.Context, in *MatchInput, c control.Change) (*body[control.Committed], error) {
-	key, err := storedKey(ctx, c.Type, "key")
+	key, err := storedKey(ctx, c.Type, "key", mapkey.Parse)
 	if err != nil {
 		return nil, err
 	}
@@ -192,23 +192,26 @@ func (s *Server) mapType(ctx context.Context, name string) (string, error) {
 	return page.Type, err
 }
 
+// keyParser is mapkey.Parse or mapkey.ParseBound.
+type keyParser func(keyType, shown string) (string, error)
+
 // keyIn is storedKey for a map whose type the worker has to tell.
-func (s *Server) keyIn(ctx context.Context, name, parameter string) (string, error) {
+func (s *Server) keyIn(ctx context.Context, name, parameter string, parse keyParser) (string, error) {
 	mapType, err := s.mapType(ctx, name)
 	if err != nil {
 		return "", problem(quotedMap(ctx, name), err)
 	}
-	return storedKey(ctx, mapType, parameter)
+	return storedKey(ctx, mapType, parameter, parse)
 }
 
 // storedKey reads the key in a parameter of the query. Its errors have the form that ParseDetail reads.
-func storedKey(ctx context.Context, mapType, parameter string) (string, error) {
+func storedKey(ctx context.Context, mapType, parameter string, parse keyParser) (string, error) {
 	given := senderOf(ctx).request.URL.Query()[parameter]
 	if len(given) != 1 {
 		return "", huma.Error422UnprocessableEntity("query." + parameter + ": give exactly one key, in percent-encoding")
 	}
 	keyType, _ := mapstate.SplitType(mapType)
-	key, err := mapkey.Parse(keyType, given[0])
+	key, err := parse(keyType, given[0])
 	if err != nil {
 		return "", huma.Error422UnprocessableEntity("query." + parameter + ": " + err.Error())
 	}

@@ -43,3 +43,28 @@ func TestRequestsThatMustNotShowOrChangeEntries(t *testing.T) {
 		}
 	})
 }
+
+func TestAnEntryIsCheckedAsAPlainStateIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app, ada := controltest.New(1), greeterAt("ada")
+		base := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{}) + pathOf(ada) + "/state"
+		for _, c := range []struct {
+			typename, body string
+			status         int
+		}{
+			{"shop/json", `{"text":"[1,"}`, 422}, {"shop/json", `{"text":"paid"}`, 422}, {"shop/json", `{"text":""}`, 422}, {"shop/json", `{"text":"1NaN"}`, 422},
+			{"shop/json", `{"text":"\"paid\""}`, 200}, {"shop/json", `{"text":"[NaN,-Infinity]"}`, 200}, {"shop/json", `{"bytes":"/w=="}`, 200},
+			{"io.statefun.types/int", `{"text":"1.5"}`, 422}, {"io.statefun.types/int", `{"text":"1"}`, 200}, {"shop/Note", `{"text":"[1,"}`, 200},
+		} {
+			app.SetState(ada, "plain", c.typename, nil)
+			app.SetEntry(ada, "map", mapstate.Type("text", c.typename), "k", nil)
+			for _, path := range []string{"/plain", "/map/entry?key=k"} {
+				before := len(app.Changes())
+				a := ask(t, "PUT", base+path, c.body)
+				if changed := len(app.Changes()) > before; a.status != c.status || changed != (c.status == 200) {
+					t.Errorf("%s with %v: %d, changed: %t, %s", path, c, a.status, changed, a.body)
+				}
+			}
+		}
+	})
+}

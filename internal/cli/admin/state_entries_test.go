@@ -95,3 +95,19 @@ func TestVariablesOfOtherCommandsSelectNoEntry(t *testing.T) {
 		clitest.Has(t, out, "tea")
 	})
 }
+
+func TestAShorterTupleIsABoundButNoKey(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		for key, value := range map[string]string{"a\x01z": "tea", "b\x01": "milk", "c\x01a": "salt"} {
+			app.SetEntry(clitest.Cart("ada"), "items", mapstate.Type("text,text", "shop/Item"), key, []byte(value))
+		}
+		out, _ := app.Run(clitest.ExitOK, "state", "get", "shop/cart/ada", "items", "--from", `["b"]`)
+		if clitest.HasInOrder(t, out, "milk", "salt"); strings.Contains(out, "tea") {
+			t.Errorf("the page begins too early: %s", out)
+		}
+		for _, flag := range []string{`--from=["b","c","d"]`, `--from=[7]`, `--from=null`, `--key=["b"]`} {
+			app.Run(clitest.ExitUsage, "state", "get", "shop/cart/ada", "items", flag)
+		}
+	})
+}

@@ -32,11 +32,18 @@ func Show(keyType, key string) string {
 
 // Parse is the reverse of Show. The key that it returns has passed mapstate.CheckKey.
 func Parse(keyType, shown string) (string, error) {
+	return parse(keyType, shown, strings.Count(keyType, ",")+1)
+}
+
+// ParseBound is Parse for the bound of a range, which may have only the first parts of a tuple.
+func ParseBound(keyType, shown string) (string, error) { return parse(keyType, shown, 1) }
+
+func parse(keyType, shown string, leastParts int) (string, error) {
 	types, texts := strings.Split(keyType, ","), []string{shown}
 	if len(types) > 1 {
 		texts = splitArray(types, shown)
 	}
-	if texts == nil {
+	if len(texts) < leastParts {
 		example := strings.NewReplacer(Text, `"a"`, Int, "7", Time, `"`+exampleTime+`"`).Replace(keyType)
 		return "", fmt.Errorf("write a key of type %s as a JSON array, such as [%s]", keyType, example)
 	}
@@ -56,7 +63,7 @@ const exampleTime = "2026-01-31T09:00:00Z"
 // splitArray returns the elements of a JSON array without their quotes, or nil if they do not fit the types.
 func splitArray(types []string, shown string) []string {
 	var elements []json.RawMessage
-	if !utf8.ValidString(shown) || json.Unmarshal([]byte(shown), &elements) != nil || len(elements) != len(types) {
+	if !utf8.ValidString(shown) || json.Unmarshal([]byte(shown), &elements) != nil || len(elements) > len(types) {
 		return nil
 	}
 	texts := make([]string, len(elements))
