@@ -14,7 +14,7 @@ func CheckPlainWrite(storedType, writtenType string) error {
 	switch {
 	case IsType(storedType):
 		return errors.New("the state is a map, and would lose all its entries: write each entry with its key, or delete the map first")
-	case IsType(writtenType), IsViewType(writtenType), IsChangesType(writtenType):
+	case IsAnyType(writtenType):
 		return fmt.Errorf("%s is the type of a map, and not of a value: write each entry with its key", writtenType)
 	}
 	return nil

@@ -25,7 +25,7 @@ func (c *Control) Change(ctx context.Context, a protocol.Address, change control
 		return done, fmt.Errorf("%w: %s is the worker's own: pauses and dead letters have commands", control.ErrInvalid, a.Type)
 	}
 	if change.Action == control.ActionSetState || change.Action == control.ActionSetEntry {
-		if err := c.checkSizeAnew(ctx, a, change.State, change.Type, change.Value); err != nil {
+		if err := c.checkSize(ctx, a, change.State, change.Type, change.Value); err != nil {
 			return done, err
 		}
 	}

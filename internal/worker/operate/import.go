@@ -56,7 +56,7 @@ func (c *Control) Import(ctx context.Context, in control.Import) (control.Import
 	}
 	i := &importing{Import: in, c: c, types: map[importedState]string{}}
 	for _, v := range in.Values {
-		i.tooLarge = append(i.tooLarge, c.checkSizeAnew(ctx, v.Address, v.Name, v.Type, v.Value))
+		i.tooLarge = append(i.tooLarge, c.checkSize(ctx, v.Address, v.Name, v.Type, v.Value))
 	}
 	i.request.free, i.request.apply = i.free, i.apply
 	committed, err := c.await(ctx, &i.request)

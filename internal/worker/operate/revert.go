@@ -2,7 +2,6 @@ package operate
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,6 +70,12 @@ func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, 
 	for _, s := range r.past {
 		if s.Basis == control.BasisUnknown {
 			return done, cannotRevert(s.Name, s.Doubt)
+		}
+		if s.Value == nil {
+			continue
+		}
+		if err := c.checkSize(ctx, a, s.Name, s.Value.Type, s.Value.Bytes); err != nil {
+			return done, err
 		}
 	}
 	var entry *control.AuditEntry
@@ -204,7 +209,7 @@ func (r *reverting) check(t *task.Task, s *control.PastState, stored string) err
 	if !declared && stored != "" && stored != v.Type {
 		return fmt.Errorf("it had type %s, and has type %s now", v.Type, stored)
 	}
-	return cmp.Or(r.c.checkSize(a, s.Name, v.Type, v.Bytes), t.CheckValue(a, s.Name, v.Type))
+	return t.CheckValue(a, s.Name, v.Type)
 }
 
 // sentence says what is done, and what is not certain about it.

@@ -12,22 +12,16 @@ import (
 )
 
 // checkSize refuses a value that is too large for a call too. If Kafka refused its record, the work of
-// all partitions would be aborted. The type of an entry is that of its map.
-func (c *Control) checkSize(a protocol.Address, name, typename string, value []byte) error {
+// all partitions would be aborted. The type of an entry is that of its map. It may compress the value
+// and ask Kafka for the limit, so it is not for the loop.
+func (c *Control) checkSize(ctx context.Context, a protocol.Address, name, typename string, value []byte) error {
 	names := 2*len(name) + len(typename) + len(a.ID)
 	if mapstate.IsType(typename) {
 		names = state.EntryKeyBytes(a, name)
 	}
-	if err := c.app.Sizes.Check(value, names+recordsize.RowOverhead); err != nil {
-		return fmt.Errorf("the value is too large: %w: raise max.message.bytes of the changelog and the mailbox", err)
-	}
-	return nil
-}
-
-// checkSizeAnew is checkSize, and notices a limit that was raised. It may ask Kafka, so it is not for the loop.
-func (c *Control) checkSizeAnew(ctx context.Context, a protocol.Address, name, typename string, value []byte) error {
-	if err := c.app.Sizes.Anew(ctx, func() error { return c.checkSize(a, name, typename, value) }); err != nil {
-		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	err := c.app.Sizes.Anew(ctx, func() error { return c.app.Sizes.Check(value, names+recordsize.RowOverhead) })
+	if err != nil {
+		return fmt.Errorf("%w: the value for state %.100q is too large: %w: raise max.message.bytes of the changelog and the mailbox", control.ErrInvalid, name, err)
 	}
 	return nil
 }
