@@ -33,7 +33,7 @@ that exported them. Its own topics are created if they are missing. - is standar
 
 Existing states are replaced, others stay. If a run is interrupted, run the same command again. A truncated Parquet file is rejected as a
 whole. Of JSON lines, those before the first damaged one are imported; missing lines at the end are not noticed. A line may have eight times
-the size of the largest changelog record, plus 1 MiB.
+the size of the largest changelog record, plus 1 MiB. An import never replaces or deletes a whole map.
 
 If the application runs, give the admin address of a worker with --admin. The workers then write the states, and functions continue. A state
 waits for running calls of its address; after a minute of uninterrupted calls, it is listed as not imported. If a worker dies or partitions
