@@ -6,6 +6,7 @@
 //	change.go    what can be changed about an address, function.go: about a function
 //	entries.go   the entries of maps
 //	import.go    many values that are written together
+//	size.go      whether a value fits the changelog
 //	letters.go   dead letters
 //	requests.go  HTTP requests of functions
 //	recorded.go  the topic of recorded calls; revert.go: the state at an earlier time, and how it is brought back
