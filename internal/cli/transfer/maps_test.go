@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
@@ -285,6 +288,33 @@ func TestAnImportWithoutMapsNeedsNoFolderAndWaitsForNoTransaction(t *testing.T) 
 		if err := late.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 			t.Errorf("the transaction was not open any more: %v", err)
 		}
+	})
+}
+
+func TestADryRunNeedsNoRightToLookForMaps(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		cluster, err := virtual.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "in", "out"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cluster.Close)
+		f, file := newFlockAt(t, cluster.ListenAddrs()[0]), writeLines(t, stateLine("ada", "note", "x"))
+		f.state(clitest.ExitOK, "import", file)
+		cluster.ControlKey(int16(kmsg.Fetch), func(request kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			answer := request.ResponseKind().(*kmsg.FetchResponse)
+			for _, topic := range request.(*kmsg.FetchRequest).Topics {
+				refused := kmsg.FetchResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID}
+				for _, p := range topic.Partitions {
+					part := kmsg.NewFetchResponseTopicPartition()
+					part.Partition, part.ErrorCode = p.Partition, kerr.TopicAuthorizationFailed.Code
+					refused.Partitions = append(refused.Partitions, part)
+				}
+				answer.Topics = append(answer.Topics, refused)
+			}
+			return answer, nil, true
+		})
+		clitest.Has(t, f.state(clitest.ExitOK, "import", file, "--dry-run"), "1 state checked", "maps were not looked for")
 	})
 }
 

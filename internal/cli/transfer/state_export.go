@@ -164,6 +164,9 @@ func printStateReport(out io.Writer, r *statefile.Report) error {
 	printCount(out, r.WebRequests, "kept answer or Idempotency-Key of a web client is", "kept answers and Idempotency-Keys of web clients are",
 		" not imported: a request that is repeated takes effect again")
 	printCount(out, r.StrayKeys, "state has", "states have", " a key, which is ignored: an entry of a map needs keyType and entryType in place of type")
+	if r.MapsUnchecked {
+		fmt.Fprintf(out, "\nwarning: without the right to read topic %s, maps were not looked for: the import refuses a plain state for a map\n", r.Changelog)
+	}
 	printCount(out, r.Refused, "state was", "states were", " refused:")
 	for _, problem := range r.Problems {
 		fmt.Fprintf(out, "  %s\n", cli.QuoteUnprintable(problem))

@@ -3,9 +3,11 @@ package statefile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
@@ -78,6 +80,10 @@ func (h *heads) spill() error {
 // for a copy, and does not wait for open transactions.
 func (i *importer) findMaps(ctx context.Context) error {
 	found, err := i.MayHave(ctx, i.report.Changelog, i.partitions, "look for maps in "+i.report.Changelog, isHead)
+	if i.report.DryRun && errors.Is(err, kerr.TopicAuthorizationFailed) { // A dry run of plain states has never needed that right.
+		i.report.MapsUnchecked = true
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("look for the maps that the application has: %w", err)
 	}

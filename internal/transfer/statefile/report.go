@@ -23,6 +23,8 @@ type Report struct {
 	Entries int64 `json:"entries,omitempty"`
 	// StrayKeys is how many of the values were taken as states, although their lines have a key.
 	StrayKeys int64 `json:"strayKeys,omitempty"`
+	// MapsUnchecked says that a dry run had no right to look for maps in the changelog.
+	MapsUnchecked bool `json:"mapsUnchecked,omitempty"`
 	// Deleted is of how many keys the last record in a topic has no value, which deletes the state.
 	Deleted int64 `json:"deleted,omitempty"`
 	// Hidden is how many offsets at the end of a topic could not be read, because a transaction is open before them.
