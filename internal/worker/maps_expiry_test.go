@@ -15,7 +15,7 @@ func TestEntriesExpireOnTimeThroughASlowCommitAnAbortAndACrash(t *testing.T) {
 		l := newMapLab(t, true, "")
 		l.settled()
 		began := time.Now()
-		sleepTo := func(second time.Duration) { time.Sleep(time.Until(began.Add(second * time.Second))) }
+		sleepTo := func(second int) { time.Sleep(time.Until(began.Add(time.Duration(second) * time.Second))) }
 		holdCommit := func(end *kerr.Error, commands ...string) (release func()) {
 			blocked, release := l.blockEndTxn(end)
 			l.tell(commands...)
