@@ -72,10 +72,11 @@ func TestHangingRequestsDoNotDelayOthers(t *testing.T) {
 		}
 	}, func(b *server, l *loop) {
 		for i := range 1200 {
+			l.send("bob", `{}`)
+			pass(0) // If all addresses with requests failed without a success between, that would be an outage.
 			if i < 4 {
 				l.send(fmt.Sprint("h", i), `{"path":"hang"}`)
 			}
-			l.send("bob", `{}`)
 			pass(100 * time.Millisecond)
 			if l.ended() != i+1 {
 				t.Fatalf("after %v, %d of %d requests have an answer", time.Duration(i)*100*time.Millisecond, l.ended(), i+1)
