@@ -95,8 +95,9 @@ func TestAHoldEndsWhenAnOperatorShowsThatItIsOver(t *testing.T) {
 					time.Sleep(time.Second)
 				}
 			}, func(b *server, l *loop) {
-				l.send("ada", `{"path":"full"}`)
 				l.send("bob", `{"path":"slow"}`)
+				pass(0) // Bob's attempt has to begin before the hold.
+				l.send("ada", `{"path":"full"}`)
 				pass(time.Millisecond)
 				for i := range 5 {
 					l.send(fmt.Sprint("c", i), `{}`)
