@@ -128,8 +128,8 @@ func (s *mapSweep) nextExpiry() int64 {
 
 // SearchMaps returns the next search that is due, or nil. Its caller runs it on any goroutine, and
 // then hands it to SweepMaps. The deletions of a transaction are bounded, by a limit that grows with
-// the puts, so that the sweep keeps up with them. Beyond those, the sweeps of all tasks may still add
-// spare rows to the transaction.
+// the puts, so that the sweep keeps up with them. The argument spare is how many more rows the sweeps
+// of all tasks may delete in this transaction, besides the two for each put.
 func (t *Task) SearchMaps(now time.Time, spare int) *MapSearch {
 	s := &t.mapSweep
 	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.isDue(now) })
