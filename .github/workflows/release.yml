@@ -28,7 +28,8 @@ jobs:
       # No cache: what is published is built from the sources alone.
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version-file: go.mod
+          go-version: '1.26' # go.mod names the first release of the series, which lacks its patches
+          check-latest: true
           cache: false
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
