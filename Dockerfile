@@ -10,7 +10,7 @@ ARG VERSION=
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/statefun-kafka ./cmd/statefun-kafka
 
 # Alpine brings the certificates, and with BusyBox what scripts need.
-FROM alpine:3.22
+FROM alpine:3.22 AS worker
 # The state folder belongs to the user, so that a new volume mounted there does too.
 RUN adduser -D -H -u 10001 statefun && install -d -o statefun -g statefun /var/lib/statefun-kafka
 COPY --from=build /out/statefun-kafka /usr/local/bin/statefun-kafka
@@ -25,3 +25,12 @@ EXPOSE 9090
 HEALTHCHECK --interval=2s --timeout=3s --start-period=10s --retries=15 CMD ["statefun-kafka", "health"]
 ENTRYPOINT ["statefun-kafka"]
 CMD ["--help"]
+
+# The worker with the files of docker-compose.yml. Its user could not read files that are mounted
+# from a clone with a strict umask.
+FROM worker AS demo
+COPY --chown=10001 examples/greeter/module.yaml /module.yaml
+COPY --chown=10001 deploy/demo/admin-tokens /admin-tokens
+
+# Without a target, Docker builds the last stage, which must not have the demo's token.
+FROM worker

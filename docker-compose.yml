@@ -16,12 +16,12 @@
 # Grafana: http://localhost:3000. Prometheus: http://localhost:9099. Metrics of the workers: http://localhost:9101/metrics and
 # http://localhost:9102/metrics. Kafka for programs on this machine: localhost:19092.
 #
-# The option z of the mounts lets containers read these files under SELinux.
+# The images have copies of the module and the dashboards, so use --build after you change those.
 name: statefun-kafka
 
 # Only worker-1 builds this image: builds of one tag at the same time can fail. No registry has it.
 x-program: &program
-  image: statefun-kafka
+  image: statefun-kafka-demo
   pull_policy: never
 
 x-addresses: &addresses
@@ -98,22 +98,16 @@ services:
 
   worker-1:
     <<: *worker
-    build: .
+    build: {context: ., target: demo}
     command: ["run", "--module=/module.yaml", "--worker-id=worker-1", "--admin-addr=0.0.0.0:9090"]
     ports: ["127.0.0.1:9101:9090"]
-    volumes:
-      - ./examples/greeter/module.yaml:/module.yaml:ro,z
-      - ./deploy/demo/admin-tokens:/admin-tokens:ro,z
-      - state-1:/var/lib/statefun-kafka
+    volumes: ["state-1:/var/lib/statefun-kafka"]
 
   worker-2:
     <<: *worker
     command: ["run", "--module=/module.yaml", "--worker-id=worker-2", "--admin-addr=0.0.0.0:9090"]
     ports: ["127.0.0.1:9102:9090"]
-    volumes:
-      - ./examples/greeter/module.yaml:/module.yaml:ro,z
-      - ./deploy/demo/admin-tokens:/admin-tokens:ro,z
-      - state-2:/var/lib/statefun-kafka
+    volumes: ["state-2:/var/lib/statefun-kafka"]
 
   # A name each quarter of a second, from a shell loop into one `send`.
   names:
@@ -127,24 +121,24 @@ services:
             sleep 0.25
           done
         done | statefun-kafka send --module /module.yaml
-    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro,z"]
 
   greetings:
     <<: *client
     command: ["tail", "--module=/module.yaml", "--topic=greetings"]
-    volumes: ["./examples/greeter/module.yaml:/module.yaml:ro,z"]
 
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: statefun-demo-prometheus
+    pull_policy: never
+    build: {context: deploy, target: prometheus}
     profiles: [monitoring]
     command: ["--config.file=/etc/prometheus/prometheus.yaml", "--storage.tsdb.path=/prometheus"]
     ports: ["127.0.0.1:9099:9090"]
-    volumes:
-      - ./deploy/prometheus:/etc/prometheus:ro,z
-      - prometheus:/prometheus
+    volumes: ["prometheus:/prometheus"]
 
   grafana:
-    image: grafana/grafana:12.1.0
+    image: statefun-demo-grafana
+    pull_policy: never
+    build: {context: deploy, target: grafana}
     profiles: [monitoring]
     environment:
       # Whoever reaches the port may look and change: it is open on this machine only.
@@ -155,9 +149,6 @@ services:
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
     ports: ["127.0.0.1:3000:3000"]
-    volumes:
-      - ./deploy/grafana/provisioning:/etc/grafana/provisioning:ro,z
-      - ./deploy/grafana/dashboards:/var/lib/grafana/dashboards:ro,z
 
 volumes:
   prometheus:

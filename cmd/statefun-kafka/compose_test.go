@@ -24,8 +24,8 @@ import (
 
 // composeService is a service of docker-compose.yml.
 type composeService struct {
-	Command, Ports, Volumes []string
-	Environment             map[string]string
+	Command, Ports []string
+	Environment    map[string]string
 }
 
 func topFile(t *testing.T, name string) string {
@@ -61,15 +61,13 @@ type bridged struct{ net.Conn }
 
 func (bridged) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 40000} }
 
-// start runs a worker with the command, environment and mounted files of the service. It returns the URL that stands for the published port.
+// start runs a worker with the command, environment and files of the service. It returns the URL that stands for the published port.
 func (s composeService) start(t *testing.T, brokerAddr string) (console string, environment clitest.Setting) {
-	var mounts []string
-	for _, volume := range s.Volumes {
-		if parts := strings.Split(volume, ":"); strings.HasPrefix(volume, "./") {
-			mounts = append(mounts, parts[1], "../../"+parts[0])
-		}
+	var files []string
+	for _, copied := range regexp.MustCompile(`COPY --chown=10001 (\S+) (\S+)`).FindAllStringSubmatch(topFile(t, "Dockerfile"), -1) {
+		files = append(files, copied[2], "../../"+copied[1])
 	}
-	here := strings.NewReplacer(append(mounts, "redpanda:9092", brokerAddr, "http://greeter:8000", clitest.ServeGreeter(t).URL)...)
+	here := strings.NewReplacer(append(files, "redpanda:9092", brokerAddr, "http://greeter:8000", clitest.ServeGreeter(t).URL)...)
 	variables := []string{"STATEFUN_STATE_DIR", t.TempDir()}
 	for name, value := range s.Environment {
 		variables = append(variables, name, here.Replace(value))

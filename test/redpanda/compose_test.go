@@ -2,6 +2,8 @@ package redpanda
 
 import (
 	"os"
+	"path"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,9 +16,10 @@ const root = "../../"
 
 // service is a service of docker-compose.yml.
 type service struct {
-	Image, Build string
-	PullPolicy   string `yaml:"pull_policy"`
-	Command      []string
+	Image            string
+	Build            any
+	PullPolicy       string `yaml:"pull_policy"`
+	Command, Volumes []string
 }
 
 func read(t *testing.T, name string) string {
@@ -40,7 +43,7 @@ func services(t *testing.T) map[string]service {
 func TestEachImageIsBuiltOnceAndThenNotPulled(t *testing.T) {
 	all, builds := services(t), map[string]int{}
 	for _, s := range all {
-		if s.Build != "" {
+		if s.Build != nil {
 			builds[s.Image]++
 		}
 	}
@@ -62,5 +65,28 @@ func TestTheDemoTheManualAndDoctorNameOneRelease(t *testing.T) {
 	}
 	if !strings.Contains(read(t, "docs/operate/kafka.md"), "Use Redpanda "+doctor.RedpandaRelease+" or later") {
 		t.Errorf("the manual does not recommend %s", doctor.RedpandaRelease)
+	}
+}
+
+// After a clone with umask 077, only the owner of a file can read it, and no container runs as root.
+func TestTheDemoOwnsTheFilesThatItReads(t *testing.T) {
+	for name, s := range services(t) {
+		for _, volume := range s.Volumes {
+			if strings.HasPrefix(volume, ".") {
+				t.Errorf("%s mounts %s from the clone: copy it into the image with --chown", name, volume)
+			}
+		}
+	}
+	for file, firstStage := range map[string]string{"Dockerfile": "demo", "deploy/Dockerfile": "prometheus"} {
+		_, stages, _ := strings.Cut(read(t, file), " AS "+firstStage+"\n")
+		copies := regexp.MustCompile(`(?m)^COPY (--chown=\d+ )?(\S+)`).FindAllStringSubmatch(stages, -1)
+		if len(copies) == 0 {
+			t.Errorf("%s copies no file of the demo", file)
+		}
+		for _, found := range copies {
+			if _, err := os.Stat(path.Join(root, path.Dir(file), found[2])); err != nil || found[1] == "" {
+				t.Errorf("%s: %s lacks --chown, or its source (%v)", file, found[0], err)
+			}
+		}
 	}
 }
