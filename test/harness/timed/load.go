@@ -25,8 +25,9 @@ const (
 	mostExtraRounds = 100
 )
 
-// clockErrors are those of the producers. Kafka 4 refuses a timestamp that is an hour ahead, and deletes a log that is a week old.
-var clockErrors = [10]time.Duration{50 * time.Minute, -24 * time.Hour}
+// clockErrors are those of the producers. Kafka 4 refuses a timestamp that is an hour ahead. Kafka also
+// forgets a producer whose last timestamp is a day old, and then stores a repeated write twice.
+var clockErrors = [10]time.Duration{50 * time.Minute, -12 * time.Hour}
 
 // Load writes the records of cases on time, whatever happens to the workers. One goroutine at a time may call Begin and Finish.
 type Load struct {
