@@ -23,7 +23,7 @@ func TestHelm(t *testing.T) {
 	c.run(t, "install", installAndOperate)
 	c.run(t, "interrupted", repeatAnInterruptedInstall)
 	c.run(t, "released-cart", upgradeTheReleasedCart)
-	for _, commit := range []string{process.SecondRelease, process.Releases[len(process.Releases)-1]} { // the oldest chart and the newest
+	for _, commit := range []string{process.SecondRelease, process.LastRelease()} { // the oldest chart and the newest
 		c.run(t, "reuse-values-of-"+commit, func(n *namespace) { reuseValues(n, commit) })
 	}
 }

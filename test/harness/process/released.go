@@ -19,10 +19,14 @@ const (
 	ThirdRelease  = "44280b3"  // 0.3.0
 	FourthRelease = "26ccb5fd" // 0.4.0
 	FifthRelease  = "b76176f4" // 0.5.0
+	SixthRelease  = "9c67f0c6" // 0.6.0
 )
 
 // Releases are all released versions, the oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease}
+var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease}
+
+// LastRelease is the newest released version.
+func LastRelease() string { return Releases[len(Releases)-1] }
 
 // ReleasesSince are the releases from one of them on, for tests of what that one has brought.
 func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }

@@ -19,7 +19,7 @@ import (
 
 func main() {
 	if slices.Equal(os.Args[1:], []string{"--last"}) {
-		fmt.Println(process.Releases[len(process.Releases)-1])
+		fmt.Println(process.LastRelease())
 		return
 	}
 	if err := build(os.Args[1:]); err != nil {
