@@ -74,6 +74,36 @@ def test_an_async_kit_uses_the_loop_of_the_test():
     asyncio.run(test())
 
 
+def test_the_step_thread_serves_plain_and_async_tests_and_no_functions():
+    async def test():
+        TestKit(app, step_thread=True).send(flow, "a", "tea")
+        await AsyncTestKit(app, step_thread=True).send(flow, "a", "tea")
+
+    places, kit = note_places(), TestKit(app, step_thread=True)
+    kit.send(flow, "a", "tea")
+    asyncio.run(test())
+    kit.advance(DAY)
+    *steps, function = places
+    assert steps == 3 * [steps[0]]
+    assert steps[0][1] is not function[1] is threading.current_thread()
+
+
+def test_a_background_task_goes_on_in_the_step_thread():
+    allowed, ended, tasks = threading.Event(), threading.Event(), []
+
+    async def flush():
+        await asyncio.to_thread(allowed.wait, 60)
+        ended.set()
+
+    async def leave_task():
+        tasks.append(asyncio.create_task(flush()))
+
+    action.set(leave_task)
+    TestKit(app, step_thread=True).send(flow, "a", "tea")
+    allowed.set()
+    assert ended.wait(60)
+
+
 def test_an_async_kit_has_all_that_a_kit_has():
     ours, theirs = ({name for name in dir(kit(app)) if not name.startswith("_")} for kit in (AsyncTestKit, TestKit))
     assert ours == theirs

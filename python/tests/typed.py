@@ -244,6 +244,18 @@ async def right_uses_of_workflows(wf: Workflow, classes: list[type], options: di
     return pay
 
 
+def annotations_that_mix_workflows(kit: TestKit, is_paid: bool) -> list[sf.Function]:
+    to: sf.Function = saga
+    if is_paid:
+        to = reserve
+    kit.send(to, "a", Place("tea"))
+    messages: list[Place | Refund] = [Place("tea"), Refund()]
+    for message in messages:
+        kit.send(reserve, "a", message)
+    workflows: list[sf.Function] = [saga, reserve]
+    return workflows
+
+
 async def uses_of_the_client(client: Client, async_client: AsyncClient, card: sf.Function[Charge]) -> None:
     run = client.workflow(reserve, "a")
     assert_type(run.start(Place("tea")).result(), Reserved | None)

@@ -117,9 +117,12 @@ class AsyncTestKit:
         now: datetime = datetime(2000, 1, 1, tzinfo=UTC),
         deployment: Deployment | None = None,
         keep_dead_letters: bool = False,
+        step_thread: bool = False,
     ) -> None:
         """The arguments are those of TestKit."""
-        self._kit = _KitInThread(app, seed=seed, repeat=repeat, now=now, deployment=deployment, keep_dead_letters=keep_dead_letters)
+        self._kit = _KitInThread(
+            app, seed=seed, repeat=repeat, now=now, deployment=deployment, keep_dead_letters=keep_dead_letters, step_thread=step_thread
+        )
 
     @property
     def now(self) -> datetime:

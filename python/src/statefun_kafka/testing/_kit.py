@@ -59,6 +59,7 @@ class TestKit(Clock):
         now: datetime = datetime(2000, 1, 1, tzinfo=UTC),
         deployment: Deployment | None = None,
         keep_dead_letters: bool = False,
+        step_thread: bool = False,
     ) -> None:
         """A seed chooses by chance what is delivered next, and how many messages are in a call: a test with a hundred seeds finds what
         depends on the order. Repeat makes each call twice, and fails if the answers differ. It also runs each attempt of a step twice
@@ -67,8 +68,11 @@ class TestKit(Clock):
         The deployment has the limits that depend on the module and the cluster. With keep_dead_letters, an invalid record does not raise,
         and is found in dead_letters().
 
+        With step_thread, async steps run on an event loop in a thread of its own, so their background tasks go on between the calls of
+        the kit. Steps then cannot share async connections with functions or with the test.
+
         Functions of statefun_kafka.official are named by texts. Their messages are those of message_builder, in both directions."""
-        super().__init__(app, seed, repeat, now, deployment or Deployment(), keep_dead_letters)
+        super().__init__(app, seed, repeat, now, deployment or Deployment(), keep_dead_letters, step_thread)
 
     def deploy(self, app: App) -> None:
         """Puts another version of the application in the place of this one. States, messages and timers stay.

@@ -1,19 +1,24 @@
-"""The event loop of a TestKit.
+"""The event loops of a TestKit.
 
 Functions and steps share one loop, as in a server, because the connections of an async client
 library belong to the loop that has made them. Such a client is often global, so kits share it too.
+With step_thread, steps have a second loop, which also runs between the calls of a kit.
 """
 
 import asyncio
 import atexit
+import threading
 from collections.abc import Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from contextvars import copy_context
+from functools import cache
 from typing import Any, TypeVar
 
 T = TypeVar("T")
 
 _idle: list[asyncio.Runner] = []  # There are several only if kits have run at the same time.
+_starting = threading.Lock()
 
 
 def complete(work: Coroutine[Any, Any, T]) -> T:
@@ -29,6 +34,26 @@ def complete(work: Coroutine[Any, Any, T]) -> T:
             return thread.submit(runner.run, work, context=copy_context()).result()
     finally:
         _idle.append(runner)
+
+
+async def in_step_thread(work: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine on the loop for steps, which all kits share."""
+    with _starting:
+        loop = _step_loop()
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, loop))
+
+
+@cache
+def _step_loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.new_event_loop()
+
+    def run() -> None:
+        while True:
+            with suppress(SystemExit, KeyboardInterrupt):  # The task keeps the exception. Without a loop, later tests would hang.
+                loop.run_forever()
+
+    threading.Thread(target=run, name="statefun-steps", daemon=True).start()
+    return loop
 
 
 def refuse_other_loop(error: str) -> None:

@@ -27,6 +27,7 @@ from .._app.messages import (
     TIMESTAMP,
     TOPIC,
     Address,
+    Answer,
     Headers,
     MessageInfo,
     exact_time,
@@ -43,7 +44,7 @@ from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
-from ._loops import complete, refuse_other_loop
+from ._loops import complete, in_step_thread, refuse_other_loop
 from ._maps import Maps, PastMapLimit, Rounds, check_changes
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
@@ -102,11 +103,13 @@ class Worker:
         now: datetime,
         deployment: Deployment,
         keep_dead_letters: bool,
+        step_thread: bool,
     ) -> None:
         # In a zone such as Europe/Berlin, Python adds to the wall clock, and a delay of 24 hours would have 23 in spring.
         self.now = now if (offset := now.utcoffset()) is None else now.astimezone(timezone(offset))
         self._serve(app)
         self._repeat = repeat
+        self._step_thread = step_thread
         self._deployment = deployment
         self._keeps_dead_letters = keep_dead_letters
         self._dead_letters: list[DeadLetter] = []
@@ -255,11 +258,15 @@ class Worker:
         if request.order <= self._withdrawn.get((request.sender, run_of(output)), -1):
             return
         if self._repeat:
-            self._complete(run_step(self._app, output, self._fakes))
-        answer, error = self._complete(run_step(self._app, output, self._fakes))
+            self._complete(self._attempt(output))
+        answer, error = self._complete(self._attempt(output))
         refuse_other_loop(error)
         id = f"test/{self._count + 1}"
         self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
+
+    async def _attempt(self, request: bytes) -> tuple[Answer, str]:
+        work = run_step(self._app, request, self._fakes)
+        return await (in_step_thread(work) if self._step_thread else work)
 
     def _delivered(self, message: Queued) -> bytes:
         """The value of a message. As a worker does, the kit tells a workflow when its timer was due and when it fired."""
