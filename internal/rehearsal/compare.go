@@ -185,7 +185,7 @@ func (c *comparison) states() {
 			c.differs(StateType, name, declaredType(was), declaredType(is))
 			continue
 		}
-		c.value(place{kind: State, where: name}, tree(before), mapped(now, tree))
+		c.value(place{kind: State, where: name, inType: before[name].Type}, tree(before), mapped(now, tree))
 		c.entries(name)
 	}
 }
@@ -236,6 +236,7 @@ func (c *comparison) channel(ch channel, before []effect, now [][]effect) {
 }
 
 func (c *comparison) effect(ch channel, before effect, now []effect) {
+	typename, _ := before.parts[":type"].(text)
 	parts := maps.Clone(before.parts)
 	maps.Copy(parts, now[0].parts)
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
@@ -244,7 +245,8 @@ func (c *comparison) effect(ch channel, before effect, now []effect) {
 			c.ignores(Clock, ch.where+part)
 			continue
 		}
-		if p := (place{kind: Kind(ch.what + "-changed"), where: ch.where + part}); part != datePart || !c.date(p, was, is) {
+		p := place{kind: Kind(ch.what + "-changed"), where: ch.where + part, inType: string(typename) + part}
+		if part != datePart || !c.date(p, was, is) {
 			c.value(p, was, is)
 		}
 	}

@@ -13,9 +13,19 @@ type place struct {
 	kind  Kind // of a difference there
 	where string
 	depth int
+	// inType is like where, but begins with the type of the state or message. It may lack the type.
+	inType string
 }
 
-func (p place) field(name string) place { return place{p.kind, p.where + "." + name, p.depth + 1} }
+func (p place) field(name string) place {
+	return place{p.kind, p.where + "." + name, p.depth + 1, p.inType + "." + name}
+}
+
+// element is the place of the elements of an array, or of the JSON in a string.
+func (p place) element() place {
+	p.depth++
+	return p
+}
 
 // value compares the tree that a value had with those that it has in each new run.
 func (c *comparison) value(p place, before any, now []any) {
@@ -26,6 +36,8 @@ func (c *comparison) value(p place, before any, now []any) {
 		return
 	}
 	switch {
+	case isSDKMark(p, before, now):
+		c.ignores(SDKMark, p.where)
 	case before == (absent{}) && !slices.Contains(now, any(absent{})): // a new field is a change, even if its value is random
 		c.differs(p.kind, p.where, show(before), show(now[0]))
 	case slices.ContainsFunc(now[1:], func(v any) bool { return !same(v, now[0]) }):
@@ -77,14 +89,14 @@ func (c *comparison) inside(p place, before any, now []any) bool {
 	case []any:
 		arrays, are := allOf(now, func(v any) ([]any, bool) { a, is := v.([]any); return a, is && len(a) == len(before) })
 		for i := 0; are && i < len(before); i++ {
-			c.value(place{p.kind, p.where, p.depth + 1}, before[i], mapped(arrays, func(a []any) any { return a[i] }))
+			c.value(p.element(), before[i], mapped(arrays, func(a []any) any { return a[i] }))
 		}
 		return are
 	case string: // JSON in a string, such as the body of a request
 		tree, is := jsonTree([]byte(before))
 		trees, are := allOf(now, func(v any) (any, bool) { s, _ := v.(string); return jsonTree([]byte(s)) })
 		if is && are {
-			c.value(place{p.kind, p.where, p.depth + 1}, tree, trees)
+			c.value(p.element(), tree, trees)
 		}
 		return is && are
 	}

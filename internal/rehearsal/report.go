@@ -34,6 +34,7 @@ const (
 	Unsteady Reason = "unsteady" // it differs between the runs of the new version
 	Clock    Reason = "clock"    // it is the time of the call
 	Asked    Reason = "asked"    // Options.Ignore names it
+	SDKMark  Reason = "sdk-mark" // only one of the two versions of the SDK writes it
 )
 
 // The reasons not to rehearse a call.

@@ -44,6 +44,7 @@ var rehearsalReasons = map[rehearsal.Reason]string{
 	rehearsal.Unsteady: "differs from run to run",
 	rehearsal.Clock:    "the time of the call",
 	rehearsal.Asked:    "by --ignore",
+	rehearsal.SDKMark:  "a mark that only one version of the SDK writes",
 	rehearsal.Masked:   "with masked values",
 	rehearsal.TooLarge: "too large to be recorded whole",
 	rehearsal.NoStates: "that failed while the worker read the states, as at a limit of a map or over a changed type",
