@@ -60,6 +60,19 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 	}
 }
 
+func TestTheReadmeHasTheMeasuredRateOfPython(t *testing.T) {
+	readme, measured := find(t, "README.md").prose, find(t, "docs/reference/performance.md").prose
+	for words, cell := range map[string]string{
+		"Python process handles": tableRow(t, measured, "[this project's]")[1],
+		"Go handles":             tableRow(t, measured, "**statefun-kafka**")[2], // the column of new ids
+	} {
+		_, shown, _ := strings.Cut(readme, words)
+		if got, want := firstFigure(t, shown), twoDigits(firstFigure(t, cell)); got != want {
+			t.Errorf("the README says %s %v, and docs/reference/performance.md has %v", words, got, want)
+		}
+	}
+}
+
 // twoDigits rounds to two significant digits.
 func twoDigits(n float64) float64 {
 	unit := math.Pow(10, math.Floor(math.Log10(n))-1)

@@ -120,16 +120,17 @@ func wrongForPython(t *testing.T, name string, arguments []string) string {
 // TestPagesInstallAsTheTestDoes is what lets the other tests leave the commands of pip out.
 func TestPagesInstallAsTheTestDoes(t *testing.T) {
 	for _, path := range []string{"README.md", "docs/start/quickstart.md"} {
-		if first := find(t, path).blocks; !strings.Contains(first[0].text+first[1].text, install+"\n") {
+		if first := find(t, path).blocks; !strings.Contains(first[0].text+first[1].text+first[2].text, install+"\n") {
 			t.Errorf("%s does not begin with %s", path, install)
 		}
 	}
 }
 
-// followTheReadme leaves out make, which would run these tests again.
+// followTheReadme leaves out make, which would run these tests again, and the Compose demo, which
+// the tests of cmd/statefun-kafka emulate.
 func (r *reader) followTheReadme(p *page) {
 	r.t.Helper()
-	r.follow(p, p.blocks, append([]string{"make "}, preparations...)...)
+	r.follow(p, p.blocks, append([]string{"make ", "docker compose "}, preparations...)...)
 }
 
 func TestTheReadmeRunsAsWritten(t *testing.T) {

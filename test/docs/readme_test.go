@@ -1,6 +1,28 @@
 package docs
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTheReadmeIsShortAndBeginsWithItsCommands(t *testing.T) {
+	const screenLines, maxWords = 30, 1100
+	text, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	screen := strings.Join(strings.Split(string(text), "\n")[:screenLines], "\n")
+	for _, want := range []string{"def greeter", "make demo", "make test", "docker compose up"} {
+		if !strings.Contains(screen, want) {
+			t.Errorf("the first %d lines of the README lack %q", screenLines, want)
+		}
+	}
+	if words := len(strings.Fields(string(text))); words > maxWords {
+		t.Errorf("the README has %d words, and may have %d: move details to the manual", words, maxWords)
+	}
+}
 
 func TestTheWorkflowOfTheReadmeDoesWhatItSays(t *testing.T) {
 	_, r := readerOf(t, "README.md")
