@@ -116,6 +116,11 @@ const leaderLook = 250 * time.Millisecond
 // answers fetches and heartbeats without an error, so nothing else makes a client leave that broker. The Go client's own interval is 5 minutes.
 const staleLook = 3 * time.Second
 
+// followerLook is how long a client reads from a follower before it asks the leader again. A follower
+// that has left the in-sync replicas answers fetches without an error, and without new records. The Go
+// client's own interval is 30 minutes.
+const followerLook = 5 * time.Second
+
 // fetchWait is how long a broker holds a fetch that finds nothing; it is the Java client's. A partition that was paused
 // and goes on is in the fetch after the one that is held: the Go client's own 5 s would keep its records waiting as long.
 const fetchWait = 500 * time.Millisecond

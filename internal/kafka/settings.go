@@ -74,6 +74,7 @@ func (s Settings) Open(opts ...kgo.Opt) (*kgo.Client, error) {
 	limit := newFetchLimit()
 	all := append([]kgo.Opt{
 		kgo.SeedBrokers(s.brokers...), kgo.MetadataMinAge(leaderLook), kgo.MetadataMaxAge(staleLook), kgo.FetchMaxWait(fetchWait),
+		kgo.RecheckPreferredReplicaInterval(followerLook),
 		kgo.WithHooks(timestamps{}, limit, &throttleWatch{}), kgo.WithDecompressor(limit), kgo.RetryBackoffFn(s.dialed.Backoff(limit.backoff)),
 	}, s.With(opts...).opts...)
 	if s.login != nil {

@@ -124,6 +124,7 @@ func TestPropertiesReachTheClient(t *testing.T) {
 	}{
 		{"client.id", "me", kgo.ClientID, "me"},
 		{"client.rack", "r1", kgo.Rack, "r1"},
+		{"client.rack", "r1", kgo.RecheckPreferredReplicaInterval, 5 * time.Second},
 		{"request.timeout.ms", "20000", kgo.RequestTimeoutOverhead, 20 * time.Second},
 		{"connections.max.idle.ms", "-1", kgo.ConnIdleTimeout, 15 * time.Minute},
 		{"connections.max.idle.ms", "1000", kgo.ConnIdleTimeout, time.Second},
