@@ -209,19 +209,23 @@ def _check(arguments: list[str]) -> None:
     )
     parser.add_argument("export", metavar="EXPORT", help="file that 'state export' has written as JSON lines, or - for standard input")
     parser.add_argument("--output", choices=("table", "json"), default="table", help="format of the result (default %(default)s)")
+    parser.add_argument("--strict", action="store_true", help="exit with 1 after a warning too, as for a forgotten version=")
     given = parser.parse_args(arguments)
     app = _load(given.file)
     if not isinstance(app, App):
         raise NotFound("only a statefun_kafka.App has workflows")
     app.names_mistakes = True
+    warnings: list[str] = []
     opener: Any = gzip.open if given.export.endswith(".gz") else open
     with sys.stdin.buffer if given.export == "-" else opener(given.export, "rb") as lines:
-        groups = check(app, lines)
+        groups = check(app, lines, warnings)
     runs, misfits = sum(each.runs for each in groups), sum(each.runs for each in groups if each.version is None)
     if given.output == "json":
         print(to_json({"runs": runs, "misfits": misfits, "groups": groups}).decode())
     else:
         print(f"{table(groups) if groups else ''}Runs checked: {runs}. Of these, no version of the code fits {misfits}.")
+    if given.strict and warnings:
+        sys.exit("\n  ".join(["With --strict, these warnings fail the check:", *warnings]))
     sys.exit(1 if misfits else 0)
 
 

@@ -36,7 +36,7 @@ def _status(states: States) -> Status:
 def check_number(workflow: Definition, id: str, states: States) -> None:
     """Warns if a deployment keeps old code for a run, and has not raised version=."""
     with suppress(Misfit, msgspec.DecodeError):  # the next call of the run says so
-        if len(workflow.versions) > 1 and (journal := _journal(states)).version == workflow.version:
+        if len(workflow.versions) > 1 and not workflow.is_numbered and (journal := _journal(states)).version == workflow.version:
             version = best_version(workflow, id, journal, (), ())
             if lacks_number(workflow, journal, version):
                 warn_of_number(workflow, id, version.name, _status(states).version)

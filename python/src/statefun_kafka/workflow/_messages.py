@@ -115,7 +115,7 @@ class Status(msgspec.Struct, omit_defaults=True):
     """How many signals have come and were not received, and how many starts wait for their turn."""
     shown: Any = None
     version: str = ""
-    """The name of the Python function that has last run it."""
+    """With numbered versions, the number of its code. Otherwise the name of the Python function that has last run it."""
     reason: str = ""
     """Why it has failed, or was cancelled. A run that goes on after a Cancel says so here."""
 
