@@ -21,7 +21,7 @@ func TestSlowTheClientWorksWithTheRealWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), interpreter, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "statefun_kafka.pytest_plugin",
-		"client_on_worker.py")
+		"client_on_worker.py", "client_pools.py")
 	cmd.Env = append(os.Environ(), "PATH="+bin, "PYTHONPATH=../../python/src")
 	out, err := cmd.CombinedOutput()
 	if err != nil {

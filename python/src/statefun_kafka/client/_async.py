@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, overload
 from .._app.app import App, Function, Target
 from .._app.workflows import WorkflowFunction
 from ._exchange import Workers
-from ._http import library, limits, run_async
+from ._http import run_async
 from ._operations import Duration, Operations, RunOperations
+from ._pools import AsyncPools
 from ._runs import RunInfo, RunState, RunStatus
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ G = TypeVar("G")
 
 
 class AsyncClient:
-    """Reaches what an application has opened with web= and read=. The tasks of one event loop can share one client."""
+    """Reaches what an application has opened with web= and read=. Tasks, event loops and forked processes can share one client."""
 
     def __init__(
         self,
@@ -45,16 +46,15 @@ class AsyncClient:
         Each operation repeats its request for the time-out. For certificates or a proxy, give an HTTP client, which you close yourself.
         """
         self._operations = Operations(app, Workers(url, token), Workers(admin_url, admin_token) if admin_url else None, timeout)
-        self._http: httpx2.AsyncClient = http or library().AsyncClient(limits=limits())
-        self._owns_http = http is None
+        self._pools = AsyncPools(http)
 
     def workflow(self, workflow: WorkflowFunction[S, R, G], id: str) -> AsyncWorkflowHandle[S, R, G]:
         """The handle for the run with this id. This makes no request."""
-        return AsyncWorkflowHandle(self._http, self._operations.workflow(workflow, id))
+        return AsyncWorkflowHandle(self._pools, self._operations.workflow(workflow, id))
 
     async def send(self, to: Target[M], id: str, message: M, *, key: str | None = None) -> None:
         """Returns when the message is committed, also while the function is down. Messages with one key take effect once."""
-        await run_async(self._http, self._operations.send(to, id, message, key))
+        await run_async(self._pools, self._operations.send(to, id, message, key))
 
     @overload
     async def call(
@@ -68,21 +68,20 @@ class AsyncClient:
 
     async def call(self, to: Target[M], id: str, message: M, reply: Any, *, key: str | None = None, timeout: Duration | None = None) -> Any:
         """Sends a message, and returns what the function gives to ctx.reply. Reply is the class of that, or a union."""
-        return await run_async(self._http, self._operations.call(to, id, message, reply, key, timeout))
+        return await run_async(self._pools, self._operations.call(to, id, message, reply, key, timeout))
 
     async def state(self, function: Function[Any], id: str, cls: type[R]) -> R:
         """Reads the committed state. Each field of the class must be in read=, and one without a value has its default."""
-        state: R = await run_async(self._http, self._operations.state(function, id, cls))
+        state: R = await run_async(self._pools, self._operations.state(function, id, cls))
         return state
 
     async def runs(self, workflow: WorkflowFunction, *, state: RunState | None = None, prefix: str = "", limit: int = 100) -> list[RunInfo]:
         """The newest runs that are under way or still kept, with ids that begin with the prefix."""
-        return await run_async(self._http, self._operations.runs(workflow, state, prefix, limit))
+        return await run_async(self._pools, self._operations.runs(workflow, state, prefix, limit))
 
     async def close(self) -> None:
         """Closes the connections."""
-        if self._owns_http:
-            await self._http.aclose()
+        await self._pools.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -96,32 +95,32 @@ class AsyncWorkflowHandle(Generic[S, R, G]):
 
     id: str
 
-    def __init__(self, http: httpx2.AsyncClient, operations: RunOperations) -> None:
-        self._http, self._operations, self.id = http, operations, operations.id
+    def __init__(self, pools: AsyncPools, operations: RunOperations) -> None:
+        self._pools, self._operations, self.id = pools, operations, operations.id
 
     async def start(self, start: S, *, key: str | None = None) -> Self:
         """Returns when the workflow has accepted the start. If the run of this id has had another start, it raises Refused."""
-        await run_async(self._http, self._operations.start(start, key))
+        await run_async(self._pools, self._operations.start(start, key))
         return self
 
     async def signal(self, signal: G, *, key: str | None = None, before_start: bool = False) -> None:
         """Returns when the run has the signal. It raises Refused if the run has ended, or if there is none and before_start is false."""
-        await run_async(self._http, self._operations.signal(signal, key, before_start))
+        await run_async(self._pools, self._operations.signal(signal, key, before_start))
 
     async def result(self, *, timeout: Duration | None = None) -> R:
         """Waits for the end of the run. It raises Failed if the run has failed or was cancelled, and Pending after the time-out."""
-        result: R = await run_async(self._http, self._operations.result(timeout))
+        result: R = await run_async(self._pools, self._operations.result(timeout))
         return result
 
     async def call(self, start: S, *, key: str | None = None, timeout: Duration | None = None) -> R:
         """Starts the run and waits for its result. With queue=True, only this gives the result of a certain start."""
-        result: R = await run_async(self._http, self._operations.call(start, key, timeout))
+        result: R = await run_async(self._pools, self._operations.call(start, key, timeout))
         return result
 
     async def status(self) -> RunStatus:
         """Where the run stands. The state is "unknown" if there is no run."""
-        return await run_async(self._http, self._operations.status())
+        return await run_async(self._pools, self._operations.status())
 
     async def cancel(self, *, key: str | None = None) -> None:
         """Returns when the run has got the Cancel. It may still be undoing its steps then."""
-        await run_async(self._http, self._operations.cancel(key))
+        await run_async(self._pools, self._operations.cancel(key))

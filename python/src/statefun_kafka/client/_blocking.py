@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, overload
 from .._app.app import App, Function, Target
 from .._app.workflows import WorkflowFunction
 from ._exchange import Workers
-from ._http import library, limits, run
+from ._http import run
 from ._operations import Duration, Operations, RunOperations
+from ._pools import Pools
 from ._runs import RunInfo, RunState, RunStatus
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ G = TypeVar("G")
 
 
 class Client:
-    """Reaches what an application has opened with web= and read=. Threads can share one client."""
+    """Reaches what an application has opened with web= and read=. Threads and forked processes can share one client."""
 
     def __init__(
         self,
@@ -42,16 +43,15 @@ class Client:
         Each operation repeats its request for the time-out. For certificates or a proxy, give an HTTP client, which you close yourself.
         """
         self._operations = Operations(app, Workers(url, token), Workers(admin_url, admin_token) if admin_url else None, timeout)
-        self._http: httpx2.Client = http or library().Client(limits=limits())
-        self._owns_http = http is None
+        self._pools = Pools(http)
 
     def workflow(self, workflow: WorkflowFunction[S, R, G], id: str) -> WorkflowHandle[S, R, G]:
         """The handle for the run with this id. This makes no request."""
-        return WorkflowHandle(self._http, self._operations.workflow(workflow, id))
+        return WorkflowHandle(self._pools, self._operations.workflow(workflow, id))
 
     def send(self, to: Target[M], id: str, message: M, *, key: str | None = None) -> None:
         """Returns when the message is committed, also while the function is down. Messages with one key take effect once."""
-        run(self._http, self._operations.send(to, id, message, key))
+        run(self._pools, self._operations.send(to, id, message, key))
 
     @overload
     def call(self, to: Target[M], id: str, message: M, reply: type[R], *, key: str | None = None, timeout: Duration | None = None) -> R: ...
@@ -63,21 +63,20 @@ class Client:
 
     def call(self, to: Target[M], id: str, message: M, reply: Any, *, key: str | None = None, timeout: Duration | None = None) -> Any:
         """Sends a message, and returns what the function gives to ctx.reply. Reply is the class of that, or a union."""
-        return run(self._http, self._operations.call(to, id, message, reply, key, timeout))
+        return run(self._pools, self._operations.call(to, id, message, reply, key, timeout))
 
     def state(self, function: Function[Any], id: str, cls: type[R]) -> R:
         """Reads the committed state. Each field of the class must be in read=, and one without a value has its default."""
-        state: R = run(self._http, self._operations.state(function, id, cls))
+        state: R = run(self._pools, self._operations.state(function, id, cls))
         return state
 
     def runs(self, workflow: WorkflowFunction, *, state: RunState | None = None, prefix: str = "", limit: int = 100) -> list[RunInfo]:
         """The newest runs that are under way or still kept, with ids that begin with the prefix."""
-        return run(self._http, self._operations.runs(workflow, state, prefix, limit))
+        return run(self._pools, self._operations.runs(workflow, state, prefix, limit))
 
     def close(self) -> None:
         """Closes the connections."""
-        if self._owns_http:
-            self._http.close()
+        self._pools.close()
 
     def __enter__(self) -> Self:
         return self
@@ -91,32 +90,32 @@ class WorkflowHandle(Generic[S, R, G]):
 
     id: str
 
-    def __init__(self, http: httpx2.Client, operations: RunOperations) -> None:
-        self._http, self._operations, self.id = http, operations, operations.id
+    def __init__(self, pools: Pools, operations: RunOperations) -> None:
+        self._pools, self._operations, self.id = pools, operations, operations.id
 
     def start(self, start: S, *, key: str | None = None) -> Self:
         """Returns when the workflow has accepted the start. If the run of this id has had another start, it raises Refused."""
-        run(self._http, self._operations.start(start, key))
+        run(self._pools, self._operations.start(start, key))
         return self
 
     def signal(self, signal: G, *, key: str | None = None, before_start: bool = False) -> None:
         """Returns when the run has the signal. It raises Refused if the run has ended, or if there is none and before_start is false."""
-        run(self._http, self._operations.signal(signal, key, before_start))
+        run(self._pools, self._operations.signal(signal, key, before_start))
 
     def result(self, *, timeout: Duration | None = None) -> R:
         """Waits for the end of the run. It raises Failed if the run has failed or was cancelled, and Pending after the time-out."""
-        result: R = run(self._http, self._operations.result(timeout))
+        result: R = run(self._pools, self._operations.result(timeout))
         return result
 
     def call(self, start: S, *, key: str | None = None, timeout: Duration | None = None) -> R:
         """Starts the run and waits for its result. With queue=True, only this gives the result of a certain start."""
-        result: R = run(self._http, self._operations.call(start, key, timeout))
+        result: R = run(self._pools, self._operations.call(start, key, timeout))
         return result
 
     def status(self) -> RunStatus:
         """Where the run stands. The state is "unknown" if there is no run."""
-        return run(self._http, self._operations.status())
+        return run(self._pools, self._operations.status())
 
     def cancel(self, *, key: str | None = None) -> None:
         """Returns when the run has got the Cancel. It may still be undoing its steps then."""
-        run(self._http, self._operations.cancel(key))
+        run(self._pools, self._operations.cancel(key))

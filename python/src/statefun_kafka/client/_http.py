@@ -1,4 +1,4 @@
-"""Carries out plans with httpx2. It is imported late, so that a program without a client does not need it."""
+"""Carries out plans with httpx2."""
 
 from __future__ import annotations
 
@@ -7,28 +7,15 @@ import time
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._exchange import NoResponse, Plan, Request, Response
+from ._pools import AsyncPools, Pools, library
 
 if TYPE_CHECKING:
     import httpx2
 
 T = TypeVar("T")
 
-_CONNECTIONS = 1000  # Each wait for a result holds one, so the library's 100 would soon hold up starts.
 
-
-def library() -> Any:
-    try:
-        import httpx2
-    except ModuleNotFoundError as error:
-        raise ModuleNotFoundError("the client needs httpx2: install that package, or statefun-kafka[client]", name="httpx2") from error
-    return httpx2
-
-
-def limits() -> Any:
-    return library().Limits(max_connections=_CONNECTIONS, max_keepalive_connections=20)
-
-
-def run(http: httpx2.Client, plan: Plan[T]) -> T:
+def run(pools: Pools, plan: Plan[T]) -> T:
     got: Response | NoResponse | None = None
     while True:
         try:
@@ -39,12 +26,12 @@ def run(http: httpx2.Client, plan: Plan[T]) -> T:
             time.sleep(step)
             continue
         try:
-            got = _response(http.request(**_arguments(step)))
+            got = _response(pools.request(_arguments(step)))
         except library().RequestError as error:
             got = _no_response(error)
 
 
-async def run_async(http: httpx2.AsyncClient, plan: Plan[T]) -> T:
+async def run_async(pools: AsyncPools, plan: Plan[T]) -> T:
     got: Response | NoResponse | None = None
     while True:
         try:
@@ -55,7 +42,7 @@ async def run_async(http: httpx2.AsyncClient, plan: Plan[T]) -> T:
             await asyncio.sleep(step)
             continue
         try:
-            got = _response(await http.request(**_arguments(step)))
+            got = _response(await pools.request(_arguments(step)))
         except library().RequestError as error:
             got = _no_response(error)
 

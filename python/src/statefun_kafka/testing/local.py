@@ -26,8 +26,8 @@ from .._app.module import Addresses, write
 from .._app.steps import Report, StepFunction
 from .._serve.server import Server, listen
 from ..client import AsyncClient, Client
-from ..client._http import library
 from ..client._operations import Duration
+from ..client._pools import library
 
 __all__ = ["LocalWorker"]
 
