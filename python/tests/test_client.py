@@ -2,8 +2,12 @@
 
 import inspect
 import json
+import pickle
 from dataclasses import dataclass, field, make_dataclass
+from hashlib import sha256
+from uuid import UUID
 
+import msgspec
 import pytest
 
 import statefun_kafka as sf
@@ -213,3 +217,85 @@ def test_the_async_client_has_the_methods_of_the_blocking_one(name):
         return {key: (str(inspect.signature(each)).replace("Async", ""), each.__doc__) for key, each in own.items()}
 
     assert methods(getattr(client, name)) == methods(getattr(client, f"Async{name}"))
+
+
+@pytest.mark.parametrize("status", [425, 507, 520, 599])
+def test_a_status_of_a_gateway_is_retried_by_its_class(lab, status):
+    lab.play(lab.run.start(Place(), None), Response(status, {}, b""), answer(204))
+    assert len(lab.requests) == 2
+
+
+@pytest.mark.parametrize(("after", "seconds"), [("3", 3), ("Thu, 01 Jan 2026 00:00:05 GMT", 5), ("soon", 0), ("-1", 0)])
+def test_retry_after_holds_for_the_url_that_has_said_it(lab, after, seconds):
+    busy = Response(429, {"retry-after": after, "date": "Thu, 01 Jan 2026 00:00:00 GMT"}, b"")
+    lab.play(lab.run.start(Place(), None), busy, busy, answer(204))
+    assert (len(lab.requests), int(lab.now)) == (3, seconds)
+
+
+def test_the_client_does_not_wait_for_a_retry_after_its_time_out(lab):
+    with pytest.raises(Unavailable, match="Retry-After is 60 s"):
+        lab.play(lab.run.result(None), Response(503, {"retry-after": "60"}, b""))
+    assert (len(lab.requests), int(lab.now)) == (2, 0)
+
+
+def test_a_redirect_is_named(lab):
+    with pytest.raises(ClientError, match="status 308 redirects to https://a/"):
+        lab.play(lab.run.start(Place(), None), Response(308, {"location": "https://a/"}, b""))
+
+
+class Declined(Failed):
+    def __init__(self, code, keeps):
+        super().__init__(f"declined: {code}")
+        if keeps:
+            self.code = code
+
+
+@pytest.mark.parametrize("keeps", [False, True])
+def test_the_failure_of_a_run_can_be_pickled(lab, keeps):
+    body = msgspec.json.encode(without_values(failure_of(Declined(51, keeps))))
+    with pytest.raises(Declined) as caught:
+        lab.play(lab.run.result(None), answer(422, "failed")._replace(body=body))
+    error = caught.value
+    for _ in range(2):
+        error = pickle.loads(pickle.dumps(error))
+        assert (isinstance(error, Declined), str(error)) == (True, "declined: 51")
+    with pytest.raises(AttributeError, match="clients get no attributes" if keeps else "code"):
+        _ = error.code
+
+
+@pytest.mark.parametrize("got", [Response(200, {}, b"{}"), problem(404)])
+def test_a_state_that_the_worker_hides_does_not_pass_in_silence(lab, got, caplog):
+    state = make_dataclass("State", [("cents", int, 0)])
+    hiding, showing = (got._replace(headers={**got.headers, "etag": "x", "statefun-readable": each}) for each in ("other", "other,%63ents"))
+    assert lab.play(lab.client.state(till, "a", state), showing) == state()
+    with pytest.raises(ClientError, match=r"does not let clients read \['cents'\]"):
+        lab.play(lab.client.state(till, "a", state), hiding)
+    lab.play(lab.client.state(sf.Function("other/till"), "a", make_dataclass("State", [(f"s{got.status}", int, 0)])), hiding)
+    assert "has defaults in place of stored values" in caplog.text
+
+
+@pytest.mark.parametrize("id", ["a", 0, UUID(int=7)])
+def test_a_number_or_a_uuid_is_an_id_and_a_key(lab, id):
+    lab.play(lab.client.workflow(order, id).start(Place(), id), answer(204))
+    (sent,) = lab.requests
+    assert (sent.url, sent.headers["Idempotency-Key"]) == (f"http://a/shop/order/{id}", f'"{id}"')
+    assert sent.headers["Statefun-Id-Sha256"] == sha256(str(id).encode()).hexdigest()
+
+
+@pytest.mark.parametrize("id", [True, None, 1.0, ""])
+def test_nothing_else_is_an_id(lab, id):
+    with pytest.raises(ValueError, match="an int or a UUID"):
+        lab.play(lab.client.send(till, id, 1, None))
+
+
+@pytest.mark.parametrize(("earlier", "version"), [({}, "2"), ([], None)])
+def test_only_a_start_of_numbered_versions_names_its_version(lab, earlier, version):
+    own = sf.App("shop")
+
+    @own.workflow(signals=[Approve], version=2, earlier=earlier)
+    async def claim(wf: Workflow, place: Place) -> None:
+        pass
+
+    for message in Place(), Approve():
+        lab.play(Operations(own, Workers("http://a", None), None, 30).send(claim, "c", message, None), COMMITTED)
+    assert [each.headers.get("Statefun-Workflow-Version") for each in lab.requests] == [version, None]

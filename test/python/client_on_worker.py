@@ -7,7 +7,7 @@ from decimal import Decimal
 
 import pytest
 import statefun_kafka as sf
-from statefun_kafka.client import ClientError, Refused
+from statefun_kafka.client import ClientError, Refused, RunCancelled
 from statefun_kafka.testing.local import LocalWorker
 from statefun_kafka.workflow import Failed, Retry, Workflow
 
@@ -124,14 +124,17 @@ def test_the_ends_of_runs(client):
     with pytest.raises(Declined, match="no credit"):
         declined.result()
     cancelled.start(Place(1)).cancel()
-    with pytest.raises(Failed, match="cancelled"):
+    with pytest.raises(RunCancelled, match="cancelled"):
         cancelled.result()
+    cancelled.cancel(again=False)
     assert [(each.id, each.reason) for each in client.runs(order, prefix="e-", state="failed")] == [("e-1", "no credit")]
 
 
 def test_each_start_of_a_queue_has_its_own_result(client):
     run = client.workflow(shout, "q")
     assert [run.status().state, run.start("a").call("b"), run.status().state] == ["unknown", "B", "done"]
+    with pytest.raises(TypeError, match="could cancel the next run"):
+        run.cancel(again=False)
 
 
 def test_a_fake_runs_on_the_loop_of_an_async_test_and_can_fail_it():

@@ -13,8 +13,8 @@ AsyncClient has the same methods, to be awaited. Both need the package httpx2, w
 
 from ._async import AsyncClient, AsyncWorkflowHandle
 from ._blocking import Client, WorkflowHandle
-from ._errors import ClientError, OutcomeUnknown, Pending, Refused, Unavailable
+from ._errors import ClientError, OutcomeUnknown, Pending, Refused, RunCancelled, Unavailable
 from ._runs import RunInfo, RunStatus
 
 __all__ = ["AsyncClient", "AsyncWorkflowHandle", "Client", "RunInfo", "RunStatus", "WorkflowHandle"]
-__all__ += ["ClientError", "OutcomeUnknown", "Pending", "Refused", "Unavailable"]
+__all__ += ["ClientError", "OutcomeUnknown", "Pending", "Refused", "RunCancelled", "Unavailable"]

@@ -14,7 +14,7 @@ from .._app.app import App, Function, Target
 from .._app.workflows import WorkflowFunction
 from ._exchange import Workers
 from ._http import run_async
-from ._operations import Duration, Operations, RunOperations
+from ._operations import Duration, Id, Operations, RunOperations
 from ._pools import AsyncPools
 from ._runs import RunInfo, RunState, RunStatus
 
@@ -48,29 +48,29 @@ class AsyncClient:
         self._operations = Operations(app, Workers(url, token), Workers(admin_url, admin_token) if admin_url else None, timeout)
         self._pools = AsyncPools(http)
 
-    def workflow(self, workflow: WorkflowFunction[S, R, G], id: str) -> AsyncWorkflowHandle[S, R, G]:
+    def workflow(self, workflow: WorkflowFunction[S, R, G], id: Id) -> AsyncWorkflowHandle[S, R, G]:
         """The handle for the run with this id. This makes no request."""
         return AsyncWorkflowHandle(self._pools, self._operations.workflow(workflow, id))
 
-    async def send(self, to: Target[M], id: str, message: M, *, key: str | None = None) -> None:
+    async def send(self, to: Target[M], id: Id, message: M, *, key: Id | None = None) -> None:
         """Returns when the message is committed, also while the function is down. Messages with one key take effect once."""
         await run_async(self._pools, self._operations.send(to, id, message, key))
 
     @overload
     async def call(
-        self, to: Target[M], id: str, message: M, reply: type[R], *, key: str | None = None, timeout: Duration | None = None
+        self, to: Target[M], id: Id, message: M, reply: type[R], *, key: Id | None = None, timeout: Duration | None = None
     ) -> R: ...
 
     @overload
     async def call(
-        self, to: Target[M], id: str, message: M, reply: UnionType, *, key: str | None = None, timeout: Duration | None = None
+        self, to: Target[M], id: Id, message: M, reply: UnionType, *, key: Id | None = None, timeout: Duration | None = None
     ) -> Any: ...
 
-    async def call(self, to: Target[M], id: str, message: M, reply: Any, *, key: str | None = None, timeout: Duration | None = None) -> Any:
+    async def call(self, to: Target[M], id: Id, message: M, reply: Any, *, key: Id | None = None, timeout: Duration | None = None) -> Any:
         """Sends a message, and returns what the function gives to ctx.reply. Reply is the class of that, or a union."""
         return await run_async(self._pools, self._operations.call(to, id, message, reply, key, timeout))
 
-    async def state(self, function: Function[Any], id: str, cls: type[R]) -> R:
+    async def state(self, function: Function[Any], id: Id, cls: type[R]) -> R:
         """Reads the committed state. Each field of the class must be in read=, and one without a value has its default."""
         state: R = await run_async(self._pools, self._operations.state(function, id, cls))
         return state
@@ -98,21 +98,21 @@ class AsyncWorkflowHandle(Generic[S, R, G]):
     def __init__(self, pools: AsyncPools, operations: RunOperations) -> None:
         self._pools, self._operations, self.id = pools, operations, operations.id
 
-    async def start(self, start: S, *, key: str | None = None) -> Self:
+    async def start(self, start: S, *, key: Id | None = None) -> Self:
         """Returns when the workflow has accepted the start. If the run of this id has had another start, it raises Refused."""
         await run_async(self._pools, self._operations.start(start, key))
         return self
 
-    async def signal(self, signal: G, *, key: str | None = None, before_start: bool = False) -> None:
+    async def signal(self, signal: G, *, key: Id | None = None, before_start: bool = False) -> None:
         """Returns when the run has the signal. It raises Refused if the run has ended, or if there is none and before_start is false."""
         await run_async(self._pools, self._operations.signal(signal, key, before_start))
 
     async def result(self, *, timeout: Duration | None = None) -> R:
-        """Waits for the end of the run. It raises Failed if the run has failed or was cancelled, and Pending after the time-out."""
+        """Waits for the end of the run. It raises Failed or its subclass RunCancelled without a result, and Pending after the time-out."""
         result: R = await run_async(self._pools, self._operations.result(timeout))
         return result
 
-    async def call(self, start: S, *, key: str | None = None, timeout: Duration | None = None) -> R:
+    async def call(self, start: S, *, key: Id | None = None, timeout: Duration | None = None) -> R:
         """Starts the run and waits for its result. With queue=True, only this gives the result of a certain start."""
         result: R = await run_async(self._pools, self._operations.call(start, key, timeout))
         return result
@@ -121,6 +121,9 @@ class AsyncWorkflowHandle(Generic[S, R, G]):
         """Where the run stands. The state is "unknown" if there is no run."""
         return await run_async(self._pools, self._operations.status())
 
-    async def cancel(self, *, key: str | None = None) -> None:
-        """Returns when the run has got the Cancel. It may still be undoing its steps then."""
-        await run_async(self._pools, self._operations.cancel(key))
+    async def cancel(self, *, key: Id | None = None, again: bool = True) -> None:
+        """Returns when the run has got the Cancel. It may still be undoing its steps then.
+
+        A further Cancel ends a sleep or a receive of that compensation. With again=False, a run that has had a Cancel gets no other.
+        """
+        await run_async(self._pools, self._operations.cancel(key, again))

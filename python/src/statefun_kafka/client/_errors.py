@@ -1,5 +1,7 @@
 """The errors of a client. Each class says what has become of the message."""
 
+from ..workflow._messages import Failed
+
 
 class ClientError(Exception):
     """The base of the client's errors. As itself, it means that a function has sent an error, or that there is no usable answer."""
@@ -30,3 +32,7 @@ class Pending(ClientError):
 
 class OutcomeUnknown(ClientError):
     """The message may have been accepted. If it is sent again with the same key, it takes effect once."""
+
+
+class RunCancelled(Failed):
+    """The run has no result, because it has ended as cancelled."""

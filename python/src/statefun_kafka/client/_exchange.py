@@ -7,7 +7,8 @@ import random
 from collections.abc import Generator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from time import monotonic
+from email.utils import mktime_tz, parsedate_tz
+from time import monotonic, time
 from typing import NamedTuple, TypeAlias, TypeVar
 from urllib.parse import urlsplit
 
@@ -21,7 +22,8 @@ T = TypeVar("T")
 _LONGEST_WAIT = 10  # seconds of one request, so that a frozen worker does not use up the whole time-out
 _GRACE = 3  # seconds in which a worker can still say how the request stands
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0
-_OF_A_GATEWAY = (401, 403, 404, 405, 413)  # with these, a proxy has not passed the request on
+_OF_A_GATEWAY = (401, 403, 404, 405, 407, 413, 414, 431)  # with these, a proxy has not passed the request on
+_LASTING = (501, 505)  # the server errors that a retry does not mend
 
 
 class GivenKey(str):
@@ -49,6 +51,25 @@ class Response(NamedTuple):
     def is_problem(self) -> bool:
         return self.headers.get("content-type", "").startswith("application/problem+json")
 
+    def is_transient(self) -> bool:
+        """An unknown server error counts as 500. A worker's own 502 is about the function's answer, which stays as it is."""
+        if self.status == 502:
+            return not self.is_problem()
+        return self.status in (408, 421, 425, 429) or (self.status >= 500 and self.status not in _LASTING)
+
+    def retry_after(self) -> float:
+        """In seconds. A date counts from the sender's own Date, because clocks differ."""
+        text = self.headers.get("retry-after", "").strip()
+        if text == "1" and self.status == 503 and self.is_problem():  # A worker always says so, and most handovers are shorter.
+            return 0
+        if text.isdecimal():
+            return float(text)
+        with suppress(ValueError, OverflowError):
+            if date := parsedate_tz(text):
+                sent = parsedate_tz(self.headers.get("date", ""))
+                return max(mktime_tz(date) - (mktime_tz(sent) if sent else time()), 0)
+        return 0
+
     def reason(self) -> str:
         with suppress(ValueError, KeyError, TypeError):
             return str(msgspec.json.decode(self.body)["detail" if self.is_problem() else "reason"])
@@ -72,6 +93,10 @@ class Workers:
             raise ValueError('the address of a worker is a URL: write, for example, "http://127.0.0.1:8080"')
         self.current = self.urls[0]
         self.headers = {"Authorization": f"Bearer {header_value('the token', token.strip())}"} if token else {}
+
+    def in_turn(self) -> list[str]:
+        at = self.urls.index(self.current)
+        return self.urls[at:] + self.urls[:at]
 
     def leave(self, url: str) -> None:
         self.current = self.urls[(self.urls.index(url) + 1) % len(self.urls)]
@@ -113,11 +138,12 @@ class Exchange:
 
     _query: str = ""  # fetches the answer, once the message is committed
     _may_have_arrived: bool = False
+    _not_before: dict[str, float] = field(default_factory=dict)  # by URL, the end of its Retry-After
 
     def run(self) -> Plan[Response]:
+        url = self.workers.current
         while True:
-            url, wait = self.workers.current, int(min(self.deadline.left(), _LONGEST_WAIT))
-            began = monotonic()
+            began, wait = monotonic(), int(min(self.deadline.left(), _LONGEST_WAIT))
             got = yield self._request(url, wait)
             assert got is not None
             if isinstance(got, Response) and self._is_final(got):
@@ -125,10 +151,17 @@ class Exchange:
             trouble = self._note(got)
             if trouble:
                 self.workers.leave(url)
-            if not self.deadline.left():
-                raise self._out_of_time(trouble and f"{urlsplit(url).netloc.rpartition('@')[2]}: {trouble}")
+                trouble = f"{urlsplit(url).netloc.rpartition('@')[2]}: {trouble}"
+                if isinstance(got, Response) and (seconds := got.retry_after()):
+                    self._not_before[url], trouble = monotonic() + seconds, f"{trouble}; Retry-After is {seconds:.0f} s"
+            url = min(self.workers.in_turn(), key=self._delay)
+            if self._delay(url) >= self.deadline.left():
+                raise self._out_of_time(trouble)
             if trouble or monotonic() - began < 1:  # an ingress may have wait: 0s
-                yield self.deadline.pause()
+                yield max(self.deadline.pause(), self._delay(url))
+
+    def _delay(self, url: str) -> float:
+        return max(self._not_before[url] - monotonic(), 0) if url in self._not_before else 0
 
     def _request(self, url: str, wait: int) -> Request:
         headers = self.workers.headers | self.headers
@@ -156,7 +189,7 @@ class Exchange:
             return ""
         if got.status == 404 and self._query and not self.key:  # the answer is kept for a minute only
             self._query = ""
-        elif got.status in (408, 421, 429, 500, 503, 504) or (got.status == 502 and not got.is_problem()):
+        elif got.is_transient():
             self._may_have_arrived |= not (got.is_problem() and got.status in (421, 429, 503))
         else:
             raise self._final_error(got)
@@ -166,6 +199,8 @@ class Exchange:
         reason, status = got.reason(), got.status
         if not got.is_problem() and status not in _OF_A_GATEWAY:
             advice = "Check that the URL leads to the HTTP ingress of workers newer than 0.5.0, and that the module has no answer: false"
+            if 300 <= status < 400 and (location := got.headers.get("location")):
+                reason, advice = f"status {status} redirects to {location}", "The client follows no redirect: give it the final URL"
             return self.error(OutcomeUnknown if self.key else ClientError, f"no function has answered: {reason}", status, advice)
         if status >= 500:
             return self.error(OutcomeUnknown if self.key else ClientError, reason, status)

@@ -4,28 +4,33 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import timedelta
 from functools import lru_cache
+from hashlib import sha256
 from typing import Any
-from urllib.parse import quote
-from uuid import uuid4
+from urllib.parse import quote, unquote
+from uuid import UUID, uuid4
 
 import msgspec
 
 from .._app.app import App, Bound, Function
+from .._app.log import is_new_failure, log
 from .._app.messages import Answer
 from .._app.state import Layout
 from .._app.types import members, message_types
-from ..workflow._address.replies import ACCEPTED, FAILED, OUTCOME, TOO_MANY_CALLERS, Purpose
+from ..workflow._address.replies import ACCEPTED, FAILED, OUTCOME, STATE, TOO_MANY_CALLERS, Purpose
 from ..workflow._definition import Definition
-from ..workflow._format.failures import error_of
+from ..workflow._format.failures import error_for_client
 from ..workflow._format.rules import FORMAT, RULES
 from ..workflow._format.values import kinds_of
 from ..workflow._messages import Cancel, Failure, Result, Status
 from . import _values
-from ._errors import ClientError, Pending, Refused
+from ._errors import ClientError, Pending, Refused, RunCancelled
 from ._exchange import Deadline, Exchange, GivenKey, Plan, Response, Workers, header_value
 from ._runs import RunInfo, RunState, RunStatus, list_runs
 
 Duration = timedelta | float
+Id = str | int | UUID
+
+_FIRST_CANCEL = b'{"number":1}'  # A run that has had a Cancel ignores this one.
 
 _layout_of = lru_cache(maxsize=256)(Layout)
 
@@ -39,14 +44,14 @@ class Operations:
         self.app, self._web, self._admin, self._timeout = app, web, admin, _seconds(timeout)
         self._functions = {each.name: each for each in app.functions()}
 
-    def send(self, to: object, id: str, message: object, key: str | None) -> Plan[None]:
+    def send(self, to: object, id: Id, message: object, key: Id | None) -> Plan[None]:
         name = _name_of(to)
         purpose = Purpose.START.value if isinstance(self._bound(name), Definition) else "function"  # nobody waits for the result
         exchange = self.message(name, id, message, purpose, _key(key), self.deadline())
         exchange.waits = False
         _raise_failure(exchange, (yield from exchange.run()))
 
-    def call(self, to: object, id: str, message: object, reply: Any, key: str | None, timeout: Duration | None) -> Plan[Any]:
+    def call(self, to: object, id: Id, message: object, reply: Any, key: Id | None, timeout: Duration | None) -> Plan[Any]:
         name, expected = _name_of(to), members(reply)
         for each in expected:  # A class that cannot be a reply is refused before the message has an effect.
             if each is not Any:
@@ -56,7 +61,7 @@ class Operations:
         exchange = self.message(name, id, message, "function", _key(key), self.deadline(timeout))
         return self.reply(exchange, (yield from exchange.run()), expected)
 
-    def state(self, function: object, id: str, cls: Any) -> Plan[Any]:
+    def state(self, function: object, id: Id, cls: Any) -> Plan[Any]:
         name = _name_of(function)
         bound = self._bound(name)
         layout = bound.layout if bound and bound.layout and bound.layout.cls is cls else _layout_of(cls, self.app.namespace)
@@ -65,8 +70,9 @@ class Operations:
         closed = [each.decode() for each in layout.specs if bound and each.decode() not in bound.inputs.read]
         if closed:  # They would seem to have their defaults.
             raise TypeError(f"clients cannot read {closed} of {name}: add them to read=[…], or give a class without these fields")
-        exchange = self.read(name, id)
+        exchange = self.read(name, id, "read")
         got = yield from exchange.run()
+        _check_readable(exchange, got, [each.decode() for each in layout.specs], is_own=bound is not None)
         with _reading(exchange):
             return _values.state_of(got, layout)
 
@@ -77,7 +83,7 @@ class Operations:
             raise ValueError(f"limit={limit} would list no run: give 1 or more")
         return list_runs(self._admin, {"function": _name_of(workflow), "state": state or "", "prefix": prefix}, limit, self.deadline())
 
-    def workflow(self, workflow: object, id: str) -> "RunOperations":
+    def workflow(self, workflow: object, id: Id) -> "RunOperations":
         definition = self._bound(_name_of(workflow))
         if not isinstance(definition, Definition):
             raise TypeError(f"{workflow!r} is no workflow of the client's App: use send or call")
@@ -86,13 +92,18 @@ class Operations:
     def deadline(self, timeout: Duration | None = None) -> Deadline:
         return Deadline(self._timeout if timeout is None else _seconds(timeout))
 
-    def read(self, name: str, id: str) -> Exchange:
-        return Exchange(self._web, f"the state of {name}/{id}", _path(name, id), self.deadline())
+    def read(self, name: str, id: Id, purpose: str) -> Exchange:
+        path, headers = _target(name, _text(id), purpose)
+        return Exchange(self._web, f"the state of {name}/{id}", path, self.deadline(), headers)
 
-    def message(self, name: str, id: str, message: object, purpose: str, key: str | None, deadline: Deadline) -> Exchange:
-        typename, body = _values.body_of(message, self.app, self._bound(name))
-        headers = {"Content-Type": f"application/vnd.{typename}", "Statefun-Client": purpose}
-        return Exchange(self._web, f"{type(message).__name__} for {name}/{id}", _path(name, id), deadline, headers, body, key)
+    def message(self, name: str, id: Id, message: object, purpose: str, key: str | None, deadline: Deadline) -> Exchange:
+        bound = self._bound(name)
+        typename, body = _values.body_of(message, self.app, bound)
+        path, headers = _target(name, _text(id), purpose)
+        headers["Content-Type"] = f"application/vnd.{typename}"
+        if isinstance(bound, Definition) and bound.is_numbered and typename in bound.starts:
+            headers["Statefun-Workflow-Version"] = str(bound.version)
+        return Exchange(self._web, f"{type(message).__name__} for {name}/{id}", path, deadline, headers, body, key)
 
     def reply(self, exchange: Exchange, got: Response, expected: list[Any]) -> Any:
         if got.status >= 400 and Answer not in expected:
@@ -109,24 +120,29 @@ class Operations:
 class RunOperations:
     """The plans for one id of a workflow."""
 
-    def __init__(self, client: Operations, definition: Definition, id: str) -> None:
-        self._client, self._definition, self.id = client, definition, id
+    def __init__(self, client: Operations, definition: Definition, id: Id) -> None:
+        self._client, self._definition, self.id = client, definition, _text(id)
         self._results = [each for version in definition.versions for each in version.results]
 
-    def start(self, start: object, key: str | None) -> Plan[None]:
+    def start(self, start: object, key: Id | None) -> Plan[None]:
         self._check(start, "start", self._definition.starts)
         yield from self._ask(start, Purpose.START, _key(key), self._client.deadline(), None)
 
-    def call(self, start: object, key: str | None, timeout: Duration | None) -> Plan[Any]:
+    def call(self, start: object, key: Id | None, timeout: Duration | None) -> Plan[Any]:
         self._check(start, "start", self._definition.starts)
         return self._ask(start, Purpose.OTHER, _key(key), self._client.deadline(timeout), self._results)
 
-    def signal(self, signal: object, key: str | None, before_start: bool) -> Plan[None]:
+    def signal(self, signal: object, key: Id | None, before_start: bool) -> Plan[None]:
         self._check(signal, "signal", self._definition.signals)
         yield from self._ask(signal, Purpose.OTHER if before_start else Purpose.SIGNAL, _key(key), self._client.deadline(), None)
 
-    def cancel(self, key: str | None) -> Plan[None]:
-        yield from self._ask(Cancel(), Purpose.OTHER, _key(key), self._client.deadline(), None)
+    def cancel(self, key: Id | None, again: bool = True) -> Plan[None]:
+        if not again and key is None and self._definition.queue:
+            raise TypeError(f"{self._definition.name} has queue=True, so a repeat could cancel the next run: give cancel a key=")
+        exchange = self._client.message(self._definition.name, self.id, Cancel(), Purpose.OTHER.value, _key(key), self._client.deadline())
+        if not again:
+            exchange.body = _FIRST_CANCEL
+        yield from self._outcome(exchange, None)
 
     def result(self, timeout: Duration | None) -> Plan[Any]:
         if self._definition.queue:
@@ -144,8 +160,10 @@ class RunOperations:
         if "status" not in self._definition.inputs.read:
             status: Status = yield from self._ask(Status(), Purpose.OTHER, None, self._client.deadline(), [Status])
             return RunStatus(**msgspec.structs.asdict(status))
-        exchange = self._client.read(self._definition.name, self.id)
+        # With "status", the worker also looks at the history. In a queue, that may be of an earlier run than the last.
+        exchange = self._client.read(self._definition.name, self.id, "read" if self._definition.queue else "status")
         got = yield from exchange.run()
+        _check_readable(exchange, got, ["status"], is_own=True)
         with _reading(exchange):
             stored = _values.states_in(got).get("status")
             return RunStatus("unknown") if stored is None else msgspec.json.decode(stored, type=RunStatus)
@@ -157,13 +175,15 @@ class RunOperations:
             raise TypeError(f"{typename} is no {role} of {self._definition.name}, which takes {', '.join(sorted(names)) or 'none'}")
 
     def _ask(self, message: object, purpose: Purpose, key: str | None, deadline: Deadline, expected: list[Any] | None) -> Plan[Any]:
-        exchange = self._client.message(self._definition.name, self.id, message, purpose.value, key, deadline)
+        return self._outcome(self._client.message(self._definition.name, self.id, message, purpose.value, key, deadline), expected)
+
+    def _outcome(self, exchange: Exchange, expected: list[Any] | None) -> Plan[Any]:
         got = yield from exchange.run()
         _raise_failure(exchange, got)
         if expected is None and got.status < 400:
             return None
         if got.headers.get(OUTCOME) == ACCEPTED:  # The key is that of an earlier start, which did not wait for the result.
-            return (yield from self.result(deadline.seconds))
+            return (yield from self.result(exchange.deadline.seconds))
         return self._client.reply(exchange, got, expected or [])
 
 
@@ -173,9 +193,24 @@ def _raise_failure(exchange: Exchange, got: Response) -> None:
         return
     failure = msgspec.json.decode(got.body, type=Failure)
     if got.status == 422:
-        raise error_of(failure, RULES[FORMAT])
+        raise RunCancelled(failure.reason) if got.headers.get(STATE) == "cancelled" else error_for_client(failure, RULES[FORMAT])
     advice = "The key keeps this answer, so a new attempt needs a new key" if isinstance(exchange.key, GivenKey) else ""
     raise exchange.error(Pending if failure.reason == TOO_MANY_CALLERS else Refused, failure.reason, got.status, advice)
+
+
+def _check_readable(exchange: Exchange, got: Response, names: list[str], *, is_own: bool) -> None:
+    """A state that the worker hides would seem to have its default. Workers up to 0.6.0 do not say which states they open.
+
+    Another program may open only a part of a class on purpose, so that is no error.
+    """
+    opened = got.headers.get("statefun-readable")
+    if opened is None or not (hidden := sorted(set(names) - {unquote(each.strip()) for each in opened.split(",")})):
+        return
+    reason = f"the worker's module does not let clients read {hidden}"
+    if is_own:
+        raise exchange.error(ClientError, reason, advice="Generate the module again, and deploy the workers before this program")
+    if is_new_failure("reads of clients", reason):
+        log.warning("%s has defaults in place of stored values, because %s: give a class without these fields", exchange.subject, reason)
 
 
 @contextmanager
@@ -192,15 +227,23 @@ def _name_of(function: object) -> str:
     return function.name
 
 
-def _path(name: str, id: str) -> str:
+def _text(id: Id) -> str:
+    if isinstance(id, bool):
+        raise ValueError(f"{id} is neither an id nor a key: give a str, an int or a UUID")
+    return str(int(id)) if isinstance(id, int) else str(id) if isinstance(id, UUID) else id
+
+
+def _target(name: str, id: str, purpose: str) -> tuple[str, dict[str, str]]:
+    """The path and the headers for an address. A proxy may merge the slashes of a path, so the worker compares the id with a hash."""
     if not isinstance(id, str) or not id:
-        raise ValueError(f"{id!r} is no id of {name}: give a str that is not empty")
+        raise ValueError(f"{id!r} is no id of {name}: give a str that is not empty, an int or a UUID")
     # The HTTP library would resolve an id such as "..".
-    return "".join("/" + quote(part, safe="") if part.strip(".") else "/" + "%2E" * len(part) for part in (*name.rsplit("/", 1), id))
+    path = "".join("/" + quote(part, safe="") if part.strip(".") else "/" + "%2E" * len(part) for part in (*name.rsplit("/", 1), id))
+    return path, {"Statefun-Client": purpose, "Statefun-Id-Sha256": sha256(id.encode()).hexdigest()}
 
 
-def _key(given: str | None) -> str:
-    return uuid4().hex if given is None else GivenKey(header_value("the key", given))
+def _key(given: Id | None) -> str:
+    return uuid4().hex if given is None else GivenKey(header_value("the key", _text(given)))
 
 
 def _seconds(timeout: Duration) -> float:

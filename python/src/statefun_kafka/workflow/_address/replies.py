@@ -17,10 +17,12 @@ from .._messages import Done, Failure
 from .call import WEB, Call
 
 PURPOSE = "statefun.workflow/client"  # the header in which the worker passes on a Purpose
+VERSION = "statefun.workflow/version"  # the header in which it passes on the numbered version that a start is for
 _REFUSED = "statefun.workflow/refused"  # makes the worker keep the message as a dead letter, unless its web client still waits
 
 # This HTTP header tells a typed client the answers of the SDK from the result of a run.
 OUTCOME, ACCEPTED, FAILED = "statefun-workflow", "accepted", "failure"
+STATE = "statefun-run-state"  # tells it that the failure is that of a cancelled run
 
 TOO_MANY_CALLERS = "too many wait for the result: ask again later"
 
@@ -33,8 +35,8 @@ class Purpose(StrEnum):
     OTHER = "workflow"
 
 
-def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200, *, is_refusal: bool = False) -> None:
-    """Replies. The status is for web clients."""
+def tell(call: Call, caller: Caller | None, result: Packed | None, status: int = 200, *, is_refusal: bool = False, state: str = "") -> None:
+    """Replies. The status, and the state in which the run has ended, are for web clients."""
     if caller is None:
         return
     reply: Any = Done() if result is None else Value(result.type, wire(result))
@@ -45,7 +47,7 @@ def tell(call: Call, caller: Caller | None, result: Packed | None, status: int =
         failure = msgspec.json.decode(wire(result), type=Failure)
         reply = Answer(status=status, json={"reason": failure.reason})
         if caller.call:
-            reply.json, reply.headers = without_values(failure), {OUTCOME: FAILED}
+            reply.json, reply.headers = without_values(failure), {OUTCOME: FAILED} | ({STATE: state} if state == "cancelled" else {})
         if is_refusal:
             headers[_REFUSED] = failure.reason
     call.context(caller.message).send(caller.function, caller.id, reply, headers=headers or None)
@@ -66,9 +68,9 @@ def refuse(call: Call, reason: str, status: int) -> None:
 
 def join(call: Call, caller: Caller | None) -> None:
     """Gives the caller the result, now or at the end."""
-    journal, ended = call.states.journal, call.states.ended
+    journal, ended = call.states.journal, call.states.ended or call.kept_failure()
     if ended:
-        tell(call, caller, ended.failure or ended.result, 200 if ended.state == "done" else 422)
+        tell(call, caller, ended.failure or ended.result, 200 if ended.state == "done" else 422, state=ended.state)
     elif journal is None:
         fail(call, caller, "there is no such run, or its result is no longer kept", 404)
     elif caller and not is_deadlock(call, caller):

@@ -1,6 +1,8 @@
 """Turns an exception into the message that tells of it, and that message into an exception again."""
 
+import inspect
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -42,8 +44,7 @@ def failure_of(error: BaseException) -> Failure:
             with suppress(Unfit):
                 if _is_plain(value, _DEEPEST) and (size := len(name) + len(data := _keeper.write(value))) <= room:
                     raised.attributes[name], room = msgspec.json.decode(data), room - size
-        lost_before = [name for name, each in vars(type(error)).items() if isinstance(each, _Lost)]
-        raised.lost = [name for name in (*vars(error), *lost_before) if name not in raised.attributes]
+        raised.lost = [name for name in (*vars(error), *_lost_in(type(error))) if name not in raised.attributes]
         failure.raised = msgspec.to_builtins(raised)
     elif cause := step_cause(error):
         failure.raised = {"classes": [], "cause": list(cause.classes), "place": cause.place}
@@ -96,6 +97,24 @@ def error_of(failure: Failure, rules: Rules) -> Failed:
     return Failed(failure.reason)
 
 
+def error_for_client(failure: Failure, rules: Rules) -> Failed:
+    """What a client raises. Process pools and task queues pickle it, for which Python would call __init__ with the text alone."""
+    error = error_of(failure, rules)
+    if not isinstance(error, _Copy) and inspect.isfunction(type(error).__init__):
+        vars(error)["__reduce_ex__"] = partial(_reduce, error)
+    return error
+
+
+def _reduce(error: Failed, _protocol: object) -> tuple[Any, ...]:
+    cls = type(error)
+    classes = list(cls.__bases__[1:]) if isinstance(error, _Copy) else [cls]
+    return _make, (classes, str(error), _Raised([], {"args": error.args}, _lost_in(cls))), vars(error)
+
+
+def _lost_in(cls: type) -> list[str]:
+    return [name for name, each in vars(cls).items() if isinstance(each, _Lost)]
+
+
 def _subclasses(cls: type[Failed]) -> list[type[Failed]]:
     return [found for each in cls.__subclasses__() if not issubclass(each, _Copy) for found in (*_subclasses(each), each)]
 
@@ -104,10 +123,12 @@ class _Copy(Failed):
     """Stands in for the methods of a class that might need an attribute which has not come along."""
 
     __repr__ = BaseException.__repr__
+    __reduce_ex__ = _reduce
 
     def __getattr__(self, name: str) -> Any:
         kept = f"attributes that are plain JSON, decimals, times or UUIDs, up to {_ATTRIBUTES_BYTES} bytes"
-        raise AttributeError(f"this {type(self).__name__} has no attribute {name!r}: only {kept}, leave a step or a workflow")
+        rule = f"clients get no attributes, and only {kept}, leave a step or a workflow"
+        raise AttributeError(f"this {type(self).__name__} has no attribute {name!r}: {rule}")
 
 
 class _Lost:

@@ -56,6 +56,7 @@ class Cancellation:
         self._scheduler, self._rules = scheduler, rules
         self._guards: dict[Branch, _LoopGuard] = {}  # for the branches in which two Cancels were raised
         self.count = 0
+        self.cut_compensations = 0  # how many waits within except or finally a Cancel has ended
 
     def cancel(self) -> None:
         """Wakes all branches, so that each finds out whether the Cancel reaches it."""
@@ -179,6 +180,7 @@ class Cancellation:
                     return
             # A further Cancel ends a sleep or a receive even in a compensation. It may be a second click, so a refund goes on.
             if self.count > cancels and not branch.shielded and all(each.is_passive for each in steps):
+                self.cut_compensations += self.is_deferred()
                 raise self.deliver(self.error())
             branch.waits = steps + self.interrupt(handling, steps) if interruptible else steps
             for step in branch.waits:
