@@ -33,6 +33,7 @@ type restore struct {
 	*Takeover
 	client      *kgo.Client
 	replays     map[int32]*changelog.Replay
+	reached     map[int32]bool // the partitions that have reached their barriers, also before the restore began again
 	barrierTime time.Time
 	fenced      time.Time // last looked for open transactions
 	stuck       time.Time // since when nothing has come, or last looked for transactions that hang
@@ -44,8 +45,9 @@ type restore struct {
 // restore replays the changelog into the store up to the barriers. It begins again when what is on disk turns out to be outdated, or to end
 // below the log's start.
 func (t *Takeover) restore(b *Barrier) error {
+	reached := map[int32]bool{}
 	for {
-		err := t.replay(b)
+		err := t.replay(b, reached)
 		if !startsOver(err) {
 			return err
 		}
@@ -53,14 +55,20 @@ func (t *Takeover) restore(b *Barrier) error {
 }
 
 // replay reads the changelog from where the store stands up to the barriers.
-func (t *Takeover) replay(b *Barrier) error {
-	r := &restore{Takeover: t, barrierTime: b.cutAt, replays: map[int32]*changelog.Replay{}, fenced: time.Now(), stuck: time.Now(), began: time.Now(), logged: time.Now()}
+func (t *Takeover) replay(b *Barrier, reached map[int32]bool) error {
+	r := &restore{
+		Takeover: t, barrierTime: b.cutAt, replays: map[int32]*changelog.Replay{}, reached: reached,
+		fenced: time.Now(), stuck: time.Now(), began: time.Now(), logged: time.Now(),
+	}
 	start := map[int32]kgo.Offset{}
 	logs, positions, err := t.positions()
 	if err != nil {
 		return err
 	}
 	for id, from := range positions {
+		if from > b.ends[id] && reached[id] { // the restore begins again for another partition
+			continue
+		}
 		if from > b.ends[id] { // the log was cut off, and the barrier has made it as long again
 			if !t.AcceptOffsetReset {
 				return t.errChangelogLost(id, b.ends[id], from)
@@ -68,7 +76,7 @@ func (t *Takeover) replay(b *Barrier) error {
 			if err := t.setAside(id, "the changelog has lost a part of it"); err != nil {
 				return err
 			}
-			return t.replay(b)
+			return t.replay(b, reached)
 		}
 		start[id] = kgo.NewOffset().At(from)
 		r.replays[id] = changelog.NewReplay(t.Store, id, t.ChangelogID, from, b.ends[id])
@@ -146,6 +154,7 @@ func (r *restore) poll() error {
 		done, err = replay.Records(p.Records, r.barrierTime)
 		rows += int(replay.Report().Rows - before)
 		if done {
+			r.reached[p.Partition] = true
 			delete(r.replays, p.Partition)
 			r.client.PauseFetchPartitions(map[string][]int32{r.changelog(): {p.Partition}})
 		}
