@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // keptPrefix begins the names of the copies that SetAside makes. They lie inside the state folder, which may be the root of a volume.
@@ -68,6 +69,25 @@ func (s *Store) keepCopy() error {
 	}
 	s.kept = keptCopy{kept.dir, s.Positions()}
 	return nil
+}
+
+// copiesAside returns a remark that names the copies which take space beside the store, or "".
+func (f *folder) copiesAside() string {
+	names, _ := f.fs.List(f.dir) // the remark only adds to another error
+	slices.Sort(names)
+	var copies []string
+	for _, name := range names {
+		if name != damagedFolder && !strings.HasPrefix(name, keptPrefix) {
+			continue
+		}
+		if files, _ := f.fs.List(f.path(name)); len(files) > 0 {
+			copies = append(copies, f.path(name))
+		}
+	}
+	if len(copies) == 0 {
+		return ""
+	}
+	return " (state that was set aside takes space in " + strings.Join(copies, " and ") + ": move it to another disk)"
 }
 
 func (f *folder) has(path string) bool {

@@ -56,6 +56,38 @@ func SetDamagedAside(o Options) (dir string, err error) {
 	return dir, f.sync(f.dir)
 }
 
+// MakeRoomForRestore deletes the files that SetDamagedAside has moved, if a store of their size
+// would not fit beside them. The caller must have proven the changelog whole. The empty folder stays,
+// so that a second damage is still refused.
+func MakeRoomForRestore(o Options) (deleted bool, err error) {
+	if err := o.setDefaults(); err != nil {
+		return false, err
+	}
+	dir := o.FS.PathJoin(o.Dir, damagedFolder)
+	names, err := o.FS.List(dir)
+	if err != nil {
+		return false, err
+	}
+	var size uint64
+	for _, name := range names {
+		info, err := o.FS.Stat(o.FS.PathJoin(dir, name))
+		if err != nil {
+			return false, err
+		}
+		size += uint64(info.Size())
+	}
+	needed := size + size/2 // a compaction writes its tables before it deletes the old ones
+	if disk, err := o.FS.GetDiskUsage(dir); err != nil || disk.AvailBytes >= needed {
+		return false, err
+	}
+	for _, name := range names {
+		if err := o.FS.RemoveAll(o.FS.PathJoin(dir, name)); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // closesDamaged reports whether a store that has failed can still be closed. A program that embeds the
 // worker needs that to run it again. After a damaged block Pebble goes on, unless a write waits for a
 // compaction that can never succeed.

@@ -112,3 +112,16 @@ func TestADamagedStoreIsRefusedWithTheWayOut(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullDiskNamesTheCopiesThatWereSetAside(t *testing.T) {
+	fs, full := fullDisk("MANIFEST")
+	for _, dir := range []string{"state/damaged/db", "state/kept-1/db"} {
+		if err := fs.MkdirAll(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	full.On()
+	if _, err := Open(Options{Dir: "state", FS: fs, ApplicationID: "app"}); err == nil || !strings.Contains(err.Error(), "state/damaged and state/kept-1") {
+		t.Errorf("%v", err)
+	}
+}

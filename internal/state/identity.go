@@ -270,7 +270,7 @@ func (f *folder) writeIdentity() error {
 	}
 	next := f.path(identityFile + ".next")
 	if err := f.writeFile(next, append(text, '\n')); err != nil {
-		return fmt.Errorf("write the identity of the state folder %s: %w: %s", f.dir, err, wayOut(err))
+		return fmt.Errorf("write the identity of the state folder %s: %w: %s", f.dir, err, f.wayOut(err))
 	}
 	if err := f.fs.Rename(next, f.path(identityFile)); err != nil {
 		return fmt.Errorf("write the identity of the state folder %s: %w", f.dir, err)

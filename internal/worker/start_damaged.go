@@ -20,8 +20,9 @@ func (r *resources) openOrReplaceStore(ctx context.Context, log *slog.Logger) (*
 	if !errors.Is(damage, state.ErrDamaged) {
 		return store, damage
 	}
+	deletable := false
 	if !r.plan.AcceptLoss {
-		why, err := r.unrestorable(ctx)
+		why, proven, err := r.unrestorable(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("%w; it is unknown whether the changelog can replace it: %w", damage, err)
 		}
@@ -29,6 +30,7 @@ func (r *resources) openOrReplaceStore(ctx context.Context, log *slog.Logger) (*
 			return nil, wording.Errorf("%w. It may be the last copy of the state, because %s. Run statefun-kafka recover with the folders of the other workers "+
 				"and without this damaged one, or restore a backup. To go on with what the changelog has, start with %s", damage, why, wording.AcceptOffsetReset)
 		}
+		deletable = proven
 	}
 	dir, err := state.SetDamagedAside(r.config.storeOptions(r.clusterID))
 	if err != nil {
@@ -36,11 +38,18 @@ func (r *resources) openOrReplaceStore(ctx context.Context, log *slog.Logger) (*
 	}
 	log.Warn("the damaged store is set aside, and the state is restored from the changelog: check the disk, and then delete that copy",
 		"error", damage, "kept_in", dir)
+	if deletable {
+		if deleted, err := state.MakeRoomForRestore(r.config.storeOptions(r.clusterID)); err != nil {
+			log.Warn("the restore may lack room beside the damaged store", "folder", dir, "error", err)
+		} else if deleted {
+			log.Warn("the files of the damaged store are deleted, because the restore needs their room", "folder", dir)
+		}
+	}
 	return r.config.openStore(r.clusterID, log)
 }
 
 // unrestorable compares the changelog with what can still be read of a damaged store.
-func (r *resources) unrestorable(ctx context.Context) (why string, err error) {
+func (r *resources) unrestorable(ctx context.Context) (why string, provenWhole bool, err error) {
 	env := takeover.Env{Plan: r.plan, Cluster: cluster.New(r.admin), ChangelogID: commit.TopicsOf(r.plan).ChangelogID()}
 	o := r.config.storeOptions(r.clusterID)
 	o.ReadOnly = true
@@ -48,5 +57,8 @@ func (r *resources) unrestorable(ctx context.Context) (why string, err error) {
 		defer func() { _ = store.Close() }() // it was only read
 		env.Store = store
 	}
-	return env.Unrestorable(ctx)
+	if provenWhole, err = env.ProvenRestorable(ctx); err == nil && !provenWhole {
+		why, err = env.Unrestorable(ctx)
+	}
+	return why, provenWhole, err
 }

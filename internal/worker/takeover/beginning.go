@@ -126,6 +126,16 @@ func (e *Env) predatesIngresses(id int32, at time.Time) (predates bool, err erro
 // Unrestorable returns why the changelog cannot replace a damaged store, or "". The store is open for
 // reading, or nil if it cannot be opened.
 func (e *Env) Unrestorable(ctx context.Context) (why string, err error) {
+	return e.unrestorable(ctx, likely) // the store is only set aside
+}
+
+// ProvenRestorable is the stricter check that must pass before a damaged store is deleted.
+func (e *Env) ProvenRestorable(ctx context.Context) (bool, error) {
+	why, err := e.unrestorable(ctx, proven)
+	return why == "" && err == nil, err
+}
+
+func (e *Env) unrestorable(ctx context.Context, needed certainty) (why string, err error) {
 	logs, err := e.Cluster.Bounds(ctx, e.changelog())
 	if err != nil {
 		return "", err
@@ -140,7 +150,7 @@ func (e *Env) Unrestorable(ctx context.Context) (why string, err error) {
 			return "", err
 		}
 		at, known := positions[id]
-		whole, err := e.keepsStart(ctx, id, log.Start, likely) // the store is only set aside
+		whole, err := e.keepsStart(ctx, id, log.Start, needed)
 		switch {
 		case err != nil:
 			return "", err
