@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -312,4 +314,117 @@ func TestAnOldCopyStaysAfterAnUncleanElection(t *testing.T) {
 			t.Error("the copy with the lost rows is in use or gone")
 		}
 	})
+}
+
+// crowdedDisk reports a fixed amount of free space.
+type crowdedDisk struct {
+	vfs.FS
+	free uint64
+}
+
+func (d crowdedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: d.free}, nil
+}
+
+func TestADamagedStoreMakesRoomForItsRestore(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		free         uint64
+		accept, kept bool
+	}{"no room": {free: 100 << 10}, "room": {free: 1 << 20, kept: true}, "unchecked changelog": {accept: true, kept: true}} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 1}, bulky)
+			l.up()
+			l.put("in", 0, "first", "r")
+			l.expect("first", "stored")
+			l.stop()
+			sizes, _ := l.tableFiles()
+			for path := range sizes { // the tables are missing, but still take their space
+				if err := l.disk.Rename(path, path+".lost"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			l.change = func(config *Config) {
+				config.FileSystem, config.AcceptOffsetReset = crowdedDisk{l.disk, c.free}, c.accept
+			}
+			l.up()
+			if names, err := l.disk.List("/state/damaged"); err != nil || (len(names) > 0) != c.kept {
+				t.Errorf("the folder has %v: %v", names, err)
+			}
+		})
+	}
+}
+
+// The restore begins again for each outdated copy, when other partitions are past their barriers already.
+func TestATakeOverRestoresSeveralOutdatedCopies(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{partitions: 4}, echo)
+		other, replies := l.beside("w2"), []string{"1:r", "2:r", "3:r", "4:r"}
+		for i, owner := range []*lab{l, other, other, l} {
+			l.cluster.Compact()
+			owner.up()
+			for p := range int32(4) {
+				owner.put("in", p, idIn(p, 4, 0), "r")
+				owner.expect(idIn(p, 4, 0), replies[:i+1]...)
+			}
+			owner.stop()
+		}
+		if dropped := l.said.count("dropped and restored"); dropped != 4 || l.said.has("kept_in") {
+			t.Errorf("%d copies were dropped, or one was taken for the last copy", dropped)
+		}
+	})
+}
+
+// lengthenChangelog writes the last row of each partition again, until an empty disk is not warm.
+func (l *lab) lengthenChangelog() {
+	l.t.Helper()
+	last := map[int32]*kgo.Record{}
+	for _, r := range l.read("app-changelog") {
+		last[r.Partition] = r
+	}
+	for p, r := range last {
+		l.putMany(r.Topic, p, balance.DefaultAcceptableLag, func(int) (string, string) { return string(r.Key), string(r.Value) })
+	}
+}
+
+func TestAPartitionLeavesItsOwnerOnlyForAUsableCopy(t *testing.T) {
+	t.Parallel()
+	for name, compacted := range map[string]bool{"compacted": true, "intact": false} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l := newLab(t, setting{partitions: 6}, echo)
+			var replies []string
+			serve := func() {
+				replies = append(replies, fmt.Sprint(len(replies)+1, ":r"))
+				for p := range int32(6) {
+					l.put("in", p, idIn(p, 6, 0), "r")
+					l.expect(idIn(p, 6, 0), replies...)
+				}
+			}
+			l.up()
+			serve()
+			l.stop()
+			l.lengthenChangelog()
+			l.cluster.Compact()
+			back := l.beside("w2")
+			back.up()
+			back.stop()
+			l.up()
+			serve()
+			serve()
+			if compacted {
+				l.cluster.Compact()
+			}
+			began := time.Now()
+			back.up()
+			back.until("it has its share", func() bool { return back.metric("statefun_worker_partitions", "stage", "running") == 3 })
+			if took := time.Since(began); !compacted && took > time.Second {
+				t.Errorf("the partitions came back after %s", took)
+			}
+			rows, dropped := back.metric("statefun_worker_restored_rows_total"), back.said.has("dropped and restored")
+			if rows > 6 || dropped != compacted { // barriers, and the last commit of the former owner
+				t.Errorf("records waited for a restore of %v rows; a copy was dropped: %v", rows, dropped)
+			}
+			serve()
+		})
+	}
 }

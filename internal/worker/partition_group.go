@@ -33,6 +33,7 @@ func (w *runningWorker) join() (*membership.Member, error) {
 		Worker: w.self, Listener: groupListener{w}, Watch: w.watch, Settings: w.clients.settings, Admin: w.admin, Drain: *w.config.Drain,
 		Rack: rackOf(w.self.Name, w.control.Admin(), w.topics.ChangelogID()), Partitions: w.plan.Partitions, Store: w.store,
 		ChangelogID: w.topics.ChangelogID, Standbys: func() int { return w.module.get().Application.StandbyReplicas },
+		Checked: w.standbys.checked,
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/balance"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/membership"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/takeover"
 )
 
@@ -182,8 +181,16 @@ func (w *runningWorker) takeOverAgain() {
 // rebalanceRequestGap is the shortest time between two requests for a rebalance, each of which makes all workers join.
 const rebalanceRequestGap = 5 * time.Second
 
+// warmUpsTogether is how long after a standby's start its warm-ups wait for each other, so that one
+// rebalance moves all that had little to read.
+const warmUpsTogether = 2 * time.Second
+
+// checkLasts is how long a copy counts as checked after its standby was last at the changelog's end.
+// That bridges the replacement of the standby between the two rounds of a move.
+const checkLasts = 5 * time.Second
+
 // standbys copies the changelog of partitions that other workers own into the store. A standby starts after the last local commit and take-over of its partitions
-// have ended, and a take-over starts after the standby has ended. Only the loop touches standbys.
+// have ended, and a take-over starts after the standby has ended. Only the loop touches standbys, except for caughtUp.
 type standbys struct {
 	env          *takeover.Env
 	background   *background
@@ -197,12 +204,14 @@ type standbys struct {
 	wanted      []balance.Follow // what the group's leader wants this worker to follow
 	now         *standby         // nil: follows nothing yet
 	requestedAt time.Time        // when the last rebalance was requested
+	caughtUp    sync.Map         // by partition, the time at which its standby was last at the changelog's end
 }
 
 // standby follows some partitions. It is replaced as a whole when the set changes.
 type standby struct {
 	cancel context.CancelFunc
-	wanted map[int32]bool // the followed partitions; true for a warm-up, which the worker owns once its lag is small
+	wanted map[int32]bool // the followed partitions; true for a warm-up, which the worker owns once it has caught up
+	began  time.Time
 	ended  chan struct{}
 }
 
@@ -230,7 +239,7 @@ func (s *standbys) follow() {
 		}
 	}
 	ctx, cancel := context.WithCancel(s.background.ctx)
-	now := &standby{cancel: cancel, wanted: wanted, ended: make(chan struct{})}
+	now := &standby{cancel: cancel, wanted: wanted, began: time.Now(), ended: make(chan struct{})}
 	ids := slices.Collect(maps.Keys(wanted))
 	before := s.writers.next(ids, now.ended)
 	s.now = now
@@ -291,10 +300,21 @@ func (s *standby) covers(wanted map[int32]bool) bool {
 func (s *standbys) lag(wanted map[int32]bool) func(partition int32, rows int64) {
 	return func(partition int32, rows int64) {
 		s.metrics.standbyLag.WithLabelValues(strconv.Itoa(int(partition))).Set(float64(rows))
-		if wanted[partition] && rows <= membership.AcceptableLag {
+		if rows > 1 { // the last offset is a marker, which compaction may have removed
+			return
+		}
+		s.caughtUp.Store(partition, time.Now())
+		if wanted[partition] {
 			s.background.post(s.requestRebalance)
 		}
 	}
+}
+
+// checked reports whether a standby has just followed a partition to the end of its changelog, so
+// that a take-over can go on from the copy. Any goroutine may call it.
+func (s *standbys) checked(partition int32) bool {
+	at, is := s.caughtUp.Load(partition)
+	return is && time.Since(at.(time.Time)) < checkLasts
 }
 
 // warming reports whether the worker is copying the state of a partition that it will own.
@@ -306,6 +326,11 @@ func (s *standbys) warming() bool {
 func (s *standbys) requestRebalance() {
 	if s.shutdown.asked() || time.Since(s.requestedAt) < rebalanceRequestGap || !s.warming() {
 		return
+	}
+	for id, warmUp := range s.now.wanted {
+		if warmUp && !s.checked(id) && time.Since(s.now.began) < warmUpsTogether {
+			return // the standby asks again after its next poll
+		}
 	}
 	s.requestedAt = time.Now()
 	s.redistribute()

@@ -10,6 +10,8 @@
 //   - a partition that is to move for the sake of balance moves only to a worker that is warm, which has nearly all of its state. Until
 //     then the owner continues, and the new worker follows as a warm-up (Follow). This is the idea of Kafka Streams (KIP-441),
 //     where a timer looks whether a worker is warm; here the warm worker asks for the partition;
+//   - a warm copy must also be usable. Only reading the rest of the changelog shows whether Kafka
+//     has compacted it, so a copy that the worker has not just followed to the end is a warm-up first;
 //   - a warm-up does not count as a standby, or it would replace the only warm copy while it is cold itself;
 //   - followers (standbys) are the workers that are nearest already. The partitions of one owner are spread over all others, so that each
 //     takes over a part when the owner stops. If one worker followed them all, it would get twice its share and hand half of it on, and
@@ -53,7 +55,7 @@ type Options struct {
 // Follow is one partition that a worker is to keep on its disk without owning it.
 type Follow struct {
 	Partition int32
-	WarmUp    bool // it is to become the owner once its lag is small
+	WarmUp    bool // it is to become the owner once it has caught up
 }
 
 // Balancer is a kgo.GroupBalancer. It keeps nothing between rounds and may be used by one client.

@@ -40,7 +40,7 @@ func (g *group) add(joined *kmsg.JoinGroupResponseMember) error {
 	if l, err := ParseLocal(meta.UserData); err != nil {
 		m.silent = true
 	} else {
-		m.standbys, m.positions = l.Standbys, l.Positions
+		m.standbys, m.positions, m.unchecked = l.Standbys, l.Positions, l.Unchecked
 	}
 	g.members = append(g.members, m)
 	return nil

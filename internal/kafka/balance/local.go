@@ -15,7 +15,12 @@ type Local struct {
 	Round     uint32          // grows with each wish for a new distribution: metadata that did not change makes no rebalance
 	Positions map[int32]int64 // partition → changelog offset up to which its disk has it, what it owns included
 	Nonce     string          // of its process
+	Unchecked []int32         // the partitions of Positions that it has not just followed to the changelog's end
 }
+
+// uncheckedBase is added to a partition of Local.Unchecked, which is then encoded as a position of 0.
+// Earlier releases refuse a new field, but ignore a partition that the topic does not have.
+const uncheckedBase = 1 << 30
 
 // localVersion is the first byte of an encoded Local.
 const localVersion = 1
@@ -31,7 +36,11 @@ func AppendLocal(dst []byte, l Local) []byte {
 	dst = binary.AppendUvarint(dst, uint64(max(l.Standbys, 0)))
 	dst = binary.AppendUvarint(dst, uint64(l.Round))
 
-	partitions := slices.Sorted(maps.Keys(l.Positions))
+	partitions := slices.Collect(maps.Keys(l.Positions))
+	for _, p := range l.Unchecked {
+		partitions = append(partitions, uncheckedBase+p)
+	}
+	slices.Sort(partitions)
 	partitions = slices.DeleteFunc(partitions, func(p int32) bool { return p < 0 || l.Positions[p] < 0 })
 	dst = binary.AppendUvarint(dst, uint64(len(partitions)))
 	previous := int32(0)
@@ -58,7 +67,11 @@ func ParseLocal(b []byte) (Local, error) {
 	partitions := ascending{r: r}
 	for range count {
 		p := partitions.next(r.number(math.MaxInt32))
-		l.Positions[p] = int64(r.number(math.MaxInt64))
+		if position := int64(r.number(math.MaxInt64)); p >= uncheckedBase && position == 0 {
+			l.Unchecked = append(l.Unchecked, p-uncheckedBase)
+		} else {
+			l.Positions[p] = position
+		}
 	}
 	l.Nonce = r.text()
 	if err := r.end(); err != nil {

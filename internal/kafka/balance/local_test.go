@@ -103,3 +103,11 @@ func FuzzFollows(f *testing.F) {
 		}
 	})
 }
+
+func TestUncheckedCopiesLookLikePositionsToEarlierReleases(t *testing.T) {
+	l := Local{Positions: map[int32]int64{0: 7, 5: 128}, Unchecked: []int32{5}}
+	b, plain := AppendLocal(nil, l), AppendLocal(nil, Local{Positions: map[int32]int64{0: 7, 5: 128, 1<<30 + 5: 0}})
+	if back, err := ParseLocal(b); err != nil || !reflect.DeepEqual(back, l) || string(b) != string(plain) {
+		t.Errorf("got %+v, %v from %x, want the bytes %x", back, err, b, plain)
+	}
+}

@@ -42,7 +42,15 @@ func (p *planner) heir(id int) int {
 	return p.nearest(id, p.belowQuota)
 }
 
+func (p *planner) nearestUsable(id int, may func(m int) bool) int {
+	return p.nearest(id, func(m int) bool { return p.usable(m, id) && may(m) })
+}
+
+// nearestWarm prefers a usable copy, so that a moving partition reaches the member it was meant for.
 func (p *planner) nearestWarm(id int, may func(m int) bool) int {
+	if m := p.nearestUsable(id, may); m != none {
+		return m
+	}
 	return p.nearest(id, func(m int) bool { return p.warm(m, id) && may(m) })
 }
 
@@ -61,7 +69,7 @@ func (p *planner) nearest(id int, may func(m int) bool) int {
 	return best
 }
 
-// move takes partitions from members above their quota for warm members below it. Nobody gets them in this round; the
+// move takes partitions from members above their quota for members below it with a usable copy. Nobody gets them in this round; the
 // new owner follows meanwhile, so that it does not drop what it has. It is given only what had an owner before this
 // round: an orphan that has just been placed would be without an owner for one round more.
 func (p *planner) move(owned []int) {
@@ -70,7 +78,7 @@ func (p *planner) move(owned []int) {
 		if p.count[from] <= p.quota[from] {
 			continue
 		}
-		to := p.nearestWarm(id, p.belowQuota)
+		to := p.nearestUsable(id, p.belowQuota)
 		if to == none {
 			continue
 		}
@@ -82,6 +90,9 @@ func (p *planner) move(owned []int) {
 
 // warmUp lets members that still have room follow partitions that are still too many where they are. The one that has
 // come furthest is chosen, so a warm-up that has begun goes on in the next round.
+//
+// Warm copies only need their check. They come first, and all at once, so that a restarted worker
+// gets its partitions back together.
 func (p *planner) warmUp() {
 	type pair struct{ id, to int }
 	var pairs []pair
@@ -93,13 +104,16 @@ func (p *planner) warmUp() {
 		}
 	}
 	slices.SortStableFunc(pairs, func(a, b pair) int {
-		return cmp.Or(cmp.Compare(p.position(b.to, b.id), p.position(a.to, a.id)), cmp.Compare(p.lag(a.to, a.id), p.lag(b.to, b.id)))
+		return cmp.Or(cmp.Compare(p.nearness(b.to, b.id), p.nearness(a.to, a.id)), cmp.Compare(p.lag(a.to, a.id), p.lag(b.to, b.id)))
 	})
 
 	leaving, coming := make([]int, len(p.members)), make([]int, len(p.members))
 	for _, c := range pairs {
 		from := p.owner[c.id]
-		room := min(maxWarmUps, p.quota[c.to]-p.count[c.to])
+		room := p.quota[c.to] - p.count[c.to]
+		if !p.warm(c.to, c.id) {
+			room = min(room, maxWarmUps)
+		}
 		if p.next[c.id] == none && leaving[from] < p.count[from]-p.quota[from] && coming[c.to] < room {
 			p.next[c.id] = c.to
 			leaving[from]++

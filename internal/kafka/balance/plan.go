@@ -15,6 +15,7 @@ type member struct {
 	silent     bool  // nothing is known of its disk
 	standbys   int
 	positions  map[int32]int64
+	unchecked  []int32 // ascending; see Local
 }
 
 // share is one member's part of a plan.
@@ -127,6 +128,13 @@ func (p *planner) lag(m, id int) int64 { return p.furthest[id] - p.position(m, i
 // warm says that member m could serve the partition almost at once. In a fresh application everybody is warm.
 func (p *planner) warm(m, id int) bool { return p.lag(m, id) <= p.acceptableLag }
 
+// usable says that member m is warm, and will not have to restore much after all. An unchecked copy
+// is wiped if Kafka has compacted what it lacks. That costs nothing if the whole changelog is short.
+func (p *planner) usable(m, id int) bool {
+	_, unchecked := slices.BinarySearch(p.members[m].unchecked, int32(id))
+	return p.warm(m, id) && (!unchecked || p.lag(m, id) == 0 || p.furthest[id] <= p.acceptableLag)
+}
+
 // nearness orders members by what they would have to replay; all warm ones are as good as each other.
 func (p *planner) nearness(m, id int) int64 {
 	if p.warm(m, id) {
@@ -154,11 +162,11 @@ func (p *planner) setQuotas() {
 	}
 }
 
-// byChoice lists the partitions, those with the fewest warm members first: who is warm for many partitions should not
+// byChoice lists the partitions, those with the fewest usable, then warm members first: who is warm for many partitions should not
 // be filled up before the partition for which nobody else is. Orphans and moves use the same order, so that
 // a moving partition meets in the next round the choice that was made for it in this one.
 func (p *planner) byChoice() []int {
-	warm := make([]int, p.partitions)
+	usable, warm := make([]int, p.partitions), make([]int, p.partitions)
 	ids := make([]int, p.partitions)
 	for id := range ids {
 		ids[id] = id
@@ -166,9 +174,12 @@ func (p *planner) byChoice() []int {
 			if p.warm(m, id) {
 				warm[id]++
 			}
+			if p.usable(m, id) {
+				usable[id]++
+			}
 		}
 	}
-	slices.SortStableFunc(ids, func(a, b int) int { return cmp.Compare(warm[a], warm[b]) })
+	slices.SortStableFunc(ids, func(a, b int) int { return cmp.Or(cmp.Compare(usable[a], usable[b]), cmp.Compare(warm[a], warm[b])) })
 	return ids
 }
 

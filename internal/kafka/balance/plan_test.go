@@ -15,13 +15,14 @@ type worker struct {
 	standbys  int
 	claimedIn int32
 	silent    bool
+	unchecked []int32
 }
 
 func members(workers ...worker) []member {
 	var ms []member
 	for _, w := range workers {
 		ms = append(ms, member{name: w.name, id: "id-" + w.name, claims: w.owns, generation: w.claimedIn,
-			silent: w.silent, standbys: w.standbys, positions: w.at})
+			silent: w.silent, standbys: w.standbys, positions: w.at, unchecked: w.unchecked})
 	}
 	return ms
 }
@@ -204,4 +205,19 @@ func TestMoreMembersThanPartitionsLeaveSomeWithoutOneButAWarmOneServes(t *testin
 	if !slices.Equal(shares[2].owned, []int32{0}) {
 		t.Errorf("the warm member has no quota and should serve all the same: %s", said(ms, shares))
 	}
+}
+
+func TestUncheckedCopies(t *testing.T) {
+	all := []int32{0, 1, 2, 3, 4, 5}
+	owner, back := worker{name: "a", owns: all, at: everywhere(6, far)}, worker{name: "b", at: everywhere(6, far-9), unchecked: all}
+	check(t, []planCase{
+		{"they are followed first, all at once", 6, []worker{owner, back}, "a:0 1 2 3 4 5; b:follows ~0 ~1 ~2"},
+		{"the checked ones move", 6, []worker{owner, {name: "b", at: back.at, unchecked: all[:3]}}, "a:0 1 2; b:follows ~3 ~4 ~5"},
+		{"one that lacks nothing needs no check", 2, []worker{owner, {name: "b", at: owner.at, unchecked: all}}, "a:1; b:follows ~0"},
+		{"nor does one of a short changelog", 2,
+			[]worker{{name: "a", owns: all, at: everywhere(2, 90)}, {name: "b", at: everywhere(2, 9), unchecked: all}}, "a:1; b:follows ~0"},
+		{"one takes a partition without an owner", 2, []worker{{name: "a", owns: all[:1], at: owner.at}, back}, "a:0; b:1"},
+		{"a checked copy comes before a nearer one", 3,
+			[]worker{{name: "a", owns: all[:1], at: owner.at}, back, {name: "c", at: map[int32]int64{1: far - 20}}}, "a:0; b:2; c:1"},
+	})
 }

@@ -29,10 +29,6 @@ const (
 	lastCommits      = 35 * time.Second
 	// LeaveTimeout bounds how long Leave waits for the group.
 	LeaveTimeout = time.Second
-
-	// AcceptableLag is how many changelog rows a worker may be behind in a partition and still be given the partition in a planned move. A
-	// replay of so many rows takes some 20 ms.
-	AcceptableLag = 10_000
 )
 
 // A Listener is told what happens to a Member. Its methods are called on goroutines of the Kafka client, perhaps before Join has returned.
@@ -69,6 +65,8 @@ type MemberConfig struct {
 	// ChangelogID returns the topic id of the changelog, and Standbys the standbyReplicas of the module that runs. Any goroutine may call them.
 	ChangelogID func() [16]byte
 	Standbys    func() int
+	// Checked reports whether a standby has just followed a partition to the end. Any goroutine may call it.
+	Checked func(partition int32) bool
 }
 
 // Member is this worker's place in the consumer group. The group distributes the partitions of the mailbox topic, but the member reads nothing.
@@ -126,7 +124,7 @@ func (m *Member) protocolOptions() []kgo.Opt {
 		return []kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.StickyBalancer())}
 	}
 	balancer := balance.New(balance.Options{
-		Topic: c.Group.Topic, Local: m.local, AcceptableLag: AcceptableLag,
+		Topic: c.Group.Topic, Local: m.local, AcceptableLag: balance.DefaultAcceptableLag,
 		Follow: func(list []balance.Follow) {
 			c.Listener.Follow(slices.DeleteFunc(list, func(f balance.Follow) bool { return f.Partition >= c.Partitions }))
 		},
@@ -157,6 +155,9 @@ func (m *Member) local() balance.Local {
 	for id, at := range c.Store.Positions() {
 		if state.SameTopic(at.TopicID, c.ChangelogID()) && id < c.Partitions {
 			l.Positions[id] = at.Offset
+			if !c.Checked(id) {
+				l.Unchecked = append(l.Unchecked, id)
+			}
 		}
 	}
 	return l

@@ -112,13 +112,15 @@ func (s *Standby) poll(ctx context.Context) error {
 			faults = append(faults, fault)
 		}
 	})
+	failed := len(faults) > 0
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		follow := s.follows[p.Partition]
-		if follow == nil || len(p.Records) == 0 || len(faults) > 0 {
+		if follow == nil || len(p.Records) == 0 || failed {
 			return
 		}
 		if err := s.apply(ctx, follow, &p.FetchPartition, asked); err != nil {
 			faults = append(faults, err)
+			failed = !errors.Is(err, changelog.ErrOutdated) // or each outdated copy would cost a session and its pause
 		}
 	})
 	return errors.Join(faults...)
