@@ -27,6 +27,8 @@ type Client struct {
 	blind    atomic.Bool // the brokers do not tell who has transactions open
 	lists    atomic.Bool // the brokers have listed a transactional id: see listComplete
 	support  atomic.Pointer[TransactionSupport]
+
+	deniedDescribe, deniedRead denials
 }
 
 // New asks over a client that the caller closes.

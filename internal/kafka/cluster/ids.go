@@ -146,7 +146,7 @@ func (c *Client) listIDsOnce(ctx context.Context, filter idFilter) (listed kadm.
 // coordinators returns the brokers that can coordinate transactions: those with a replica of
 // TransactionsTopic, since its leaders may just be changing, or all if the user does not see the topic.
 func (c *Client) coordinators(ctx context.Context) (brokers []int32, err error) {
-	metadata, err := metadataOf(TransactionsTopic).RequestWith(ctx, c.Requests)
+	metadata, err := c.allowedMetadata(ctx, TransactionsTopic)
 	if err != nil {
 		return nil, fmt.Errorf("find the coordinators of transactions: %w", err)
 	}

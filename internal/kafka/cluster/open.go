@@ -70,11 +70,7 @@ func (e PartitionError) Unwrap() error { return e.Err }
 
 // Logs lists the partitions of topics with their leaders. Without topics, it lists all that the user may describe. A topic that does not exist has none.
 func (c *Client) Logs(ctx context.Context, topics ...string) (logs []Log, err error) {
-	r := metadataOf(topics...)
-	if len(topics) == 0 {
-		r.Topics = nil
-	}
-	answer, err := r.RequestWith(ctx, c.Requests)
+	answer, err := c.allowedMetadata(ctx, topics...)
 	if err != nil {
 		return nil, fmt.Errorf("read the leaders of partitions: %w", err)
 	}
@@ -137,7 +133,7 @@ func (c *Client) search(logs []Log, ask func(*search)) (all Open) {
 			continue
 		}
 		if leaders[l.Leader] == nil {
-			leaders[l.Leader] = &search{leader: l.Leader, broker: c.Requests.Broker(int(l.Leader)), left: map[module.TopicPartition]*Log{}}
+			leaders[l.Leader] = &search{leader: l.Leader, broker: c.Requests.Broker(int(l.Leader)), left: map[module.TopicPartition]*Log{}, deniedRead: &c.deniedRead}
 		}
 		leaders[l.Leader].left[l.TopicPartition] = &l
 	}
@@ -162,6 +158,8 @@ type search struct {
 	leader int32
 	broker *kgo.Broker
 	left   map[module.TopicPartition]*Log // the partitions that have no result yet
+
+	deniedRead *denials
 }
 
 // ErrNotStable is the error of a partition that shows no open transaction, while its last stable
@@ -246,6 +244,11 @@ func (s *search) listOffsets(ctx context.Context, isolation int8, take func(l *L
 }
 
 func (s *search) describeProducers(ctx context.Context) {
+	for at := range s.left {
+		if s.deniedRead.has(at.Topic) {
+			s.fail(at, kerr.TopicAuthorizationFailed)
+		}
+	}
 	if len(s.left) == 0 {
 		return
 	}
@@ -264,6 +267,7 @@ func (s *search) describeProducers(ctx context.Context) {
 	}
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
+			s.deniedRead.note(t.Topic, p.ErrorCode)
 			if l := s.answered(t.Topic, p.Partition, p.ErrorCode); l != nil {
 				s.takeOpen(l, p.ActiveProducers)
 			}

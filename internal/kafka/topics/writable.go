@@ -18,7 +18,7 @@ import (
 // The topics in which brokers keep transactions and the offsets of groups: every commit writes to them.
 const (
 	TransactionsTopic = brokers.TransactionsTopic
-	OffsetsTopic      = "__consumer_offsets"
+	OffsetsTopic      = brokers.OffsetsTopic
 )
 
 const minInSync = "min.insync.replicas"
