@@ -171,7 +171,7 @@ func (w *runningWorker) watchCommits() {
 		ctx, cancel := context.WithTimeout(w.background.ctx, inquiryTimeout)
 		defer cancel()
 		diagnosis := w.diagnose(ctx, waits)
-		reasons, err := topics.Unwritable(ctx, w.admin, written...)
+		reasons, err := topics.Unwritable(ctx, w.admin, w.group.Cluster.WithoutDenied(written)...)
 		if diagnosis != "" {
 			reasons = append([]string{diagnosis}, reasons...)
 		}
