@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// A run has StatusState while it is under way, and EndedState afterwards.
+// A run has StatusState while it is under way, and EndedState afterwards. HistoryState can outlast both.
 const (
-	StatusState = "status"
-	EndedState  = "ended"
+	StatusState  = "status"
+	EndedState   = "ended"
+	HistoryState = "history"
 )
 
 // StatusOfEnd makes a value of StatusType from one of EndedType, as the SDK does when it is asked for the status. It leaves out the result.
@@ -31,6 +32,20 @@ func StatusOfEnd(value []byte) ([]byte, error) {
 	} else if ended.Cancel {
 		reason += " (it was also cancelled)"
 	}
+	return statusOf(ended, reason)
+}
+
+// StatusOfHistory is StatusOfEnd for a value of HistoryType. It returns nil if the run is done,
+// because such a run is forgotten together with its result.
+func StatusOfHistory(value []byte) ([]byte, error) {
+	history, err := read[struct{ End End }]("history", value)
+	if err != nil || history.End.State != Failed && history.End.State != Cancelled {
+		return nil, err
+	}
+	return statusOf(&Ended{State: history.End.State, At: history.End.At}, history.End.Reason)
+}
+
+func statusOf(ended *Ended, reason string) ([]byte, error) {
 	since := strings.TrimSuffix(time.UnixMilli(ended.At).UTC().Format("2006-01-02T15:04:05.000000"), ".000000") + "Z"
 	return json.Marshal(struct {
 		State  string          `json:"state"`

@@ -14,7 +14,7 @@ import (
 )
 
 // workersHeaders are the headers of a request that the owner of the address reads itself.
-var workersHeaders = []string{"Authorization", "Content-Type", "Idempotency-Key", "Traceparent", "Tracestate", clientHeader}
+var workersHeaders = []string{"Authorization", "Content-Type", "Idempotency-Key", "Traceparent", "Tracestate", clientHeader, versionHeader}
 
 // outgoing is the request of a client as the owner of the address gets it.
 func (e *exchange) outgoing(ctx context.Context, owner control.Member, f *forwarded) (*http.Request, error) {

@@ -77,7 +77,11 @@ func (e *exchange) readHere(ctx context.Context, partition int32) (*reply, error
 		return again(outcomeReads, fmt.Sprintf("%d reads wait for the worker's disk already", readsAtOnce)), nil
 	}
 	object := stateObject{names: e.states, most: e.server.MaxBodyBytes}
-	err := s.worker.States(ctx, partition, e.to, storedNames(e.states), object.visit)
+	names := storedNames(e.states)
+	if e.http.Header.Get(clientHeader) == statusPurpose && slices.Equal(e.states, []string{workflow.StatusState}) {
+		names = append(names, workflow.HistoryState)
+	}
+	err := s.worker.States(ctx, partition, e.to, names, object.visit)
 	switch {
 	case errors.Is(err, errUnreadable):
 		return fault(outcomeUnreadable, http.StatusBadGateway, err.Error()), nil
@@ -153,19 +157,27 @@ type stateObject struct {
 	most      int64 // bytes of the whole object
 }
 
-// visit takes a state of storedNames. Its errors wrap errUnreadable.
+// visit takes a state of storedNames, or a history. Its errors wrap errUnreadable.
 func (o *stateObject) visit(name string, v state.Value) error {
 	if slices.Contains(o.names, name) {
 		o.hasStatus = o.hasStatus || name == workflow.StatusState
 		return o.add(name, v)
 	}
-	if o.hasStatus || v.Type != workflow.EndedType { // the next run is under way, or this is a plain function
+	if o.hasStatus || v.Type != workflow.EndedType && v.Type != workflow.HistoryType { // the next run is under way, or this is a plain function
 		return nil
 	}
-	status, err := workflow.StatusOfEnd(v.Bytes)
+	statusOf := workflow.StatusOfEnd
+	if v.Type == workflow.HistoryType {
+		statusOf = workflow.StatusOfHistory
+	}
+	status, err := statusOf(v.Bytes)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
+	if status == nil {
+		return nil
+	}
+	o.hasStatus = true
 	return o.add(workflow.StatusState, state.Value{Type: workflow.StatusType, Bytes: status})
 }
 

@@ -39,6 +39,9 @@ func (s *server) read(w http.ResponseWriter, r *http.Request, caller string, to 
 	if !utf8.ValidString(to.ID) {
 		return e, fault(outcomeInvalid, http.StatusBadRequest, "the id in the path is no text in UTF-8")
 	}
+	if err := checkID(r.Header, to.ID); err != nil {
+		return e, fault(outcomeInvalid, http.StatusBadRequest, err.Error())
+	}
 	if caller != anonymous { // which it is only if the request was no read a moment ago: a reload may have come since
 		e.states = s.statesAsked(r, function, &f)
 	}
