@@ -32,7 +32,7 @@ type Row struct {
 	Unexpected bool `json:"unexpected,omitempty" doc:"The run has failed, and not because the application has raised its own Failed"`
 
 	Retrying  bool   `json:"retrying,omitempty" doc:"The run is under way, and repeats a step whose last attempt has failed. Workers of 0.5.0 do not tell"`
-	LastError string `json:"lastError,omitempty" doc:"The error of that attempt"`
+	LastError string `json:"lastError,omitempty" doc:"The error of that attempt, or else of the run's last call, if that has failed"`
 }
 
 // Address returns the address of the run.

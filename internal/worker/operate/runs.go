@@ -53,11 +53,25 @@ func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *pro
 	}
 	list.Store, list.Partitions = c.app.Store, slices.Sorted(maps.Keys(before))
 	page, err = list.List(ctx, q, after)
+	c.addCallErrors(page.Addresses)
 	err = errors.Join(err, c.ask(ctx, func() { since = c.epochs() }))
 	if err == nil && !maps.Equal(before, since) {
 		err = control.ErrRestoring
 	}
 	return page, err
+}
+
+// addCallErrors says why runs stand still. A call that fails writes nothing, so their states look healthy.
+func (c *Control) addCallErrors(addresses []control.AddressRuns) {
+	for _, a := range addresses {
+		if failure, isFailing := c.book.Of(a.Address()); isFailing {
+			for i := range a.Runs {
+				if r := &a.Runs[i]; r.State == workflow.Running && !r.Retrying {
+					r.LastError = failure.Last.Error
+				}
+			}
+		}
+	}
 }
 
 // epochs returns the epoch of each partition that the worker runs.
