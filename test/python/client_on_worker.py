@@ -2,6 +2,8 @@
 
 import asyncio
 import math
+import queue
+from contextlib import suppress
 from dataclasses import dataclass, field
 from decimal import Decimal
 
@@ -9,7 +11,7 @@ import pytest
 import statefun_kafka as sf
 from statefun_kafka.client import ClientError, Refused, RunCancelled
 from statefun_kafka.testing.local import LocalWorker
-from statefun_kafka.workflow import Failed, Retry, Workflow
+from statefun_kafka.workflow import Cancelled, Failed, Retry, Workflow
 
 app = sf.App("shop")
 
@@ -66,6 +68,37 @@ async def order(wf: Workflow, place: Place) -> Place | Twin | None:
 @app.workflow(web=True, read=["status"], queue=True)
 async def shout(wf: Workflow, text: str) -> str:
     return text.upper()
+
+
+events = queue.Queue()
+
+
+@app.step(cancellable=True, concurrent=1)
+async def export() -> None:
+    events.put("begun")
+    try:
+        await asyncio.Event().wait()
+    finally:
+        await asyncio.sleep(0.5)  # time for a compensation to overtake the clean-up
+        events.put("stopped")
+
+
+@app.step
+def undo() -> None:
+    events.put("undone")
+
+
+@app.workflow(web=True)
+async def saga(wf: Workflow, start: str) -> None:
+    step = wf.run(export)
+    try:
+        await step
+    except Cancelled:
+        step.cancel()
+        with suppress(Failed):
+            await step
+        await wf.run(undo)
+        raise
 
 
 @pytest.fixture(scope="module")
@@ -128,6 +161,15 @@ def test_the_ends_of_runs(client):
         cancelled.result()
     cancelled.cancel(again=False)
     assert [(each.id, each.reason) for each in client.runs(order, prefix="e-", state="failed")] == [("e-1", "no credit")]
+
+
+def test_a_saga_stops_a_step_and_then_undoes_it(client):
+    running = client.workflow(saga, 1).start("")
+    assert events.get(timeout=60) == "begun"
+    client.workflow(saga, 2).start("").cancel()
+    assert events.get(timeout=60) == "undone"  # Its step has waited for the only place.
+    running.cancel()
+    assert [events.get(timeout=60), events.get(timeout=60)] == ["stopped", "undone"]
 
 
 def test_each_start_of_a_queue_has_its_own_result(client):

@@ -48,7 +48,7 @@ func (c *Calls) packRequest(a *Call, to *target, m *protocol.EgressMessage) erro
 func appendKeptHeaders(to []kgo.RecordHeader, argument []byte) []kgo.RecordHeader {
 	headers, _ := protocol.Metadata(argument) // A request needs no headers.
 	for _, h := range headers {
-		if h.Key == httpout.HeaderOverlap || h.Key == httpout.HeaderRun {
+		if h.Key == httpout.HeaderOverlap || h.Key == httpout.HeaderRun || h.Key == httpout.HeaderStop {
 			to = append(to, kgo.RecordHeader(h))
 		}
 	}

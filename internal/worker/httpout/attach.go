@@ -16,6 +16,7 @@ func (s *Service) attach(feed *partitionFeed) {
 		s.detach(before)
 	}
 	s.feeds[feed.Partition], feed.shares, feed.marks = feed, map[*request]share{}, map[*request]outbox.Mark{}
+	feed.newStops = map[*request]bool{}
 	for _, d := range s.drains {
 		d.take(feed)
 	}
@@ -118,6 +119,9 @@ func (f *partitionFeed) link(q *request, row *facts) {
 	}
 	if row.mark != (outbox.Mark{}) {
 		f.marks[q] = row.mark
+	}
+	if row.stops {
+		f.newStops[q] = true
 	}
 	q.older = f.last
 	if f.last == nil {

@@ -47,6 +47,7 @@ type report struct {
 	Failure json.RawMessage `json:"failure"` // the step's own Failed
 	Busy    string          `json:"busy"`
 	Stuck   bool            `json:"stuck"` // threads that do not end have all places of the step
+	Stopped bool            `json:"stopped"`
 }
 
 // A stepOutcome is the part of an outcome that only attempts of steps have.
@@ -137,6 +138,8 @@ func (o *outcome) readReport(started bool, own *ownHeaders) (took time.Duration)
 
 func (r *report) kind() stepKind {
 	switch {
+	case r.Stopped:
+		return stepCancelled
 	case r.Stuck:
 		return stepRefused
 	case r.Busy != "":

@@ -37,6 +37,7 @@ type partitionFeed struct {
 	addresses   map[sender]*address
 	shares      map[*request]share       // of the requests that have one; a field would make all requests larger
 	marks       map[*request]outbox.Mark // the same for marks, see MarkOf
+	newStops    map[*request]bool        // until applyStops
 	first, last *request                 // in the order of their rows
 	leaving     bool                     // no more attempts begin, see Drain
 
@@ -109,6 +110,7 @@ func (f *partitionFeed) read(from uint64) (next uint64, err error) {
 			for _, all := range batches {
 				f.service.add(f, all, withdrawals)
 			}
+			f.service.applyStops(f)
 			f.service.withdraw(f, withdrawals)
 		})
 	}

@@ -23,6 +23,9 @@ const (
 	HeaderOverlap = "statefun.http/overlap"
 	// HeaderRun is set and kept in the same way. It has RUN.EPOCH of a workflow's run that does not want the request once it has ended as failed or cancelled.
 	HeaderRun = "statefun.http/run"
+	// HeaderStop is set and kept in the same way, and marks the request that cancels a step: see stop.go.
+	// An older worker makes it as any other request, which stops the attempt only if it reaches its process.
+	HeaderStop = "statefun.http/stop"
 )
 
 // A Request is what a function asks a service.

@@ -28,7 +28,7 @@ type facts struct {
 	share            share
 	mark             outbox.Mark
 	withdraws        bool // it is no request, but the withdrawal of that mark
-	overlaps         bool
+	overlaps, stops  bool
 	isPart, hasParts bool
 }
 
@@ -76,7 +76,7 @@ func factsOf(key, value []byte) (f facts, err error) {
 	}
 	f.function, f.share, f.overlaps = s.function, shareNamed(s.share), s.overlaps
 	f.hasParts, f.bytes = s.size > 0, f.bytes+int32(s.size)
-	f.mark = s.mark(item.Sender)
+	f.mark, f.stops = s.mark(item.Sender), s.stops
 	if bytes.Contains(s.value, []byte(`"key"`)) {
 		var own struct{ Key string }
 		if json.Unmarshal(s.value, &own) == nil {
@@ -103,6 +103,7 @@ type stored struct {
 	share    string
 	run      string // see HeaderRun
 	overlaps bool
+	stops    bool            // see HeaderStop
 	trace    *protocol.Trace // that goes on in the service, and with the answer; nil: none
 }
 
@@ -129,6 +130,7 @@ func storedOf(payload []byte) (s stored, err error) {
 		return s, errNoRequest
 	}
 	s.value, s.share, s.run, s.overlaps = record.Value, headers[HeaderShare], headers[HeaderRun], headers[HeaderOverlap] != ""
+	s.stops = headers[HeaderStop] != ""
 	if text := headers[HeaderSize]; text != "" {
 		size, _ := strconv.ParseUint(text, 10, 31) // a worker has written it
 		s.size = int(size)

@@ -36,6 +36,10 @@ type run struct {
 	cancellable bool // and that it stops the attempt when the connection closes
 	withdrawn   bool // no further attempt follows
 
+	stops        []*run          // that have withdrawn it, and end when its row is removed
+	stopping     bool            // the server is being told
+	attemptEnded <-chan struct{} // closed at the end of the attempt under way
+
 	outcome   *outcome      // it has ended like this
 	ended     time.Time     // when it did
 	committed bool          // its row is removed
@@ -203,6 +207,9 @@ func (s *Service) giveBack(r *run) {
 // rowRemoved ends what is kept of a request, when the transaction is committed that has its answer.
 func (s *Service) rowRemoved(r *run) {
 	r.committed = true
+	for _, stop := range r.stops {
+		s.endStop(stop)
+	}
 	if r.removed != nil {
 		close(r.removed)
 		r.removed = nil

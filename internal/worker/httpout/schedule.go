@@ -262,7 +262,7 @@ func (s *Service) start(q *request, open bool) *run {
 // attempt makes an attempt beside decide.
 func (s *Service) attempt(r *run, now time.Time, perSecond float64) {
 	ctx, end := context.WithCancel(s.ctx)
-	r.calling, r.began, r.end = true, now, end
+	r.calling, r.began, r.end, r.attemptEnded = true, now, end, ctx.Done()
 	s.calling++
 	t := s.circuit.begun(now, perSecond)
 	step := s.beginExchange(r, t)

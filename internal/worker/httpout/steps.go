@@ -21,7 +21,7 @@ const (
 	stepRefused     stepKind = "refused"     // the server or a proxy will not run it
 	stepLost        stepKind = "lost"        // it may have started, and no report has come
 	stepUnreachable stepKind = "unreachable" // no server has started it
-	stepCancelled   stepKind = "cancelled"   // the worker has closed the connection
+	stepCancelled   stepKind = "cancelled"   // the worker has closed the connection, or the workflow has stopped it
 )
 
 var stepKinds = []stepKind{stepSucceeded, stepFailed, stepError, stepBusy, stepRefused, stepLost, stepUnreachable, stepCancelled}

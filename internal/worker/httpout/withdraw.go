@@ -55,8 +55,12 @@ func (s *Service) endWithdrawn(r *run) {
 	if r.outcome != nil || r.calling && !r.cancellable {
 		return
 	}
+	if r.calling && len(r.stops) > 0 {
+		s.stopAttempt(r)
+		return
+	}
 	if r.calling {
 		r.end()
 	}
-	s.finish(r, outcome{fault: faultEnded, why: "its run has ended"})
+	s.finish(r, outcome{fault: faultEnded, why: "its run has ended, or has cancelled it"})
 }

@@ -28,7 +28,20 @@ from .log import is_new_failure, log, shortened
 from .messages import Busy
 from .place import place_of
 from .service import duration
-from .steps import LARGEST_ARGUMENTS, LARGEST_RESULT, MARGIN, Attempt, Declaration, Misdirected, Report, class_names, read_attempt
+from .steps import (
+    CANCELLED,
+    LARGEST_ARGUMENTS,
+    LARGEST_RESULT,
+    MARGIN,
+    STOP_PREFIX,
+    Attempt,
+    Declaration,
+    Misdirected,
+    Report,
+    Stop,
+    class_names,
+    read_attempt,
+)
 from .threads import Threads
 
 _KEPT_SECONDS = 60.0  # for which a repeated request gets the report of an attempt that has ended
@@ -87,7 +100,9 @@ class Attempts:
         """
         digest = hashlib.sha256(body).digest()
         self._forget()
-        if ended := self._ended.get(digest):
+        if body.startswith(STOP_PREFIX):
+            listener.end(self._stop(body))
+        elif ended := self._ended.get(digest):
             listener.end(ended[1])
         elif listeners := self.running.get(digest):
             listeners.join(listener)
@@ -106,6 +121,14 @@ class Attempts:
         while not self.stuck():
             self._got_stuck.clear()
             await self._got_stuck.wait()
+
+    def _stop(self, body: bytes) -> bytes | Exception:
+        try:
+            stop = msgspec.json.decode(body, type=Stop)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            return RequestError(f"this is no request for a step: {error}")
+        stopped = [each.stop() for each in self.running.values() if each.attempt == (stop.key, stop.tag)]
+        return to_json(Report(0)) if any(stopped) else Misdirected("this process runs no such cancellable attempt")
 
     def _leave(self, digest: bytes, listener: Listener) -> None:
         if listeners := self.running.get(digest):
@@ -167,6 +190,8 @@ class Attempts:
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise RequestError(f"this is no request for a step: {error}") from None
         _key.set(attempt.key)
+        if listeners is not None:
+            listeners.attempt = attempt.key, attempt.tag
         call = self._hooks.around(call, step.name, attempt.key, attempt.attempt)
         places = self._capacities.get(step.name) or self._capacities.setdefault(step.name, Capacity(step, self._got_stuck.set))
         if not await places.take():
@@ -180,6 +205,8 @@ class Attempts:
             raise raised
         report = _returned(step, value) if raised is None else _raised(step, raised)
         report.took = round((time.monotonic() - began) * 1000)
+        if listeners and listeners.stopped and isinstance(raised, asyncio.CancelledError):
+            return Report(report.took, error=CANCELLED, final=True, stopped=True)
         if report.error:
             _log(step, attempt, report, raised)
         return report
@@ -202,7 +229,7 @@ class Attempts:
         except BaseException as error:  # also SystemExit, which would end the server
             task = asyncio.current_task(self.loop)
             if isinstance(error, KeyboardInterrupt | GeneratorExit) or (
-                isinstance(error, asyncio.CancelledError) and task and task.cancelling()
+                isinstance(error, asyncio.CancelledError) and task and task.cancelling() and not (listeners and listeners.stopped)
             ):
                 raise
             if timeout.expired() and isinstance(error, TimeoutError):
@@ -211,9 +238,10 @@ class Attempts:
         finally:
             places.release(thread)
             left = jobs.close()
-        if timeout.expired() and listeners is not None and listeners.know_deadline():
+        if listeners is not None and (timeout.expired() or listeners.stopped) and listeners.know_deadline():
             threads: list[asyncio.Future[Any]] = [*map(asyncio.wrap_future, left), *([thread] if thread else [])]
             if threads:  # Neither the next attempt nor a compensation may overtake them.
+                listeners.end_code()
                 await asyncio.wait(threads, timeout=capacity.GRACE)
         return None, raised
 

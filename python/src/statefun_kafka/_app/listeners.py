@@ -48,7 +48,9 @@ class Listeners:
     """All listeners of one attempt. A worker that repeats its request adds one."""
 
     task: asyncio.Task[None]
+    attempt = ("", "")  # its key and its tag
     cancelled = False
+    stopped = False
     beats = 0
     _deadline: float | None = None  # None: the attempt has not started
     _cancellable = False
@@ -68,10 +70,21 @@ class Listeners:
         if listener not in self.all:
             return
         self.all.remove(listener)
-        if not self.all and not self.cancelled and (self._cancellable or not self._runs):
+        if not self.all and not (self.cancelled or self.stopped) and (self._cancellable or not self._runs):
             self.cancelled = True
             if self._entered:
                 self.task.cancel()
+
+    def stop(self) -> bool:
+        """Cancels the attempt if it can, and says whether it could. The listeners stay for the report."""
+        if self._runs and self._cancellable and not (self.stopped or self.cancelled):
+            self.stopped = True
+            self.task.cancel()
+        return self.stopped
+
+    def end_code(self) -> None:
+        """Only threads of the attempt are left, so a stop must not end the wait for them."""
+        self.stopped = True
 
     def enter(self) -> None:
         """The task calls this first. A task that is cancelled before its first line would never clean up."""

@@ -9,7 +9,7 @@ import msgspec
 
 from .._app.app import App
 from .._app.messages import Answer
-from .._app.steps import RUN, Misdirected
+from .._app.steps import RUN, STOP, Misdirected
 from .._codec.write import to_json
 from .._wire.protobuf import Stored, read_headers
 from ._answer import read_value
@@ -17,7 +17,20 @@ from ._answer import read_value
 
 class _Request(msgspec.Struct):
     json: msgspec.Raw
+    key: str
     tag: str
+
+
+def read_request(request: bytes) -> _Request:
+    return msgspec.json.decode(read_value(request)[1], type=_Request)
+
+
+def is_stop(request: bytes) -> bool:
+    return STOP in dict(read_headers(request))
+
+
+def withdrawn_answer(request: bytes) -> Answer:
+    return Answer(error="ended", tag=read_request(request).tag)
 
 
 def run_of(request: bytes) -> bytes:
@@ -33,7 +46,7 @@ def withdrawn_runs(written: Stored | None) -> list[bytes]:
 
 async def run_step(app: App, request: bytes, fakes: Mapping[str, Callable[..., Any]]) -> tuple[Answer, str]:
     """Makes the attempt of a request. It returns the answer that a worker would give to the workflow, and the error, if any."""
-    asked = msgspec.json.decode(read_value(request)[1], type=_Request)
+    asked = read_request(request)
     try:
         report = await app._attempts_here().run(bytes(asked.json), fakes)
     except Misdirected as error:

@@ -50,7 +50,7 @@ from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
 from ._runs import SetOrders
-from ._steps import run_of, run_step, withdrawn_runs
+from ._steps import is_stop, read_request, run_of, run_step, withdrawn_answer, withdrawn_runs
 from ._web import Response
 
 T = TypeVar("T")
@@ -120,7 +120,7 @@ class Worker:
         self._time: datetime | None = None  # of the message at hand
         self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
-        self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run, the order up to which steps do not begin
+        self._withdrawn: dict[tuple[bytes, bytes], int] = {}  # by address and run or key, the order up to which steps do not begin
         self._queues = Queues(seed, cache(lambda: isinstance(app, App) and FORGET in required_features(app)))
         self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
@@ -257,10 +257,13 @@ class Worker:
         output = request.value.removeprefix(_STEP)
         if request.order <= self._withdrawn.get((request.sender, run_of(output)), -1):
             return
-        if self._repeat:
-            self._complete(self._attempt(output))
-        answer, error = self._complete(self._attempt(output))
-        refuse_other_loop(error)
+        if request.order <= self._withdrawn.get((request.sender, read_request(output).key.encode()), -1):
+            answer = withdrawn_answer(output)
+        else:
+            if self._repeat:
+                self._complete(self._attempt(output))
+            answer, error = self._complete(self._attempt(output))
+            refuse_other_loop(error)
         id = f"test/{self._count + 1}"
         self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
 
@@ -439,7 +442,9 @@ class Worker:
         return waiting
 
     def _write(self, sender: bytes, egress: str, output: bytes) -> None:
-        if egress in self._steps:  # Each request has an address of its own, because steps run side by side.
+        if egress in self._steps and is_stop(output):
+            self._withdrawn[sender, read_request(output).key.encode()] = self._count
+        elif egress in self._steps:  # Each request has an address of its own, because steps run side by side.
             self._queue(Way(address(function_head(egress), str(self._count)), sender), _STEP + output)
         else:
             keeps_time = self._app.backlog_order == "time" and not self._is_workflow(sender)

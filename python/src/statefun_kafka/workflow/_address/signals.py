@@ -88,11 +88,14 @@ def go_on(call: Call) -> None:
     has_run = call.states.journal is not None  # which force can end
     for _ in range(_MOST_RUNS):
         run = call.run
-        while run and (run.reuse.pending or call.states.inbox) and not run.has_ended():
+        while run and (run.reuse.pending or run.attempts.newly_stopped or call.states.inbox) and not run.has_ended():
             if run.reuse.pending:
                 index, old = run.reuse.next_result()
                 if index in run.open:  # a full journal can have taken the step back
                     run.finish(run.open[index], max(old.at, run.recorder.now), old.result)
+            elif run.attempts.newly_stopped:
+                if stopped := run.attempts.end_stopped():
+                    run.finish(stopped[0], call.at, stopped[1])
             elif not (call.states.inbox and _receive(call, run, call.states.inbox)):
                 break
         if run and run.attempts.released:
