@@ -3,6 +3,7 @@
 import asyncio
 import math
 import queue
+import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from decimal import Decimal
@@ -101,6 +102,12 @@ async def saga(wf: Workflow, start: str) -> None:
         raise
 
 
+@app.workflow(signals=[int], web=True, read=["status"])
+async def split(wf: Workflow, place: Place) -> list[Decimal]:
+    people = await wf.receive(int)
+    return [Decimal(place.cents) / people] * people
+
+
 @pytest.fixture(scope="module")
 def client():
     with LocalWorker(app) as worker:
@@ -170,6 +177,22 @@ def test_a_saga_stops_a_step_and_then_undoes_it(client):
     assert events.get(timeout=60) == "undone"  # Its step has waited for the only place.
     running.cancel()
     assert [events.get(timeout=60), events.get(timeout=60)] == ["stopped", "undone"]
+
+
+def test_a_result_need_not_be_a_message(client):
+    run = client.workflow(split, "good").start(Place(5))
+    run.signal(2)
+    assert run.result() == [Decimal("2.5")] * 2
+
+
+def test_the_list_names_the_bug_of_a_run(client):
+    run = client.workflow(split, "bug").start(Place(5))
+    client.send(split, "bug", 0)
+    end = time.monotonic() + 60
+    while not (reason := client.runs(split, prefix="bug")[0].reason) and time.monotonic() < end:
+        time.sleep(0.05)
+    assert "DivisionByZero" in reason
+    assert run.status().state == "running"
 
 
 def test_each_start_of_a_queue_has_its_own_result(client):

@@ -158,7 +158,11 @@ class RunOperations:
 
     def status(self) -> Plan[RunStatus]:
         if "status" not in self._definition.inputs.read:
-            status: Status = yield from self._ask(Status(), Purpose.OTHER, None, self._client.deadline(), [Status])
+            try:
+                status: Status = yield from self._ask(Status(), Purpose.OTHER, None, self._client.deadline(), [Status])
+            except Pending as error:
+                error.add_note('The functions are down, or the run has a bug, which runs() names. With read=["status"], nothing waits.')
+                raise
             return RunStatus(**msgspec.structs.asdict(status))
         # With "status", the worker also looks at the history. In a queue, that may be of an earlier run than the last.
         exchange = self._client.read(self._definition.name, self.id, "read" if self._definition.queue else "status")

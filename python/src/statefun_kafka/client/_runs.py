@@ -47,8 +47,23 @@ class RunInfo:
     """Waits and reason are left out, because the token lacks the role read-payloads."""
 
 
+class _Row(msgspec.Struct, rename="camel"):
+    id: str
+    state: str
+    time: datetime | None = None
+    waits: list[str] = []
+    reason: str = ""
+    hidden: bool = False
+    retrying: bool = False
+    last_error: str = ""  # of a step if the run is retrying, and else of the workflow's own code
+
+    def info(self) -> RunInfo:
+        stuck = f"it cannot go on: {self.last_error}" if self.last_error and not self.retrying else ""
+        return RunInfo(self.id, self.state, self.time, self.waits, "; ".join(filter(None, (self.reason, stuck))), self.hidden)
+
+
 class _Address(msgspec.Struct):
-    runs: list[RunInfo] | None = None
+    runs: list[_Row] | None = None
 
 
 class _Page(msgspec.Struct):
@@ -71,7 +86,7 @@ def list_runs(admin: Workers, filters: dict[str, str], limit: int, deadline: Dea
         if page.missing:
             yield deadline.pause()
         else:
-            runs += (run for address in page.addresses for run in address.runs or () if run.state != "not-started")
+            runs += (run.info() for address in page.addresses for run in address.runs or () if run.state != "not-started")
             runs, cursor = heapq.nlargest(limit, runs, key=lambda run: run.time.timestamp() if run.time else 0), page.cursor
             if not cursor:
                 return runs

@@ -10,8 +10,10 @@ from .._app.encoding import encode_message
 from .._app.messages import Answer
 from .._app.state import Cell, Layout
 from .._app.types import DOUBLE, FLOAT, STRING, Type, Value
+from .._codec.invalid import InvalidMessage
 from .._codec.write import with_sorted_sets
 from .._wire.protobuf import Stored, fields
+from ..workflow._format.journal import RETURNED
 from ..workflow._format.values import WIRE, kinds_of
 from ._exchange import Response
 
@@ -40,10 +42,16 @@ def reply_of(got: Response, expected: list[Any], namespace: str) -> Any:
     simple = WIRE.get(typename)
     if simple:
         data = simple.encode(data.decode()) if simple is STRING else _from_json(simple, data)
-    known = [kinds_of(each, namespace) for each in expected if each is not Any]
+    known = [kinds_of(each, namespace, of_workflow=True) for each in expected if each is not Any or typename == RETURNED]
+    unfit: list[InvalidMessage] = []
     for kinds in sorted(known, key=lambda each: typename not in each.names):  # float also takes an int
         if typename in kinds.names or kinds.takes_values or (simple and kinds.takes(typename)):
-            return None if typename == _DONE else kinds.read(typename, data)
+            try:
+                return None if typename == _DONE else kinds.read(typename, data)
+            except InvalidMessage as error:  # The result may be that of an earlier version.
+                unfit.append(error)
+    if unfit:
+        raise unfit[0]
     if Any not in expected:
         raise ValueError(f"it is a {typename}, and not {' or '.join(each.label for each in known)}")
     return None if typename == _DONE else simple.decode(data) if simple else msgspec.json.decode(data)

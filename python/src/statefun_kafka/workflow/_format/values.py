@@ -8,7 +8,7 @@ import math
 import re
 from functools import lru_cache, partial
 from types import NoneType
-from typing import Any
+from typing import Any, Literal, get_args, get_origin
 
 import msgspec
 
@@ -25,7 +25,7 @@ from ..._codec.write import WRITE_ERRORS, Unfit, to_json
 from .._messages import Done, Failure, Misfit
 from . import limits
 from .checksums import digest_of
-from .journal import IN_VALUE, JSON, NO_JSON, Packed, digest
+from .journal import IN_VALUE, JSON, NO_JSON, RETURNED, Packed, digest
 from .rules import RULES, Rules
 
 WIRE = {kind.name: kind for kinds in SIMPLE.values() for kind in kinds}  # JSON in a journal, and something else in a message
@@ -60,15 +60,23 @@ class ValueMisfit(Misfit):
 class Kinds:
     """The types that a start or a step takes. Failure is always among them."""
 
-    def __init__(self, annotation: Any, namespace: str) -> None:
-        classes = [Done if each in (None, NoneType) else each for each in members(annotation)]
+    def __init__(self, annotation: Any, namespace: str, of_workflow: bool = False) -> None:
+        """With of_workflow, they are the results of a workflow, which need not be messages."""
+        classes = [Done if each in (None, NoneType) else each for each in (_result_classes if of_workflow else members)(annotation)]
+        others = [each for each in classes if of_workflow and not _is_message(each)]
+        classes = [each for each in classes if each not in others]
+        self.returned = Keeper(annotation) if others else None
+        self.classes, self.takes_any = classes, Any in others
         self.takes_values = Value in classes
         self.names = [_types_of(each, namespace)[0].name for each in classes if each is not Value]
-        self.label = "|".join("None" if each is Done else name_of(each) for each in classes)
+        self.label = "|".join([*("None" if each is Done else name_of(each) for each in classes), *map(str, others)])
         classes = [each for each in dict.fromkeys([*classes, Failure]) if each is not Value]
         readers = {each: Reader(each) for each in classes if is_record(each) and each is not Answer}
         self.readers = {name.decode(): read for name, read in decoders(classes, readers, namespace).items()}
         self.keepers = {_types_of(each, namespace)[0].name: _keeper_of(each) for each in classes if each not in _NEVER_CHANGE}
+        if self.returned:
+            self.names.append(RETURNED)
+            self.readers[RETURNED], self.keepers[RETURNED] = partial(_read_returned, self.returned), self.returned
 
     def takes(self, typename: str) -> bool:
         return typename in self.readers or self.takes_values
@@ -98,6 +106,31 @@ class Kinds:
 
 
 kinds_of = lru_cache(maxsize=4096)(Kinds)
+
+
+def _is_message(cls: Any) -> bool:
+    return cls in SIMPLE or is_record(cls)
+
+
+def _result_classes(annotation: Any) -> list[Any]:
+    return [cls for each in members(annotation) for cls in (map(type, get_args(each)) if get_origin(each) is Literal else [each])]
+
+
+def _read_returned(keeper: Keeper, data: bytes) -> Any:
+    try:
+        return keeper.read(data)
+    except Unfit as fault:
+        raise InvalidMessage(fault.within("result")) from None
+
+
+def pack_result(value: Any, kinds: Kinds, namespace: str) -> Packed:
+    """What a workflow has returned. It is a message where it can be, so that plain functions can take it."""
+    if kinds.returned is None or type(value) in kinds.classes or (kinds.takes_any and _is_message(type(value))):
+        return pack(value, namespace)
+    try:
+        return _written(RETURNED, kinds.returned.write(value))
+    except Unfit as fault:
+        raise ValueError(f"the result of the workflow cannot be stored: {fault.within('result')}") from None
 
 
 def _recall(keeper: Keeper, packed: Packed) -> Any:
@@ -161,8 +194,11 @@ def pack(value: Any, namespace: str, came: bytes | None = None) -> Packed:
     return packed
 
 
-def pack_reply(value: Any, namespace: str, came: bytes, rules: Rules) -> Packed:
+def pack_reply(kinds: Kinds, typename: str, namespace: str, came: bytes, rules: Rules) -> Packed:
     """The same for a message that goes straight into a journal, and so needs only one form."""
+    value = kinds.read(typename, came)
+    if typename == RETURNED and kinds.returned:
+        return msgspec.structs.replace(json_or_bytes(RETURNED, came.replace(b"\n", b" ")), seen=IN_VALUE)  # an entry has one line
     cls: Any = type(value)
     if rules.validates_once and cls not in _NEVER_CHANGE and (kept := _kept(value, name := _types_of(cls, namespace)[0].name, came)):
         return Packed(name, kept, seen=IN_VALUE)

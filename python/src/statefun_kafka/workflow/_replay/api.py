@@ -117,8 +117,10 @@ class Workflow:
         A workflow that has failed runs again if this run has had its failure already, and with again in any case.
         With cancel, the workflow gets a Cancel when a cancellation or a time-out interrupts the code that has called it, or awaits it.
         """
-        run, kinds = self._run, kinds_of(reply, self._app.namespace)
+        run, kinds = self._run, kinds_of(reply, self._app.namespace, of_workflow=reply is not Any)
         function = to.name if isinstance(to, Function) else str(to)
+        if kinds.returned and not isinstance(self._app._functions.get(function_head(function)), Definition | None):
+            raise TypeError(f"{kinds.label} cannot be a message, and so no reply of the plain function {function}: use a dataclass")
         again = again or (function, id) in run.failed_callees
         effect = None if run.recorder.replaying and not run.recorder.resends else partial(self._call, to, id, message, again)
         step = run.begin(StepName("call", f"{function}/{id}", name_of(message.__class__)), kinds, message, effect, (function, id))
