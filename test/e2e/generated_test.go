@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -44,16 +43,7 @@ func newKiosk(t *testing.T) *kiosk {
 }
 
 // releasedSDK unpacks the last Python package that sends no wiring.
-func releasedSDK(t *testing.T) string {
-	folder := t.TempDir()
-	packed := filepath.Join(folder, "sources.tar")
-	for _, args := range [][]string{{"git", "-C", "../..", "archive", "--output", packed, process.FifthRelease + ":python/src"}, {"tar", "-xf", packed, "-C", folder}} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s", args, err, out)
-		}
-	}
-	return folder
-}
+func releasedSDK(t *testing.T) string { return sdkOf(t, process.FifthRelease) }
 
 func (s *kiosk) python(sdk string, env []string, command string, flags ...string) *exec.Cmd {
 	interpreter, err := sdks.PythonTools(s.t.Context())
@@ -106,7 +96,7 @@ func (s *kiosk) awaitStatus(w *worker, code int, part string) {
 
 func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 	t.Parallel()
-	for name, sdk := range map[string]string{"current": currentSDK, process.FifthRelease: releasedSDK(t)} {
+	for name, sdk := range map[string]string{"current": currentSDK, process.FifthRelease: releasedSDK(t), process.LastRelease(): sdkOf(t, process.LastRelease())} {
 		t.Run(name, func(t *testing.T) {
 			s := newKiosk(t)
 			s.deploy(sdk, "RELEASE=1")
@@ -126,13 +116,18 @@ func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 }
 
 func TestAReleasedWorkerRunsAGeneratedModuleWithNewerServers(t *testing.T) {
-	s := newKiosk(t)
-	s.program = needRelease(t, process.FifthRelease)
-	s.deploy(currentSDK, "RELEASE=2")
-	s.generate("RELEASE=1")
-	s.startReady()
-	s.send("items", `{"name":"tea"}`, 5)
-	s.awaitReceipts(5)
+	t.Parallel()
+	for _, commit := range process.ReleasesSince(process.FifthRelease) {
+		t.Run(commit, func(t *testing.T) {
+			s := newKiosk(t)
+			s.program = needRelease(t, commit)
+			s.deploy(currentSDK, "RELEASE=2")
+			s.generate("RELEASE=1")
+			s.startReady()
+			s.send("items", `{"name":"tea"}`, 5)
+			s.awaitReceipts(5)
+		})
+	}
 }
 
 func TestASettingOfTheMachineThatGeneratedTheModuleIsReported(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // library is an application whose function adds each title to a map, and then publishes all titles in the map.
@@ -24,8 +25,8 @@ type library struct {
 
 var libraryShelves = []string{"ada", "bob", "eve", "joe", "sue"}
 
-func newLibrary(t *testing.T, c *cluster) *library {
-	l := &library{app: newApp(t, c), current: needProgram(t), released: needRelease(t, process.FifthRelease)}
+func newLibrary(t *testing.T, c *cluster, released string) *library {
+	l := &library{app: newApp(t, c), current: needProgram(t), released: released}
 	c.createTopic(t, l.topic("titles"), 2)
 	c.createTopic(t, l.topic("lists"), 1)
 	title, lists := statefun.Text("library/title"), l.topic("lists")
@@ -83,7 +84,7 @@ func TestAReleaseKeepsMaps(t *testing.T) {
 	for _, kind := range []string{embedded, kafka44} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			aReleaseKeepsMaps(t, newLibrary(t, needBroker(t, kind)))
+			aReleaseKeepsMaps(t, newLibrary(t, needBroker(t, kind), needRelease(t, process.FifthRelease)))
 		})
 	}
 }
@@ -153,4 +154,63 @@ func (l *library) write(lines []string) string {
 		l.t.Fatal(err)
 	}
 	return path
+}
+
+// TestMapsGoOnWithARelease lets a release that has maps and this version add to the same maps: on one
+// state folder, in one group, and after a rollback. Each then reads the files of the other.
+func TestMapsGoOnWithARelease(t *testing.T) {
+	t.Parallel()
+	onEachRelease(t, process.SixthRelease, func(t *testing.T, c *cluster, released string) {
+		l := newLibrary(t, c, released)
+		lists := c.read(t, l.topic("lists"))
+		var entries []string
+		add := func(title string) {
+			l.add(title)
+			entries = append(entries, fmt.Sprintf("{%s %s}", title, strings.ToUpper(title)))
+			lists.AwaitRecords(t, len(entries)*len(libraryShelves))
+			for _, id := range libraryShelves {
+				if got := lists.Of(l.topic("lists"), id); len(got) != len(entries) || string(got[len(got)-1].Value) != fmt.Sprint(entries) {
+					t.Fatalf("%s has published %d lists, the last being %s, want %s", id, len(got), got[len(got)-1].Value, entries)
+				}
+			}
+		}
+		old := l.with(released, "")
+		w := old.startReady()
+		add("a")
+		w.stop()
+		w = l.startReady()
+		add("b")
+		old.worker, old.folder = "beside", filepath.Join(t.TempDir(), "state")
+		beside := old.startReady()
+		wait.Until(t, "both versions to run partitions", func() bool { return w.running() > 0 && beside.running() > 0 })
+		add("c")
+		beside.stop()
+		w.stop()
+		w = l.with(released, "").startReady()
+		add("d")
+		w.stop()
+		l.passFiles("-forth", released, l.current, len(entries))
+		l.passFiles("-back", l.current, released, len(entries))
+	})
+}
+
+// passFiles fills new applications by one program from the backup and the exports of another one.
+func (l *library) passFiles(suffix, from, to string, titles int) {
+	source := l.with(from, "")
+	export := source.file("states.jsonl", "state", "export")
+	want := exported(l.t, export)
+	if len(want) != titles*len(libraryShelves) {
+		l.t.Fatalf("the export has %q, want %d entries for each shelf", want, titles)
+	}
+	for name, fill := range map[string][]string{
+		"-backup":  {"restore", source.file("all.backup", "backup")},
+		"-lines":   {"state", "import", export},
+		"-parquet": {"state", "import", source.file("states.parquet", "state", "export")},
+	} {
+		target := l.with(to, suffix+name)
+		target.run(0, fill[0], fill[1:]...)
+		if got := exported(l.t, target.file("states.jsonl", "state", "export")); !slices.Equal(got, want) {
+			l.t.Errorf("application %s has\n%s\nwant\n%s", target.id, strings.Join(got, ""), strings.Join(want, ""))
+		}
+	}
 }

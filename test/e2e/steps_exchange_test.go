@@ -68,9 +68,15 @@ func TestStepsBehindAProxyOutlastItsTimeoutAreCancelledAndCountCrashes(t *testin
 }
 
 // The module is always the one that the current package generates.
-func TestStepsWithTheWorkerOrTheServerOfTheLastRelease(t *testing.T) {
+func TestStepsWithTheWorkerOrTheServerOfARelease(t *testing.T) {
 	t.Parallel()
-	process.NeedHistory(t)
+	for _, commit := range process.ReleasesSince(process.FifthRelease) {
+		t.Run(commit, func(t *testing.T) { stepsWithARelease(t, commit) })
+	}
+}
+
+func stepsWithARelease(t *testing.T, commit string) {
+	t.Parallel()
 	c := needBroker(t, embedded)
 	check := func(j *jobs) {
 		j.startReady()
@@ -83,21 +89,18 @@ func TestStepsWithTheWorkerOrTheServerOfTheLastRelease(t *testing.T) {
 	t.Run("worker", func(t *testing.T) {
 		t.Parallel()
 		j := newJobs(t, c, false)
-		j.program = needRelease(t, process.FifthRelease)
+		j.program = needRelease(t, commit)
 		j.serve(currentPackage, 2, behindNginx)
 		w := j.startReady()
-		j.begin("once", "crash") // If the server streamed, this worker would take the crash for an empty report.
+		j.begin("once", "crash") // If the server streamed, the worker of 0.5.0 would take the crash for an empty report.
 		j.expect("once", "done", 2)
 		w.stop()
 		check(j)
 	})
 	t.Run("server", func(t *testing.T) {
 		t.Parallel()
-		j, sources := newJobs(t, c, false), t.TempDir()
-		packed := filepath.Join(sources, "sources.tar")
-		j.output(exec.Command("git", "-C", "../..", "archive", "--output", packed, process.FifthRelease+":python/src"))
-		j.output(exec.Command("tar", "-xf", packed, "-C", sources))
-		j.serve(sources, 2, withoutProxy)
+		j := newJobs(t, c, false)
+		j.serve(sdkOf(t, commit), 2, withoutProxy)
 		check(j)
 	})
 }

@@ -157,10 +157,7 @@ func newOffice(t *testing.T, c *cluster, commit string) *office {
 	}
 	o.seen = c.read(t, a.topic("questions"), a.topic("decisions"), a.topic("ticks"), a.topic("alarms"))
 
-	sources := t.TempDir()
-	packed := filepath.Join(sources, "sources.tar")
-	o.output(exec.Command("git", "-C", "../..", "archive", "--output", packed, commit+":python/src"))
-	o.output(exec.Command("tar", "-xf", packed, "-C", sources))
+	sources := sdkOf(t, commit)
 	o.released, o.current = officeVersion{needRelease(t, commit), o.serve(sources)}, officeVersion{a.program, o.serve("../../python/src")}
 	o.functions = newFunctionServers(t, o.released.url)
 

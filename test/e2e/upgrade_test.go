@@ -23,6 +23,12 @@ func needRelease(t *testing.T, commit string) string {
 	return program
 }
 
+// sdkOf is a folder with the Python package of a released commit.
+func sdkOf(t *testing.T, commit string) string {
+	t.Helper()
+	return process.Unpack(t, "../..", commit+":python/src")
+}
+
 // onEachRelease runs a test with the program of each release from one on, on the embedded broker and on the newest Kafka. The subtests are named
 // BROKER/COMMIT, so that -run can choose releases. The others are not built.
 func onEachRelease(t *testing.T, since string, test func(t *testing.T, c *cluster, released string)) {

@@ -10,10 +10,16 @@ import (
 
 func TestARunWaitsForNewerCodeAndRefundsWhatItHasCharged(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ worker, oldSDK, status string }{
-		"current":         {"", currentSDK, "the run waits for newer code: it has reached version=2"},
-		"released worker": {process.FifthRelease, currentSDK, "the run waits for newer code"},
-		"released server": {"", releasedSDK(t), "upgrade the package statefun-kafka"},
+	const reached = "the run waits for newer code: it has reached version=2"
+	last := process.LastRelease()
+	lastSDK := sdkOf(t, last)
+	// The first package begins a run in journal format 3, the old one has the old code, and the final one ends the run.
+	for name, c := range map[string]struct{ worker, firstSDK, oldSDK, finalSDK, status string }{
+		"current":         {"", currentSDK, currentSDK, currentSDK, reached},
+		"released worker": {process.FifthRelease, currentSDK, currentSDK, currentSDK, "the run waits for newer code"},
+		"released server": {"", currentSDK, releasedSDK(t), currentSDK, "upgrade the package statefun-kafka"},
+		"upgrade":         {"", lastSDK, currentSDK, currentSDK, reached},
+		"rollback":        {last, currentSDK, lastSDK, lastSDK, reached},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newKiosk(t)
@@ -24,7 +30,7 @@ func TestARunWaitsForNewerCodeAndRefundsWhatItHasCharged(t *testing.T) {
 			send := func(topic, id string) {
 				s.cluster.send(t, &kgo.Record{Topic: s.topic(topic), Key: []byte(id), Value: []byte("{}")})
 			}
-			s.deploy(currentSDK, "RELEASE=2")
+			s.deploy(c.firstSDK, "RELEASE=2")
 			s.generate("RELEASE=2")
 			w := s.startReady()
 			send("items", "new")
@@ -34,7 +40,7 @@ func TestARunWaitsForNewerCodeAndRefundsWhatItHasCharged(t *testing.T) {
 			s.awaitReceipts(2)
 			send("payments", "new")
 			s.awaitStatus(w, 1, c.status)
-			s.deploy(currentSDK, "RELEASE=2")
+			s.deploy(c.finalSDK, "RELEASE=2")
 			send("payments", "old")
 			s.awaitReceipts(4)
 			for key, want := range map[string]string{"old charged": "1000", "old refunded": "1000", "new charged": "2400", "new refunded": "2400"} {

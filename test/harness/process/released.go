@@ -41,6 +41,23 @@ func NeedHistory(t *testing.T) {
 	}
 }
 
+// Unpack returns a temporary folder with the files of a commit, from the history of the repository
+// at root. With paths, it has only those files and folders.
+func Unpack(t *testing.T, root, commit string, paths ...string) (folder string) {
+	t.Helper()
+	NeedHistory(t)
+	folder, packed := t.TempDir(), filepath.Join(t.TempDir(), "sources.tar")
+	for _, command := range []*exec.Cmd{
+		exec.CommandContext(t.Context(), "git", append([]string{"-C", root, "archive", "--output", packed, commit}, paths...)...),
+		exec.CommandContext(t.Context(), "tar", "-xf", packed, "-C", folder),
+	} {
+		if out, err := command.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+	}
+	return folder
+}
+
 // BuildReleased gives the program of a released commit, from the history of the repository at root. It never changes, so it is built once for
 // each version of Go and stays in the user's cache folder. The build downloads the modules of the release, so make runs the command
 // test/harness/process/released before the tests.

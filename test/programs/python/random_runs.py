@@ -20,6 +20,7 @@ from test_workflow_random import replica
 
 HERE = Path(__file__).parent
 TODAY = HERE.parents[2] / "python"
+HAS_SUSPENDS = hasattr(runs.sf, "Map")  # Both came in one release.
 SMALL_PAGES = {"HEAD_BYTES": 700, "TAIL_BYTES": 1200, "PAGE_BYTES": 3000}  # as in the test of the release
 
 
@@ -28,7 +29,7 @@ def replica_today(key: tuple[Any, ...]) -> Any:
     for name, module in sys.modules.items():
         if name.startswith("statefun_kafka.") and hasattr(module, "HEAD_BYTES"):
             vars(module).update(SMALL_PAGES)
-    vars(import_module("statefun_kafka.workflow._address.life_cycle"))["SUSPENDS"] = False  # see python/tests/journals/README.md
+    vars(import_module("statefun_kafka.workflow._address.life_cycle"))["SUSPENDS"] = key[1]  # see python/tests/journals/README.md
     return replica(key[0])
 
 
@@ -47,7 +48,8 @@ def test_calls_alternate(seed: int, today: Callable[[Any, bytes], bytes], monkey
 
         def call(body: bytes) -> bytes:
             number = next(numbers)
-            key = tree, id(reference), number // 8  # so today's package both replays a run and catches up with a cached one
+            # The key changes, so that today's package both replays a run and catches up with a cached one.
+            key = tree, HAS_SUSPENDS, id(reference), number // 8
             answer = today(key, body) if number % 2 else released.call(body)
             assert answer == reference.call(body)
             return answer

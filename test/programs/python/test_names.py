@@ -25,8 +25,8 @@ def public(module: ModuleType) -> list[str]:
 
 def names() -> Iterator[tuple[str, str]]:
     """Each public name of the release with its module, and each member of a class as Class.member."""
-    packages = ["." + each.name for each in pkgutil.iter_modules(released.__path__) if each.ispkg and not each.name.startswith("_")]
-    for suffix in ("", ".testing", ".official", ".asgi", *packages):
+    modules = [each.name.removeprefix("released") for each in pkgutil.walk_packages(released.__path__, "released.")]
+    for suffix in ("", *(each for each in modules if "._" not in each and each != ".command")):  # the entry point of the program
         module = importlib.import_module("released" + suffix)
         assert public(module)
         for name in public(module):
