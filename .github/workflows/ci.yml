@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # together, what .ci/run runs
-        target: [lint, test, test-race, test-programs, test-kafka, test-sdks, test-deploy]
+        target: [lint, test, test-race, test-programs, test-released, test-kafka, test-sdks, test-deploy]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
