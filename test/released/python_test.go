@@ -1,0 +1,85 @@
+package released
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+)
+
+// leftOut are the tests of the package's source text, and those that need the official SDK.
+var leftOut = []string{
+	"--ignore=tests/official", "--ignore=tests/test_public_names.py", "--ignore=tests/test_structure.py",
+	"--deselect=tests/test_workflow_stories.py::test_a_planted_change",
+}
+
+var (
+	pytestFailure = regexp.MustCompile(`(?m)^(?:FAILED|ERROR) (\S+\.py.*)$`)
+	mypyFailure   = regexp.MustCompile(`(?m)^(\S+:\d+): error`)
+)
+
+func pytest(t *testing.T, arguments ...string) []string {
+	return append([]string{"pytest", "-q", "-rfE", "--color=no", "--tb=short", "--continue-on-collection-errors", "--basetemp", t.TempDir()}, arguments...)
+}
+
+// pythonTests runs the tests of the last release on the package in the folder sdk.
+func pythonTests(t *testing.T, sdk string, only ...string) (o outcome) {
+	t.Helper()
+	folder := filepath.Join(process.Unpack(t, root, process.LastRelease()), "python")
+	// Some tests find the package by its place. conftest.py resets private state, so it goes with the package.
+	for name, target := range map[string]string{"src": sdk, "tests/conftest.py": today(t, "python/tests/conftest.py")} {
+		must(t, os.RemoveAll(filepath.Join(folder, name)))
+		output(t, command(t, folder, "cp", "-R", target, name))
+	}
+	output(t, python(t, sdks.PythonTools, "", folder, "compileall", "-q", "src")) // Many tests start Python.
+	o.run(t, python(t, sdks.PythonTools, "", folder, pytest(t, slices.Concat(leftOut, only)...)...), pytestFailure)
+	return o
+}
+
+func TestPythonTestsOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	pythonTests(t, today(t, "python/src")).check(t, "python")
+}
+
+// clientSuites say which of package and worker is that of the release.
+var clientSuites = []string{"client", "client-old-package", "client-old-worker"}
+
+func TestClientTestsOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	tree := process.Unpack(t, root, process.LastRelease(), "python/src", "test/python")
+	for _, suite := range clientSuites {
+		t.Run(suite, func(t *testing.T) {
+			sdk, worker := today(t, "python/src"), workerToday(t)
+			switch suite {
+			case "client-old-package":
+				sdk = filepath.Join(tree, "python/src")
+			case "client-old-worker":
+				worker = workerOf(t, process.LastRelease())
+			}
+			cmd := python(t, sdks.WebLibraries, sdk, filepath.Join(tree, "test/python"), pytest(t, "-p", "statefun_kafka.pytest_plugin", "client_on_worker.py")...)
+			cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(worker))
+			var o outcome
+			o.run(t, cmd, pytestFailure)
+			o.check(t, suite)
+		})
+	}
+}
+
+// TestTypedProgramsOfTheLastRelease gives mypy one program at a time, because several have modules of the same name.
+func TestTypedProgramsOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	release := process.LastRelease()
+	tree := process.Unpack(t, root, release, "examples", "python/tests/typed.py")
+	users := output(t, command(t, root, "git", "grep", "-l", "^import statefun_kafka", release, "--", "examples/*.py"))
+	examples := slices.Compact(regexp.MustCompile(`examples/[^/]+`).FindAllString(string(users), -1))
+	var o outcome
+	for _, program := range append(examples, "python/tests/typed.py") {
+		// The tests of the billing example have no annotations.
+		o.run(t, python(t, sdks.PythonLinters, today(t, "python/src"), tree, "mypy", "--strict", "--exclude=test_billing", program), mypyFailure)
+	}
+	o.check(t, "mypy")
+}
