@@ -42,7 +42,7 @@ def stock(ctx: sf.Context[Stock], order: Order) -> None:
     ctx.reply(len(ctx.state.sold))
 
 
-@app.step(attempts=2, pause=MOMENT)
+@app.step(attempts=2)
 async def charge(order: Order) -> Order:
     if order.story == "declined":
         raise Declined("no credit")
@@ -104,7 +104,7 @@ async def day(wf: Workflow, start: Order) -> str:
         await ask(order, id, Result())
     stories = "paid", "declined", "broken", "refused", "restarted", "long", "hanging", "late", "expired"
     await wf.gather(*(ask(order, each, Order(each)) for each in stories), *(ask(queue, "one", Order(each)) for each in "abc"))
-    wf.send(order, "broken", Retry())
+    wf.send(order, "broken", Retry(force=True))
     await ask(order, "broken", Result())
     for cents in 1, 2:
         wf.send("go/till", "one", Sale(cents))
