@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -76,7 +77,13 @@ type StateValue struct {
 	Name    string     `json:"name"`
 	Value   Value      `json:"value" doc:"A map has the type statefun.kafka.map[KEY]ENTRY, and neither bytes nor an ETag: list its entries"`
 	Expires *time.Time `json:"expires,omitempty"`
+	Expired bool       `json:"expired,omitempty" doc:"The value has expired, but a message that waits will still get it"`
 	ETag    string     `json:"etag" doc:"Changes with the value; send it as If-Match to change only what you have seen"`
+}
+
+// WithoutExpired returns the values that a new message would get.
+func WithoutExpired(values []StateValue) []StateValue {
+	return slices.DeleteFunc(slices.Clone(values), func(v StateValue) bool { return v.Expired })
 }
 
 // Timer is a delayed message that is not due yet.

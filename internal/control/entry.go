@@ -30,5 +30,6 @@ type MapEntry struct {
 	Key     string     `json:"key" doc:"A text as it is, an integer in decimal, a time in RFC 3339, a tuple as a JSON array"`
 	Value   Value      `json:"value"`
 	Expires *time.Time `json:"expires,omitempty"`
+	Expired bool       `json:"expired,omitempty" doc:"The value has expired, but a message that waits will still get it"`
 	ETag    string     `json:"etag" doc:"Changes with the value; send it as If-Match to change only what you have seen"`
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -29,7 +28,7 @@ func (t *Task) stamp(a protocol.Address, name string, at time.Time, stamped bool
 	}
 }
 
-// putExpiry is the one place that writes an expiry row, because the sweep has to know of each.
+// putExpiry is the one place that writes the expiry row of a state, because the sweep has to know of each.
 func (t *Task) putExpiry(a protocol.Address, name string, at time.Time) {
 	t.put(expiryKey(a, name), state.AppendExpiry(nil, state.Expiry{At: at}))
 	t.expiry.seen = true
@@ -124,11 +123,11 @@ type sweeper struct {
 
 // pass is one search through the expiry rows of a partition. What it has found decides when the next one begins. After the zero value, that is at once.
 type pass struct {
-	from     []byte             // where it goes on; nil: it has ended
-	earliest int64              // in milliseconds: the first expiry of the rows that it has kept, and of those written since it began
-	unknown  map[stateName]bool // states that have expired, and that their functions have not declared yet
-	kept     int                // rows that have not expired, or are of unknown states
-	began    time.Time
+	from       []byte // where it goes on; nil: it has ended
+	earliest   int64  // in milliseconds: the first expiry of the rows that it has kept, and of those written since it began
+	undeclared undeclared
+	kept       int // rows that have not expired, or are of undeclared states
+	began      time.Time
 }
 
 type stateName struct {
@@ -149,36 +148,12 @@ func (p *pass) nextIsDue(now time.Time, states *Registry) bool {
 	if now.Sub(p.began).Abs() < min(time.Duration(p.kept/keptPerSecond)*time.Second, longestRest) {
 		return false
 	}
-	for s := range p.unknown {
-		if states.expiresAs(s.function, s.name) != nil {
-			return true
-		}
-	}
-	return now.UnixMilli() >= p.earliest
-}
-
-// expiresAs returns the declaration that says whether a state expires, or nil. A workflow declares the pages of its history only when it needs
-// them, which after a restart may be never. They expire as the history does.
-//
-// A function that has answered without declaring a state may never declare it: the name was made at
-// run time, or has left the code. Such a state expires as it was declared when it was written.
-func (r *Registry) expiresAs(fn protocol.TypeName, name string) *protocol.StateSpec {
-	if spec := r.find(fn, name); spec != nil {
-		return spec
-	}
-	head, _, _ := strings.Cut(name, "_")
-	if spec := r.find(fn, head); spec != nil && spec.Type == workflow.HistoryType {
-		return spec
-	}
-	if r.answered[fn] {
-		return &protocol.StateSpec{Name: name, Mode: protocol.ExpireAfterWrite}
-	}
-	return nil
+	return now.UnixMilli() >= p.earliest || p.undeclared.haveChanged(states)
 }
 
 // beginPass begins with the rows that are not committed yet, which may reach the store behind the pass.
 func (t *Task) beginPass(from []byte, now time.Time) {
-	t.expiry.pass = pass{from: from, earliest: math.MaxInt64, unknown: map[stateName]bool{}, began: now}
+	t.expiry.pass = pass{from: from, earliest: math.MaxInt64, undeclared: undeclared{}, began: now}
 	for _, rows := range [][]state.Row{t.committing.rows, t.collecting.rows} {
 		for _, r := range rows {
 			if r.Value != nil && r.Key[0] == state.KindExpiry {
@@ -265,23 +240,27 @@ func (t *Task) sweep(key, value []byte, now time.Time) error {
 		t.sweepWeb(address, key)
 		return nil
 	}
+	if address.Type.Namespace == retryClockNamespace {
+		t.expiry.kept++
+		return nil
+	}
 	if t.mayNeed(address, e.At) {
 		t.expiry.kept++
 		t.expiry.expect(e.At)
 		return nil
 	}
-	spec := t.Registry.expiresAs(address.Type, name)
-	if spec == nil {
+	rule := t.sweepRuleOf(stateName{address.Type, name}, t.expiry.undeclared)
+	if due := rule.due(e.At.UnixMilli()); due > now.UnixMilli() {
 		t.expiry.kept++
-		t.expiry.unknown[stateName{address.Type, name}] = true
-		return nil // its function has not answered yet: whether it still wants the state to expire is not known
+		t.expiry.earliest = min(t.expiry.earliest, due)
+		return nil
 	}
 	if q := t.find(address); q != nil && q.flight != nil {
 		t.expiry.expect(e.At)
 		return nil // its answer may renew it
 	}
 	t.put(append([]byte(nil), key...), nil)
-	if spec.Mode != protocol.ExpireNone { // else the stamp is of an earlier declaration, and the value stays
+	if !rule.stays { // else the stamp is of an earlier declaration, and the value stays
 		t.put(valueKey(address, name), nil)
 	}
 	return nil

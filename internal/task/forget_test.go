@@ -129,8 +129,11 @@ func TestWhatFollowsForgettingIsKept(t *testing.T) {
 	}
 }
 
-func TestAnUndeclaredStateIsSweptOnceItsFunctionHasAnswered(t *testing.T) {
+func TestAnUndeclaredStateIsNamedAndSweptADayAfterItsDate(t *testing.T) {
+	const day = 24 * 60 * 60
 	d := diskWithStates()
+	var named []string
+	d.task.Undeclared = func(_ protocol.TypeName, name string) { named = append(named, name) }
 	for name, expires := range map[string]int64{"sum_day1": 5, "sum_day2": 500, "plain": 5} {
 		d.task.ImportValue(address("f/a"), name, state.Value{Type: "t/long"}, time.Unix(expires, 0))
 	}
@@ -141,8 +144,21 @@ func TestAnUndeclaredStateIsSweptOnceItsFunctionHasAnswered(t *testing.T) {
 	}
 	d.mustAnswer(t, "f/b", "")
 	d.sweepEachSecond(10, 11)
+	if read, _ := d.sweepEachSecond(11, 400); read > 0 || !slices.Equal(named, []string{"sum_day1"}) {
+		t.Errorf("%d rows are read in vain, and %q are named", read, named)
+	}
+	d.sweepEachSecond(day, day+5)
+	if got := d.counts(); got != [4]int{3, 2, 0, 0} || len(named) != 2 {
+		t.Errorf("before the day is over, the rows are %v, and %q are named", got, named)
+	}
+	d.sweepEachSecond(day+5, day+6)
 	if got := must(d.task.Remembered(address("f/a"))).States; !slices.Equal(got, []string{"plain", "sum_day2"}) {
 		t.Errorf("the states %q are left", got)
+	}
+	must(d.task.Registry.Register(address("f/a").Type, []protocol.StateSpec{{Name: "sum_day2", Type: "t/long"}}))
+	d.sweepEachSecond(day+6, day+7)
+	if got := d.counts(); got != [4]int{2, 0, 0, 0} {
+		t.Errorf("after a declaration without expiration, the rows are %v", got)
 	}
 }
 

@@ -61,7 +61,7 @@ func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 // completeMap reads the entries that were wanted of a map, once its head is known.
 func (c *Call) completeMap(k *known, now time.Time) error {
 	if head, exists := state.MapOf(c.Target, k.spec.Name, k.value); exists {
-		k.asMap.source.open(head, c.judgedAt(now), time.UnixMilli(c.first))
+		k.asMap.source.open(head, c.judgedAt(&k.spec, now), time.UnixMilli(c.first))
 	}
 	_, err := c.readMap(k.asMap, func(s mapstate.Source) (mapstate.View, error) { return c.reads.View(s, k.spec.Name) })
 	return err

@@ -262,14 +262,5 @@ func (t *Task) unneededUpTo(a protocol.Address) int64 {
 	case q.stored > 0:
 		upTo = min(upTo, q.storedSince)
 	}
-	if q.flight != nil {
-		upTo = min(upTo, q.flight.expiryTime)
-	}
-	for i := range q.memory() {
-		upTo = min(upTo, q.at(i).time)
-	}
-	if t.hasTimers(q) {
-		upTo = min(upTo, t.order.timers[q][0].time)
-	}
-	return upTo
+	return min(upTo, t.earliestInMemory(q))
 }

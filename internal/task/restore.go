@@ -68,7 +68,7 @@ func (t *Task) Restore(position int64) error {
 	if err != nil {
 		return fmt.Errorf("partition %d: restore pending messages: %w", t.Partition, err)
 	}
-	if err := t.loadDelays(&t.delays, endOfDelays, nil); err != nil {
+	if err := errors.Join(t.restoreRetryClocks(), t.loadDelays(&t.delays, endOfDelays, nil)); err != nil {
 		return err
 	}
 	from, to = state.KindRange(state.KindExpiry)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
@@ -158,6 +159,13 @@ func sweep(p *partition, now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// warnOfUndeclared gives operators the time to save the values of a state whose expiration was removed.
+func (w *runningWorker) warnOfUndeclared(fn protocol.TypeName, state string) {
+	w.log.Warn("a state has expired that no call has declared since the worker started; each value is deleted a day after its date",
+		"function", fn.String(), "state", state,
+		"advice", "to keep the values, declare the state without an expiration in every call: in Go, list it in Function.States")
 }
 
 // patience returns how long messages may wait in a topic before they are copied into the changelog: at most a quarter of the topic's retention.

@@ -119,7 +119,7 @@ func (w *runningWorker) startPartition(p *partition) error {
 	view := w.store.Partition(p.id)
 	t := task.New(task.Config{
 		Partition: p.id, Store: view, Registry: w.states, Ready: w.addressReady, Held: w.readers.Budget.Add,
-		MessagesInMemory: w.config.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged,
+		MessagesInMemory: w.config.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged, Undeclared: w.warnOfUndeclared,
 	})
 	w.next.replaceTask(p.task, t)
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now

@@ -250,7 +250,7 @@ func (v *moduleVersion) reroute() {
 	}
 	for fn := range functions {
 		if moved(fn) {
-			w.failures.RetryFunction(fn, false)
+			w.failures.RetryFunction(fn, false, w.now)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (r RunReader) Read() (run *workflow.Run, err error) {
 		if failed != nil {
 			return &workflow.Run{}, failed
 		}
-		reading := runReading{RunReader: r, states: list.State}
+		reading := runReading{RunReader: r, states: control.WithoutExpired(list.State)}
 		run, err = reading.read()
 		if !reading.isStale {
 			break

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -337,6 +338,21 @@ func valueText(v *control.Value) string {
 	return cli.QuoteUnprintable(text)
 }
 
+// expiryText is a cell of the column EXPIRES.
+func expiryText(expires *time.Time, expired bool) string {
+	if expired {
+		return "expired, kept for a waiting message"
+	}
+	return until(expires)
+}
+
+// noteExpired goes to standard error, because programs read a single value from standard output.
+func (s *session) noteExpired(expired bool) {
+	if expired {
+		fmt.Fprintln(s.Err, "This value has expired, but a waiting message still gets it.")
+	}
+}
+
 func (s *session) printState(list []control.StateValue) error {
 	if len(list) == 0 {
 		return nil
@@ -347,7 +363,7 @@ func (s *session) printState(list []control.StateValue) error {
 		if list[i].IsMap() {
 			text = "(a map: state get with its name lists the entries)"
 		}
-		t.Add(wording.ShellWord(list[i].Name), cli.QuoteUnprintable(list[i].Value.Type), until(list[i].Expires), text)
+		t.Add(wording.ShellWord(list[i].Name), cli.QuoteUnprintable(list[i].Value.Type), expiryText(list[i].Expires, list[i].Expired), text)
 	}
 	return t.Print(s.Out)
 }

@@ -42,6 +42,7 @@ func (s *session) printNamedState(ctx context.Context, at protocol.Address, name
 		return err
 	}
 	if !value.IsMap() && page.From == "" && page.Cursor == "" {
+		s.noteExpired(value.Expired)
 		return s.printValue(value, name, &value.Value)
 	}
 	list, err := s.api.Entries(ctx, at, name, page)
@@ -72,7 +73,7 @@ func (s *session) printEntries(entries []control.MapEntry, more bool) error {
 	}
 	t := cli.NewTable("KEY", "EXPIRES", "VALUE")
 	for i := range entries {
-		t.Add(wording.ShellWord(entries[i].Key), until(entries[i].Expires), valueText(&entries[i].Value))
+		t.Add(wording.ShellWord(entries[i].Key), expiryText(entries[i].Expires, entries[i].Expired), valueText(&entries[i].Value))
 	}
 	return t.Print(s.Out)
 }
@@ -92,6 +93,7 @@ func (s *session) printEntry(ctx context.Context, e entryName) error {
 	if err != nil {
 		return needsMaps(err)
 	}
+	s.noteExpired(entry.Expired)
 	return s.printValue(entry, e.state, &entry.Value)
 }
 

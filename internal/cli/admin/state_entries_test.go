@@ -111,3 +111,16 @@ func TestAShorterTupleIsABoundButNoKey(t *testing.T) {
 		}
 	})
 }
+
+func TestExpiredStatesAndEntriesAreMarked(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.SetState(clitest.Cart("ada"), "token", "shop/Token", []byte("t"))
+		app.SetEntry(clitest.Cart("ada"), "items", mapstate.Type("text", "shop/Item"), "k", []byte("tea"))
+		app.Expire()
+		for _, args := range []string{"", "token", "items", "items --key k"} {
+			out, said := app.Run(clitest.ExitOK, strings.Fields("state get shop/cart/ada "+args)...)
+			clitest.Has(t, out+said, "expired", "a waiting message")
+		}
+	})
+}

@@ -78,6 +78,7 @@ func (s *session) describeRevert(ctx context.Context, at protocol.Address, to ti
 	if err != nil {
 		return "", err
 	}
+	now.State = control.WithoutExpired(now.State)
 	past, today := map[string]control.PastState{}, map[string]*control.StateValue{}
 	for i, v := range now.State {
 		past[v.Name], today[v.Name] = control.PastState{}, &now.State[i]

@@ -25,6 +25,8 @@ const kindStatus = "status"
 type StatusError struct {
 	Status int
 	Text   string // the beginning of the answer's body; may be empty
+	// FromProxy says that the answer lacks a header which the function's server always sends.
+	FromProxy bool
 }
 
 // Error returns the status and the text.
@@ -92,7 +94,7 @@ func (f Failure) Answer() *StatusError {
 		return nil
 	}
 	status, _ := strconv.Atoi(parts[1]) // three digits
-	return &StatusError{status, f.Cause[len(parts[0]):]}
+	return &StatusError{Status: status, Text: f.Cause[len(parts[0]):]}
 }
 
 // WithoutURL returns what follows the URL in a sentence, and any other text as it is.

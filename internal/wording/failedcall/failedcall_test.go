@@ -23,7 +23,7 @@ func TestASentenceIsReadAsItWasWritten(t *testing.T) {
 			t.Errorf("found %q, want %q", got, want)
 		}
 	}
-	for _, want := range []StatusError{{401, ""}, {500, "status 404: no user"}} {
+	for _, want := range []StatusError{{Status: 401}, {Status: 500, Text: "status 404: no user"}} {
 		if got := (Failure{Cause: want.Error()}).Answer(); got == nil || *got != want {
 			t.Errorf("read %v, want %v", got, &want)
 		}
@@ -32,7 +32,7 @@ func TestASentenceIsReadAsItWasWritten(t *testing.T) {
 
 // Recorded calls and dead letters have these texts, and older workers read them.
 func TestTheStoredFormsStay(t *testing.T) {
-	f := Failure{"http://f/", "status", (&StatusError{500, "oops"}).Error()}
+	f := Failure{"http://f/", "status", (&StatusError{Status: 500, Text: "oops"}).Error()}
 	for got, want := range map[string]string{
 		f.Sentence(1):       "call http://f/: status 500: oops (1 attempt)",
 		f.AttemptSentence(): "call http://f/: status: status 500: oops",

@@ -28,6 +28,8 @@ type Attempt struct {
 	Status int    // HTTP status, 0: there was no answer
 	Error  string
 	Next   time.Time // when the next attempt begins; zero: not known yet
+
+	cause cause
 }
 
 // Address is an address whose last attempt failed.
@@ -39,7 +41,8 @@ type Address struct {
 	Attempts  int       // that failed in a row
 	Last      Attempt
 
-	heldBy *Held // see Book.Hold and Book.awaitDeployment
+	outageAt int64 // in milliseconds: the last attempt that has failed by causeOutage
+	heldBy   *Held // see Book.Hold and Book.awaitDeployment
 }
 
 // Default limits of a Book.
@@ -119,6 +122,9 @@ func (b *Book) add(a protocol.Address, partition int32, attempt Attempt) (now Ad
 	t.release()
 	t.Attempts++
 	t.Last = attempt
+	if attempt.cause == causeOutage {
+		t.outageAt = attempt.At.UnixMilli()
+	}
 	return *t
 }
 

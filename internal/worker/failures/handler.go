@@ -70,6 +70,7 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 	if c.Context.Err() != nil {
 		return // The call was cancelled, for example because its epoch has ended.
 	}
+	h.countFailed(c, err, now)
 	if refused, is := IsTooMany(err); is {
 		h.tooMany(c, refused, now)
 		return
@@ -154,6 +155,7 @@ func (h *Handler) ParkUnreported(c *calls.Call, err error, now time.Time) {
 	if h.YieldToCancel(c, err, now) {
 		return
 	}
+	c.StopCounting()
 	h.Book.Failed(c.Target, c.Task.Partition, AttemptOf(err, now, time.Time{}))
 	h.park(c, err, now)
 }
@@ -172,6 +174,7 @@ func (h *Handler) tooMany(c *calls.Call, err *invoker.Error, now time.Time) {
 		h.GiveUp(c, c.Spec.OnFailure, err, now)
 		return
 	}
+	c.CountBackoff(now.Add(err.RetryAfter))
 	c.Rest()
 	h.Dispatcher.Postpone(&c.Call, now, err.RetryAfter)
 }
@@ -243,7 +246,7 @@ func (h *Handler) recordFailure(c *calls.Call, outcome recording.Outcome, err er
 
 // RetryFunction retries all failing addresses of a function now, including those whose call waits between two attempts, and returns their
 // number. A dry run only counts them.
-func (h *Handler) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses int) {
+func (h *Handler) RetryFunction(fn protocol.TypeName, dryRun bool, now time.Time) (addresses int) {
 	var waiting []*dispatch.Call
 	for call := range h.Dispatcher.Calls() {
 		if _, failing := h.Book.Of(call.Target); failing && call.Target.Type == fn && call.Current() {
@@ -259,7 +262,7 @@ func (h *Handler) RetryFunction(fn protocol.TypeName, dryRun bool) (addresses in
 	}
 	for _, call := range waiting {
 		call.Narrow() // An abandoned call does not count as failed, so an impatient operator would otherwise always retry the same batch.
-		call.Abandon()
+		h.Abandon(call, now)
 		call.Task.AbandonCall(call.Target)
 	}
 	for t := range h.Tasks {

@@ -57,7 +57,7 @@ func EndTrace(c *calls.Call, err error, now time.Time) {
 
 // AttemptOf converts the error of a call to an entry for the book of failing addresses.
 func AttemptOf(err error, now, next time.Time) Attempt {
-	a := Attempt{At: now, Kind: Reason(err), Error: err.Error(), Next: next}
+	a := Attempt{At: now, Kind: Reason(err), Error: err.Error(), Next: next, cause: causeOf(err)}
 	var call *invoker.Error
 	if errors.As(err, &call) {
 		a.Status = call.Status

@@ -237,11 +237,34 @@ func (c *Control) State(ctx context.Context, a protocol.Address) ([]control.Stat
 	if err != nil {
 		return nil, err
 	}
-	list := found.List()
+	needed, err := c.stillNeeded(ctx, a, found.Expired)
+	if err != nil {
+		return nil, err
+	}
+	list := found.List(needed...)
 	if _, served := c.app.Router.Endpoint(a.Type); !served && len(list) == 0 { // mistyped, or a function that was removed and has left nothing here
 		return nil, fmt.Errorf("%w: no endpoint of the module serves %s, and %s has no state", control.ErrNotFound, a.Type, a)
 	}
 	return list, nil
+}
+
+// stillNeeded selects the expired values that a waiting message of their address will still get.
+func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired []control.StateValue) (list []control.StateValue, err error) {
+	if len(expired) == 0 {
+		return nil, nil
+	}
+	asked := c.ask(ctx, func() {
+		var t *task.Task
+		t, _, err = c.loop.Owned(c.partitionOf(a))
+		for i := 0; i < len(expired) && err == nil; i++ {
+			var at time.Time
+			at, err = t.JudgedAt(a, expired[i].Name, time.Now())
+			if at.Before(*expired[i].Expires) {
+				list = append(list, expired[i])
+			}
+		}
+	})
+	return list, errors.Join(asked, err)
 }
 
 // partitionOf is the partition that has an address.

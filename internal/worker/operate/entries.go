@@ -21,25 +21,26 @@ const sweptLater = "are unreadable at once, and their rows are deleted shortly a
 // Entries reads a page from the disk, beside the loop. It fails if the partition has been with another
 // worker meanwhile, because a replay writes old rows to the disk.
 func (c *Control) Entries(ctx context.Context, a protocol.Address, q control.EntryQuery) (page control.EntryPage, err error) {
-	maps, before, err := c.mapsOf(ctx, a)
+	maps, before, err := c.mapsOf(ctx, a, q.State)
 	if err != nil {
 		return page, err
 	}
 	page, unread := maps.Entries(ctx, q)
-	_, since, err := c.mapsOf(ctx, a)
+	_, since, err := c.mapsOf(ctx, a, q.State)
 	if err == nil && since != before {
 		err = control.ErrRestoring
 	}
 	return page, cmp.Or(err, unread)
 }
 
-// mapsOf returns the reader of an address's maps, and the epoch of its partition.
-func (c *Control) mapsOf(ctx context.Context, a protocol.Address) (maps view.Maps, epoch any, err error) {
+// mapsOf returns the reader for a map of an address, and the epoch of its partition.
+func (c *Control) mapsOf(ctx context.Context, a protocol.Address, name string) (maps view.Maps, epoch any, err error) {
 	asked := c.ask(ctx, func() {
 		var t *task.Task
 		t, epoch, err = c.loop.Owned(c.partitionOf(a))
 		if err == nil {
 			maps = view.Maps{Store: c.app.Store, Partition: t.Partition, Address: a, Declared: slices.Clone(t.Registry.States(a.Type)), Now: time.Now()}
+			maps.JudgedAt, err = t.JudgedAt(a, name, maps.Now)
 		}
 	})
 	return maps, epoch, cmp.Or(asked, err)

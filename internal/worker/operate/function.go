@@ -42,7 +42,7 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 	case control.FunctionPause, control.FunctionResume:
 		return c.pauseFunction(fn, o)
 	case control.FunctionRetry:
-		return control.SayRetried(c.parts.Failures.RetryFunction(fn, o.DryRun), fn), nil
+		return control.SayRetried(c.parts.Failures.RetryFunction(fn, o.DryRun, c.loop.Now()), fn), nil
 	}
 	return "", fmt.Errorf("%w: there is no action %q", control.ErrInvalid, o.Action)
 }

@@ -32,6 +32,7 @@ func (c *Control) stateAt(ctx context.Context, a protocol.Address, at time.Time)
 	if q.Today, err = c.State(ctx, a); err != nil {
 		return nil, nil, err
 	}
+	q.Today = control.WithoutExpired(q.Today)
 	err = c.ask(ctx, func() {
 		if t := c.task(c.partitionOf(a)); t != nil {
 			q.Declared = slices.Clone(t.Registry.States(a.Type))

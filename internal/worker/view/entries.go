@@ -29,6 +29,7 @@ type Maps struct {
 	Address   protocol.Address
 	Declared  []protocol.StateSpec // the states that the function is known to have
 	Now       time.Time
+	JudgedAt  time.Time // by the messages that wait, which get the entries that have expired since
 }
 
 // Entries returns a page as one commit has left it. If the map is cleared meanwhile, the page could
@@ -84,14 +85,16 @@ func (m *Maps) scan(headRow []byte, q control.EntryQuery) (page control.EntryPag
 		switch {
 		case err != nil:
 			return err
-		case e.HasExpired(m.Now) && expired < expiredPerPage:
+		case e.HasExpired(m.JudgedAt) && expired < expiredPerPage:
 			expired++
-		case e.HasExpired(m.Now), len(page.Entries) >= q.Limit, len(page.Entries) > 0 && size+len(e.Bytes) > entryPageBytes:
+		case e.HasExpired(m.JudgedAt), len(page.Entries) >= q.Limit, len(page.Entries) > 0 && size+len(e.Bytes) > entryPageBytes:
 			page.Next = new(keys.Key(key))
 			return errPageEnds
 		default:
 			size += len(e.Bytes)
-			page.Entries = append(page.Entries, EntryOf(head.Type, keys.Key(key), e))
+			entry := EntryOf(head.Type, keys.Key(key), e)
+			entry.Expired = e.HasExpired(m.Now)
+			page.Entries = append(page.Entries, entry)
 		}
 		return nil
 	})

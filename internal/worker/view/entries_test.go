@@ -25,7 +25,7 @@ func TestAPageOfEntriesIsBounded(t *testing.T) {
 		"by the expired entries":  {slices.Concat(slices.Repeat(expired, expiredPerPage+1), live), []int{0, 1}},
 		"by the map's generation": {nil, []int{0}},
 	} {
-		reader := Maps{Store: newStore(t), Address: functionAt("ada"), Now: now}
+		reader := Maps{Store: newStore(t), Address: functionAt("ada"), Now: now, JudgedAt: now}
 		m, cleared := state.Map{Address: reader.Address, Name: "m", Generation: "1"}, state.Map{Address: reader.Address, Name: "m", Generation: "2"}
 		rows := []state.Row{
 			{Key: state.ValueKey(m.Address, "m"), Value: state.AppendValue(nil, m.Head(mapstate.Type("text", "a/b")))},

@@ -129,15 +129,15 @@ func timerOf(timer *state.Timer) (t control.Timer, sender *protocol.Address, err
 	return t, sender, err
 }
 
-// List lists the values by name.
-func (s *State) List() []control.StateValue {
-	list := make([]control.StateValue, 0, len(s.Values))
+func stateValueOf(name string, v state.Value, expires time.Time) control.StateValue {
+	return control.StateValue{Name: name, ETag: ETag(v), Value: control.Value{Type: v.Type, Size: len(v.Bytes), Bytes: v.Bytes}, Expires: known(expires)}
+}
+
+// List lists the values by name, together with some expired ones.
+func (s *State) List(expired ...control.StateValue) []control.StateValue {
+	list := append(make([]control.StateValue, 0, len(s.Values)+len(expired)), expired...)
 	for name, v := range s.Values {
-		one := control.StateValue{Name: name, ETag: ETag(v), Value: control.Value{Type: v.Type, Size: len(v.Bytes), Bytes: v.Bytes}}
-		if at, expires := s.Expires[name]; expires {
-			one.Expires = &at
-		}
-		list = append(list, one)
+		list = append(list, stateValueOf(name, v, s.Expires[name]))
 	}
 	slices.SortFunc(list, func(a, b control.StateValue) int { return strings.Compare(a.Name, b.Name) })
 	return list

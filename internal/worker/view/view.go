@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -22,6 +23,8 @@ type State struct {
 	Values map[string]state.Value
 	// Expires is when a value expires, by name; only those are there that do.
 	Expires map[string]time.Time
+	// Expired has the values that are stored although their time is over.
+	Expired []control.StateValue
 	// Found says that there is a value at all.
 	Found bool
 }
@@ -117,7 +120,7 @@ func (r *Reader) notOwned(ctx context.Context, a protocol.Address, id int32) err
 	return &NotOwned{Address: a, Partition: id, Owner: owner, Host: strings.TrimPrefix(host, "/"), Err: err}
 }
 
-// readState reads the values of an address that have not expired. Values and expirations are read one after the other, so
+// readState reads the values of an address. Values and expirations are read one after the other, so
 // a commit in between would give a value the expiration of another: then both are read again.
 func (r *Reader) readState(ctx context.Context, id int32, a protocol.Address, specs []protocol.StateSpec) (found State, err error) {
 	for ctx.Err() == nil {
@@ -140,7 +143,7 @@ func (r *Reader) readState(ctx context.Context, id int32, a protocol.Address, sp
 	return found, ctx.Err()
 }
 
-// addValue adds a value to what was found, unless it has expired.
+// addValue adds a value to what was found.
 func (r *Reader) addValue(to *State, a protocol.Address, name string, row []byte, specs []protocol.StateSpec) error {
 	stamp, err := r.Store.Get(to.Partition, state.ExpiryKey(a, name))
 	if err != nil {
@@ -150,13 +153,17 @@ func (r *Reader) addValue(to *State, a protocol.Address, name string, row []byte
 	if err != nil {
 		return err
 	}
-	if !at.IsZero() {
-		if !time.Now().Before(at) {
-			return nil
-		}
-		to.Expires[name] = at
+	v, err := state.ParseValue(row)
+	switch {
+	case at.IsZero():
+		to.Values[name] = v
+	case time.Now().Before(at):
+		to.Values[name], to.Expires[name] = v, at
+	default:
+		one := stateValueOf(name, v, at)
+		one.Expired = true
+		to.Expired = append(to.Expired, one)
 	}
-	to.Values[name], err = state.ParseValue(row)
 	return err
 }
 

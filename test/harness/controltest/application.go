@@ -37,6 +37,7 @@ type Application struct {
 	runs       []workflow.Row
 	runGaps    map[*Worker][]control.RunGap
 	changes    []Made
+	expired    bool
 	recorded   *Recorded // nil: nothing was ever recorded
 }
 
@@ -130,6 +131,13 @@ func (a *Application) SetState(at protocol.Address, name, typename string, value
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.at(at).state[name] = control.Value{Type: typename, Size: len(value), Bytes: value}
+}
+
+// Expire lets all values and entries be expired, and kept for waiting messages.
+func (a *Application) Expire() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.expired = true
 }
 
 // Send lets a message wait.

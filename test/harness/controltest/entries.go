@@ -49,7 +49,9 @@ func (w *Worker) Entries(ctx context.Context, at protocol.Address, q control.Ent
 	}
 	for _, key := range keys {
 		b := e.entries[q.State][key]
-		page.Entries = append(page.Entries, control.MapEntry{Key: key, Value: control.Value{Type: entryType, Size: len(b), Bytes: b}, ETag: etag(control.Value{Bytes: b})})
+		page.Entries = append(page.Entries, control.MapEntry{
+			Key: key, Value: control.Value{Type: entryType, Size: len(b), Bytes: b}, ETag: etag(control.Value{Bytes: b}), Expired: w.application.expired,
+		})
 	}
 	return page, nil
 }

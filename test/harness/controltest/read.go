@@ -210,7 +210,7 @@ func (w *Worker) State(ctx context.Context, at protocol.Address) ([]control.Stat
 	var all []control.StateValue
 	if entry := w.application.addresses[at]; entry != nil {
 		for name, value := range entry.state {
-			all = append(all, control.StateValue{Name: name, Value: value, ETag: etag(value)})
+			all = append(all, control.StateValue{Name: name, Value: value, ETag: etag(value), Expired: w.application.expired})
 		}
 	}
 	slices.SortFunc(all, func(a, b control.StateValue) int { return cmp.Compare(a.Name, b.Name) })
