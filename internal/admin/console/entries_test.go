@@ -62,3 +62,18 @@ func TestTheFormsOfAMapChangeOneEntry(t *testing.T) {
 		})
 	}
 }
+
+func TestExpiredStatesAndEntriesAreMarked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app, w, at := shop("")
+		app.SetEntry(at, "items", mapstate.Type("text", "shop/Item"), "k", []byte("tea"))
+		app.Expire()
+		v := serve(t, w, access.Config{})
+		address := v.get(t, "/address"+query(at))
+		for _, page := range []string{address, v.follow(t, address, "Entries of the map")} {
+			if !strings.Contains(page, "expired, but a waiting message still gets it") {
+				t.Errorf("nothing is marked: %s", page)
+			}
+		}
+	})
+}
