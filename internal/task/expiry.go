@@ -65,7 +65,7 @@ func (c *Call) hasOvertaken(k *known) bool {
 	if err != nil || c.Task.gate == nil || c.HasStateOf(workflow.JournalType) {
 		return false
 	}
-	return e.At.UnixMilli() > c.Task.settled[c.Queue.lane] || c.Queue.Waiting() > 0
+	return e.At.UnixMilli() > c.Task.settled[c.Queue.lane] || c.Queue.Waiting() > 0 || c.Task.earliestTimer(c.Target) < e.At.UnixMilli()
 }
 
 // endAtExpiry ends a batch before the first message at whose time a state has expired. The loop
@@ -109,8 +109,7 @@ func (t *Task) mayNeed(a protocol.Address, expiry time.Time) bool {
 		return false
 	}
 	t.expiry.note(a.Type, true)
-	q := t.find(a)
-	return expiry.UnixMilli() > t.settled[t.gate.Lane(a.Type)] || q != nil && (q.unfinished() > 0 || t.hasTimers(q))
+	return expiry.UnixMilli() > t.settled[t.gate.Lane(a.Type)] || t.unfinishedOf(a) > 0 || t.earliestTimer(a) != math.MaxInt64
 }
 
 // sweeper remembers where the search for expired state goes on. The sweep only gives its space back: expire has kept it from all

@@ -253,7 +253,7 @@ func (t *Task) unneededUpTo(a protocol.Address) int64 {
 	if t.gate == nil {
 		return math.MaxInt64
 	}
-	upTo, q := t.settled[t.gate.Lane(a.Type)], t.find(a)
+	upTo, q := min(t.settled[t.gate.Lane(a.Type)], t.earliestTimer(a)), t.find(a)
 	switch {
 	case q == nil:
 		return upTo
@@ -262,5 +262,5 @@ func (t *Task) unneededUpTo(a protocol.Address) int64 {
 	case q.stored > 0:
 		upTo = min(upTo, q.storedSince)
 	}
-	return min(upTo, t.earliestInMemory(q))
+	return min(upTo, q.earliestInMemory())
 }

@@ -1,0 +1,62 @@
+package task
+
+import (
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+// fireDue plays the loop behind an open gate.
+func (w *mapWorld) fireDue() {
+	now := w.now.UnixMilli()
+	for w.task.NextMillis() > 0 && w.task.NextMillis() <= now {
+		for _, e := range must(w.task.TakeDelayed(now, 10, &twoLanes{Open(now), Open(now)})) {
+			w.task.Deliver(e, now)
+		}
+	}
+}
+
+func (w *mapWorld) setTimer(to protocol.Address, after time.Duration, token, text string) {
+	w.task.addDelayed(w.now.Add(after).UnixMilli(), state.Timer{Sender: to.ID, Token: token, Envelope: protocol.AppendEnvelope(nil, newMessage(to, &to, text))})
+}
+
+// next takes the next call of an address, and reads its states.
+func (w *mapWorld) next(to protocol.Address) *Call {
+	c := must(w.task.Take(new(Call), w.task.find(to), 100, 1<<20, w.now))
+	w.check(c.Complete(w.Get, w.now))
+	return c
+}
+
+func TestAParkedTimerSeesWhatHadNotExpiredAtItsDate(t *testing.T) {
+	for _, recordAfter := range []time.Duration{time.Second, 2 * entryLife} {
+		w, to := newMapWorld(t, 0), address("g/a")
+		w.check(w.task.UseGate(&twoLanes{}, 2))
+		must(w.task.Registry.Register(to.Type, []protocol.StateSpec{{Name: "cart", Type: "t/long", Mode: protocol.ExpireAfterWrite, ExpireAfter: entryLife}}))
+		w.change("g/a", puts(0, 1), false)
+		w.task.SetValue(to, "cart", state.Value{Type: "t/long"}, w.now)
+		w.setTimer(to, entryLife/2, "remind", "reminder")
+		w.commit()
+		w.task.Deliver(newMessage(to, nil, "record"), w.now.Add(recordAfter).UnixMilli())
+		w.now = w.now.Add(time.Hour)
+		w.fireDue()
+		w.task.Settle(1, w.now.UnixMilli())
+		answerAndSweep := func(c *Call) {
+			w.check(c.Apply(&Effects{}, w.now))
+			must(w.task.Sweep(w.now))
+			w.idle(10)
+		}
+		answerAndSweep(w.next(to))
+		w.fireDue()
+		c := w.next(to)
+		if v, _ := c.ReadMap(mapstate.Read{Map: "m", Keys: []string{"n000000"}}); !c.states[1].present || len(v.Entries) != 1 {
+			t.Errorf("behind a record at %v, the timer sees the state: %t, and %d entries", recordAfter, c.states[1].present, len(v.Entries))
+		}
+		answerAndSweep(c)
+		if rows := w.kind(state.KindValue); len(rows) > 0 {
+			t.Errorf("the sweeps have left %q", rows)
+		}
+	}
+}
