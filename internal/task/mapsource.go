@@ -18,13 +18,13 @@ var ErrEntries = errors.New("read the entries of a map")
 
 // A mapSource is a map as a call sees it: the store, under copies of the entries that were not
 // committed when the call was made. Commits during the call bring only these same entries to the
-// store, and deletions of entries that have expired for the call.
+// store, deletions of entries that have expired for the call, and entries without their outdated dates.
 type mapSource struct {
 	store  Store
 	keys   state.EntryKeys // empty: the map has no head
 	layers []layerMap      // the newest first
 	gaps   gaps
-	at     time.Time // by which expiry is judged
+	at     time.Time // by which expiry is judged; zero: nothing expires
 	first  time.Time // of the first message of the call
 
 	found      gaps
@@ -72,7 +72,7 @@ func (s *mapSource) valueOf(row []byte) ([]byte, error) {
 	if err != nil || e.HasExpired(s.at) {
 		return nil, err
 	}
-	if e.Expires.After(s.first) && (s.nextExpiry.IsZero() || e.Expires.Before(s.nextExpiry)) {
+	if !s.at.IsZero() && e.Expires.After(s.first) && (s.nextExpiry.IsZero() || e.Expires.Before(s.nextExpiry)) {
 		s.nextExpiry = e.Expires
 	}
 	return bytes.Clone(e.Bytes), nil // a function in process may change what it gets

@@ -13,8 +13,9 @@ import (
 )
 
 // The sweep of maps deletes expired entries, the entries of cleared maps, and the heads of empty
-// maps. No result depends on it. A MapSearch reads the store beside the loop, and the loop checks
-// each finding against what has changed since.
+// maps. Entries follow the sweepRule of their state.
+// A MapSearch reads the store beside the loop, and the loop checks each finding against what has
+// changed since.
 
 // mapSweep has no passes in a partition that has never had a map.
 type mapSweep struct {
@@ -32,6 +33,8 @@ type mapPass struct {
 	kept     int    // rows that it has read in vain
 	written  int    // entries that were committed since it began
 	began    time.Time
+
+	undeclared undeclared
 }
 
 type passName struct {
@@ -56,12 +59,12 @@ const keptEntriesPerSecond = 50_000
 
 // isDue also ends the rest once as many entries were written as were kept. So a map takes at most
 // about twice the room of its live entries, however fast it is written.
-func (p *mapPass) isDue(now time.Time) bool {
+func (p *mapPass) isDue(now time.Time, states *Registry) bool {
 	rest := time.Second
 	if p.written < p.kept {
 		rest *= time.Duration(max(p.kept/keptEntriesPerSecond, 1))
 	}
-	return p.from != nil || now.UnixMilli() >= p.earliest && now.Sub(p.began).Abs() >= rest
+	return p.from != nil || (now.UnixMilli() >= p.earliest || p.undeclared.haveChanged(states)) && now.Sub(p.began).Abs() >= rest
 }
 
 // expect notes when a row of a pass is due. For a passOverExpiring, m is any of its maps.
@@ -69,7 +72,7 @@ func (s *mapSweep) expect(kind passKind, m state.Map, millis int64) *mapPass {
 	name := passName{kind, stateName{m.Address.Type, m.Name}}
 	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.passName == name })
 	if i < 0 {
-		i, s.passes = len(s.passes), append(s.passes, &mapPass{passName: name, prefix: kind.prefix(m), earliest: millis})
+		i, s.passes = len(s.passes), append(s.passes, &mapPass{passName: name, prefix: kind.prefix(m), earliest: millis, undeclared: undeclared{}})
 	}
 	s.passes[i].earliest = min(s.passes[i].earliest, millis)
 	return s.passes[i]
@@ -132,7 +135,7 @@ func (s *mapSweep) nextExpiry() int64 {
 // of all tasks may delete in this transaction, besides the two for each put.
 func (t *Task) SearchMaps(now time.Time, spare int) *MapSearch {
 	s := &t.mapSweep
-	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.isDue(now) })
+	i := slices.IndexFunc(s.passes, func(p *mapPass) bool { return p.isDue(now, t.Registry) })
 	share := min(t.limits.sweptEntries, max(spare+t.collecting.entriesSwept, 0))
 	room := share + 2*max(t.collecting.entriesPut, t.committing.entriesPut) - t.collecting.entriesSwept
 	if i < 0 || room <= 0 || s.search != nil {
@@ -141,7 +144,7 @@ func (t *Task) SearchMaps(now time.Time, spare int) *MapSearch {
 	p := s.passes[i]
 	s.passes = append(slices.Delete(s.passes, i, i+1), p)
 	if p.from == nil {
-		*p = mapPass{passName: p.passName, prefix: p.prefix, from: p.prefix, earliest: math.MaxInt64, began: now}
+		*p = mapPass{passName: p.passName, prefix: p.prefix, from: p.prefix, earliest: math.MaxInt64, began: now, undeclared: undeclared{}}
 	}
 	s.search = &MapSearch{store: t.Store, pass: p, from: p.from, inner: p.inner, now: now, room: room}
 	return s.search
@@ -205,7 +208,6 @@ func (t *Task) sweepMarked(s *MapSearch, f *foundMap) error {
 }
 
 func (t *Task) sweepEntries(s *MapSearch, f *foundMap, now time.Time) error {
-	var deletions []mapstate.Entry
 	if f.cleared || len(f.entries) > 0 {
 		current, _, err := t.currentMap(nameOf(f.Map))
 		if err != nil {
@@ -215,28 +217,54 @@ func (t *Task) sweepEntries(s *MapSearch, f *foundMap, now time.Time) error {
 			t.mark(f.Map, time.Time{})
 			return nil
 		}
-		deletions = s.deletable(f, t.unneededUpTo(f.Address))
 	}
-	if f.earliest != math.MaxInt64 {
-		t.expiry.note(f.Address.Type, true)
-		t.mapSweep.expect(passOverExpiring, f.Map, f.earliest)
-	}
-	if len(deletions) == 0 {
+	if f.earliest == math.MaxInt64 && len(f.entries) == 0 {
 		return nil
 	}
-	return t.changeEntries(nameOf(f.Map), "", deletions, time.Time{}, now)
+	t.expiry.note(f.Address.Type, true)
+	pass := t.mapSweep.expect(passOverExpiring, f.Map, f.earliest)
+	if len(f.entries) == 0 {
+		return nil
+	}
+	rule := t.sweepRuleOf(pass.stateName, pass.undeclared)
+	due := s.dueEntries(f, rule, t.unneededUpTo(f.Address))
+	pass.earliest = min(pass.earliest, f.earliest)
+	if rule.stays {
+		return t.removeDates(f.Map, due, now)
+	}
+	return t.changeEntries(nameOf(f.Map), "", due, time.Time{}, now)
 }
 
-// deletable returns the entries that had expired by a time, and were not written since the search began.
-func (s *MapSearch) deletable(f *foundMap, upTo int64) (deletions []mapstate.Entry) {
+// dueEntries returns deletions of the entries that had expired by a time, that the rule lets go, and
+// that were not written since the search began.
+func (s *MapSearch) dueEntries(f *foundMap, rule sweepRule, upTo int64) (deletions []mapstate.Entry) {
 	for _, e := range f.entries {
-		if e.expires > upTo {
-			f.earliest = min(f.earliest, e.expires)
+		if due := rule.due(e.expires); e.expires > upTo || due > s.now.UnixMilli() {
+			f.earliest = min(f.earliest, due)
 		} else if !s.hasChanged(f.Map, func(l *layerMap) bool { return l.entries.Has(e.key) }) {
 			deletions = append(deletions, mapstate.Entry{Key: e.key})
 		}
 	}
 	return deletions
+}
+
+// removeDates writes entries anew whose map does not expire any more. With their dates, an export
+// would leave them out, and the next worker would hide them until it knows the declaration.
+func (t *Task) removeDates(m state.Map, entries []mapstate.Entry, now time.Time) error {
+	keys := m.Keys()
+	for i := range entries {
+		row, err := t.lookup(keys.Row(entries[i].Key))
+		if err != nil {
+			return err
+		}
+		e, err := state.ParseEntry(row)
+		if err != nil {
+			return err
+		}
+		entries[i].Value = append([]byte{}, e.Bytes...) // a nil value would delete
+	}
+	t.collecting.entriesPut -= len(entries) // The sweep's own puts give it no further room.
+	return t.changeEntries(nameOf(m), "", entries, time.Time{}, now)
 }
 
 // hasChanged reports whether a map has such changes as the search may not have seen.

@@ -52,6 +52,7 @@ func TestEntriesExpireOnTimeThroughASlowCommitAnAbortAndACrash(t *testing.T) {
 		l.killAndWipe()
 		release()
 		l.start()
+		l.tell("get 0 0") // Only a call tells the new worker that the map still expires.
 		sleepTo(145)
 		l.until("the changelog has no row of the map", func() bool { return l.stateRows() == 0 })
 	})

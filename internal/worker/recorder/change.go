@@ -29,10 +29,14 @@ func (r *Recorder) AddChange(t *task.Task, a protocol.Address, note string, chan
 
 // entriesBefore returns the view of the entries that a mutation changes. It does not tell of an entry that cannot be read.
 func entriesBefore(t *task.Task, a protocol.Address, m protocol.Mutation, now time.Time) (v mapstate.View) {
+	judgedAt, err := t.JudgedAt(a, m.Name, now)
+	if err != nil {
+		return v
+	}
 	for key := range recording.MapOf(m.Name, nil, &protocol.Answer{Mutations: []protocol.Mutation{m}}).Changed {
 		switch e, exists, err := t.Entry(a, m.Name, key); {
 		case err != nil:
-		case exists && !e.HasExpired(now):
+		case exists && !e.HasExpired(judgedAt):
 			v.Entries = append(v.Entries, mapstate.Entry{Key: key, Value: e.Bytes})
 		default:
 			v.Covered = append(v.Covered, mapstate.Span{Start: key, Stop: mapstate.After(key)})

@@ -29,7 +29,7 @@ type Maps struct {
 	Address   protocol.Address
 	Declared  []protocol.StateSpec // the states that the function is known to have
 	Now       time.Time
-	JudgedAt  time.Time // by the messages that wait, which get the entries that have expired since
+	JudgedAt  time.Time // by the messages that wait, which get the entries that have expired since; zero: the map does not expire
 }
 
 // Entries returns a page as one commit has left it. If the map is cleared meanwhile, the page could
@@ -92,6 +92,9 @@ func (m *Maps) scan(headRow []byte, q control.EntryQuery) (page control.EntryPag
 			return errPageEnds
 		default:
 			size += len(e.Bytes)
+			if m.JudgedAt.IsZero() {
+				e.Expires = time.Time{}
+			}
 			entry := EntryOf(head.Type, keys.Key(key), e)
 			entry.Expired = e.HasExpired(m.Now)
 			page.Entries = append(page.Entries, entry)
