@@ -185,6 +185,7 @@ type firing struct {
 	now   int64
 	left  int // how many more messages it may handle
 	fired []protocol.Envelope
+	late  map[protocol.Address]int64 // see noteFired
 }
 
 // TakeDelayed gives at most limit delayed messages whose time has come and which the gate lets pass, in the order they fire. Their rows are gone with
@@ -241,6 +242,7 @@ func (f *firing) letPass(m *delayedMessage) error {
 func (f *firing) fire(m *delayedMessage) error {
 	e, err := f.consume(m, f.now)
 	f.fired = append(f.fired, e)
+	f.noteFired(m)
 	return err
 }
 

@@ -231,14 +231,18 @@ func (t *Task) Reroute(moved func(fn protocol.TypeName) bool) {
 		for _, q := range f.queues {
 			switch {
 			case q.retryAt == never:
-				q.retryAt, q.attempts = 0, 0
-				t.shelved--
+				t.unshelve(q)
 				t.ready(q)
 			case q.turn != noTurn && q.flight == nil:
 				t.Ready(q)
 			}
 		}
 	}
+}
+
+func (t *Task) unshelve(q *Queue) {
+	q.retryAt, q.attempts = 0, 0
+	t.shelved--
 }
 
 // Shelved is the number of addresses whose messages are kept and not called.

@@ -135,10 +135,11 @@ func (t *Task) remember(r *Remembered, a protocol.Address, key []byte) error {
 
 // isOwnOf reports whether an address has sent the message to itself.
 func (m *delayedMessage) isOwnOf(a protocol.Address) bool {
-	if m.message.Target != a {
-		return false
-	}
-	caller, _, _ := protocol.ParseInvocation(m.message.Invocation) // what cannot be read has no caller
+	return m.message.Target == a && isFrom(a, m.message.Invocation)
+}
+
+func isFrom(a protocol.Address, invocation []byte) bool {
+	caller, _, _ := protocol.ParseInvocation(invocation) // what cannot be read has no caller
 	return caller != nil && *caller == a
 }
 

@@ -12,10 +12,11 @@ import (
 // For expiry, a parked message is an unfinished message of its address. Its lane is settled without
 // it, or one paused address would stop the expiry of all others.
 type parked struct {
-	behind map[protocol.Address]*parking
-	free   []*parking // once for each message that has waited enough; they fire in this order
-	all    map[delayRef]struct{}
-	times  map[firedMessage]int64 // of those that the last TakeDelayed has fired, for their delivery
+	behind    map[protocol.Address]*parking
+	free      []*parking // once for each message that has waited enough; they fire in this order
+	all       map[delayRef]struct{}
+	following []*parking             // see follow
+	times     map[firedMessage]int64 // of those that the last TakeDelayed has fired, for their delivery
 }
 
 // parking has the parked messages of one address.
@@ -23,7 +24,9 @@ type parking struct {
 	address  protocol.Address
 	done     int // messages of the address since the first one was parked
 	messages []parkedMessage
-	free     int // the first so many messages have waited enough
+	free     int  // the first so many messages have waited enough
+	apart    bool // its timers get calls of their own, see mostApart
+	follows  bool // see follow
 }
 
 type parkedMessage struct {
@@ -37,6 +40,11 @@ type firedMessage struct {
 	date int64
 }
 
+// A timer may forget its address, which cancels the later timers. So if functions forget, the timers
+// that have become due together in an outage fire one after the other. That takes a call for each,
+// so an address with more than mostApart of them gets them together, and can catch up.
+const mostApart = 16
+
 // park reports whether a message has to wait for its address. So does one that cannot be cancelled, if it would overtake a parked one.
 func (f *firing) park(m *delayedMessage) bool {
 	p, target := &f.parked, m.message.Target
@@ -48,11 +56,16 @@ func (f *firing) park(m *delayedMessage) bool {
 		return true
 	}
 	at, full, unfinished := p.behind[target], len(p.all) >= f.limits.parked, f.unfinishedOf(target)
-	if at == nil && (!cancellable || full || unfinished == 0) {
+	date, fired := f.late[target]
+	follows := fired && m.ref.fireAt-date > Precision
+	if at == nil && (!cancellable || full || unfinished == 0 && !follows) {
 		return false
 	}
 	if at == nil {
 		at = f.beginParking(target)
+		if follows {
+			p.follow(at)
+		}
 	}
 	one := parkedMessage{m.ref, at.done + unfinished, max(m.ref.fireAt, UnknownTime)}
 	if f.Task.gate != nil {
@@ -80,7 +93,7 @@ func (f *firing) beginParking(a protocol.Address) *parking {
 	if p.all == nil {
 		p.behind, p.all = map[protocol.Address]*parking{}, map[delayRef]struct{}{}
 	}
-	p.behind[a] = &parking{address: a}
+	p.behind[a] = &parking{address: a, apart: f.Registry.forgetting}
 	if q := f.find(a); q != nil && q.turn != noTurn {
 		f.gate.Hurry(q)
 	}
@@ -99,15 +112,43 @@ func (p *parked) finished(q *Queue) {
 }
 
 func (p *parked) advance(at *parking) {
-	for ; at.free < len(at.messages) && at.messages[at.free].after <= at.done; at.free++ {
+	apart := at.apart && len(at.messages) <= mostApart
+	for ; !at.follows && at.free < len(at.messages); at.free++ {
+		m := at.messages[at.free]
+		if m.after > at.done || apart && m.ref.fireAt-at.messages[0].ref.fireAt > Precision {
+			return
+		}
 		p.free = append(p.free, at)
 	}
+}
+
+// noteFired remembers the first late timer of each address that may be forgotten.
+func (f *firing) noteFired(m *delayedMessage) {
+	if !f.Registry.forgetting || f.now-m.ref.fireAt <= Precision {
+		return
+	}
+	if f.late == nil {
+		f.late = map[protocol.Address]int64{}
+	}
+	if _, known := f.late[m.message.Target]; !known {
+		f.late[m.message.Target] = m.ref.fireAt
+	}
+}
+
+// follow lets the parked messages of an address wait for a timer that has just fired. Only the next
+// TakeDelayed finds that timer in the queue.
+func (p *parked) follow(at *parking) {
+	at.follows, p.following = true, append(p.following, at)
 }
 
 // takeUnparked fires the parked messages that are free, unless they were cancelled.
 func (f *firing) takeUnparked() error {
 	p := &f.parked
-	p.times = nil
+	for _, at := range p.following {
+		at.follows, at.messages[0].after = false, at.done+f.unfinishedOf(at.address)
+		p.advance(at)
+	}
+	p.following, p.times = nil, nil
 	for ; f.left > 0 && len(p.free) > 0; f.left-- {
 		if err := f.unparkFirst(p.free[0]); err != nil {
 			return err
@@ -126,6 +167,8 @@ func (f *firing) unparkFirst(at *parking) error {
 	at.messages, at.free = at.messages[1:], at.free-1
 	if len(at.messages) == 0 {
 		delete(p.behind, at.address)
+	} else if at.apart && at.free == 0 {
+		p.follow(at)
 	}
 	m, live, err := f.readDelayed(first.ref)
 	if !live {

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +59,66 @@ func TestAParkedTimerSeesWhatHadNotExpiredAtItsDate(t *testing.T) {
 		answerAndSweep(c)
 		if rows := w.kind(state.KindValue); len(rows) > 0 {
 			t.Errorf("the sweeps have left %q", rows)
+		}
+	}
+}
+
+// answerAll answers the calls of an address, and returns the texts of each. The text "end" forgets.
+func (w *mapWorld) answerAll(to protocol.Address) (calls []string) {
+	for w.fireDue(); w.task.unfinishedOf(to) > 0; w.fireDue() {
+		c, e, texts := w.next(to), Effects{}, []string{}
+		for _, invocation := range c.Invocations() {
+			texts = append(texts, strings.TrimPrefix(textOf(invocation), addressText(to)+">"))
+		}
+		if slices.Contains(texts, "end") {
+			e = effectsOf(to, "forget")
+		}
+		calls = append(calls, strings.Join(texts, "+"))
+		w.check(c.Apply(&e, w.now))
+	}
+	return calls
+}
+
+func TestATimerThatForgetsCancelsTheLaterTimersOfAnOutage(t *testing.T) {
+	for _, c := range []struct{ record, timers, want string }{
+		{"", "end bill", "end"},
+		{"", "first second end bill bill", "first second end"},
+		{"record", "first end bill", "record first end"},
+		{"record", strings.Repeat("t ", mostApart+1), "record t" + strings.Repeat("+t", mostApart)},
+	} {
+		w, to := newMapWorld(t, 0), address("f/a")
+		w.task.Registry.ExpectForgetting()
+		for i, text := range strings.Fields(c.timers) {
+			w.setTimer(to, time.Duration(i)*time.Second, "", text)
+		}
+		if c.record != "" {
+			w.task.Deliver(newMessage(to, nil, c.record), w.now.UnixMilli())
+		}
+		w.now = w.now.Add(time.Hour)
+		if got := strings.Join(w.answerAll(to), " "); got != c.want || len(w.task.parked.all) > 0 {
+			t.Errorf("the calls are %q, want %q; %d timers stay parked", got, c.want, len(w.task.parked.all))
+		}
+	}
+}
+
+func TestOwnMessagesAreDroppedFromMemoryAndFromDisk(t *testing.T) {
+	for stored := range 6 {
+		w, to := newMapWorld(t, 0), address("f/a")
+		w.task.seq = 1
+		w.task.Pause(to, "ann")
+		for i, from := range []*protocol.Address{&to, nil, &to, nil, &to} {
+			w.task.Deliver(newMessage(to, from, "abcde"[i:i+1]), w.now.UnixMilli())
+			if i < stored {
+				w.commit()
+			}
+		}
+		own := must(w.task.OwnMessages(to))
+		w.check(w.task.DropOwnMessages(to))
+		w.task.Unpause(to)
+		got := strings.Join(w.answerAll(to), "+")
+		w.commit()
+		if own != 3 || got != "b+d" || w.task.Rows() != (Rows{}) || w.task.heap != 0 || w.task.Addresses() > 0 || len(w.kind(state.KindPending)) > 0 {
+			t.Errorf("with %d on disk, %d are own and %q are called; %+v and %d bytes are left", stored, own, got, w.task.Rows(), w.task.heap)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // AddressStatus is what a task knows of an address at one moment.
@@ -70,14 +69,11 @@ func (t *Task) Messages(a protocol.Address, limit int) (list []Waiting, err erro
 	for i := range min(len(q.head), limit) {
 		list = append(list, q.waiting(&q.head[i], i < q.taken()))
 	}
-	if n := min(limit-len(list), int(q.stored)); n > 0 {
-		_, to := state.PrefixRange(state.PendingPrefix(a))
-		err = t.Store.Scan(pendingKey(a, q.storedSeq), to, n, func(key, value []byte) error {
-			m, err := decodePending(key, value)
-			list = append(list, q.waiting(&m, false))
-			return err
-		})
-	}
+	err = t.scanStored(q, limit-len(list), func(key, value []byte) error {
+		m, err := decodePending(key, value)
+		list = append(list, q.waiting(&m, false))
+		return err
+	})
 	tail := q.behind()
 	for i := range min(len(tail), max(limit-len(list), 0)) {
 		list = append(list, q.waiting(&tail[i], false))

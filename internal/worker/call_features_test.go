@@ -2,10 +2,13 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -76,4 +79,31 @@ func TestATombstoneForAnotherClusterIsRefusedByName(t *testing.T) {
 		l.put("in", 0, "ada", "erase")
 		l.says("egress test/far", "is a tombstone, which cannot be written to another cluster")
 	})
+}
+
+func TestAnOperatorForgetsTimersThatHaveFiredAndWait(t *testing.T) {
+	for i := range 4 {
+		order, paused := []string{"", byTime}[i%2], i < 2
+		virtual.Subtest(t, fmt.Sprintf("by time %t, paused %t", order != "", paused), func(t *testing.T) {
+			l := newLab(t, setting{module: replaced("  id: app\n", "  id: app\n"+order)}, erasable)
+			l.up()
+			l.putFor("ada", "visit")
+			l.expect("ada", "1:visit")
+			l.become(func(context.Context, *callOf, *reply) error { return errors.New("down") })
+			if paused {
+				l.operator("ada", control.Change{Action: control.ActionPause})
+			}
+			time.Sleep(65 * time.Second)
+			done := l.operator("ada", control.Change{Action: control.ActionForget, Abandon: true}).Done
+			if !strings.Contains(done, "also 1 waiting message") || strings.Contains(done, "keeps") || l.address("ada").Failure != nil {
+				t.Errorf("%s; the address is %+v", done, l.address("ada"))
+			}
+			l.become(echo)
+			if paused {
+				l.operator("ada", control.Change{Action: control.ActionResume})
+			}
+			l.putFor("ada", "anew")
+			l.expect("ada", "1:visit", "1:anew")
+		})
+	}
 }

@@ -21,7 +21,8 @@ func newStateForget(p *cli.Program) *cobra.Command {
 		Long: `Delete all states of an address, and the delayed messages that it has sent to itself, in one transaction.
 The entries of its maps are unreadable at once, and their rows are deleted shortly after.
 
-Waiting messages stay, and so do delayed messages to and from other addresses. The function is not called, so it publishes no tombstone.
+Waiting messages that it has sent to itself are deleted too, such as the fired timers of a paused address.
+Other waiting messages stay, and so do delayed messages to and from other addresses. The function is not called, so it publishes no tombstone.
 If there is nothing to delete, the exit code is 5. The run of a workflow has to end first.`,
 		Example: `  statefun-kafka state forget shop/cart/ada --dry-run
   statefun-kafka state forget shop/cart/ada --yes`,
