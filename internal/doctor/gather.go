@@ -43,17 +43,19 @@ type gathering struct {
 	client   *kgo.Client
 	admin    *kadm.Client
 	facts    *Facts
+	limit    *connectionLimit
 }
 
 // Gather asks the brokers, the schema registries and the endpoints. What cannot be read is noted in the facts; the error is for settings that no
 // client can be made of.
 func Gather(ctx context.Context, clients kafka.Settings, s Settings) (*Facts, error) {
-	client, err := clients.Open(append(patience(), readOnly(asking...))...)
+	limit := &connectionLimit{}
+	client, err := clients.Open(append(patience(), readOnly(asking...), kgo.WithHooks(limit))...)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	g := &gathering{settings: s, module: s.Module, kafka: clients, client: client, admin: kadm.NewClient(client), facts: begin(clients, s)}
+	g := &gathering{settings: s, module: s.Module, kafka: clients, client: client, admin: kadm.NewClient(client), facts: begin(clients, s), limit: limit}
 	together(
 		func() { g.seeds(ctx) },
 		func() { g.cluster(ctx) },
@@ -160,7 +162,11 @@ func metadata(ctx context.Context, client *kgo.Client, names []string) (*kmsg.Me
 		t.Topic = kmsg.StringPtr(name)
 		r.Topics = append(r.Topics, t)
 	}
-	return r.RequestWith(ctx, client)
+	answer, err := r.RequestWith(ctx, client)
+	for began := time.Now(); outwaits(err, began); {
+		answer, err = r.RequestWith(ctx, client)
+	}
+	return answer, err
 }
 
 // cluster asks everything of the cluster, in the order in which later questions need earlier answers.
@@ -180,7 +186,7 @@ func (g *gathering) cluster(ctx context.Context) {
 	slices.Sort(names)
 	answer, err := metadata(ctx, g.client, slices.Compact(names))
 	if err != nil {
-		f.Unreachable = err.Error()
+		f.Unreachable = g.limit.explain(err).Error()
 		f.Refused, f.LoginAdvice = g.kafka.Refusal(err)
 		return
 	}
@@ -234,6 +240,10 @@ func (g *gathering) brokers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
 	versions, err := g.admin.ApiVersions(ctx)
+	began := time.Now()
+	for slices.ContainsFunc(versions.Sorted(), func(v kadm.BrokerApiVersions) bool { return outwaits(v.Err, began) }) {
+		versions, err = g.admin.ApiVersions(ctx)
+	}
 	var steps []func()
 	for i := range g.facts.Brokers {
 		b := &g.facts.Brokers[i]

@@ -398,3 +398,15 @@ func TestTheReportIsOneForPeopleAndForPrograms(t *testing.T) {
 		t.Errorf("JSON %v:\n%s", err, machine.String())
 	}
 }
+
+func TestDoctorWaitsForABrokerThatLimitsConnections(t *testing.T) {
+	for limit, want := range map[int]string{2: "ok ", 0: "broken : nothing could be checked"} {
+		virtual.Subtest(t, want, func(t *testing.T) {
+			c := newCluster(t)
+			virtual.LimitLogins(c, limit)
+			if got := lines(gather(t, loadModule(t, c.ListenAddrs()[0], kafkaLogin)), "brokers.reachable"); !strings.HasPrefix(got, want) {
+				t.Error(got)
+			}
+		})
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -22,6 +23,10 @@ func (f *Facts) answering() []Broker {
 func (b Broker) name() string { return fmt.Sprintf("broker %d", b.ID) }
 
 func reachable(f *Facts) []verdict {
+	const later = "run doctor again when fewer clients connect, or use larger brokers; workers wait and try again"
+	if strings.Contains(f.Unreachable, dial.TooManyConnects) {
+		return []verdict{broken(later, "nothing could be checked: %s", f.Unreachable)}
+	}
 	if f.Refused != "" {
 		return []verdict{broken(f.LoginAdvice, "no log-in at %s: %s", f.Addresses, f.Refused)}
 	}
@@ -36,7 +41,9 @@ func reachable(f *Facts) []verdict {
 	}
 	var list []verdict
 	for _, b := range f.Brokers {
-		if b.Error != "" {
+		if strings.Contains(b.Error, dial.TooManyConnects) {
+			list = append(list, unknown(later, "not checked: %s", b.Error).of(b.name()))
+		} else if b.Error != "" {
 			list = append(list, broken("make this address reachable from here, or correct advertised.listeners; each worker connects to all brokers",
 				"does not answer at its advertised address %s: %s", b.Address, b.Error).of(b.name()))
 		}

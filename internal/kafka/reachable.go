@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 )
 
 // Unreachable reports whether an error ends by itself when the brokers are back. Other errors need somebody to fix them.
@@ -17,6 +19,8 @@ func Unreachable(err error) bool {
 	switch {
 	case err == nil:
 		return false
+	case dial.Limited(err):
+		return true
 	case errors.As(err, &broker):
 		return broker.Retriable
 	case errors.As(err, &network), errors.Is(err, context.DeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):

@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -15,11 +16,14 @@ import (
 const rightsRetry = 2 * time.Second
 
 // awaitRights runs a step of the start. At a worker's very first start, a missing right is a wrong setting, and the start ends with the step's advice. Later the
-// worker waits for the right, as it would have done without the restart.
+// worker waits for the right, as it would have done without the restart. Every start waits for a broker that limits new connections.
 func (r *resources) awaitRights(ctx context.Context, w *Worker, doing string, step func() error) error {
 	w.startWaits(doing)
 	for first := true; ; first = false {
 		err := step()
+		for dial.Limited(err) && backoff.Sleep(ctx, brokersRetry) {
+			err = step()
+		}
 		if !kafka.Denied(err) || first && !r.startedBefore() {
 			return err
 		}

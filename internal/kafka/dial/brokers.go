@@ -99,6 +99,7 @@ type broker struct {
 	answered   time.Time     // when the broker last answered a lookup
 	latency    time.Duration // of its lookups; rises at once, and halves with each quicker answer
 	connecting time.Duration // from the last dial to its first answer; slow DNS or TLS does not show in latency
+	limited    time.Time     // when it last refused a connection because of its limit
 	silent     bool
 	probed     time.Time     // when its last probe began
 	verdict    chan struct{} // closed when the running comparison is over; nil if none runs

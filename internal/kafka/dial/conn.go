@@ -31,9 +31,11 @@ type conn struct {
 	dialer *dialer
 	broker *broker
 
-	// Only Read uses these two.
-	size []byte // the bytes of the next response's size that have arrived
-	left int    // the bytes of the current response that have not
+	// Only Read uses these four.
+	size    []byte // the bytes of the next response's size that have arrived
+	left    int    // the bytes of the current response that have not
+	inLogin bool   // the current response is to a log-in
+	login   []byte // the beginning of that response
 
 	mu      sync.Mutex
 	changed sync.Cond   // a response has arrived, or the connection is closed
@@ -46,6 +48,7 @@ type conn struct {
 
 type request struct {
 	isLookup bool
+	isLogin  bool
 	sent     time.Time
 }
 
@@ -60,11 +63,12 @@ func newConn(inner net.Conn, d *dialer, to *broker, dialed time.Time) *conn {
 // Write sends one request.
 func (c *conn) Write(frame []byte) (int, error) {
 	isLookup := len(frame) >= sizeBytes+2 && slices.Contains(lookups, kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:])))
+	isLogin := isLookup && kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:])) == kmsg.SASLAuthenticate
 	c.mu.Lock()
 	for isLookup && len(c.pending) >= mostQueued && c.awaitsOnlyLookups() && time.Since(c.pending[0].sent) > leastPatience {
 		c.changed.Wait()
 	}
-	c.pending = append(c.pending, request{isLookup, time.Now()})
+	c.pending = append(c.pending, request{isLookup, isLogin, time.Now()})
 	if len(c.pending) == 1 {
 		c.watchFirst()
 	}
@@ -78,6 +82,9 @@ func (c *conn) Read(buffer []byte) (int, error) {
 	n, err := c.Conn.Read(buffer)
 	for read := buffer[:n]; len(read) > 0; {
 		if skipped := min(c.left, len(read)); skipped > 0 {
+			if err := c.closeIfLimited(read[:skipped]); err != nil {
+				return 0, err
+			}
 			c.left, read = c.left-skipped, read[skipped:]
 			continue
 		}
@@ -100,6 +107,7 @@ func (c *conn) answered() {
 		c.broker.noteConnection(time.Since(c.dialed))
 		c.dialed = time.Time{}
 	}
+	c.inLogin, c.login = c.pending[0].isLogin, nil
 	if c.pending[0].isLookup {
 		c.broker.noteAnswer(time.Since(c.since))
 	}

@@ -9,6 +9,7 @@
 //	dial.go     the dialer of one client
 //	conn.go     a connection that notices an overdue lookup
 //	brokers.go  which brokers are silent; the clients of a cluster share that knowledge
+//	limit.go    a broker that limits the rate of new connections
 //
 // Only lookups are given up. A request that changes something, a fetch and a heartbeat always get
 // the client's whole time-out.
@@ -72,6 +73,9 @@ func (d *dialer) dial(ctx context.Context, _, address string) (net.Conn, error) 
 	to := d.brokers.at(address)
 	if to.stillSilent(d) {
 		return nil, silentError("dial", address)
+	}
+	if !to.awaitLimit(ctx) {
+		return nil, ctx.Err()
 	}
 	dialing, giveUp := context.WithCancel(ctx)
 	defer giveUp()
