@@ -147,6 +147,14 @@ func (a *advice) lookAtZeroID(r *kgo.Record, from module.RecordPart) {
 	}
 }
 
+// lookAtUnreadKey looks at a record that goes on without its key, for lack of the key's schema.
+func (a *advice) lookAtUnreadKey(r *kgo.Record, why error) {
+	if a.give != nil {
+		a.once(AboutKeys, r, "goes on without its key, which the id does not need: %v. "+
+			"If a function reads the key, let the worker read that schema, or correct keyFormat of the topic", why)
+	}
+}
+
 // binaryNumber is the format of a key that is text by accident: a small number of a Java serializer begins with zeros.
 func binaryNumber(key []byte) module.KeyFormat {
 	switch {

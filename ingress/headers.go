@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // reserved begin the names that a producer cannot send to a function: what stands under them is said by the runtime,
@@ -25,17 +26,44 @@ func (d *Decoder) carried(r *kgo.Record) ([]protocol.KafkaHeader, error) {
 	if d.topic.ID.IsZero() && d.topic.Routes == nil && d.route == nil {
 		return metadata(r, 0), nil
 	}
-	key := protocol.KafkaHeader{Key: protocol.RecordKey}
-	if r.Key != nil {
-		// A key in another format does not make the record invalid, because the id does not need it.
-		switch text, err := d.id(r); {
-		case err == nil:
-			key.Value = []byte(text)
-		case errors.Is(err, schemas.ErrPending):
-			return nil, err
-		}
+	key, err := d.keyHeader(r)
+	if err != nil {
+		return nil, err
 	}
 	return append(metadata(r, 1), key), nil
+}
+
+// keyHeader tells a function of a key that is not the id. A key that cannot be read does not make the
+// record invalid, because the id does not need it.
+func (d *Decoder) keyHeader(r *kgo.Record) (protocol.KafkaHeader, error) {
+	header := protocol.KafkaHeader{Key: protocol.RecordKey}
+	if r.Key == nil {
+		return header, nil
+	}
+	switch text, err := d.optionalKey(r); {
+	case err == nil:
+		header.Value = []byte(text)
+	case errors.Is(err, schemas.ErrPending):
+		return header, err
+	case errors.Is(err, schemas.ErrRefused):
+		header.Key = protocol.UnreadKey
+		d.advice.lookAtUnreadKey(r, err)
+	case errors.Is(err, schemas.ErrUnknown):
+		d.advice.lookAtUnreadKey(r, err)
+	}
+	return header, nil
+}
+
+// optionalKey is the text of a key that the record can do without.
+func (d *Decoder) optionalKey(r *kgo.Record) (string, error) {
+	if d.topic.Format.Key != module.KeyRegistry {
+		return d.id(r)
+	}
+	s, data, err := d.schemaOf(&d.keys, r, r.Key, true)
+	if err != nil {
+		return "", err
+	}
+	return s.DecodeKey(data)
 }
 
 // metadata is what a message carries of its record: the headers in their order, duplicates and null values too, and

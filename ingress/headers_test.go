@@ -2,12 +2,15 @@ package ingress
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -102,5 +105,31 @@ func TestHeadersCountForTheSizeOfTheMessage(t *testing.T) {
 	}
 	if _, err := decoder(1000, greeter).Decode(r); err != nil {
 		t.Errorf("headers count although they are not forwarded: %v", err)
+	}
+}
+
+func TestARecordGoesOnWithoutAKeyWhoseSchemaIsRefused(t *testing.T) {
+	d := decoderFor(module.IngressTopic{ForwardHeaders: true, ID: module.RecordPart{Field: "id"}, Format: module.Format{Key: module.KeyRegistry}})
+	d.UseSchemas(shop)
+	var said []string
+	d.Advise(func(_, advice string) { said = append(said, advice) })
+	keyed := func(schema uint32) *kgo.Record { return record([]byte(prefixed(schema, "\x0a")), []byte(`{"id":7}`)) }
+	for schema, want := range map[uint32]protocol.KafkaHeader{
+		1: {Key: protocol.RecordKey, Value: []byte("5")}, 403: {Key: protocol.UnreadKey}, 404: {Key: protocol.RecordKey},
+	} {
+		messages, err := d.Decode(keyed(schema))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, argument, _ := protocol.ParseInvocation(messages[0].Invocation)
+		if headers, _ := protocol.Metadata(argument); !reflect.DeepEqual(headers, append(metadata(keyed(schema), 1), want)) {
+			t.Errorf("schema %d gives the headers %q", schema, headers)
+		}
+	}
+	if len(said) != 1 || !strings.Contains(said[0], "without its key") {
+		t.Errorf("the advice is %q", said)
+	}
+	if _, err := d.Decode(keyed(9)); !errors.Is(err, schemas.ErrPending) {
+		t.Errorf("an outage of the registry gives %v", err)
 	}
 }

@@ -32,7 +32,8 @@ type knownSchema struct {
 }
 
 // schemaOf finds the schema that the key or the value of a record was written with, and gives the data without its prefix.
-func (d *Decoder) schemaOf(side *schemaSide, r *kgo.Record, data []byte) (*knownSchema, []byte, error) {
+// Optional says that the record can do without the schema.
+func (d *Decoder) schemaOf(side *schemaSide, r *kgo.Record, data []byte, optional bool) (*knownSchema, []byte, error) {
 	if d.schemas == nil {
 		return nil, nil, errors.New("the format registry needs a schema registry")
 	}
@@ -47,7 +48,9 @@ func (d *Decoder) schemaOf(side *schemaSide, r *kgo.Record, data []byte) (*known
 	if last := side.last.Load(); last != nil && last.id == id {
 		return last, rest, nil
 	}
-	s, err := d.schemas.Schema(id)
+	asked := id
+	asked.Optional = optional
+	s, err := d.schemas.Schema(asked)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +76,7 @@ func (d *Decoder) within(s *knownSchema, err error) error {
 
 // schemaKey is the id of the target for a key that has a schema.
 func (d *Decoder) schemaKey(r *kgo.Record) (string, error) {
-	s, data, err := d.schemaOf(&d.keys, r, r.Key)
+	s, data, err := d.schemaOf(&d.keys, r, r.Key, false)
 	if err != nil {
 		return "", d.undecodable(r, "its key cannot become an id", err)
 	}
@@ -122,7 +125,7 @@ func (d *Decoder) withSchema(envelopes []protocol.Envelope, r *kgo.Record, wante
 
 // schemaDocument decodes the key or the value of a record into the buffer.
 func (d *Decoder) schemaDocument(side *schemaSide, r *kgo.Record, encoded []byte, buffer *[]byte) (doc document, err error) {
-	if doc.schema, doc.data, err = d.schemaOf(side, r, encoded); err != nil {
+	if doc.schema, doc.data, err = d.schemaOf(side, r, encoded, false); err != nil {
 		return doc, err
 	}
 	limit := d.textLimit()
@@ -139,7 +142,7 @@ func (d *Decoder) schemaDocument(side *schemaSide, r *kgo.Record, encoded []byte
 
 // protobufValue is schemaValue for a function that gets the Protobuf message itself.
 func (d *Decoder) protobufValue(r *kgo.Record, wanted string) (typename string, value []byte, err error) {
-	s, data, err := d.schemaOf(&d.values, r, r.Value)
+	s, data, err := d.schemaOf(&d.values, r, r.Value, false)
 	if err != nil {
 		return "", nil, err
 	}

@@ -14,13 +14,16 @@ import (
 )
 
 // avroSchemas has schemas by their numbers. Every GUID is that of number 2, and number 9 never comes.
+// Number 403 is forbidden.
 type avroSchemas map[uint32]string
 
 func (all avroSchemas) Schema(id schemas.ID) (*schemas.Schema, error) {
 	switch {
 	case id.Number == 0:
 		id.Number = 2
-	case id.Number == 9:
+	case id.Number == 403 && id.Optional:
+		return nil, schemas.ErrRefused
+	case id.Number == 9, id.Number == 403:
 		return nil, schemas.ErrPending
 	case all[id.Number] == "":
 		return nil, schemas.ErrUnknown

@@ -12,3 +12,7 @@ const (
 // RecordKey has the key of the record, as the text that keyFormat makes of it. It is null if the
 // record has no key of that format. Where the key is the id, the header is left out to save its cost.
 const RecordKey = "statefun.kafka/key"
+
+// UnreadKey takes the place of RecordKey if the registry does not give the schema of the key. Its value
+// is null. It tells an SDK that the id is not the key.
+const UnreadKey = "statefun.kafka/unread-key"

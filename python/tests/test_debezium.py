@@ -157,6 +157,15 @@ def test_a_function_sees_the_key():
     assert received(cls, records, lambda ctx, _: ctx.message.key, id="op", value_format="json") == ["k", "", None, None]
 
 
+def test_a_key_whose_schema_was_refused_is_neither_none_nor_the_id():
+    def see(ctx, _):
+        ctx.message._headers = [(TOPIC, b"in"), ("statefun.kafka/unread-key", None)]
+        return ctx.message.key
+
+    with pytest.raises(LookupError, match="schema registry did not give"):
+        received(dataclass_of("Change", op=str), table("lines")[:1], see)
+
+
 def test_the_id_does_not_stand_in_for_a_key_that_an_older_worker_has_left_out():
     def see(ctx, _):
         ctx.message._headers = [(TOPIC, b"in")]

@@ -3,6 +3,7 @@ package statefuntest_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -27,5 +28,9 @@ func TestAFunctionSeesTheKeyOfItsRecord(t *testing.T) {
 	}
 	if want := []string{":false", "a:true", ":false", ":true", "pass on:true", ":false"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	unread := record.WithHeaders(statefun.Header{Key: "statefun.kafka/unread-key"})
+	if err := h.Try(fn.Type.At("a"), unread); err == nil || !strings.Contains(err.Error(), "schema registry") {
+		t.Errorf("a key that the worker could not read gives %v", err)
 	}
 }

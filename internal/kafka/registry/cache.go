@@ -48,6 +48,8 @@ type answer struct {
 	missing  bool
 	withheld bool  // it only counts as missing, as missing.go explains
 	cause    error // of its being missing; nil: the registry does not have it
+
+	refusal *refusal // nil, unless the missing schema is optional
 }
 
 // An entry is what is known of a key. The client's mutex guards it.
@@ -106,6 +108,8 @@ func (c *Client) attempt(k key, before answer) (answer, error) {
 	switch {
 	case errors.Is(err, errTooLarge):
 		return answer{usability: unusable(err)}, nil
+	case k.id.Optional && refused(err):
+		return c.withoutOptionalSchema(k.id, err)
 	case err != nil:
 		return c.withoutSchema(k.id, err)
 	}
@@ -227,6 +231,9 @@ func (c *Client) pendingLocked(e *entry) *Pending {
 // Error names the schema, the registry and the cause.
 func (p *Pending) Error() string {
 	switch {
+	case p.Failure != nil && p.key.id.Optional:
+		return fmt.Sprintf("%s is needed from %s: %v; it is the schema of a key that is not the id, "+
+			"so if no function reads the key, set keyFormat of the topic to text", p.key, p.client, p.Failure)
 	case p.Failure != nil:
 		return fmt.Sprintf("%s is needed from %s: %v", p.key, p.client, p.Failure)
 	case p.missing && p.cause != nil:

@@ -17,6 +17,7 @@ const missingHolds = 2 * longestPause
 //
 // The record with that id was in its topic at the time existed, so its schema was registered by then. A registry that still does not
 // have it after ReplicaLag will not get it: then the error is schemas.ErrUnknown. A withheld schema gets more time.
+// An optional schema may get less time, and its error may be schemas.ErrRefused.
 func (c *Client) Lookup(id schemas.ID, existed time.Time) (*schemas.Schema, error) {
 	return c.lookup(id, existed, c.options.ReplicaLag)
 }
@@ -43,6 +44,8 @@ func (c *Client) lookup(id schemas.ID, existed time.Time, lag time.Duration) (*s
 		}
 	}
 	switch {
+	case e.refusal != nil && e.refusalHolds(existed, since, lag):
+		return nil, e.refusal.err
 	case !e.missing || existed.Sub(e.asked) >= missingHolds || lag > 0 && e.asked.Sub(since) < lag:
 		return nil, c.pendingLocked(e)
 	case e.cause != nil:

@@ -15,6 +15,8 @@ type ID struct {
 	// Subject is that of the record's topic, if the topic is known. Each context of a registry counts its own numbers, and the
 	// registry finds the context by the subject.
 	Subject string
+	// Optional says that the record can do without the schema, so it does not wait for an operator.
+	Optional bool
 }
 
 // KeySubject is the subject that producers use for the keys of a topic by default.
@@ -97,6 +99,8 @@ type Source interface {
 var (
 	// ErrUnknown means that the registry has no such schema.
 	ErrUnknown = errors.New("it has no such schema")
+	// ErrRefused means that the registry does not give an optional schema, which may exist nevertheless.
+	ErrRefused = errors.New("the registry does not give the schema")
 	// ErrPending means that the registry has not answered yet, or cannot be reached. Nothing is known to be wrong with the record.
 	ErrPending = errors.New("the schema is not known yet")
 )

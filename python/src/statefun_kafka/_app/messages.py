@@ -30,6 +30,7 @@ TOPIC = RESERVED + "topic"
 PARTITION = RESERVED + "partition"
 OFFSET = RESERVED + "offset"
 KEY = RESERVED + "key"  # only where the key is not the id
+UNREAD_KEY = RESERVED + "unread-key"  # in place of KEY, if the registry has refused the schema of the key
 
 # A workflow names the step in each message that it sends, and a reply names that step again. A call also names who waits for its reply.
 CALL = "statefun.workflow/call"
@@ -168,11 +169,14 @@ class MessageInfo:
         """The key of the record, as the text that key_format makes of it. A key of several columns is JSON.
 
         It is None for a message of a function, and for a record that has no key in that format.
+        It raises LookupError if the worker has not passed the key on.
         """
         if self._receiver is None or (topic := self.topic) is None:
             return None
         if any(name == KEY for name, _ in self._headers):
             return self._reserved(KEY)
+        if any(name == UNREAD_KEY for name, _ in self._headers):
+            raise LookupError(f"the schema registry did not give the schema of this key of {topic} to the worker, whose log says why")
         id, subscriptions = self._receiver
         if topic in subscriptions and "id" in subscriptions[topic].keys:
             raise LookupError(f"the worker that has read this record of {topic} did not pass on its key: it is too old, or its module is")
