@@ -63,6 +63,8 @@ type Error struct {
 	Down bool
 	// OtherWiring says that other code than the module's has failed. The call was not tried again.
 	OtherWiring bool
+	// NoWiring is as in a Reply.
+	NoWiring bool
 	// Reach says which of the attempts have found a server.
 	Reach    Reach
 	function string // that was called

@@ -21,12 +21,17 @@ type Reply struct {
 	Body []byte
 	// OtherWiring says that the module was not generated from the code that has answered.
 	OtherWiring bool
+	// NoWiring says that OtherWiring is set only because the answer has no digest.
+	NoWiring bool
 }
 
 // otherWiring reports whether an answer lacks the digest that the module has for the endpoint.
 func (c *Caller) otherWiring(a *answer) bool {
 	return c.endpoint.Wiring != "" && string(a.wiring) != c.endpoint.Wiring
 }
+
+// noWiring reports whether the module has a digest for the endpoint, and an answer has none.
+func (c *Caller) noWiring(a *answer) bool { return c.otherWiring(a) && len(a.wiring) == 0 }
 
 // BlamesMessage reports whether the status is one that a function gives to
 // a message that it cannot process. Other statuses mostly come from a proxy, which has no digest.
@@ -42,6 +47,7 @@ func (c *Caller) noteWiring(cn *conn, failure *Error) {
 	}
 	if failure.BlamesMessage() && c.otherWiring(&cn.answer) {
 		failure.OtherWiring, cn.answer.closes, cn.keep = true, true, false
+		failure.NoWiring = c.noWiring(&cn.answer)
 	}
 }
 

@@ -33,6 +33,20 @@ const mostDifferences = 10
 // A partKey is one key of one part of the module.
 type partKey struct{ part, key string }
 
+// wiring reads the digest of an endpoint. A server of one's own may use any text as its digest, so only
+// the words with which people switch a setting off or on are left out.
+func (r *reader) wiring(o *object) string {
+	digest := o.text("wiring", "")
+	switch strings.ToLower(digest) {
+	case "none", "null", "nil", "~", "false", "no", "off", "disable", "disabled", "0":
+		return ""
+	case "true", "yes", "on", "enable", "enabled", "auto":
+		r.warn(o.where("wiring"), "wiring: "+digest+" is no digest, so module and code are not compared", "generate the module again, or remove the key")
+		return ""
+	}
+	return digest
+}
+
 // noteDeployed notes the keys of a part that an override or a placeholder gives. Those are meant to
 // differ from the code.
 func (r *reader) noteDeployed(part string, o *object) {

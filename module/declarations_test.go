@@ -65,3 +65,19 @@ func TestAnEgressNamesTheApplicationAndItsCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestAWordThatSwitchesWiringIsNoDigest(t *testing.T) {
+	for word, want := range map[string]struct {
+		digest   string
+		warnings int
+	}{"null": {}, "none": {}, "None": {}, "false": {}, "off": {}, `"null"`: {}, "0": {}, "true": {"", 1}, "release-7": {"release-7", 0}} {
+		text := generatedForTheWeb + "---\nkind: io.statefun.endpoints.v2/http\noverride: {wiring: " + word + "}\n"
+		m, err := loadText(t, text, Options{Strict: true, Getenv: func(string) (string, bool) { return "", false }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := m.Endpoints[0].Wiring; got != want.digest || len(m.Warnings) != want.warnings {
+			t.Errorf("wiring: %s gives the digest %q and the warnings %v", word, got, m.Warnings)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func (r *reader) endpoint(o *object, t Transport) {
 	e := Endpoint{Position: o.at, Transport: t}
 	e.Functions = read(o, "functions", Pattern{}, ParsePattern)
 	e.URLPathTemplate = o.text("urlPathTemplate", "")
-	e.Wiring = o.text("wiring", "")
+	e.Wiring = r.wiring(o)
 	r.canary(o, &e)
 	r.addEndpoint(o, e, "functions", "urlPathTemplate")
 }

@@ -97,6 +97,12 @@ func (w *runningWorker) moduleAndCodeDiffer() (list []control.Hindrance) {
 			Kind: control.HindranceCodeDiffers, What: fmt.Sprintf("module and code differ, so failed messages of %s wait", held.Function),
 			Since: health.TimeOrNil(held.Since), Advice: finishDeployment + "; the workers try again by themselves",
 		}
+		if held.NoWiring {
+			h.What = fmt.Sprintf("the server sends no header Statefun-Wiring, so failed messages of %s wait", held.Function)
+			h.Why = "without the header, the workers cannot tell whether the code fits the module"
+			h.Advice = "Upgrade an old SDK, or let the proxy pass the header on. For a server of your own, " +
+				"or to do without this check, override the endpoint with wiring: null"
+		}
 		if held.Topic != "" {
 			h.What = fmt.Sprintf("records of topic %s wait for %s, because the module that read them and the code differ", held.Topic, held.Function)
 			h.Advice = "Finish the deployment. After a rollback, deploy code that reads them, or skip them"

@@ -87,7 +87,12 @@ func TestFailedMessagesWaitInOrderWhileModuleAndCodeDiffer(t *testing.T) {
 					l := newWiredLab(t, wiring, fail, handling(policy)...)
 					l.sendTo("k", 2, "a", "bad", "b")
 					l.has(2, 0, 2)
-					l.reports("module and code differ, so failed messages of test/f wait")
+					if wiring == "" {
+						l.reports("sends no header Statefun-Wiring, so failed messages of test/f wait")
+						l.reports("wiring: null")
+					} else {
+						l.reports("module and code differ, so failed messages of test/f wait")
+					}
 					l.fixed.Store(true)
 					l.wiring.Store("w2")
 					time.Sleep(10 * time.Second)

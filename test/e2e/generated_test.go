@@ -105,7 +105,7 @@ func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 			s.send("items", `{"name":"tea"}`, 1) // The answer lets the payments share requests.
 			s.awaitReceipts(1)
 			s.send("payments", `{"cents":5}`, 40)
-			s.awaitStatus(w, 1, "module and code differ, so failed messages")
+			s.awaitStatus(w, 1, ", so failed messages of")
 			s.deploy(currentSDK, "RELEASE=2")
 			s.awaitReceipts(41)
 			s.awaitStatus(w, 0, "all is well")

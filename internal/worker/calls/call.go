@@ -37,6 +37,7 @@ type Result struct {
 	Ends       []workflow.End // the runs of a workflow that the answer has ended
 
 	OtherWiring  bool // the module was not generated from the code that has answered
+	NoWiring     bool // OtherWiring is set only because the answer has no digest
 	Bulky        bool // the function writes much while others write little, see Inbox
 	BeginsChains bool // it answers records with messages for other functions, see Inbox
 

@@ -30,6 +30,7 @@ type Held struct {
 	Stream
 	Addresses int
 	Since     time.Time
+	NoWiring  bool // the last failure had no digest, so it is unknown whether module and code differ
 }
 
 // budget is that of a stream which has had an invalid message lately.

@@ -20,12 +20,16 @@ func (h *Handler) AwaitDeployment(c *calls.Call, err error, now time.Time) bool 
 	if !differs {
 		return false
 	}
+	noWiring := c.NoWiring
+	if call, is := errors.AsType[*invoker.Error](err); is {
+		noWiring = call.NoWiring
+	}
 	if err := (awaitsDeployment{err}); Reason(err) == invoker.KindInvalidMessage {
 		h.ParkUnreported(c, err, now)
 	} else {
 		h.park(c, err, now)
 	}
-	h.Book.awaitDeployment(c.Target, stream)
+	h.Book.awaitDeployment(c.Target, stream, noWiring)
 	return true
 }
 
@@ -55,7 +59,7 @@ type awaitsDeployment struct{ error }
 func (e awaitsDeployment) Unwrap() error { return e.error }
 
 // awaitDeployment counts a failing address as waiting until its next attempt has ended.
-func (b *Book) awaitDeployment(a protocol.Address, s Stream) {
+func (b *Book) awaitDeployment(a protocol.Address, s Stream, noWiring bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t := b.of[a]
@@ -65,6 +69,7 @@ func (b *Book) awaitDeployment(a protocol.Address, s Stream) {
 	if b.deploying[s] == nil {
 		b.deploying[s] = &Held{Stream: s}
 	}
+	b.deploying[s].NoWiring = noWiring
 	t.holdIn(b.deploying[s])
 }
 
