@@ -102,7 +102,7 @@ func (w *runningWorker) invalidMessage(c *calls.Call, err *invoker.Error) {
 			policy = module.FailureDeadLetter
 		}
 		if c.Task.RefuseWeb(*request, err.Reason, w.now) {
-			if w.web.Awaited(*request) { // Only a client that still waits learns the reason. One that got 202 may never ask again, so it needs a dead letter.
+			if w.web.HoldForRefusal(*request) { // Only a client that still waits learns the reason. One that got 202 may never ask again, so it needs a dead letter.
 				policy = module.FailureSkip
 			}
 			w.log.Debug("invalid message of a web client", "address", c.Target.String(), "error", err)

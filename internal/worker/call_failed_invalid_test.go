@@ -229,12 +229,14 @@ func testAWebClientIsToldThatItsMessageIsInvalid(t *testing.T) {
 	l.gets(l.asks("POST", "/test/f/a", `"x"`), 200, `1:"x"`)
 	l.has(1, 0, 0)
 
-	// These clients may have been told that their message is accepted, so it is kept.
+	// A message is kept if its client was told that it is accepted.
+	kept := 1
 	l.gets(l.asks("POST", "/test/quiet/a", `"bad"`), 204, "")
 	if got := l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "respond-async"), 0, ""); got.status != 400 {
 		l.gets(l.asks("GET", got.location, ""), 400, notANumber)
+		kept++
 	}
-	l.has(1, 2, 0)
+	l.has(1, kept, 0)
 }
 
 // passingOn sends the records of test/f on to test/g, in this process, which calls some of them invalid.

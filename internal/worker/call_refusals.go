@@ -27,7 +27,7 @@ func (w *runningWorker) keepUnheardRefusals(c *calls.Call) {
 			continue
 		}
 		reason := refusalIn(answer.Invocation)
-		if reason != "" && !w.web.Awaited(answer.Target) {
+		if reason != "" && !w.web.HoldForRefusal(answer.Target) {
 			w.keepRefused(c, answer.Target, errors.New(reason))
 		}
 	}

@@ -1,8 +1,10 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -12,6 +14,9 @@ import (
 func refusingStarts(_ context.Context, call *callOf, r *reply) error {
 	for i, argument := range call.arguments {
 		to, _ := webCaller(call.callers[i])
+		if bytes.Contains(argument, []byte("late")) {
+			time.Sleep(3 * time.Second)
+		}
 		if !saysBad(argument) {
 			r.send(to, refusedKey) // only metadata makes a refusal
 			continue
@@ -33,12 +38,27 @@ func TestARefusalBecomesADeadLetterUnlessItsClientWaits(t *testing.T) {
 		l.up()
 		l.gets(l.asks("POST", "/test/f/a", `"bad"`), 409, "no")
 		l.gets(l.asks("POST", "/test/f/a", `"good"`, "Prefer", "respond-async"), 0, "")
+		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "wait=1"), 409, "no")
 		l.has(0, 0, 0)
 
 		l.gets(l.asks("POST", "/test/quiet/a", `"bad"`), 204, "")
-		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "respond-async", "Idempotency-Key", "1"), 0, "")
+		l.gets(l.asks("POST", "/test/f/a", `"bad, late"`, "Prefer", "respond-async", "Idempotency-Key", "1"), 202, "")
 		l.has(0, 2, 0)
-		l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Idempotency-Key", "1"), 409, "no")
+		l.gets(l.asks("POST", "/test/f/a", `"bad, late"`, "Idempotency-Key", "1"), 409, "no")
 		l.has(0, 2, 0)
+	})
+}
+
+func TestAnAsynchronousClientGetsEitherItsRefusalOrADeadLetter(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newLab(t, setting{module: webModule}, refusingStarts)
+		l.up()
+		unheard := 0
+		for range 20 {
+			if l.gets(l.asks("POST", "/test/f/a", `"bad"`, "Prefer", "respond-async"), 0, "").status != 409 {
+				unheard++
+			}
+		}
+		l.has(0, unheard, 0)
 	})
 }

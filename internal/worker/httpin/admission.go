@@ -37,15 +37,27 @@ type ticket struct {
 	message   *protocol.Envelope // nil: only look what has become of the request
 	fresh     bool               // its number was never used, so there is no row
 	anonymous bool               // the function checks who has sent it
-	leaves    time.Time          // when the client stops waiting for the answer
+	leaves    time.Time          // when the handler gives up, even if the ticket is held
 	stored    task.Stored
 	turn      uint64 // the value of admissionQueue.turn when stored was read
 
 	settled  atomic.Bool   // the loop has begun with it, or nobody waits for it any more: whoever sets it decides
+	parting  atomic.Int32  // ticketHeld or ticketLeft: whoever sets it first decides
 	accepted chan struct{} // closed when the request is committed, and has no answer yet
 	ended    chan outcome  // gets one
 
 	task *task.Task // the task that has the request; only the loop touches this field
+}
+
+// The values of ticket.parting.
+const (
+	ticketHeld = 1 + iota // the loop relies on the client to hear a refusal
+	ticketLeft            // the handler does not wait for the answer any more
+)
+
+// part decides whether the client stays for its answer, and reports whether that decision holds.
+func (t *ticket) part(how int32) bool {
+	return t.parting.CompareAndSwap(0, how) || t.parting.Load() == how
 }
 
 // outcome is how a ticket ends.
@@ -194,11 +206,16 @@ func (q *admissionQueue) committed(changed []*task.WebRequest) {
 	}
 }
 
-// awaited reports whether a client waits for a request long enough to hear of the next commit, which takes far less than a second.
-// With answer: false, a client waits for that commit too, but gets no answer.
-func (q *admissionQueue) awaited(request protocol.Address) bool {
+// hold keeps the clients of a request until the next commit, which takes far less than a second, and
+// reports whether there is one. With answer: false, a client waits for that commit too, but gets no answer.
+func (q *admissionQueue) hold(request protocol.Address) (held bool) {
 	soon := q.loop.Now().Add(time.Second)
-	return slices.ContainsFunc(q.waiting[request], func(t *ticket) bool { return t.request.Status != task.WebTaken && t.leaves.After(soon) })
+	for _, t := range q.waiting[request] {
+		if t.request.Status != task.WebTaken && t.leaves.After(soon) && t.part(ticketHeld) {
+			held = true
+		}
+	}
+	return held
 }
 
 func (q *admissionQueue) keep(a protocol.Address, tickets []*ticket) {

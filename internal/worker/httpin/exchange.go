@@ -52,6 +52,7 @@ type exchange struct {
 	wait  time.Duration
 
 	repeated bool // there may be such a request already
+	held     bool // the message may be refused without a dead letter, so 202 would hide the refusal
 	known    knowledge
 	pause    time.Duration
 }
@@ -96,7 +97,7 @@ func (e *exchange) run(ctx context.Context) *reply {
 // mayTryAgain reports whether another attempt is of use. The worker that has the client's connection makes all attempts, because only that
 // worker knows of all of them.
 func (e *exchange) mayTryAgain(why error) bool {
-	over := e.known.accepted && time.Since(e.began) >= e.wait
+	over := e.mayAnswerLater() && time.Since(e.began) >= e.wait
 	return !over && !e.forwarded.is() && !errors.Is(why, errStopping) && !errors.Is(why, errTooLate)
 }
 
@@ -157,6 +158,7 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 	}
 	s := e.server.service
 	s.admission.submit(t)
+	defer func() { e.held = !t.part(ticketLeft) || e.held }()
 	enough := time.NewTimer(time.Until(e.began.Add(e.wait)))
 	defer enough.Stop()
 	accepted, waited := t.accepted, enough.C
@@ -164,13 +166,14 @@ func (e *exchange) here(ctx context.Context, partition int32) (*reply, error) {
 		select {
 		case <-accepted:
 			e.known.accepted, e.known.perhaps, accepted = true, true, nil
-			if waited == nil {
+			e.held = false // The request is open, so an abort has undone any earlier refusal.
+			if waited == nil && t.part(ticketLeft) {
 				s.admission.withdraw(t)
 				return e.later(), nil
 			}
 		case <-waited:
 			waited = nil
-			if e.known.accepted {
+			if e.mayAnswerLater() && t.part(ticketLeft) {
 				s.admission.withdraw(t)
 				return e.later(), nil
 			}
@@ -196,7 +199,7 @@ func (e *exchange) ticket(partition int32) (*ticket, error) {
 	s := e.server.service
 	now := time.Now()
 	t := &ticket{partition: partition, message: e.message, accepted: make(chan struct{}), ended: make(chan outcome, 1), turn: s.admission.turn.Load()}
-	t.leaves, t.anonymous = e.began.Add(e.wait), e.server.functions[e.to.Type].Anonymous
+	t.leaves, t.anonymous = e.began.Add(max(e.wait, commitTime)), e.server.functions[e.to.Type].Anonymous
 	t.request = &task.WebRequest{Address: e.address(), Status: e.status, Keep: e.keep, Until: now.Add(e.keep)}
 	if e.status == task.WebOpen {
 		t.request.Until = now.Add(max(e.keep, e.server.KeepAnswers, task.WebOpenFor))
@@ -234,6 +237,9 @@ func (e *exchange) settle(out outcome) (*reply, error) {
 	}
 	return e.typedAnswerOf(r), nil
 }
+
+// mayAnswerLater reports whether the client may get 202.
+func (e *exchange) mayAnswerLater() bool { return e.known.accepted && !e.held }
 
 // later is the answer to a client who does not wait any longer.
 func (e *exchange) later() *reply {

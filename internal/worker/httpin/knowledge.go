@@ -62,7 +62,7 @@ func (e *exchange) worded(r *reply) *reply {
 // again.
 func (e *exchange) uncertain(why error) *reply {
 	switch {
-	case e.known.accepted:
+	case e.mayAnswerLater():
 		r := e.later()
 		if e.forwarded.is() {
 			r.outcome = outcomeUnknown // the status tells the other worker that the message is committed
