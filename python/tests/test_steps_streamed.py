@@ -120,6 +120,18 @@ async def test_the_start_is_sent_before_the_code_runs_and_heartbeats_follow(ask,
 
 
 @in_both_servers
+async def test_a_probe_gets_its_head_before_its_end(ask, monkeypatch):
+    app, probe = sf.App("t"), b'{"declarations":1}'
+    monkeypatch.setattr("statefun_kafka._app.listeners._PROBE_PAUSE", 3600)
+    request = ask(app, probe)
+    await turns()
+    assert b"statefun-started: probe\r\n" in request.sent.lower()
+    assert not request.ended
+    monkeypatch.setattr("statefun_kafka._app.listeners._PROBE_PAUSE", 0)
+    assert await ask(app, probe).report() == {}
+
+
+@in_both_servers
 async def test_an_attempt_outlives_its_worker_and_is_joined(ask):
     app, began, gate = gated()
     first = ask(app, body("slow"))

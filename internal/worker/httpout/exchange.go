@@ -18,7 +18,8 @@ import (
 // Statefun-Started. Newlines follow, which only keep proxies open, and then the report.
 //
 // So an attempt without that header has not started, whatever a proxy answers. And only a whole report
-// proves an end, because nginx turns a crash into a clean end of the body.
+// proves an end, because nginx turns a crash into a clean end of the body. See probe.go for a
+// gateway that holds the head back.
 
 const (
 	// headerAttempt asks for streaming in a request, and offers it in an answer.
@@ -37,6 +38,10 @@ type exchange struct {
 	streams func() bool
 	// started is called when the server says so.
 	started func(cancellable bool)
+	// probes says that a probe goes before the attempt.
+	probes bool
+	// streamedLately says that another attempt has shown what a probe would.
+	streamedLately bool
 }
 
 // A report is what the worker reads of the body with which a server ends an attempt.
@@ -54,8 +59,10 @@ type report struct {
 type stepOutcome struct {
 	kind    stepKind // empty: the request is not for a step
 	started bool
-	// streamed and held say whether the head of a long attempt came early or with the report.
+	// streamed and held say whether the head of a long attempt or a probe came early or with the end.
 	streamed, held bool
+	// excused and lostAfterProbe say how a failure was judged that may hide a crash.
+	excused, lostAfterProbe bool
 }
 
 // lostAfterStart reports whether the server has started the attempt, and no report has come.
@@ -63,17 +70,24 @@ func (o *outcome) lostAfterStart() bool { return o.step.started && o.step.kind =
 
 // doStep is do for the attempt of a step.
 func (c *client) doStep(ctx context.Context, r *Request, with sending) outcome {
+	probed := probeNone
+	if with.step.probes {
+		var outage *outcome
+		if probed, outage = c.probe(ctx, r, with); outage != nil {
+			return *outage
+		}
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	began, timeout := time.Now(), time.AfterFunc(c.egress.Timeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
 	response, o := c.roundTrip(ctx, r, with)
 	if response == nil {
-		return with.step.withoutReport(o)
+		return with.step.withoutReport(o, probed)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return with.step.withoutReport(c.read(response, response.Body, with.own))
+		return with.step.withoutReport(c.read(response, response.Body, with.own), probed)
 	}
 	c.streaming.Note(response.Header.Get(headerAttempt) == "1")
 	untilHead, options := time.Since(began), response.Header.Get(headerStarted)
@@ -153,8 +167,13 @@ func (r *report) kind() stepKind {
 }
 
 // withoutReport sorts an attempt that had no answer with status 200.
-func (x *exchange) withoutReport(o outcome) outcome {
+func (x *exchange) withoutReport(o outcome, probed probeResult) outcome {
+	if o.mayHideCrash() && x.blames(&o, probed) {
+		o.step = stepOutcome{kind: stepLost, lostAfterProbe: true, held: probed == probeHeld}
+		return o
+	}
 	if (o.fault == faultConnection || o.throttled || slices.Contains(nobodyThere, o.status)) && x.streams() {
+		o.step.excused = o.mayHideCrash()
 		o.unsent = true
 	}
 	switch {

@@ -1,6 +1,7 @@
 package httpout
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -40,7 +41,8 @@ func withStep(t *testing.T, handler http.HandlerFunc, test func(*stepLab)) {
 		l := &stepLab{}
 		l.becomes(handler)
 		server := memnet.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			io.Copy(io.Discard, r.Body)
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
 			l.asked.Add(1)
 			l.running.Add(1)
 			defer l.running.Add(-1)
@@ -103,6 +105,10 @@ func (l *stepLab) troubles() string {
 // streamed starts an attempt, and ends its answer cleanly after a time.
 func streamed(options string, takes time.Duration, report string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		options, takes := options, takes
+		if body, _ := io.ReadAll(r.Body); string(body) == probeRequest {
+			options, takes = probeStarted, probePause
+		}
 		w.Header().Set(headerAttempt, r.Header.Get(headerAttempt))
 		w.Header().Set(headerStarted, options)
 		for range 2 {
@@ -293,7 +299,7 @@ func TestAGatewayThatHoldsAnswersIsNamedAndNotTrusted(t *testing.T) {
 	}, func(l *stepLab) {
 		l.runs(1)
 		pass(time.Minute)
-		l.expect("troubles", l.troubles(), "gateway-holds: the start of a long attempt arrived only with its report")
+		l.expect("troubles", l.troubles(), "gateway-holds: the start of an answer arrived only with its end")
 		l.becomes(whole(502, ""))
 		l.runs(1)
 		pass(time.Minute)

@@ -35,6 +35,7 @@ type run struct {
 	started     bool // the server has said that it runs the attempt under way
 	cancellable bool // and that it stops the attempt when the connection closes
 	withdrawn   bool // no further attempt follows
+	firstBreak  firstBreak
 
 	stops        []*run          // that have withdrawn it, and end when its row is removed
 	stopping     bool            // the server is being told
@@ -131,7 +132,7 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 // circuit sets the pace.
 func (r *run) pause() time.Duration {
 	switch {
-	case r.last.lostAfterStart():
+	case r.last.lostAfterStart(), r.last.step.lostAfterProbe:
 		return pauseAfter(r.counted)
 	case r.last.step.kind != "" && r.last.unsent:
 		return pauseAfter(min(r.attempts, unreachableToOpen))
@@ -143,6 +144,7 @@ func (r *run) pause() time.Duration {
 func (r *run) note(o *outcome) {
 	r.attempts++
 	r.last = o.summary()
+	r.noteBreak(&o.step)
 	if o.safe {
 		r.doubt = nil
 	} else if o.unknown() {
@@ -159,7 +161,7 @@ func (s *Service) counts(r *run, o *outcome, own bool) bool {
 	case o.renewed, o.status == http.StatusConflict && r.doubt != nil: // nobody knows for how long the earlier attempt runs
 		return false
 	}
-	return own || o.reached()
+	return own || o.reached() || o.step.lostAfterProbe
 }
 
 // finish ends a request. Once an attempt may have acted, the function gets that attempt's outcome in place of a refusal of a later one.

@@ -34,6 +34,8 @@ const (
 	stepFailedLately = 2 * time.Minute
 	// heldLately is how long the status warns after a gateway has held an answer back.
 	heldLately = 10 * time.Minute
+	// streamedLately is how long an attempt that has streamed speaks for a server that knows no probes.
+	streamedLately = time.Minute
 	// slowAttempt and slowLately are the bounds that a drain also has for calls of functions.
 	slowAttempt = time.Second
 	slowLately  = time.Hour
@@ -48,7 +50,8 @@ type stepHistory struct {
 	slowAt   time.Time // when the last slow attempt ended
 
 	gatewayHolds atomic.Bool // the head of the last long attempt came with its report
-	held         streak      // those attempts
+	held         streak      // those attempts, and the losses after a probe that was held back
+	streamedAt   time.Time   // when the last attempt ended whose head came early
 }
 
 // IsStep reports whether the egress has the name that the SDKs give that of a step.
@@ -81,7 +84,8 @@ func (s *Service) beginExchange(r *run, t ticket) *exchange {
 	s.steps.underWay[r] = struct{}{}
 	s.batch.add(r)
 	recovers := s.circuit.recovers()
-	return &exchange{streams: s.streams, started: func(cancellable bool) {
+	probes, streamed := r.firstBreak != breakNone, time.Since(s.steps.streamedAt) < streamedLately
+	return &exchange{streams: s.streams, probes: probes, streamedLately: streamed, started: func(cancellable bool) {
 		at := time.Now()
 		s.postQuietly(func() { s.started(r, t, at, cancellable) })
 		if recovers || cancellable { // Otherwise nothing waits for the news, and waking decide costs time.
@@ -119,9 +123,14 @@ func (h *stepHistory) attempted(r *run, o *outcome, now time.Time) {
 	if !o.unsent && now.Sub(r.began) >= slowAttempt {
 		h.slowAt = now
 	}
+	if o.step.streamed || o.lostAfterStart() {
+		h.streamedAt = now
+	}
 	if o.step.held {
 		h.held.extend(o, now)
-		h.gatewayHolds.Store(true)
+		if o.step.started { // A probe speaks only for its own attempt, so that an outage still costs nothing.
+			h.gatewayHolds.Store(true)
+		}
 	} else if o.step.streamed {
 		h.held = streak{}
 		h.gatewayHolds.Store(false)

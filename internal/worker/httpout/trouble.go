@@ -260,7 +260,7 @@ func (s *Service) describe(reason Reason, last string) (detail, advice string) {
 	case ReasonStepRefused:
 		return last, "deploy the version that has the step, or repair the server of the functions or its proxy"
 	case ReasonGatewayHolds:
-		return "the start of a long attempt arrived only with its report",
+		return "the start of an answer arrived only with its end",
 			"let the gateway or middleware before the functions stream answers. Until then its time-out cuts long steps, and a crash looks like an outage"
 	case ReasonCommit:
 	}

@@ -12,8 +12,7 @@ from ._app.app import App
 from ._app.features import offer
 from ._app.listeners import CANCELLABLE, HEARTBEAT
 from ._app.log import log
-from ._app.steps import PREFIX
-from ._serve.calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
+from ._serve.calls import Handler, ManyCalls, begin, can_stream, common_headers, stream, stuck_steps, unstarted
 from ._serve.server import MAX_REQUEST
 from ._serve.tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
 from ._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
@@ -92,7 +91,7 @@ class _Application:
             await _respond(send, self._headers, (405, b"the worker calls functions with POST", 0))
         elif many:
             await _many(self._handler, body, send, self._headers)
-        elif body.startswith(PREFIX) and isinstance(self._handler, App) and _header(scope, b"statefun-attempt") == "1":
+        elif can_stream(body) and isinstance(self._handler, App) and _header(scope, b"statefun-attempt") == "1":
             await _StreamedAttempt(send, self._headers).serve(self._handler, body, receive)
         else:
             done: asyncio.Queue[Outcome] = asyncio.Queue()  # A future would refuse the outcome after the server has cancelled the request.
@@ -109,7 +108,7 @@ class _StreamedAttempt:
         self._stays = False  # until the report, even without a worker. A server that stops waits only for requests.
 
     async def serve(self, app: App, body: bytes, receive: Receive) -> None:
-        leave, watch = app._attempts_here().listen(body, self), asyncio.create_task(self._watch(receive))
+        leave, watch = stream(app, body, self), asyncio.create_task(self._watch(receive))
         try:
             while work := await self._work.get():
                 with suppress(OSError):  # A server may say so that the worker has gone, which _watch hears too.

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from typing import Protocol
 
 HEARTBEAT = b"\n"
 CANCELLABLE = b", cancellable"  # among the options of an attempt
+_PROBE_PAUSE = 1.0  # seconds; this is probePause of internal/worker/httpout/probe.go
 
 
 class Listener(Protocol):
@@ -26,6 +27,15 @@ class Listener(Protocol):
 
     def end(self, report: bytes | BaseException, /) -> None:
         """Sends the report, or says why there is none."""
+
+
+def answer_probe(listener: Listener) -> Callable[[], None]:
+    """Streams an answer without a step, and returns what to call if its connection ends.
+
+    If the head reaches the worker only after the pause, a gateway or a middleware holds answers back.
+    """
+    listener.start(b"probe")
+    return asyncio.get_running_loop().call_later(_PROBE_PAUSE, listener.end, b"{}").cancel
 
 
 class WholeAnswer:

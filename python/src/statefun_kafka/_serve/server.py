@@ -20,9 +20,9 @@ from .._app.features import offer
 from .._app.listeners import HEARTBEAT
 from .._app.log import log
 from .._app.messages import Busy
-from .._app.steps import PREFIX, drain_for
+from .._app.steps import drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
-from .calls import Handler, ManyCalls, begin, common_headers, stuck_steps, unstarted
+from .calls import Handler, ManyCalls, begin, can_stream, common_headers, stream, stuck_steps, unstarted
 from .heads import Head, Refused, read_head
 from .stop import stop_on_signal
 from .tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
@@ -199,8 +199,8 @@ class Connection(asyncio.Protocol):
                 self._respond((400, str(error).encode(), 0))
                 return
             ManyCalls(self._server.handler, calls, self._part)
-        elif head.streams and isinstance(app := self._server.handler, App) and body.startswith(PREFIX):
-            self._stop_listening = app._attempts_here().listen(body, _StreamedAttempt(self))
+        elif head.streams and isinstance(app := self._server.handler, App) and can_stream(body):
+            self._stop_listening = stream(app, body, _StreamedAttempt(self))
         else:
             outcome = begin(self._server.handler, body, self._respond)
             if outcome is not None:
