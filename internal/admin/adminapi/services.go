@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // briefly is how long a service may want no requests before the status tells of it: many ask for a second's pause now and then.
@@ -105,6 +106,9 @@ func stepTrouble(egress string, t control.ServiceTrouble) string {
 	case "step-fails":
 		return fmt.Sprintf("the step %s has failed %d times in a row", step, t.Requests)
 	case "step-refused":
+		if workflow.SharesVersion(t.Detail) {
+			return fmt.Sprintf("two codes share one version, and a server refuses the arguments of the step %s", step)
+		}
 		return fmt.Sprintf("the step %s is refused, and %d attempts in a row have had no result", step, t.Requests)
 	case "gateway-holds":
 		return fmt.Sprintf("a gateway holds the answers of the step %s back until they are complete", step)

@@ -60,3 +60,9 @@ func statusOf(ended *Ended, reason string) ([]byte, error) {
 func WaitsForNewerCode(failure string) bool {
 	return strings.Contains(failure, "the run waits for newer code") || strings.Contains(failure, "upgrade the package statefun-kafka")
 }
+
+// SharesVersion reports whether a server has refused a step over a field that it does not know,
+// although its workflows have the same version= as those of the code that has asked.
+func SharesVersion(refusal string) bool {
+	return strings.Contains(refusal, "two codes share one version")
+}

@@ -186,7 +186,7 @@ class Attempts:
             step = self._steps.get(attempt.step)
             if step is None:
                 raise Misdirected(f"there is no step {short(attempt.step)} here")
-            call = step.read_call(attempt.arguments, fakes.get(step.name))
+            call = step.read_call(attempt, fakes.get(step.name))
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise RequestError(f"this is no request for a step: {error}") from None
         _key.set(attempt.key)

@@ -70,6 +70,9 @@ class Function(Generic[M]):
 class Bound:
     """A function of this program, with what its annotations say."""
 
+    version = 1
+    """The version= of a workflow."""
+
     takes_batches = False
     """Whether answer handles a whole call, and the function is not called for each message."""
 

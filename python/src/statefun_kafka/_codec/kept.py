@@ -38,7 +38,7 @@ from .objects import TYPE, folded
 from .round_trips import SCALARS, unbound
 from .sets import SortedFrozenSet, SortedSet, rank
 from .slots import ANYTHING, SEQUENCES, Layout, Member, Slot, is_record
-from .write import WRITE_ERRORS, Unfit, to_json, unwritable
+from .write import WRITE_ERRORS, Unfit, UnknownField, to_json, unwritable
 
 _VALUE, _WITH, _UNSET, _EXTRA, _PRIVATE, _MORE = "@value", "@with", "@unset", "@extra", "@private", "@more"
 _MARKS = frozenset((TYPE, _UNSET, _EXTRA, _PRIVATE, _MORE))
@@ -299,11 +299,11 @@ class _Reading:
                 return self._named(written, slot)
             if dict in slot.classes:
                 if self._strict is Strict.KEYS and (unknown := slot.undeclared(written)):
-                    raise Unfit(f"[{min(unknown)!r}]", "is no key of its TypedDict")
+                    raise UnknownField(f"[{min(unknown)!r}]", "is no key of its TypedDict")
                 return {_key(key, slot.key): self.read(each, slot.entry(key), "[{!r}]", key) for key, each in written.items()}
             return self._record(written, slot.only if slot.only and not slot.only.tag else _fitting(written, slot, slot.records))
         except Unfit as fault:
-            raise Unfit(step.format(place) + fault.path, fault.cause) from None
+            raise type(fault)(step.format(place) + fault.path, fault.cause) from None
 
     def _items(self, cls: Any, written: list[Any], slot: Slot) -> Any:
         return _SORTED.get(cls, cls)([self.read(each, slot.item(index), "[{}]", index) for index, each in enumerate(written)])
@@ -314,7 +314,7 @@ class _Reading:
             if layout.is_array and written[: len(layout.tag)] == list(layout.tag.values()):
                 keys = [*layout.tag, *(each.keys[0] for each in layout.members)]
                 if self._strict and len(written) > len(keys):
-                    raise Unfit(f"[{len(keys)}]", f"is no field of {layout.cls.__name__}")
+                    raise UnknownField(f"[{len(keys)}]", f"is no field of {layout.cls.__name__}")
                 made = self._record(fields := dict(zip(keys, written, strict=False)), layout)
                 written += fields.get(_UNSET, {}).values()
                 return made
@@ -391,7 +391,7 @@ class _Reading:
             elif member.field.init:
                 raise Unfit(f".{member.name}", "is not stored: give the new field a default")
         if self._strict and (unknown := stored.keys() - layout.tag.keys()):
-            raise Unfit(f".{min(unknown)}", f"is no field of {layout.cls.__name__}")
+            raise UnknownField(f".{min(unknown)}", f"is no field of {layout.cls.__name__}")
         # If the field was renamed, its default would take the place of the value that was given.
         if new and (gone := [key for key in stored if key in written and key not in layout.tag]):
             raise Unfit(f".{gone[0]}", f"is stored, and the class has {new[0].name} in its place: keep the old field beside the new one")

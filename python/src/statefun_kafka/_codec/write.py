@@ -39,6 +39,10 @@ class Unfit(ValueError):
         return f"{short(name + self.path)} {self.cause}"
 
 
+class UnknownField(Unfit):
+    """A value has a field or a key that its class lacks."""
+
+
 def _unknown_to_json(value: Any, **options: bool) -> msgspec.Raw | str:
     """Writes what msgspec does not know: pydantic models, and a bool as the key of a dict."""
     if type(value) is bool:
