@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // This file has what a service knows of a step across its attempts. See exchange.go for one attempt.
@@ -32,6 +34,8 @@ const (
 	// stepFailedLately is how long that trouble outlasts the last failure. It is more than the longest
 	// default backoff.
 	stepFailedLately = 2 * time.Minute
+	// sharedLately is how long the status tells of two codes with one version. A run asks again after five seconds.
+	sharedLately = 15 * time.Second
 	// heldLately is how long the status warns after a gateway has held an answer back.
 	heldLately = 10 * time.Minute
 	// streamedLately is how long an attempt that has streamed speaks for a server that knows no probes.
@@ -46,6 +50,7 @@ type stepHistory struct {
 	attempts map[stepKind]prometheus.Counter
 	underWay map[*run]struct{}
 	failing  streak    // the failures and refusals since the last result
+	shared   streak    // the refusals by other code of the same version
 	timed    bool      // an attempt has run to its end
 	slowAt   time.Time // when the last slow attempt ended
 
@@ -139,6 +144,12 @@ func (h *stepHistory) attempted(r *run, o *outcome, now time.Time) {
 
 // finished notes what a run is told. A loss that the worker repeats is no failure of the step.
 func (h *stepHistory) finished(o *outcome, now time.Time) {
+	if o.step.kind == stepRefused && workflow.SharesVersion(o.why) {
+		if now.Sub(h.shared.latest) >= sharedLately {
+			h.shared = streak{}
+		}
+		h.shared.extend(o, now)
+	}
 	switch o.step.kind {
 	case stepSucceeded, stepFailed:
 		h.failing = streak{}
@@ -149,6 +160,10 @@ func (h *stepHistory) finished(o *outcome, now time.Time) {
 
 // troubles adds the troubles that only steps have.
 func (h *stepHistory) troubles(found map[Reason]Trouble, now time.Time) {
+	if f := &h.shared; now.Sub(f.latest) < sharedLately { // A success does not end this: it may be an attempt without the field.
+		delete(found, ReasonFailing)
+		found[ReasonStepRefused] = Trouble{Since: f.since, Requests: f.requests, Detail: f.last.why}
+	}
 	if f := &h.failing; f.requests >= failedAttempts && now.Sub(f.since) >= moment && now.Sub(f.latest) < stepFailedLately {
 		reason := ReasonStepFails
 		if f.last.step.kind == stepRefused {
