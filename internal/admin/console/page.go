@@ -105,6 +105,9 @@ func (r *request) show(name, title string, page any) error {
 
 func (r *request) render(name string, status int, title string, page any) {
 	f := &frame{Title: title, Path: r.http.URL.Path, Caller: r.caller, LoggedIn: tokenOf(r.http) != "", Page: page}
+	if a, is := page.(*addressPage); is && a.Run != nil {
+		f.Path = "/workflows"
+	}
 	f.Done = cookie(r.http, doneCookie)
 	if f.Done != "" && status == http.StatusOK {
 		setCookie(r.w, r.http, doneCookie, "")

@@ -79,3 +79,16 @@ func TestCountsOfRunsThatLackAPartitionSaySo(t *testing.T) {
 		}
 	})
 }
+
+func TestThePageOfARunHasItsVersionAndItsTab(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app, v := orders(t)
+		for version, want := range map[string]string{"2": "<dt>Version</dt><dd>2</dd>", "order": "<code>order</code>, deployed with version 1"} {
+			app.SetState(orderAt("waiting"), "status", workflow.StatusType, []byte(`{"version":"`+version+`"}`))
+			page := v.send(t, "GET", "/address?function=shop/order&id=waiting", nil).Body.String()
+			if !strings.Contains(page, want) || !strings.Contains(page, `aria-current="true">Workflows`) || strings.Contains(page, "Send a message") {
+				t.Errorf("with the version %s, the page is: %s", version, page)
+			}
+		}
+	})
+}

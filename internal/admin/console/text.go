@@ -23,7 +23,7 @@ var functions = template.FuncMap{
 	"duration": func(seconds float64) string { return duration(time.Duration(seconds * float64(time.Second))) },
 	"number":   number, "one": one, "runCount": runCount, "bytes": size, "ranges": adminapi.Ranges,
 	// texts and values
-	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow,
+	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow, "isNumber": isNumber,
 	"value": shownValue, "novalue": func() control.Value { return control.Value{} }, "base64": base64.StdEncoding.EncodeToString, "lossy": lossy,
 	// parts of pages, and ways to others
 	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink, "mapPath": mapPath,
@@ -163,8 +163,12 @@ func shownID(id string) string {
 	if len(letters) > longestID {
 		letters = append(letters[:longestID], '…')
 	}
+	text := string(letters)
+	first, end := len(text)-len(strings.TrimLeft(text, " ")), len([]rune(strings.TrimRight(text, " ")))
 	for i, r := range letters {
 		switch {
+		case r == ' ' && (i < first || i >= end): // A browser drops blanks at the ends.
+			letters[i] = '␣'
 		case r < ' ':
 			letters[i] = '␀' + r
 		case r == 0x7f:
@@ -172,6 +176,12 @@ func shownID(id string) string {
 		}
 	}
 	return string(letters)
+}
+
+// isNumber tells the number of a workflow's version from the name of a function.
+func isNumber(version string) bool {
+	_, err := strconv.ParseInt(version, 10, 64)
+	return err == nil
 }
 
 // short is a name that fits into a drawing: what tells two functions apart is mostly at the end.

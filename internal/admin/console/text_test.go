@@ -43,6 +43,7 @@ func TestTimesFromNow(t *testing.T) {
 func TestIDsAndValuesAsPeopleReadThem(t *testing.T) {
 	long := strings.Repeat("é", 300)
 	for _, tt := range []struct{ got, want string }{
+		{shownID("  é b "), "␣␣é b␣"}, {shownID(" "), "␣"},
 		{shownID(""), "(empty)"}, {shownID("a\tb\n\x7f"), "a␉b␊␡"}, {shownID(long), strings.Repeat("é", 200) + "…"},
 		{brief(long), strings.Repeat("é", 100) + "…"}, {brief("x" + long), "x" + strings.Repeat("é", 99) + "…"}, {cut(long), long},
 		{short("shop/cart"), "shop/cart"}, {short("com.example.shop/shopping-cart"), "…mple.shop/shopping-cart"},
