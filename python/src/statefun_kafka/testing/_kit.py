@@ -203,7 +203,15 @@ class TestKit(Clock):
         self._fakes[step.declaration.name] = fake
 
     def retry(
-        self, workflow: Function[Any] | str, id: str, *, step: str | None = None, new_key: bool = False, force: bool = False, run: str = ""
+        self,
+        workflow: Function[Any] | str,
+        id: str,
+        *,
+        step: str | None = None,
+        new_key: bool = False,
+        force: bool = False,
+        run: str = "",
+        accept_key_change: bool = False,
     ) -> None:
         """Runs a failed or cancelled run again, as the command workflows retry does. If the workflow refuses, this raises a ValueError.
 
@@ -216,7 +224,7 @@ class TestKit(Clock):
         head = msgspec.json.decode(history[1])
         end = next((each for each in head.get("earlier", ()) if each["run"] == run), head)["end"]
         retry = {"run": run or end["run"], "epoch": end.get("epoch", 0), "step": step or "", "new_key": new_key, "force": force}
-        self.send(name, id, Value("statefun.workflow/Retry", exact_json(retry)))
+        self.send(name, id, Value("statefun.workflow/Retry", exact_json(retry | {"accept_key_change": accept_key_change})))
         if self._stored(address(function_head(name), id), b"history") == history:
             raise ValueError(f"{name} has refused to run {id!r} again: its log says why")
 
