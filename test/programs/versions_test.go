@@ -11,3 +11,12 @@ func TestAServerThatKnowsNoVersionsChangesNoResult(t *testing.T) {
 	python := pythonToday(t, releasedPackage(t, process.FifthRelease).write(t))
 	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "versions.py"))
 }
+
+func TestRunsOfReleasesKeepTheirKeysUnderNumberedVersions(t *testing.T) {
+	for _, release := range []string{process.FourthRelease, process.FifthRelease, process.SixthRelease} {
+		t.Run(release, func(t *testing.T) {
+			python := pythonToday(t, releasedPackage(t, release).write(t))
+			must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "numbered.py"))
+		})
+	}
+}
