@@ -1,6 +1,10 @@
 package control
 
-import "time"
+import (
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+)
 
 // Action is what a Change does.
 type Action string
@@ -54,4 +58,6 @@ type Committed struct {
 	Partition   int32     `json:"partition"`
 	Time        time.Time `json:"time"`
 	Done        string    `json:"done" doc:"What was done, or would be in a dry run, in one sentence"`
+
+	Retry *workflow.RetryPreview `json:"retry,omitempty" doc:"For the dry run of a Retry, what the code of the workflow says of it"`
 }

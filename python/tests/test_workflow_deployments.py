@@ -106,7 +106,7 @@ class Fleet(TestKit):
         state = self.state("t/w", id)
         if state.ended and state.ended.state == "failed":
             with suppress(ValueError):  # An older server refuses it.
-                self.retry("t/w", id)
+                self.retry("t/w", id, accept_key_change=True)  # A shared edit changes the arguments of all uses.
         elif not state.ended and state.status.waits[0].startswith("receive"):
             self.send("t/w", id, 0)
         elif not state.ended:

@@ -27,6 +27,9 @@ class Shop:
     def state(self):
         return self.kit.state("t/w", "x").ended.state
 
+    def earlier(self, codes):
+        return codes
+
     def app(self, *scripts):
         app = sf.App("t")
 
@@ -66,7 +69,7 @@ class Shop:
             return code
 
         newest, *earlier = map(code_for, scripts)
-        app.workflow("w", signals=[Note], version=len(scripts), earlier=earlier)(newest)
+        app.workflow("w", signals=[Note], version=len(scripts), earlier=self.earlier(earlier))(newest)
         return app
 
     def retry(self, *scripts, **options):

@@ -82,7 +82,10 @@ type shownRun struct {
 }
 
 type retried struct {
-	Runs []struct{ Plan workflow.Plan }
+	Runs []struct {
+		Plan    workflow.Plan
+		Preview json.RawMessage
+	}
 }
 
 func newRepairs(t *testing.T) *repairs {
@@ -167,6 +170,9 @@ func (r *repairs) retry(id string, newKeys int, flags ...string) {
 	before := r.effects(id)
 	var said retried
 	r.expect(0, &said, append([]string{"workflows", "retry", "repairs/repair", id, "--yes", "--timeout", "1m"}, flags...)...)
+	if preview := string(said.Runs[0].Preview); preview != "{}" {
+		r.t.Errorf("unchanged code does not promise that the keys stay: %s", preview)
+	}
 	r.await(id, workflow.Failed)
 	known := map[string]int{}
 	for _, effect := range before {

@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
 // ChangeInput is what every change may have.
@@ -141,7 +142,11 @@ func (s *Server) send(ctx context.Context, in *SendInput) (*body[control.Committ
 	if err != nil {
 		return nil, err
 	}
-	return s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value})
+	done, err := s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value})
+	if err == nil && done.Body.Retry != nil && (s.isMasked("history") || s.isMasked(workflow.HistoryType)) {
+		done.Body.Retry = &workflow.RetryPreview{Unknown: "the steps of the run are masked"}
+	}
+	return done, err
 }
 
 // match reads If-Match. With ETags of a masked state a caller could try out values until one matches.

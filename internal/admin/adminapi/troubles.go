@@ -230,7 +230,7 @@ func functionTroubles(fn *control.Function) (list []Trouble) {
 			failing.Why = fn.LastFailure.Error
 		}
 		if workflow.WaitsForNewerCode(failing.Why) {
-			failing.Advice = "A run waits for newer code: finish the deployment. To roll back, deploy the old code with a higher version= and the newer SDK"
+			failing.Advice = "A run waits for newer code: finish the deployment. To roll back, keep the newer SDK, and the newer code as earlier={NUMBER: …}"
 		}
 		list = append(list, failing)
 	}

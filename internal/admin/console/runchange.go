@@ -46,6 +46,8 @@ type runChange struct {
 	journal *workflow.Journal // of the run that the plan is for
 	send    call
 	signals int // that the run has got, so that a form which is sent again repeats no signal
+
+	afterDryRun func(*control.Committed) error // completes a preview that needs the result of the dry run
 }
 
 // changeRun sends a message only if the user has confirmed the very plan that holds now. So other
@@ -89,8 +91,14 @@ func changeRun(r *request) error {
 func (c *runChange) dryRun() error {
 	c.send.query.Set("dryRun", "true")
 	defer c.send.query.Del("dryRun")
-	if err := c.r.do(c.send, &control.Committed{}); err != nil {
+	var done control.Committed
+	if err := c.r.do(c.send, &done); err != nil {
 		return err
+	}
+	if c.afterDryRun != nil {
+		if err := c.afterDryRun(&done); err != nil {
+			return err
+		}
 	}
 	plan := fmt.Appendf(nil, "%q %d %d %q %q", c.journal.FirstRun(), c.journal.Epoch, c.signals, c.send.body, c.Preview)
 	c.Digest = fmt.Sprintf("%x", sha256.Sum256(plan))
@@ -165,6 +173,7 @@ func (c *runChange) planRetry() error {
 		c.Choices = append(c.Choices, history.Steps[i].Name)
 	}
 	retry := workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: c.Form.Get("from"), NewKey: c.Form.Has("new-key"), Force: c.Form.Has("force")}
+	retry.AcceptKeyChange = c.Form.Has("accept-key-change")
 	plan := history.PlanRetry(retry.Step)
 	switch {
 	case plan == nil:
@@ -177,7 +186,15 @@ func (c *runChange) planRetry() error {
 		return refused("The run may have undone steps, by " + stepNames(plan.Undone) +
 			", and would go on as if it had not. Name the first undone step, and choose Force.")
 	}
-	c.Preview = "retry " + c.address() + " " + plan.Describe(retry.NewKey, heads.Earlier() != nil || history != past.History, stepNames)
+	c.afterDryRun = func(done *control.Committed) error {
+		preview := workflow.PreviewOrUnknown(done.Retry)
+		if preview.NeedsAcceptance {
+			return refused("The changed code may give another idempotency key to " + stepNames(preview.KeysMayChange) +
+				", which was attempted. If that work may be done twice, or the step has kept its name and place, choose Accept.")
+		}
+		c.Preview = "retry " + c.address() + " " + plan.Describe(preview, retry.NewKey, heads.Earlier() != nil || history != past.History, stepNames)
+		return nil
+	}
 	return c.setMessage(history, workflow.RetryType, retry)
 }
 

@@ -116,3 +116,18 @@ func TestAConfirmationThatIsSentAgainRepeatsNoMessage(t *testing.T) {
 		}
 	})
 }
+
+func TestARetryNamesTheStepWhoseKeyMayChange(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app, v := orders(t)
+		app.PreviewRetry = func(retry []byte) *workflow.RetryPreview {
+			return &workflow.RetryPreview{KeysMayChange: []string{"run pay"}, NeedsAcceptance: !strings.Contains(string(retry), "accept_key_change")}
+		}
+		for choice, want := range map[string]string{"": "another idempotency key to run pay", "&accept-key-change": "may be done twice: run pay"} {
+			page := v.preview(t, "retry-run&id=failed"+choice)
+			if !strings.Contains(page, want) || strings.Contains(page, "keys stay") || strings.Contains(page, `name="sure"`) != (choice != "") {
+				t.Errorf("with %q, the page is: %s", choice, page)
+			}
+		}
+	})
+}

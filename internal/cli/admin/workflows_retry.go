@@ -25,6 +25,9 @@ const (
 	retryUnknown = "unknown"
 )
 
+// previewPatience bounds the time for previews that do not come, so that a silent server does not cost it for each of many runs.
+const previewPatience = 20 * time.Second
+
 // retryReport is the JSON document of the command workflows retry.
 type retryReport struct {
 	DryRun bool          `json:"dryRun"`
@@ -42,11 +45,15 @@ type retriedRun struct {
 	Overtaken   bool           `json:"overtaken,omitempty"` // a later run of the queue has ended since
 	Transaction string         `json:"transaction,omitempty"`
 
+	Preview *workflow.RetryPreview `json:"preview,omitempty"`
+
 	at      protocol.Address
 	first   string // see Journal.FirstRun
 	message workflow.Retry
 	send    client.Change
 	code    int // the exit code, if this is the only run
+
+	dryRunErr error
 }
 
 // retrying is one run of the command workflows retry.
@@ -58,6 +65,9 @@ type retrying struct {
 	newKey, force bool
 	timeout       time.Duration
 	runs          []*retriedRun
+
+	acceptKeyChange bool
+	unanswered      time.Duration // spent on previews that have not come
 }
 
 // NewWorkflowsRetry returns the command workflows retry.
@@ -68,8 +78,11 @@ func NewWorkflowsRetry(p *cli.Program) *cobra.Command {
 		Use:   "retry [NAMESPACE/NAME/ID…]",
 		Short: "Run failed or cancelled runs again",
 		Long: `Run a failed or cancelled run again, from the step that failed, or else from its last step. The results of earlier steps stay, and later
-steps are forgotten. The command first says which steps will repeat. They keep their idempotency keys, so a service that has done the work
+steps are forgotten. The command first says which steps will repeat. With its old idempotency key, a service that has done the work
 need not do it twice. Records that are published again are new records.
+
+The command asks the deployed code whether the keys stay, and names each step whose key a fix may have changed. If the code cannot place
+such a step, a workflow with numbered versions is retried only with --accept-key-change.
 
 A run that has taken steps while it handled an exception may have undone work whose results stay. It is retried only with --force, and so
 is a failed run that has also got a Cancel.
@@ -89,6 +102,7 @@ run was not seen to begin within --timeout, or if some of several runs are refus
 	flags.StringVar(&r.step, "from", "", "the step to begin at, by its name in workflows show")
 	flags.StringVar(&r.runName, "run", "", "an earlier failed run of a queue, by its name in workflows show")
 	flags.BoolVar(&r.newKey, "new-key", false, "give that step a new idempotency key, for a service that remembers its refusal")
+	flags.BoolVar(&r.acceptKeyChange, "accept-key-change", false, "retry although a fix may give an attempted step another idempotency key")
 	flags.BoolVar(&r.force, "force", false, "retry a run although it may have undone steps, or has failed and got a Cancel")
 	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin again")
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
@@ -156,10 +170,34 @@ func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Ru
 	case waits: // It may name another step, and would win.
 		return notRetried(cli.ExitConflict, "a Retry waits for %s already: see %s", address, r.nextCommand("address", wording.Address(run.at.String())))
 	}
-	run.message = workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: r.step, NewKey: r.newKey, Force: r.force}
+	run.message = workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: r.step, NewKey: r.newKey, Force: r.force, AcceptKeyChange: r.acceptKeyChange}
 	message, err := json.Marshal(run.message)
+	if err != nil {
+		return err
+	}
 	run.send = client.Send(run.at, adminapi.Message{Type: workflow.RetryType, Bytes: message})
-	return err
+	if run.Preview = r.preview(ctx, run); run.Preview.NeedsAcceptance {
+		return notRetried(cli.ExitConflict, "in the changed code, the run of %s may give another idempotency key to %s, which was attempted: "+
+			"if that work may be done twice, or the step has kept its name and place, give --accept-key-change", address, stepNames(run.Preview.KeysMayChange))
+	}
+	return nil
+}
+
+// preview asks the deployed code by a dry run. If that fails, the Retry itself will tell whether it can be sent.
+func (r *retrying) preview(ctx context.Context, run *retriedRun) *workflow.RetryPreview {
+	if r.unanswered >= previewPatience {
+		return &workflow.RetryPreview{Unknown: "the previews of other runs have not come"}
+	}
+	began, preview := time.Now(), &workflow.RetryPreview{}
+	if done, err := r.api.Change(ctx, run.send, client.How{DryRun: true}); err != nil {
+		preview.Unknown, run.dryRunErr = cli.ExplainAPIError(err), err
+	} else {
+		preview = workflow.PreviewOrUnknown(done.Retry)
+	}
+	if preview.Unknown != "" {
+		r.unanswered += time.Since(began)
+	}
+	return preview
 }
 
 // inState returns the runs that are in a state.
@@ -174,7 +212,7 @@ func (r *retrying) carryOut(ctx context.Context) error {
 		return r.report()
 	}
 	what := r.announcement(planned)
-	if err := r.confirm(ctx, &r.change, what, r.dryRunOf(ctx, planned[0].send)); err != nil {
+	if err := r.confirm(ctx, &r.change, what, func() error { return planned[0].dryRunErr }); err != nil {
 		return err
 	}
 	if !r.asJSON && (r.change.yes || r.change.dryRun) { // Otherwise the question has shown it.
@@ -200,10 +238,15 @@ func (r *retrying) sendTo(ctx context.Context, run *retriedRun) {
 		run.fail(context.Cause(ctx))
 		return
 	}
-	if done, err := r.api.Change(ctx, run.send, client.How{DryRun: r.change.dryRun}); err != nil {
+	if r.change.dryRun {
+		if run.Preview.Unknown != "" {
+			run.Detail += "; this dry run does not check the code, so the function may still refuse the retry"
+		}
+		run.fail(run.dryRunErr)
+		return
+	}
+	if done, err := r.api.Change(ctx, run.send, client.How{}); err != nil {
 		run.fail(err)
-	} else if r.change.dryRun {
-		run.Detail += "; a dry run does not check the code, so the function may still refuse the retry"
 	} else {
 		run.State, run.Transaction = retrySent, done.Transaction
 	}

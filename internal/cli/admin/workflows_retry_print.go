@@ -31,7 +31,7 @@ func (r *retrying) announcement(planned []*retriedRun) string {
 	var plans, lines []string
 	runsWith := map[string][]*retriedRun{}
 	for _, run := range planned {
-		plan := run.Plan.Describe(r.newKey, run.Overtaken, stepNames)
+		plan := run.Plan.Describe(run.Preview, r.newKey, run.Overtaken, stepNames)
 		if runsWith[plan] == nil {
 			plans = append(plans, plan)
 		}

@@ -105,3 +105,39 @@ func TestTheFailedRunsOfAQueueAreShownAndRetriedOneByOne(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryPromisesOnlyTheKeysThatTheCodeHasPlaced(t *testing.T) {
+	for want, preview := range map[string]*workflow.RetryPreview{
+		"the idempotency keys stay":            {},
+		"may be done twice: run charge":        {KeysMayChange: []string{"run charge"}},
+		"would refuse the retry: it is unfit":  {Refusal: "it is unfit"},
+		"the code was not checked: it is down": {Unknown: "it is down"},
+		"the worker is too old":                nil,
+	} {
+		virtual.Subtest(t, want, func(t *testing.T) {
+			app := clitest.ServeApplication(t, access.Config{})
+			app.PreviewRetry = func([]byte) *workflow.RetryPreview { return preview }
+			hasHistory(app, "a", chargeFailed, 0)
+			out, _ := app.Run(clitest.ExitOK, "workflows", "retry", "shop/cart/a", "--dry-run")
+			if !strings.Contains(out, want) || strings.Contains(out, "keys stay") != strings.Contains(want, "keys stay") {
+				t.Errorf("the command says: %s", out)
+			}
+		})
+	}
+}
+
+func TestRetryNeedsAFlagForAKeyThatMayChange(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.PreviewRetry = func(retry []byte) *workflow.RetryPreview {
+			return &workflow.RetryPreview{KeysMayChange: []string{"run charge"}, NeedsAcceptance: !strings.Contains(string(retry), `"accept_key_change":true`)}
+		}
+		hasHistory(app, "a", chargeFailed, 0)
+		_, said := app.Run(clitest.ExitConflict, "workflows", "retry", "shop/cart/a", "--yes")
+		clitest.HasInOrder(t, said, "run charge", "--accept-key-change")
+		app.Run(clitest.ExitPartial, "workflows", "retry", "shop/cart/a", "--yes", "--accept-key-change")
+		if made := app.Changes(); len(made) != 1 {
+			t.Errorf("changed are %+v", made)
+		}
+	})
+}

@@ -15,6 +15,8 @@ type Retry struct {
 	Step   string `json:"step,omitempty"`    // by default that of the run's end
 	NewKey bool   `json:"new_key,omitempty"` // for that step alone
 	Force  bool   `json:"force,omitempty"`
+	// AcceptKeyChange overcomes RetryPreview.NeedsAcceptance.
+	AcceptKeyChange bool `json:"accept_key_change,omitempty"`
 }
 
 // A Plan says what a Retry does outside the run. It follows the rules of the SDKs, which carry it out. Its lists have the names of steps.
@@ -90,7 +92,7 @@ func (p *Plan) HasKey() bool {
 }
 
 // Describe words the plan for the command and the console. Lines after the first are indented.
-func (p *Plan) Describe(newKey, overtaken bool, join func(names []string) string) string {
+func (p *Plan) Describe(preview *RetryPreview, newKey, overtaken bool, join func(names []string) string) string {
 	text := "from the start"
 	if p.BeforeCancel {
 		text = "from where the Cancel reached it"
@@ -111,12 +113,12 @@ func (p *Plan) Describe(newKey, overtaken bool, join func(names []string) string
 	list("repeats if the code gets there again", p.Later)
 	list("may have undone steps, which is not taken back", p.Undone)
 	switch {
-	case len(p.Again)+len(p.Later) == 0:
+	case len(p.Again)+len(p.Later) == 0 && preview.Refusal == "":
 		text += "\n  no step with an effect repeats"
 	case newKey:
-		text += fmt.Sprintf("\n  %q gets a new idempotency key, so its work may be done twice; the other keys stay", p.From)
+		text += fmt.Sprintf("\n  %q gets a new idempotency key, so its work may be done twice\n  %s", p.From, preview.describe("the other keys", join))
 	default:
-		text += "\n  the idempotency keys stay"
+		text += "\n  " + preview.describe("the idempotency keys", join)
 	}
 	if overtaken {
 		text += "\n  a later run of the same id has ended since, so this one comes out of its order"

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -42,6 +43,9 @@ func (c *Control) Change(ctx context.Context, a protocol.Address, change control
 		apply: func() (string, error) { return c.change(partition, a, &change) },
 	})
 	done.Partition = partition
+	if err == nil && change.DryRun && change.Action == control.ActionSend && change.Type == workflow.RetryType {
+		done.Retry = c.previewRetry(ctx, a, change.Value)
+	}
 	return done, err
 }
 

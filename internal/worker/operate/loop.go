@@ -22,6 +22,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/runs"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -124,6 +125,8 @@ type Application struct {
 	Runs       *runs.History
 	// States returns the states that a function has declared. Only the loop may call it.
 	States func(protocol.TypeName) []protocol.StateSpec
+	// Access returns the login and the dialer of an endpoint.
+	Access func(*module.Endpoint) invoker.Shared
 	// HTTPEgresses are those of the module, sorted by their ids.
 	HTTPEgresses []*httpout.Service
 	// Ended is closed when the loop has ended.

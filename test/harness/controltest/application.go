@@ -27,6 +27,9 @@ import (
 
 // Application is an application whose functions are never called. Any goroutine may use it.
 type Application struct {
+	// PreviewRetry stands for the code of a workflow in a dry run. Set it before the first request.
+	PreviewRetry func(retry []byte) *workflow.RetryPreview
+
 	mu         sync.Mutex
 	partitions int32
 	workers    []*Worker

@@ -27,6 +27,9 @@ func (w *Worker) Change(ctx context.Context, at protocol.Address, c control.Chan
 	}
 	done := control.Committed{Partition: a.partition(at), Time: time.Now().UTC(), Done: string(c.Action)}
 	if c.DryRun {
+		if a.PreviewRetry != nil {
+			done.Retry = a.PreviewRetry(c.Value)
+		}
 		return done, nil
 	}
 	apply()

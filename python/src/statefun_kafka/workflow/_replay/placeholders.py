@@ -20,6 +20,7 @@ class Guesses:
     def __init__(self, choices: Choices, scheduler: Scheduler) -> None:
         self._choices, self._scheduler, self._uses = choices, scheduler, 0
         self.questions: dict[Hashable, int] = {}  # in their order, each with the number of its answers
+        self.has_guessed_shape = False  # a length or None, over which right code can fail too
 
     def result(self, step: Hashable) -> Any:
         """None is an answer of its own, because no object can see the question "is None"."""
@@ -29,7 +30,9 @@ class Guesses:
     def answer(self, question: Hashable, answers: Sequence[T]) -> T:
         self.count_use()
         self.questions[question] = len(answers)
-        return answers[self._choices.get(question, 0)]
+        answer = answers[self._choices.get(question, 0)]
+        self.has_guessed_shape |= answer is None or type(answer) is int
+        return answer
 
     def count_use(self) -> None:
         self._uses += 1

@@ -7,7 +7,6 @@ Where the code asks about a placeholder, the preview follows each answer.
 
 from collections import defaultdict, deque
 from collections.abc import Hashable, Iterator
-from contextlib import suppress
 from functools import partial
 from heapq import heappop, heappush
 from typing import NamedTuple
@@ -53,6 +52,15 @@ class Preview:
         self._best = min(self._ways, key=lambda way: (len(way.unreached), -len(way.found)))
         self.moves, self.unreached = self._best.moves, self._best.unreached
 
+    def unplaced(self) -> list[str]:
+        """The attempted steps that the code does not reach, or that another use of their function may have replaced."""
+        entries = [*self.unreached, *(each for way in self._ways for each in way.contested()), *(self.lookalike() or ())[:1]]
+        return list(dict.fromkeys(each.name for each in entries))
+
+    def unproven(self) -> list[str]:
+        """The unplaced steps, and the steps that may yet come behind an exception at which a way has ended."""
+        return list(dict.fromkeys([*self.unplaced(), *(each.name for way in self._ways for each in way.hidden)]))
+
     def keeps(self, places: set[str]) -> bool:
         """Whether the code takes these steps with their old values, whatever the new steps return, and however late."""
         if not places:
@@ -84,17 +92,28 @@ class _Way:
         self._questions: dict[Hashable, int] = {}
         self._asked: dict[str, int] = {}  # how many questions have come before a step
         attempted = {place: each for place, each in self._missing.items() if each.kind() != "publish"}
+        is_blocked = False
         if self._missing:
             steps = [replace(each, result=each.result and replace(each.result)) for each in journal.steps]
             run = Run(definition, id, replace(journal, start=replace(journal.start), steps=steps, aside=None), version)
-            with suppress(Exception):  # the code cannot use a placeholder, or has a fault that the retry will meet too
-                self._run_ahead(run)
+            guesses = Guesses(choices, run.scheduler)
+            try:
+                self._run_ahead(run, guesses)
+            except Exception:  # the code cannot use a placeholder, or has a fault that the retry will meet too
+                is_blocked = not guesses.has_guessed_shape
             run.scheduler.close()
         self.moves = self._find_moves()  # the old place for each new one
         self.unreached = [each for place, each in attempted.items() if place in self._missing and place not in self.new]
+        self._edited = {place: each for place, each in attempted.items() if place in self._missing and place in self.new}
+        self.hidden = [*self.unreached, *self._edited.values()] if is_blocked else []
         places = {place: place for place in self.unchanged} | {old: new for new, old in self.moves.items()}
         self.found = {old: (each, places[old]) for old, each in attempted.items() if old in places}  # with the places that they have now
         self.steps = len(self._asked)
+
+    def contested(self) -> list[Entry]:
+        """The attempted steps with other values whose function has a new use. Either use may be the attempted one."""
+        added = {name for place, use in self.new.items() if place not in self._old for name in (use.name, self._functions.get(place))}
+        return [each for place, each in self._edited.items() if self.new[place].name in added]
 
     def forks(self) -> Iterator[Choices]:
         """The ways that leave this one after its last choice, and before it has come to all attempted steps."""
@@ -103,9 +122,8 @@ class _Way:
         start = max((index + 1 for index, each in enumerate(questions) if each in self.choices), default=0)
         return (self.choices | {each: answer} for each in questions[start:end] for answer in range(1, self._questions[each]))
 
-    def _run_ahead(self, run: Run) -> None:
+    def _run_ahead(self, run: Run, guesses: Guesses) -> None:
         entries, seen, effects = run.recorder.journal.steps, 0, Effects(self._definition, {})
-        guesses = Guesses(self.choices, run.scheduler)
         self._questions = guesses.questions
         run.scheduler.mute()
         if not entries:

@@ -1,0 +1,58 @@
+package workflow
+
+import (
+	"fmt"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// PreviewType is the type of a RetryPreview as the reply of a workflow.
+const PreviewType = "statefun.workflow/RetryPreview"
+
+// previewer is the sender of a Retry that only asks what would happen.
+var previewer = protocol.Address{Type: protocol.TypeName{Namespace: "statefun.workflow", Name: "preview"}, ID: "retry"}
+
+// A RetryPreview is what the deployed code says of a Retry. The zero value says that all keys stay.
+type RetryPreview struct {
+	KeysMayChange   []string `json:"keysMayChange,omitempty" doc:"Attempted steps that may get another idempotency key"`
+	NeedsAcceptance bool     `json:"needsAcceptance,omitempty" doc:"The workflow refuses the Retry unless it has accept_key_change"`
+	Refusal         string   `json:"refusal,omitempty" doc:"Another reason for which the workflow would refuse the Retry"`
+	Unknown         string   `json:"unknown,omitempty" doc:"Why the code could not be asked"`
+}
+
+// PreviewInvocation returns the invocation that asks for the preview of a Retry. An SDK without
+// previews carries the Retry out, so the answer must never be applied.
+func PreviewInvocation(retry []byte) []byte {
+	return protocol.AppendInvocation(nil, &previewer, protocol.AppendTypedValue(nil, RetryType, retry))
+}
+
+// PreviewIn finds the preview in the answer to a PreviewInvocation.
+func PreviewIn(answer *protocol.Answer) (*RetryPreview, error) {
+	for _, m := range answer.Messages {
+		if typename, _, value, err := protocol.ParseTypedValue(m.Argument); err == nil && typename == PreviewType {
+			return read[RetryPreview]("preview", value)
+		}
+	}
+	return &RetryPreview{Unknown: "the SDK of the function is too old for a preview"}, nil
+}
+
+// PreviewOrUnknown stands in for the preview that an older worker does not give.
+func PreviewOrUnknown(p *RetryPreview) *RetryPreview {
+	if p == nil {
+		return &RetryPreview{Unknown: "the worker is too old for a preview"}
+	}
+	return p
+}
+
+// describe promises that keys stay only if the code has shown it. keys is the subject of the sentence.
+func (p *RetryPreview) describe(keys string, join func(names []string) string) string {
+	switch {
+	case p.Refusal != "":
+		return "the code that runs now would refuse the retry: " + join([]string{p.Refusal})
+	case p.Unknown != "":
+		return fmt.Sprintf("%s may change if a fix has moved or renamed steps; the code was not checked: %s", keys, join([]string{p.Unknown}))
+	case len(p.KeysMayChange) > 0:
+		return "may get another idempotency key in the changed code, so its work may be done twice: " + join(p.KeysMayChange)
+	}
+	return keys + " stay"
+}
