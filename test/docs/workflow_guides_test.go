@@ -16,7 +16,7 @@ func TestAWorkflowRunsAsWritten(t *testing.T) {
 	}}
 	p = find(t, "docs/change/workflows.md")
 	r.follow(p, p.blocks)
-	r.change("orders_2.py", ", earlier=[order_1]", "")
+	r.change("orders_2.py", ", earlier={1: order_1}", "")
 	r.expect("statefun-kafka check orders_2.py runs.jsonl", 1, `NONE .*orders_2.py:\d+`)
 
 	r.enterAll(find(t, failedRunsPage), "## Cancel a run")
