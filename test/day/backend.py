@@ -1,20 +1,35 @@
 """The web backend of the shop, which starts and signals runs through the client.
 
 It reads the lines "place ID CENTS [EXTRA]" and "return ID", and ends when all are accepted. Any refusal ends it with an error.
+Meanwhile it shows profiles, from processes that it forks again and again, as gunicorn does with --preload and --max-requests.
 """
 
 import argparse
 import asyncio
+import multiprocessing
+import os
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from itertools import cycle
+from multiprocessing.synchronize import Event
 from typing import Any
 
 import statefun_kafka as sf
-from statefun_kafka.client import AsyncClient, OutcomeUnknown, Pending, Unavailable
+from statefun_kafka.client import AsyncClient, Client, OutcomeUnknown, Pending, Unavailable
 from statefun_kafka.workflow import Workflow
 
 app = sf.App("shop")
+profile = sf.Function("shop/profile")
+forking = multiprocessing.get_context("fork")
+
+CUSTOMERS = ("ada", "bob", "cy")
+
+
+@dataclass
+class Profile:
+    owner: str = ""
 
 
 @dataclass
@@ -31,6 +46,46 @@ class Return:
 @app.workflow(signals=[Return])
 async def order(wf: Workflow, place: Place) -> None:
     """Only declares the messages. The backend outlives all releases of shop.py, which may also run on another SDK."""
+
+
+def show_profile(client: Client, customer: str) -> None:
+    with suppress(Unavailable):
+        for _ in range(4):
+            if (owner := client.state(profile, customer, Profile).owner) != customer:
+                sys.exit(f"answer-crossed: {customer} got the profile of {owner!r}")
+
+
+def show_profiles(client: Client, closing: Event) -> None:
+    """Each fork follows a request of the parent, whose connection is then still open."""
+    backend = multiprocessing.parent_process().pid
+    while os.getppid() == backend:  # A failed day kills the backend.
+        show_profile(client, CUSTOMERS[0])
+        children = [forking.Process(target=show_profile, args=(client, each)) for each in CUSTOMERS]
+        for child in children:
+            child.start()
+        for child in children:
+            child.join()
+        if any(child.exitcode for child in children):
+            sys.exit(1)
+        if closing.wait(3):
+            return
+
+
+@contextmanager
+def showing_profiles(urls: list[str]) -> Iterator[None]:
+    with Client(app, urls, timeout=10) as client:
+        for customer in CUSTOMERS:
+            client.call(profile, customer, Profile(customer), Profile, timeout=120)
+        closing = forking.Event()
+        server = forking.Process(target=show_profiles, args=(client, closing))
+        server.start()
+        try:
+            yield
+        finally:
+            closing.set()
+            server.join()
+    if server.exitcode:
+        sys.exit("a forked process has got a wrong answer or an error: see earlier in this log")
 
 
 async def deliver(client: AsyncClient, id: str, message: Any, places: asyncio.Semaphore, only_commit: bool) -> None:
@@ -67,4 +122,6 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("urls", nargs="+")
     parser.add_argument("--only-commit", action="store_true", help="for versions up to 0.5.0, which do not say that a start is accepted")
-    asyncio.run(main(**vars(parser.parse_args())))
+    options = parser.parse_args()
+    with nullcontext() if options.only_commit else showing_profiles(options.urls):
+        asyncio.run(main(options.urls, options.only_commit))

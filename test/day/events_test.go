@@ -99,7 +99,7 @@ func (d *day) expectProblem(words string, tooLate func() bool) {
 }
 
 // rollBack first deploys the previous image and module, as helm rollback does. The runs of the
-// withdrawn release must wait then. They end on a release that has the old code under a new version.
+// withdrawn release must wait then. They end on a release that has the old version, and the newer one in earlier.
 func (d *day) rollBack() {
 	withdrawn, previous := d.release, d.release[:len(d.release)-1]
 	if len(previous) == 0 {

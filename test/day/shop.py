@@ -91,6 +91,17 @@ async def mailer(ctx: sf.Context, message: str) -> None:
 
 
 @dataclass
+class Profile:
+    owner: str = ""
+
+
+@app.function(web=[Profile], read=["owner"])
+async def profile(ctx: sf.Context[Profile], message: Profile) -> None:
+    ctx.state = message
+    ctx.reply(message)
+
+
+@dataclass
 class Place:
     cents: int
     extra: str = ""
@@ -190,13 +201,12 @@ def order_of(edition: int) -> Callable[..., Any]:
     return order
 
 
-app.workflow(
-    "order",
-    signals=[Return],
-    web=[Place, Return],
-    earlier=[order_of(n) for n in dict.fromkeys(reversed(EDITIONS)) if n != EDITION],
-    **if_known(app.workflow, version=len(EDITIONS)),
-)(order_of(EDITION))
+EARLIER = {n: order_of(n) for n in reversed(EDITIONS) if n != EDITION}
+VERSIONS: dict[str, Any] = {"version": EDITION, "earlier": EARLIER}
+if "Mapping" not in str(inspect.signature(app.workflow).parameters["earlier"]):  # SDKs up to 0.6.0 take only a list.
+    VERSIONS = {"earlier": list(EARLIER.values()), **if_known(app.workflow, version=len(EDITIONS))}
+
+app.workflow("order", signals=[Return], web=[Place, Return], **VERSIONS)(order_of(EDITION))
 
 if __name__ == "__main__":
     with connection.schema_editor() as editor:
