@@ -185,7 +185,7 @@ func (r *reader) command(c *command) *exec.Cmd {
 
 // stays tells whether a command runs until it is stopped.
 func stays(c *command) bool {
-	return slices.ContainsFunc([]string{"-kafka dev ", "-kafka run ", "-kafka broker ", "go run ./examples/", "python examples/", "-kafka serve "},
+	return slices.ContainsFunc([]string{"-kafka dev ", "-kafka run ", "-kafka broker ", "go run ./examples/", "python examples/", "-kafka serve ", "-m gunicorn "},
 		func(s string) bool { return strings.Contains(c.String()+" ", s) })
 }
 
@@ -198,6 +198,8 @@ func ready(c *command) string {
 		return " at http://"
 	case strings.Contains(text, "-kafka "):
 		return "partitions run"
+	case strings.Contains(text, "-m gunicorn "):
+		return "Listening at"
 	case strings.Contains(text, "python "):
 		return "Running on"
 	}

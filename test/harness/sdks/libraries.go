@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// WebLibraries is python3 with what this project's SDK, its client and its tests need, and with FastAPI.
+// WebLibraries is python3 with what this project's SDK, its client and its tests need, and with FastAPI, Django and gunicorn.
 func WebLibraries(ctx context.Context) (interpreter string, err error) {
-	packages := slices.Concat([]string{"fastapi==0.170.4", "starlette==1.11.2", "httpx2==2.18.4"}, testPackages)
+	packages := slices.Concat([]string{"fastapi==0.170.4", "starlette==1.11.2", "httpx2==2.18.4", "django==5.2.20", "asgiref==3.14.0", "gunicorn==27.0.1"}, testPackages)
 	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(packages) })
 }
 
