@@ -86,7 +86,7 @@ func serveTill(t *testing.T, tree string) (url string) {
 
 const moduleEnd = `---
 kind: statefun-kafka.v1/application
-spec: {partitions: 1, recording: {functions: [shop/*, go/*]}}
+spec: {id: shop, partitions: 1, recording: {functions: [shop/*, go/*]}}
 ---
 kind: io.statefun.endpoints.v2/http
 spec: {functions: go/*, urlPathTemplate: %q}
