@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
@@ -19,11 +18,12 @@ type Admin struct {
 	*kadm.Client
 	requests *kgo.Client
 	patience time.Duration // how long it looks for the right leaders before it returns the reason
+	kept     *keptLeaders
 }
 
 // NewAdmin asks over a client that the caller closes.
 func NewAdmin(client *kgo.Client) *Admin {
-	return &Admin{Client: kadm.NewClient(client), requests: client, patience: commandPatience}
+	return &Admin{Client: kadm.NewClient(client), requests: client, patience: commandPatience, kept: &keptLeaders{topics: map[string]keptTopic{}}}
 }
 
 // ListOffsets takes these in place of a timestamp.
@@ -69,6 +69,9 @@ type query struct {
 	timestamp  int64
 	isolation  int8
 	positions  map[int32]Position // a leader that is older than the position of its partition is not asked
+
+	only        map[topicPartition]bool // partitions that differ between the topics; nil: all
+	keepLeaders time.Duration           // see leaders.go; 0 for an offset that decides about stored data
 }
 
 // offsets answers a query in kadm's way: a topic that is missing has its error as partition -1.
@@ -96,13 +99,20 @@ func (a *Admin) offsets(ctx context.Context, q query) (kadm.ListedOffsets, error
 
 // list asks until the leaders are confirmed, or its patience ends. It fails unless each partition has an answer of its leader, which may be an error.
 func (a *Admin) list(ctx context.Context, q query) (listings, error) {
-	metadata, err := hedged(ctx, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
-		return a.requests.RequestCachedMetadata(ctx, metadataOf(q.topics...), 0)
-	})
+	keeps := q.keepLeaders >= leastKept
+	if keeps {
+		if all := a.listAtKeptLeaders(ctx, q); all != nil {
+			return all, nil
+		}
+	}
+	metadata, err := a.metadata(ctx, q.topics)
 	for began, pause := time.Now(), firstListPause; err == nil; pause = min(2*pause, longestListPause) {
 		all := q.listings(metadata)
 		askEach(ctx, a.requests, all.requests(q), all.take)
 		again, fault := all.outcome()
+		if keeps && all.succeeded() {
+			a.kept.keep(metadata)
+		}
 		if !again || time.Since(began) > a.patience || !backoff.Sleep(ctx, pause) {
 			return all, fault
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/dial"
 )
 
 // Timeout bounds one question.
@@ -36,6 +38,19 @@ func New(client *kgo.Client) *Client {
 	admin := NewAdmin(client)
 	admin.patience = clientPatience
 	return &Client{admin: admin, Requests: client}
+}
+
+const (
+	// allowedLatencies covers a few requests in a row, each of which waits behind others.
+	allowedLatencies = 15
+	longestAllowance = time.Minute
+)
+
+// Allowance returns the time to add to a fixed time-out, so that it grows in proportion while brokers
+// are slow. Quick brokers add next to nothing, and silent brokers nothing.
+func (c *Client) Allowance() time.Duration {
+	_, slowest := dial.Latencies(c.Requests)
+	return min(allowedLatencies*slowest, longestAllowance)
 }
 
 // TopicID is the id of a topic as it is now.

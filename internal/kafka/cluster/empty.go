@@ -10,7 +10,7 @@ import (
 // Empty tells whether a partition has no committed record and no marker of a transaction between two offsets, which both belong to
 // the range. Compaction and aborted transactions leave such ranges, and a consumer says nothing about them.
 func (c *Client) Empty(ctx context.Context, topic string, partition int32, from, last int64) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, Timeout+c.Allowance())
 	defer cancel()
 	fail := func(err error) (bool, error) {
 		return false, fmt.Errorf("read %s partition %d from offset %d: %w", topic, partition, from, err)

@@ -216,7 +216,7 @@ func (g *Group) Offsets(ctx context.Context, partitions []module.TopicPartition)
 }
 
 func (g *Group) offsets(ctx context.Context, partitions []module.TopicPartition, requireStable bool) (offsets map[module.TopicPartition]Offset, stable bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, Timeout+g.Cluster.Allowance())
 	defer cancel()
 	if requireStable {
 		if err := DropFenced(ctx, g.Cluster.Requests); err != nil { // a stale coordinator has older offsets

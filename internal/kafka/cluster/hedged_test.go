@@ -13,7 +13,7 @@ func TestAHedgedRequestGetsPastASlowBrokerThatIsPickedThreeTimes(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var requests atomic.Int32
-		answered, err := hedged(ctx, func(ctx context.Context) (int32, error) {
+		answered, err := hedged(ctx, hedgeAfter, func(ctx context.Context) (int32, error) {
 			number := requests.Add(1)
 			if number <= 3 {
 				<-ctx.Done()

@@ -46,19 +46,24 @@ type listings map[topicPartition]*listing
 // listings finds the brokers to ask for each partition.
 func (q query) listings(metadata *kmsg.MetadataResponse) listings {
 	all := listings{}
-	for _, t := range metadata.Topics {
-		topic := orEmpty(t.Topic)
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			all[topicPartition{topic, -1}] = &listing{ListedOffset: kadm.ListedOffset{Topic: topic, Partition: -1, Err: err}}
-			continue
-		}
-		for _, p := range t.Partitions {
-			if q.partitions == nil || slices.Contains(q.partitions, p.Partition) {
-				all[topicPartition{topic, p.Partition}] = q.listing(metadata, topic, t.TopicID, p)
-			}
-		}
+	for i := range metadata.Topics {
+		q.addListings(all, metadata, &metadata.Topics[i])
 	}
 	return all
+}
+
+func (q query) addListings(all listings, metadata *kmsg.MetadataResponse, t *kmsg.MetadataResponseTopic) {
+	topic := orEmpty(t.Topic)
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+		all[topicPartition{topic, -1}] = &listing{ListedOffset: kadm.ListedOffset{Topic: topic, Partition: -1, Err: err}}
+		return
+	}
+	for _, p := range t.Partitions {
+		tp := topicPartition{topic, p.Partition}
+		if (q.partitions == nil || slices.Contains(q.partitions, p.Partition)) && (q.only == nil || q.only[tp]) {
+			all[tp] = q.listing(metadata, topic, t.TopicID, p)
+		}
+	}
 }
 
 func (q query) listing(metadata *kmsg.MetadataResponse, topic string, id [16]byte, p kmsg.MetadataResponseTopicPartition) *listing {
