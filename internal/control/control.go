@@ -20,6 +20,7 @@ package control
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -35,6 +36,11 @@ type Worker interface {
 	Past
 	Modules
 
+	// Name returns this worker's name in the group, or "" until it runs.
+	Name() string
+	// Allowance returns the time to add to the time-out of a read while the brokers are slow.
+	Allowance() time.Duration
+
 	// Application describes the application as a whole.
 	Application(ctx context.Context) (Application, error)
 	// Workers lists the processes of the application, as the consumer group knows them.
@@ -48,7 +54,7 @@ type Worker interface {
 	Backlog(ctx context.Context) (Waiting, error)
 	// Standby lists the partitions of others that this worker keeps a copy of.
 	Standby(ctx context.Context) ([]int32, error)
-	// Partitions lists the partitions.
+	// Partitions lists the partitions. With ErrNoEnds the list is valid, but lacks unread records.
 	Partitions(ctx context.Context) ([]Partition, error)
 	// Endpoints lists the endpoints of the module.
 	Endpoints(ctx context.Context) ([]Endpoint, error)
@@ -90,6 +96,8 @@ var (
 	ErrRestoring = errors.New("the partition is being restored")
 	// ErrNotOwned means that another worker owns the partition, or none does at the moment.
 	ErrNotOwned = errors.New("this worker does not own the partition")
+	// ErrNoEnds means that the brokers have not told where a topic ends.
+	ErrNoEnds = errors.New("the number of unread records is unknown")
 	// ErrNoGroup means that the brokers do not tell which workers there are.
 	ErrNoGroup = errors.New("the brokers do not report which worker has which partitions")
 	// ErrNotWritten means that the transaction with the change was aborted. Nothing was changed.

@@ -23,11 +23,12 @@ const (
 	HindranceLargeState      = "large-state"      // a state is near the size at which its address fails
 	HindranceTableLoads      = "table-loads"      // other topics wait for a topic with first: true
 	HindranceTopicChanged    = "topic-changed"    // Kafka may delete state or messages, or has deleted state
+	HindranceNotRead         = "not-read"         // a partition has records and is not paused, but its reading stands still
 )
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed,not-read"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

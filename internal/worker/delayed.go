@@ -28,7 +28,7 @@ func (w *runningWorker) newGate() *horizon.Gate {
 func (w *runningWorker) look(q horizon.Question, done func(*horizon.Answer)) {
 	gone := func(name string) bool { return w.discoveries.GoneTopics.Gone(name) != nil }
 	q.Topics = slices.DeleteFunc(slices.Clone(q.Topics), gone) // no record of them will come
-	asked := horizon.Clusters{Group: w.group, Sources: w.sources}
+	asked := horizon.Clusters{Group: w.forTimers.Group(), Sources: w.sources, Timeout: w.config.TransactionTimeout}
 	for _, in := range w.ingresses {
 		if in.Away() {
 			asked.Away = append(asked.Away, in.Separate)

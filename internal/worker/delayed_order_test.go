@@ -198,6 +198,9 @@ func TestABrokenTopicHoldsTimersForABoundedTime(t *testing.T) {
 			if !s.isHindered(control.HindranceTimersWait, "topic pay partition 0") || s.metric("statefun_timers_waiting_seconds") < 50 {
 				t.Errorf("the wait is not shown: %v", s.hindrances())
 			}
+			if s.isHindered(control.HindranceTimersWait, "earlier records") != (name == "unread") {
+				t.Errorf("the wait has the wrong cause: %v", s.hindrances())
+			}
 			if late := s.lateness("A", due); late < 59*time.Second || late > 61*time.Second {
 				t.Errorf("the deadline is %v late, want a minute", late)
 			}

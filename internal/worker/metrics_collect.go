@@ -142,7 +142,7 @@ func (w *runningWorker) endsOf(ctx context.Context, read map[string][]int32) top
 
 // listEnds sends the request to the partitions' leaders, and returns the end offsets that came back without an error.
 func listEnds(ctx context.Context, at *cluster.Client, request *kmsg.ListOffsetsRequest) topicEnds {
-	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout+at.Allowance())
 	defer cancel()
 	ends := topicEnds{}
 	for _, broker := range at.Requests.RequestSharded(ctx, request) {

@@ -49,7 +49,9 @@ func (o adminAdapter) Ask(ctx context.Context, f func()) error {
 
 // Members returns the members of the group, from a short-lived cache.
 func (o adminAdapter) Members(ctx context.Context) ([]membership.Peer, error) {
-	return o.w.members.ask(ctx, o.w.askMembers)
+	return o.w.members.ask(ctx, func(ctx context.Context) ([]membership.Peer, error) {
+		return o.w.askMembers(ctx, o.w.forOperators.Group())
+	})
 }
 
 // View reads the committed state of an address, as Worker.View does.

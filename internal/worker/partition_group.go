@@ -335,7 +335,7 @@ type peerWatcher struct{ w *runningWorker }
 
 // Peers asks the group for its workers, bypassing memberCache.
 func (o peerWatcher) Peers(ctx context.Context) ([]membership.Peer, error) {
-	return o.w.askMembers(ctx)
+	return o.w.askMembers(ctx, o.w.group)
 }
 
 // Connect opens a stream to another worker's admin address. The stream ends with that worker's process.
@@ -390,12 +390,12 @@ func (m *memberCache) ask(ctx context.Context, group func(context.Context) ([]me
 }
 
 // askMembers asks for the workers of the application with their admin addresses.
-func (w *runningWorker) askMembers(ctx context.Context) (list []membership.Peer, err error) {
-	live, err := w.group.Members(ctx)
+func (w *runningWorker) askMembers(ctx context.Context, group *cluster.Group) (list []membership.Peer, err error) {
+	live, err := group.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
-	admins, err := w.admins(ctx)
+	admins, err := w.admins(ctx, group)
 	if err != nil {
 		return nil, err
 	}
@@ -459,12 +459,12 @@ func adminOf(m cluster.Member, beside map[int32]transaction.Metadata, changelog 
 
 // admins reads the admin address of each partition's owner, and the writer's name, from the metadata of the group's offset for the partition's mailbox. The owner
 // commits that offset during the take-over, so nobody else can write the metadata, under either group protocol.
-func (w *runningWorker) admins(ctx context.Context) (map[int32]transaction.Metadata, error) {
+func (w *runningWorker) admins(ctx context.Context, group *cluster.Group) (map[int32]transaction.Metadata, error) {
 	var asked []module.TopicPartition
 	for p := range w.plan.Partitions {
 		asked = append(asked, module.TopicPartition{Topic: w.topics.Mailbox, Partition: p})
 	}
-	offsets, err := w.group.Offsets(ctx, asked)
+	offsets, err := group.Offsets(ctx, asked)
 	if err != nil {
 		return nil, err
 	}

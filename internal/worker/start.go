@@ -51,6 +51,8 @@ type resources struct {
 	self       *membership.Worker // this worker in the group
 	recordSize *recordsize.Limits
 	senders    *commit.Senders
+
+	forTimers, forOperators *cluster.Bypass
 }
 
 // open waits for the brokers, creates and checks the topics, and opens the store and the producers. The caller must call close, even after an error.
@@ -85,6 +87,12 @@ func (r *resources) open(ctx context.Context, w *Worker) (err error) {
 	r.group = &cluster.Group{
 		Cluster: cluster.New(r.admin), Name: r.config.ApplicationID, Consumer: r.config.Module.Application.GroupProtocol == module.GroupConsumer,
 		Topic: r.topics.Mailbox, TopicIDs: r.topics.IDs,
+	}
+	if r.forTimers, err = cluster.NewBypass(ctx, r.group, w.clients.settings); err != nil {
+		return err
+	}
+	if r.forOperators, err = cluster.NewBypass(ctx, r.group, w.clients.settings); err != nil {
+		return err
 	}
 	r.self = &membership.Worker{
 		Name: name, Group: r.group, TransactionTimeout: r.config.TransactionTimeout, SessionTimeout: r.config.SessionTimeout, Log: w.log, Retries: w.retries.Note,
@@ -122,6 +130,8 @@ func (r *resources) close(log *slog.Logger) {
 	if r.senders != nil {
 		r.senders.Close()
 	}
+	r.forTimers.Close()
+	r.forOperators.Close()
 	if r.admin != nil {
 		r.admin.Close()
 	}

@@ -58,6 +58,7 @@ func ask[T any](ctx context.Context, s *Server, q question, local func(context.C
 	if !senderOf(ctx).forwarded {
 		members, missing = s.members(ctx, q.audience)
 	}
+	q.limit = s.allowing(q.limit)
 	limited, cancel := context.WithTimeout(ctx, q.limit)
 	defer cancel()
 	found, faults := make([]T, len(members)), make([]error, len(members))
@@ -95,9 +96,7 @@ func sideBySide(n int, f func(i int)) {
 
 // members lists the workers to ask, this one always, and the partitions that none of them has.
 func (s *Server) members(ctx context.Context, of audience) ([]control.Member, []Missing) {
-	limited, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	all, err := s.worker.Workers(limited)
+	all, err := s.group(ctx)
 	if err != nil {
 		return []control.Member{{Self: true}}, []Missing{{Partitions: []int32{}, Reason: "the other workers are not known: " + err.Error(), reached: true}}
 	}
@@ -113,7 +112,7 @@ func (s *Server) members(ctx context.Context, of audience) ([]control.Member, []
 	if !slices.ContainsFunc(all, func(m control.Member) bool { return m.Self }) { // it has not joined the group yet, or cannot
 		all = append(all, control.Member{Self: true})
 	}
-	count, err := s.partitionCount(limited)
+	count, err := s.partitionCount(ctx)
 	if err != nil {
 		return all, []Missing{{Partitions: []int32{}, Reason: "the number of partitions is not known: " + err.Error()}}
 	}

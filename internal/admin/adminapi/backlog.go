@@ -91,6 +91,9 @@ func (s *Server) backlog(ctx context.Context, in *BacklogInput) (*body[Backlog],
 	if err != nil {
 		return nil, err
 	}
+	for _, p := range parts {
+		missing = appendTold(missing, p.list.Missing)
+	}
 	if in.Complete && len(missing) > 0 {
 		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the backlog is not complete: worker %q, partitions %v: %s",
 			missing[0].Worker, missing[0].Partitions, missing[0].Reason))
@@ -137,8 +140,9 @@ func (s *Server) ownBacklog(ctx context.Context) (own Backlog, err error) {
 		return own, err
 	}
 	own.Egresses, own.WaitingClients, own.LoadingTables, own.OldestDueTimer = waiting.Egresses, waiting.Clients, waiting.Tables, waiting.DueTimer
-	partitions, err := s.worker.Partitions(ctx)
-	for _, p := range partitions {
+	listed, err := s.ownPartitions(ctx)
+	own.Missing = listed.Missing
+	for _, p := range listed.Partitions {
 		for _, source := range p.Sources {
 			own.UnreadRecords += source.Unread
 		}

@@ -38,7 +38,7 @@ func (s *Server) failedRuns(ctx context.Context, _ *struct{}) (*body[FailedRunLi
 		if i == 0 {
 			parts, missing, err = ask(ctx, s, list(Prefix+"/runs/failed").to(whoAnswers), own)
 		} else if !senderOf(ctx).forwarded {
-			limited, cancel := context.WithTimeout(ctx, 2*answerTime)
+			limited, cancel := context.WithTimeout(ctx, s.allowing(2*answerTime))
 			defer cancel()
 			recorded, unreadable = s.worker.RecordedFailures(limited)
 		}
@@ -55,7 +55,8 @@ func (s *Server) failedRuns(ctx context.Context, _ *struct{}) (*body[FailedRunLi
 		ends.Add(parts[i].list.Runs...)
 	}
 	answer := FailedRunList{Missing: append([]Missing{}, missing...)}
-	if errors.Is(unreadable, control.ErrNoHistory) || errors.Is(unreadable, control.ErrPartialHistory) {
+	late := errors.Is(unreadable, context.DeadlineExceeded) && s.brokersAreSlow()
+	if late || errors.Is(unreadable, control.ErrNoHistory) || errors.Is(unreadable, control.ErrPartialHistory) {
 		answer.Incomplete = s.addStoredFailures(ctx, ends, unreadable, missing)
 	} else if unreadable != nil {
 		answer.Unreadable = unreadable.Error()

@@ -104,20 +104,21 @@ func (s *Server) application(ctx context.Context) (control.Application, error) {
 
 // workers lists the workers, unless the brokers need too long to tell of them.
 func (s *Server) workers(ctx context.Context) ([]control.Member, error) {
-	limited, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	all, err := s.worker.Workers(limited)
+	all, err := s.group(ctx)
 	if err != nil {
 		return nil, problem("list the workers", err)
 	}
-	return append([]control.Member{}, all...), nil
+	return all, nil
 }
 
 // listWorkers lists those that the group has, with what each tells of itself. Who does not answer is in the list all the same.
 func (s *Server) listWorkers(ctx context.Context, _ *struct{}) (*body[WorkerList], error) {
-	all, err := s.workers(ctx)
-	if err != nil && !senderOf(ctx).forwarded {
-		return nil, err
+	var all []control.Member
+	if !senderOf(ctx).forwarded {
+		var err error
+		if all, err = s.workers(ctx); err != nil {
+			return nil, err
+		}
 	}
 	parts, _, err := ask(ctx, s, list(Prefix+"/workers").to(everybody), s.itself)
 	if err != nil {
@@ -139,41 +140,26 @@ func (s *Server) listWorkers(ctx context.Context, _ *struct{}) (*body[WorkerList
 	return &body[WorkerList]{WorkerList{all, hindrances}}, nil
 }
 
-// itself is what this worker tells of itself. What keeps it from its work is told also while the brokers do not tell who is in the group.
+// itself is what this worker tells of itself. It asks no broker, because the brokers may be what keeps the worker from its work.
 func (s *Server) itself(ctx context.Context) (own WorkerList, err error) {
 	own.Hindrances, err = s.worker.Hindrances(ctx)
 	if err != nil {
 		return own, err
 	}
-	all, err := s.workers(ctx)
-	if err != nil && len(own.Hindrances) > 0 {
-		own.Workers = []control.Member{}
-		return own, nil
-	}
-	if err != nil {
-		return own, err
-	}
 	standby, err := s.worker.Standby(ctx)
-	for _, m := range all {
-		if m.Self {
-			m.Version, m.Standby = s.version, standby
-			own.Workers = append(own.Workers, m)
-		}
-	}
+	own.Workers = []control.Member{{Name: s.worker.Name(), Self: true, Partitions: []int32{}, Version: s.version, Standby: standby}}
 	return own, err
 }
 
 func (s *Server) partitions(ctx context.Context, _ *struct{}) (*body[PartitionList], error) {
-	parts, missing, err := ask(ctx, s, list(Prefix+"/partitions"), func(ctx context.Context) (PartitionList, error) {
-		all, err := s.worker.Partitions(ctx)
-		return PartitionList{Partitions: all}, err
-	})
+	parts, missing, err := ask(ctx, s, list(Prefix+"/partitions"), s.ownPartitions)
 	if err != nil {
 		return nil, err
 	}
 	answer := PartitionList{[]control.Partition{}, missing}
 	for _, p := range parts {
 		answer.Partitions = append(answer.Partitions, p.list.Partitions...)
+		answer.Missing = appendTold(answer.Missing, p.list.Missing)
 	}
 	slices.SortFunc(answer.Partitions, func(a, b control.Partition) int { return cmp.Compare(a.Partition, b.Partition) })
 	return &body[PartitionList]{answer}, nil

@@ -20,14 +20,14 @@ type Status struct {
 	Application string             `json:"application" doc:"Application id"`
 	Version     string             `json:"version" doc:"Version of the worker that answered"`
 	Partitions  int32              `json:"partitions"`
-	Workers     []control.Member   `json:"workers" nullable:"false"`
+	Workers     []control.Member   `json:"workers" nullable:"false" doc:"Empty if the brokers name no worker, or do not answer"`
 	Backlog     Backlog            `json:"backlog"`
 	Schedules   []control.Schedule `json:"schedules,omitempty" doc:"The schedules of the module, without those whose partition runs on no worker that answers"`
 }
 
 // Trouble is something that is wrong.
 type Trouble struct {
-	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed"`
+	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed,not-read"`
 	What     string      `json:"what" doc:"One sentence, without a full stop"`
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`
@@ -105,28 +105,33 @@ type findings struct {
 	unreadable  error // why the dead letters cannot be read
 }
 
-// status answers also while the brokers do not tell which workers there are, if a worker knows why.
+// status answers also while the brokers do not tell which workers there are, if a worker knows why or the brokers are slow.
 func (s *Server) status(ctx context.Context, _ *struct{}) (*body[Status], error) {
 	a, err := s.worker.Application(ctx)
 	if err != nil {
 		return nil, problem("describe the application", err)
 	}
+	ctx = s.withGroup(ctx)
 	workers, untold := s.workers(ctx)
 	found, err := s.look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if untold != nil && len(found.hindrances) == 0 { // else these say why
+	if untold != nil && len(found.hindrances) == 0 && !s.brokersAreSlow() { // the client asks again
 		return nil, untold
 	}
 	found.application, found.workers = a, workers
 	found.differing = s.differingModules(ctx, found.modules.Body.Workers)
 	troubles := found.troubles()
 	troubles = append(troubles, failedRunTroubles(&found.failedRuns.Body, len(troubles) == 0)...)
+	unknown := found.failedRuns.Body.unknown()
+	if len(troubles) == 0 && len(found.letters.Missing) > 0 { // their list takes the most requests, so it is the first to be late
+		unknown = append(unknown, "it is unknown whether there are new dead letters: "+found.letters.Missing[0].String())
+	}
 	return &body[Status]{Status{
 		Healthy: len(troubles) == 0, Troubles: troubles, Application: a.ID, Version: s.version, Partitions: a.Partitions,
 		Workers: append([]control.Member{}, workers...), Backlog: found.backlog.Body, Schedules: schedulesOf(found.partitions.Body.Partitions),
-		Unknown: found.failedRuns.Body.unknown(),
+		Unknown: unknown,
 	}}, nil
 }
 
@@ -159,6 +164,8 @@ func (s *Server) look(ctx context.Context) (found *findings, err error) {
 // newLetters reads the dead letters of the last hour, page by page, until one of them is open. If it gives none that is open and a
 // cursor, nobody knows whether there is one.
 func (s *Server) newLetters(ctx context.Context) (page LetterList, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.allowing(statusPages*answerTime))
+	defer cancel()
 	in := LettersInput{From: time.Now().Add(-givenUpFor), Order: "newest", Limit: statusRows}
 	for range statusPages {
 		page, err = s.listLetters(ctx, &in)

@@ -26,7 +26,7 @@ func (c *Client) Application(ctx context.Context) (*control.Application, error) 
 
 // Status is what is wrong with the application, and how much waits.
 func (c *Client) Status(ctx context.Context) (*adminapi.Status, error) {
-	return read[adminapi.Status](ctx, c, request{path: "/status"})
+	return read[adminapi.Status](ctx, c, request{path: "/status", timeout: statusTimeout})
 }
 
 // Functions are those that have had a message since the workers started.

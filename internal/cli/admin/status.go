@@ -73,8 +73,11 @@ func (s *session) printStatus(o *adminapi.Status) error {
 			unasked = append(unasked, wording.ShellWord(m.Name))
 		}
 	}
-	fmt.Fprintf(s.Out, "application %s, %s on %s: %s\n", wording.ShellWord(o.Application), cli.Count(int(o.Partitions), "partition"), cli.Count(len(names), "worker"),
-		strings.Join(names, " "))
+	where := "; the brokers have not named its workers"
+	if len(names) > 0 {
+		where = fmt.Sprintf(" on %s: %s", cli.Count(len(names), "worker"), strings.Join(names, " "))
+	}
+	fmt.Fprintf(s.Out, "application %s, %s%s\n", wording.ShellWord(o.Application), cli.Count(int(o.Partitions), "partition"), where)
 	if len(unasked) > 0 {
 		fmt.Fprintf(s.Out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))
 	}

@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -52,6 +53,26 @@ func testStatusNamesTheWorkersThatItCannotAsk(t *testing.T) {
 	app.Run(clitest.ExitOK, "status", "--check")
 	out, _ = app.Run(clitest.ExitOK, "reload")
 	clitest.Has(t, out, "spare: no differences")
+}
+
+// behindSlowBrokers is a worker whose brokers do not tell in time who is in the group.
+type behindSlowBrokers struct{ control.Worker }
+
+func (behindSlowBrokers) Allowance() time.Duration { return time.Minute }
+
+func (behindSlowBrokers) Workers(ctx context.Context) ([]control.Member, error) {
+	<-ctx.Done()
+	return nil, control.ErrNoGroup
+}
+
+func TestStatusCountsNoWorkersThatTheBrokersHaveNotNamed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.URL = clitest.ServeWorker(t, behindSlowBrokers{app.Worker}, access.Config{})
+		app.SendText("ada", "hello")
+		out, _ := app.Run(clitest.ExitFailure, "status", "--check")
+		clitest.Has(t, out, "the other workers are not known", "4 partitions; the brokers have not named its workers", "1 message waits")
+	})
 }
 
 func TestTheBacklogHasRequestsRecordsAndClients(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // pageBytes bounds the bytes of a page; its first letter may be larger.
@@ -34,7 +35,7 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 	decoding, cancel := untilPageIsDue(ctx, &q)
 	defer cancel()
 	bytes := 0
-	for _, partition := range slices.Sorted(maps.Keys(before)) {
+	for _, partition := range l.withoutUnwritten(ctx, slices.Sorted(maps.Keys(before))) {
 		if q.After != nil && partition < q.After.Partition {
 			continue
 		}
@@ -78,6 +79,20 @@ func (l *Letters) List(ctx context.Context, q control.LetterQuery) (page control
 		err = fmt.Errorf("%w any more", control.ErrNotOwned)
 	}
 	return page, err
+}
+
+// withoutUnwritten drops, with one question, the partitions that have never had a letter. A search asks
+// several questions for each partition, which is too long for a status while the brokers are slow.
+func (l *Letters) withoutUnwritten(ctx context.Context, partitions []int32) []int32 {
+	asked := make([]module.TopicPartition, len(partitions))
+	for i, p := range partitions {
+		asked[i] = module.TopicPartition{Topic: l.Topic, Partition: p}
+	}
+	ends, _ := l.Cluster.EndsOf(ctx, asked) // the search of such a partition reports the error
+	return slices.DeleteFunc(partitions, func(p int32) bool {
+		end, known := ends[module.TopicPartition{Topic: l.Topic, Partition: p}]
+		return known && end == 0
+	})
 }
 
 // selects reports whether the query asks for a letter. Applications may share a dead-letter topic.

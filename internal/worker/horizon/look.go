@@ -15,9 +15,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// askTimeout bounds each request of a look.
-const askTimeout = 5 * time.Second
-
 // UnknownEnd stands for the end of a partition that could not be listed.
 const UnknownEnd = math.MaxInt64
 
@@ -54,6 +51,9 @@ type Clusters struct {
 	Group   *cluster.Group
 	Sources *sources.Sources
 	Away    []*sources.Separate // not asked, because each look would wait for the time-out
+	// Timeout bounds each step of a look, on top of the allowance for slow brokers. It is that of a
+	// transaction, so that timers go on wherever commits do.
+	Timeout time.Duration
 }
 
 var (
@@ -70,7 +70,7 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 		}
 	}
 	expect(q.Mailbox, q.Partitions)
-	own, _ := c.Sources.ClusterOf(q.Mailbox)
+	own := c.Group.Cluster
 	names := map[*cluster.Client]map[string][]string{own: {q.Mailbox: {q.Mailbox}}} // the sources of each topic of each cluster
 	for _, name := range q.Topics {
 		count := c.Sources.Count(name)
@@ -79,7 +79,7 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 			a.Err = errAway
 			continue
 		}
-		at, topic := c.Sources.ClusterOf(name)
+		at, topic := c.clusterOf(name)
 		if names[at] == nil {
 			names[at] = map[string][]string{}
 		}
@@ -91,7 +91,7 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 	}
 	expected := len(a.Ends)
 	for at, topics := range names {
-		if !a.list(ctx, at, topics) && at == own {
+		if !c.list(ctx, at, topics, a) && at == own {
 			a.Outage = true
 		}
 	}
@@ -102,9 +102,17 @@ func (c Clusters) Ask(ctx context.Context, q Question) *Answer {
 	return a
 }
 
+// clusterOf returns the client for a source, and the name that its topic has there.
+func (c Clusters) clusterOf(name string) (*cluster.Client, string) {
+	if c.Sources.SeparateOf(name) == nil {
+		return c.Group.Cluster, name
+	}
+	return c.Sources.ClusterOf(name)
+}
+
 // fetch reads how far the owners have come. A stale coordinator has older offsets, which only delays the proof.
 func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+c.Group.Cluster.Allowance())
 	defer cancel()
 	all := slices.Collect(maps.Keys(a.Ends))
 	offsets, err := c.Group.Offsets(ctx, slices.DeleteFunc(slices.Clone(all), func(tp module.TopicPartition) bool { return module.HasIngressID(tp.Topic) }))
@@ -116,14 +124,14 @@ func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
 
 // probe passes over the end of a partition whose last records compaction has removed. No reader is told of those offsets, so no position reaches them.
 func (c Clusters) probe(ctx context.Context, goals []goal, a *Answer) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+c.Group.Cluster.Allowance())
 	defer cancel()
 	for _, to := range goals {
 		p, known := a.Read[to.TopicPartition]
 		if !known || a.Err != nil || to.isUnknown() {
 			return
 		}
-		at, topic := c.Sources.ClusterOf(to.Topic)
+		at, topic := c.clusterOf(to.Topic)
 		if empty, _ := at.Empty(ctx, topic, to.Partition, p.Done, to.end-1); !empty { // after an error the load waits on, and its reader reports the cause
 			return
 		}
@@ -133,8 +141,8 @@ func (c Clusters) probe(ctx context.Context, goals []goal, a *Answer) {
 }
 
 // list adds the ends of one cluster, and reports whether it has found any.
-func (a *Answer) list(ctx context.Context, at *cluster.Client, topics map[string][]string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (c Clusters) list(ctx context.Context, at *cluster.Client, topics map[string][]string, a *Answer) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+at.Allowance())
 	defer cancel()
 	ends, err := at.KnownEnds(ctx, slices.Collect(maps.Keys(topics)))
 	a.Err = cmp.Or(a.Err, err)

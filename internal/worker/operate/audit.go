@@ -36,7 +36,7 @@ func (c *Control) Audit(ctx context.Context, q control.AuditQuery) (page control
 	if err := c.started(); err != nil {
 		return page, err
 	}
-	found, err := c.app.Cluster.Search(ctx, cluster.Search{
+	found, err := c.app.Cluster().Search(ctx, cluster.Search{
 		Topic: topics.AuditName(c.app.ID), From: q.From, To: q.To, After: q.After, Limit: q.Limit, Bytes: auditPage, Until: q.Until,
 		Selects: func(r *kgo.Record) bool {
 			e, ours := parseAudit(r)

@@ -1,7 +1,7 @@
 // Package operate answers what operators ask of a worker, and makes the changes that they want.
 //
 //	loop.go      what it needs of the worker and its loop
-//	control.go   what operators see of partitions, endpoints, functions and addresses
+//	control.go   what operators see of endpoints, functions and addresses; partitions.go: of partitions
 //	request.go   how a change goes through the loop into a transaction
 //	change.go    what can be changed about an address, function.go: about a function
 //	entries.go   the entries of maps
@@ -23,8 +23,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/events"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
@@ -175,6 +173,22 @@ func (c *Control) ask(ctx context.Context, f func()) error {
 		return err
 	}
 	return c.worker.Ask(ctx, f)
+}
+
+// Name returns the worker's name in the group, or "" until it runs.
+func (c *Control) Name() string {
+	if c.started() != nil {
+		return ""
+	}
+	return c.app.Worker
+}
+
+// Allowance returns the time to add to the time-out of a read while the brokers are slow.
+func (c *Control) Allowance() time.Duration {
+	if c.started() != nil {
+		return 0
+	}
+	return c.app.Cluster().Allowance()
 }
 
 // Application is control.Worker's.
@@ -354,68 +368,6 @@ func (c *Control) Owner(ctx context.Context, a protocol.Address) (control.Member
 		}
 	}
 	return control.Member{}, control.ErrNotOwned
-}
-
-// Partitions is control.Worker's.
-func (c *Control) Partitions(ctx context.Context) (list []control.Partition, err error) {
-	next := map[module.TopicPartition]int64{}
-	if err := c.ask(ctx, func() { list = c.partitionsNow(next) }); err != nil {
-		return nil, err
-	}
-	return list, c.countUnread(ctx, list, next)
-}
-
-// partitionsNow lists the partitions, and notes where reading of their sources goes on.
-func (c *Control) partitionsNow(next map[module.TopicPartition]int64) []control.Partition {
-	list := []control.Partition{}
-	for _, p := range c.loop.Partitions() {
-		one := p.Partition
-		one.Worker, one.Sources = c.app.Worker, []control.Source{}
-		if at, known, err := c.app.Store.Position(one.Partition); err == nil && known {
-			one.ChangelogOffset = at.Offset
-		}
-		if p.Task != nil {
-			p.Task.Backlog(func(_ protocol.TypeName, messages int) { one.WaitingInputs += messages })
-			one.FailingAddresses = p.Task.FailingAddresses()
-			for _, s := range p.Task.Sources() {
-				one.Sources = append(one.Sources, control.Source{Topic: s.Topic, Partition: s.Partition, Position: s.Written()})
-				next[module.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = s.Next()
-			}
-		}
-		list = append(list, one)
-	}
-	return list
-}
-
-// countUnread asks the application's cluster where the sources end. Of topics on other clusters it is not known.
-func (c *Control) countUnread(ctx context.Context, list []control.Partition, next map[module.TopicPartition]int64) error {
-	asked := map[string][]int32{}
-	for source := range next {
-		if !module.HasIngressID(source.Topic) {
-			asked[source.Topic] = append(asked[source.Topic], source.Partition)
-		}
-	}
-	unread := map[module.TopicPartition]int64{}
-	for topic, partitions := range asked {
-		ends, err := c.app.Cluster.Ends(ctx, topic, partitions)
-		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return fmt.Errorf("topic %s does not exist; if it was deleted, the module needs one of another name, as no worker reads a recreated one: %w", topic, err)
-		}
-		if err != nil {
-			return err
-		}
-		for p, end := range ends {
-			source := module.TopicPartition{Topic: topic, Partition: p}
-			unread[source] = max(end-next[source], 0)
-		}
-	}
-	for i := range list {
-		for j := range list[i].Sources {
-			s := &list[i].Sources[j]
-			s.Unread = unread[module.TopicPartition{Topic: s.Topic, Partition: s.Partition}]
-		}
-	}
-	return nil
 }
 
 // Endpoints is control.Worker's.

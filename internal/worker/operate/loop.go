@@ -119,7 +119,7 @@ type Application struct {
 	Router     *router.Router
 	Registries registry.Clients
 	Sizes      *recordsize.Limits
-	Cluster    *cluster.Client
+	Cluster    func() *cluster.Client // for the next question
 	Store      *state.Store
 	Group      *cluster.Group // the consumer group of the workers
 	Runs       *runs.History

@@ -46,7 +46,7 @@ func (t recordedTopic) Stamps(ctx context.Context) ([]recording.Stamp, error) {
 
 // Bounds is lookback.Topic's.
 func (t recordedTopic) Bounds(ctx context.Context) (first, end []int64, err error) {
-	bounds, err := t.app.Cluster.Bounds(ctx, t.app.RecordedCalls)
+	bounds, err := t.app.Cluster().Bounds(ctx, t.app.RecordedCalls)
 	first, end = make([]int64, t.app.Partitions), make([]int64, t.app.Partitions)
 	for p := int32(0); p < t.app.Partitions && err == nil; p++ {
 		first[p], end[p], err = bounds.Of(p)
@@ -73,14 +73,14 @@ func (t recordedTopic) explain(err error) error {
 
 // Since is lookback.Topic's.
 func (t recordedTopic) Since(ctx context.Context, at time.Time) ([]int64, error) {
-	return t.app.Cluster.SinceAll(ctx, t.app.RecordedCalls, t.app.Partitions, at)
+	return t.app.Cluster().SinceAll(ctx, t.app.RecordedCalls, t.app.Partitions, at)
 }
 
 // Read is lookback.Topic's.
 func (t recordedTopic) Read(ctx context.Context, partition int32, offset int64, size int) (lookback.Part, error) {
-	read, err := t.app.Cluster.Read(ctx, t.app.RecordedCalls, partition, offset, int32(size))
+	read, err := t.app.Cluster().Read(ctx, t.app.RecordedCalls, partition, offset, int32(size))
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		if first, failed := t.app.Cluster.Start(ctx, t.app.RecordedCalls, partition); failed == nil && first > offset { // retention has deleted it meanwhile
+		if first, failed := t.app.Cluster().Start(ctx, t.app.RecordedCalls, partition); failed == nil && first > offset { // retention has deleted it meanwhile
 			return lookback.Part{Next: first, First: first}, nil
 		}
 	}

@@ -11,6 +11,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
+// Name implements control.Worker.
+func (w *Worker) Name() string { return w.name }
+
+// Allowance implements control.Worker. There are no brokers that could be slow.
+func (w *Worker) Allowance() time.Duration { return 0 }
+
 // Application implements control.Worker.
 func (w *Worker) Application(context.Context) (control.Application, error) {
 	return control.Application{ID: "test", Partitions: w.application.partitions, Version: "test", Module: "kind: test\n"}, w.Err
