@@ -83,6 +83,7 @@ func (w *runningWorker) hindrances() (list []control.Hindrance) {
 		})
 	}
 	list = slices.Concat(list, w.revokedLogins(), w.recorder.Hindrances(w.self.Name), w.calls.Hindrances(), w.httpEgresses.runs.hindrances(w.now))
+	list = append(list, w.stuck.Hindrances(w.self.Name)...)
 	return slices.Concat(list, w.retries.Hindrances(w.self.Name, w.now), w.openTransactions.Hindrances(w.now), w.troubledCanaries(), w.mostlyInvalid(),
 		w.skipping(), w.progress.Hindrances(w.now), w.slowCalls(), w.waits.Hindrances(), w.web.Hindrances(w.self.Name), w.gate.Hindrances(w.self.Name))
 }

@@ -71,6 +71,7 @@ type loop struct {
 	stops            *health.Stops
 	retriedAt        time.Time // when the stopped work was last looked at
 	openTransactions *health.OpenTransactions
+	stuck            health.StuckSources
 	waits            *health.Waits
 	spare            spareInquiry
 	readWaitReason   string            // what reading waits for, as watchReading saw it last
@@ -139,6 +140,7 @@ func newRunningWorker(ctx context.Context, checked *Worker, opened *resources) (
 	w.housekeeping = w.newHousekeeping()
 	w.stall = health.Stall{Log: w.log, Uncommitted: w.metrics.uncommitted, Changed: w.updateReadiness}
 	w.openTransactions, w.waits = health.NewOpenTransactions(w.log, w.config.LookEvery), w.newWaits()
+	w.stuck.Log = w.log
 	w.owned = ownership{
 		log: w.log, brokers: w.config.Brokers, takeOver: w.takeOver, lose: w.losePartitions, release: w.drainForHandOver,
 		updateReadiness: w.updateReadiness, assigned: map[int32]bool{},
@@ -176,6 +178,7 @@ func (w *runningWorker) run(ctx context.Context, cancel context.CancelFunc) erro
 	w.background.run(func() { w.watchDeclarations(running) })
 	w.background.run(func() { w.lookForEnds(running) })
 	w.background.run(func() { w.watchOpenTransactions(running) })
+	w.background.run(func() { w.watchStuckSources(running) })
 	w.background.run(func() { w.committer.Run(w.background.done) })
 	w.background.run(func() { w.self.Finisher.Sweep(running, w.topics.Changelog, w.self.Abandoned) })
 	w.watchChangelog(running)

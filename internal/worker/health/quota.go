@@ -106,13 +106,18 @@ func (q *Quotas) StallReasons(takesOver bool) []string {
 	})
 }
 
+func holdsReading(of kafka.Throttle, t *throttling) bool {
+	return of.Requests != kafka.ProduceRequests && !t.since.IsZero()
+}
+
+// HoldsReading reports whether a quota that delays fetches is among the hindrances.
+func (q *Quotas) HoldsReading() bool { return len(q.reasons(holdsReading)) > 0 }
+
 // Starved returns the reason for readiness if a quota has kept the worker from all its input for long,
 // or "". Stall does not see that: a throttled fetch is empty, so there is nothing to commit. The
 // function work returns a number that changes with any progress, and whether records wait to be read.
 func (q *Quotas) Starved(work func() (progress int64, unread bool)) string {
-	why := q.reasons(func(of kafka.Throttle, t *throttling) bool {
-		return of.Requests != kafka.ProduceRequests && !t.since.IsZero()
-	})
+	why := q.reasons(holdsReading)
 	if len(why) == 0 {
 		q.stillSince = time.Time{}
 		return ""

@@ -78,6 +78,9 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 			if !r.take(ctx, b, records[next]) {
 				break
 			}
+			if b.Feed.routed {
+				r.routed.Add(1)
+			}
 		}
 		over = true
 	}
@@ -85,6 +88,8 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 		decodeAll()
 		return nil, false
 	}
+	r.routing.Store(true)
+	defer r.routing.Store(false)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -64,10 +64,15 @@ type reader struct {
 	followsTables bool                      // its records wait for the earlier rows of tables
 	loadBegan     atomic.Pointer[time.Time] // nil, unless they do so now
 
+	routing atomic.Bool  // a batch is being routed by the program
+	routed  atomic.Int64 // records that the program has routed
+
 	// The loop's.
 	replaced bool
 	aside    *reader    // of sources that were read here, until their functions had too much; nil: none
 	ahead    *readAhead // for which the reader waits; nil: it does not wait for one
+
+	seenRouted int64 // at the last call of activity
 
 	// The reader's goroutine's.
 	failed     bool  // a record was read that must fail the worker

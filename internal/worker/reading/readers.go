@@ -157,7 +157,7 @@ func (rs *Readers) Replace(sources iter.Seq2[*task.Task, *task.Source]) {
 	for t, s := range sources {
 		tp := module.TopicPartition{Topic: s.Topic, Partition: s.Partition}
 		if s.Topic == rs.Mailbox {
-			mailboxes[tp] = &Feed{Task: t, Source: s, invalid: module.InvalidHandling{Type: module.InvalidDeadLetter, LogLevel: slog.LevelWarn}}
+			mailboxes[tp] = mailboxFeed(t, s)
 			continue
 		}
 		c := rs.clusterFor(s.Topic)
@@ -178,7 +178,7 @@ func (rs *Readers) Add(t *task.Task, s *task.Source) {
 	switch r := rs.ingressReader(c); {
 	case r == nil:
 		rs.open(c, map[module.TopicPartition]*Feed{tp: rs.ingressFeed(t, s)}, ofIngresses)
-	case r.feed(tp) != nil:
+	case r.feed(tp) != nil, r.aside != nil && r.aside.feed(tp) != nil:
 		return // a reader that was opened meanwhile has it
 	default:
 		r.add(tp, rs.ingressFeed(t, s))
@@ -241,6 +241,8 @@ type Feed struct {
 	skips   skips
 	end     endWatch
 
+	seenNext int64 // of the source, at the last call of reader.activity
+
 	// The reader's goroutine's, from the first batch on.
 	next    int64         // offset behind what was read
 	cleared int64         // the records below this offset need not wait for tables
@@ -276,6 +278,10 @@ func (f *Feed) begin() kgo.Offset {
 // alike reports whether nothing can wait for one source that does not wait for the other too.
 func (f *Feed) alike(other *Feed) bool {
 	return slices.Equal(f.targets, other.targets) && (len(f.targets) > 0 || f.Source.Topic == other.Source.Topic)
+}
+
+func mailboxFeed(t *task.Task, s *task.Source) *Feed {
+	return &Feed{Task: t, Source: s, invalid: module.InvalidHandling{Type: module.InvalidDeadLetter, LogLevel: slog.LevelWarn}}
 }
 
 func (rs *Readers) ingressFeed(t *task.Task, s *task.Source) *Feed {
