@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -296,7 +297,11 @@ func (m *TimeFlag) Set(text string) (err error) {
 	if strings.Contains(text, ":") && !strings.Contains(text, "-") { // a time without a date is of today
 		text = time.Now().Format(time.DateOnly) + " " + text
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+	if at, ok := protocol.ParseZonedTime(text); ok {
+		m.Time = at
+		return nil
+	}
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if m.Time, err = time.ParseInLocation(layout, text, time.Local); err == nil {
 			return nil
 		}

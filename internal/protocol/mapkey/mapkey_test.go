@@ -40,7 +40,7 @@ func TestAWrongKeyIsRefusedWithoutBeingQuoted(t *testing.T) {
 		{"text,int", `[null,1]`, "JSON array"},
 		{"text,int", `["b",1.5]`, "integer"},
 		{"text,int", `["b\u0001",1]`, "U+0001"},
-		{"float", "1.5", "upgrade"},
+		{"float", "1.5", "no key type of this version"},
 	} {
 		if _, err := Parse(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%q: %v", c, err)
@@ -52,6 +52,30 @@ func TestAKeyThatIsNotOfItsTypeIsShownAsItIsStored(t *testing.T) {
 	for keyType, key := range map[string]string{Int: "07", Time: "soon", "text,int": "a", "text,text": "a\x01b\x01c", "float": "1"} {
 		if parts, err := Decode(keyType, key); err == nil || Show(keyType, key) != key {
 			t.Errorf("%q of type %s is read as %v, and shown as %q", key, keyType, parts, Show(keyType, key))
+		}
+	}
+}
+
+func TestATimeKeyIsReadAsOtherProgramsPrintIt(t *testing.T) {
+	for _, clock := range []string{
+		"T12:00:00Z", "t12:00:00z", " 12:00:00+00:00", "T13:00:00+0100", " 07:00:00.000-05", "T17:30+05:30",
+		" 13:00:00 +0100", " 12:00:00 UTC", " 12:00:00 +0000 UTC",
+	} {
+		if key, err := Parse(Time, "2099-01-31"+clock); key != "2099-01-31T12:00:00.000000000Z" {
+			t.Errorf("%q gives %q, %v", clock, key, err)
+		}
+	}
+	for _, clock := range []string{"", " 12:00:00", " 12:00:00 CST", " 12:00:00 +0100 UTC"} {
+		if key, err := Parse(Time, "2099-01-31"+clock); err == nil {
+			t.Errorf("%q has no certain zone, but gives %q", clock, key)
+		}
+	}
+}
+
+func TestAnUnknownKeyTypeGetsTheListOfTypes(t *testing.T) {
+	for _, keyType := range []string{"string", "time,integer", "time, text"} {
+		if _, err := Parse(keyType, "a"); err == nil || !strings.Contains(err.Error(), "text, int or time") {
+			t.Errorf("%q gives %v", keyType, err)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // Show returns a key as operators see it: a text as it is, an integer in decimal, a time in
@@ -40,6 +42,11 @@ func ParseBound(keyType, shown string) (string, error) { return parse(keyType, s
 
 func parse(keyType, shown string, leastParts int) (string, error) {
 	types, texts := strings.Split(keyType, ","), []string{shown}
+	for _, partType := range types {
+		if partType != Text && partType != Int && partType != Time {
+			return "", fmt.Errorf("%.100q is no key type of this version: write text, int or time, or a tuple such as time,text", keyType)
+		}
+	}
 	if len(types) > 1 {
 		texts = splitArray(types, shown)
 	}
@@ -78,8 +85,6 @@ func splitArray(types []string, shown string) []string {
 
 func parsePart(partType, text string) (any, error) {
 	switch partType {
-	case Text:
-		return text, nil
 	case Int:
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
@@ -87,11 +92,11 @@ func parsePart(partType, text string) (any, error) {
 		}
 		return n, nil
 	case Time:
-		at, err := time.Parse(time.RFC3339Nano, text)
-		if err != nil {
+		at, ok := protocol.ParseZonedTime(text)
+		if !ok {
 			return nil, errors.New("write a time with its zone, such as " + exampleTime)
 		}
 		return at, nil
 	}
-	return nil, fmt.Errorf("this version does not know %q: upgrade it", partType)
+	return text, nil
 }

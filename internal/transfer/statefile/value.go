@@ -230,9 +230,8 @@ func (m *moment) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &text); err != nil {
 		return err
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999Z0700", "2006-01-02 15:04:05.999999999Z07:00",
-		"2006-01-02 15:04:05.999999999", "2006-01-02T15:04:05.999999999"} {
-		if t, err := time.Parse(layout, text); err == nil {
+	for _, zoned := range []string{text, text + "Z"} {
+		if t, ok := protocol.ParseZonedTime(zoned); ok {
 			m.Time = t.UTC()
 			return nil
 		}
