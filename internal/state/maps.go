@@ -67,6 +67,15 @@ func EntryKeyBytes(a protocol.Address, name string) int {
 	return len(NewMap(a, name).Keys()) + mapstate.MaxKeyBytes
 }
 
+// NameBytes returns how much the names add to a value when its size is checked. The type of an entry is
+// that of its map. All writers of states count alike, so each can write what another has written.
+func NameBytes(a protocol.Address, name, typename string) int {
+	if mapstate.IsType(typename) {
+		return EntryKeyBytes(a, name)
+	}
+	return 2*len(name) + len(typename) + len(a.ID)
+}
+
 // FunctionPrefix returns what the row keys of the map's entries begin with, in all addresses of its
 // function and in all generations.
 func (m Map) FunctionPrefix() []byte {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // payload is what an answer puts into a record of mailbox or changelog, and how much a row adds to it. Names, ids and tokens
@@ -41,7 +42,7 @@ func (a *Call) payloads(visit func(payload) error) (err error) {
 
 func (a *Call) statePayload(mutation int) payload {
 	m := &a.Effects.Mutations[mutation]
-	return payload{"state", m.Name, m.Value, 2*len(m.Name) + len(m.Type) + len(a.Target.ID) + recordsize.RowOverhead}
+	return payload{"state", m.Name, m.Value, state.NameBytes(a.Target, m.Name, m.Type) + recordsize.RowOverhead}
 }
 
 // errLarge ends a look at payloads.

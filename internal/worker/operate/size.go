@@ -7,7 +7,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -15,10 +14,7 @@ import (
 // all partitions would be aborted. The type of an entry is that of its map. It may compress the value
 // and ask Kafka for the limit, so it is not for the loop.
 func (c *Control) checkSize(ctx context.Context, a protocol.Address, name, typename string, value []byte) error {
-	names := 2*len(name) + len(typename) + len(a.ID)
-	if mapstate.IsType(typename) {
-		names = state.EntryKeyBytes(a, name)
-	}
+	names := state.NameBytes(a, name, typename)
 	err := c.app.Sizes.Anew(ctx, func() error { return c.app.Sizes.Check(value, names+recordsize.RowOverhead) })
 	if err != nil {
 		return fmt.Errorf("%w: the value for state %.100q is too large: %w: raise max.message.bytes of the changelog and the mailbox", control.ErrInvalid, name, err)
