@@ -61,18 +61,17 @@ func TestTheManualSaysHowLargeABodyMayBe(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		limit := regexp.MustCompile(`\| body of a request to the admin API \| (\d+) MiB `).FindSubmatch(page)
+		limit := regexp.MustCompile(`\| body of a request to the admin API \| (\d+) MiB .*; (\d+) MiB for an import`).FindSubmatch(page)
 		if limit == nil {
 			t.Fatal("docs/reference/limits.md does not say how large a body may be")
 		}
-		most, _ := strconv.Atoi(string(limit[1]))
 		base := serve(t, controltest.New(1).Join("a", 0), adminapi.Config{}, access.Config{})
-		for _, c := range []struct {
-			size int
-			want int
-		}{{most << 20, http.StatusBadRequest}, {most<<20 + 1, http.StatusRequestEntityTooLarge}} {
-			if a := ask(t, "POST", base+"/states", strings.Repeat(" ", c.size)); a.status != c.want {
-				t.Errorf("a body of %d bytes: status %d, want %d", c.size, a.status, c.want)
+		for i, path := range []string{"/operations", "/states"} {
+			most, _ := strconv.Atoi(string(limit[1+i]))
+			for size, want := range map[int]int{most << 20: http.StatusBadRequest, most<<20 + 1: http.StatusRequestEntityTooLarge} {
+				if a := ask(t, "POST", base+path, "?"+strings.Repeat(" ", size-1)); a.status != want {
+					t.Errorf("a body of %d bytes for %s: status %d, want %d", size, path, a.status, want)
+				}
 			}
 		}
 	})

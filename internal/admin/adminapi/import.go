@@ -68,7 +68,7 @@ type ImportInput struct {
 
 func (s *Server) addImport() {
 	op := s.read("importStates", importPath, "Write states of many addresses", access.Operate)
-	op.Method, op.MaxBodyBytes, op.BodyReadTimeout = http.MethodPost, maxBody+1, -1
+	op.Method, op.MaxBodyBytes, op.BodyReadTimeout = http.MethodPost, maxImportBody+1, -1
 	op.Description += " Values that exist are replaced. The answer lists those that could not be written; the others are in Kafka then." +
 		" Each worker writes its part in one transaction, with one audit record." +
 		" The request waits only if all its addresses have a running call, for at most 2 seconds."

@@ -157,7 +157,7 @@ func TestAnEntryThatDoesNotFitChangesNothing(t *testing.T) {
 		said := imports(clitest.ExitFailure, writeLines(f.t, append(good,
 			entryLine("ada", "plain", "secret", "2"), otherType(entryLine("ada", "books", "secret", "2")),
 			entryLine("bob", "before", "secret", "2"), entryLine("bob", "behind", "secret", "2"), otherType(entryLine("bob", "books", "secret", "2")),
-			entryLine("bob", "books", "secret", strings.Repeat("x", 1100<<10)), strings.Replace(stateLine("ada", "books", "2"), "{", `{"key":"secret",`, 1),
+			entryLine("bob", "books", "secret", noise(1200<<10)), strings.Replace(stateLine("ada", "books", "2"), "{", `{"key":"secret",`, 1),
 		)...))
 		clitest.Has(f.t, said, "7 states were refused", "line 4: state plain of t/f/ada", "delete the state first", "max.message.bytes")
 		if strings.Contains(said, "secret") {

@@ -22,6 +22,9 @@ const (
 	// transactionTimeout is how long the broker leaves the transaction of a run open that was killed.
 	transactionTimeout = 60 * time.Second
 
+	// requestBytes bounds one request to a broker.
+	requestBytes = 512 << 20
+
 	// TransactionRows and TransactionBytes end a transaction; then all of it has been acknowledged.
 	TransactionRows = 50_000
 	// TransactionBytes is the other one.
@@ -33,6 +36,8 @@ const (
 type Writer struct {
 	*transaction.Producer
 	Results *transaction.Results // of the records since Watch
+
+	wide map[topicPartition]int // the bytes in each batch since the last flush; nil before WidenWriter
 
 	mu     sync.Mutex
 	limits map[string]int32 // largest batch of a topic
@@ -52,7 +57,7 @@ func (a *Application) OpenWriter(ctx context.Context) error {
 	config := transaction.Config{
 		ID: a.TransactionalID(), Group: a.id, Version: version, Timeout: transactionTimeout, Kafka: a.producing, Finisher: a.Finisher(),
 		Options: []kgo.Opt{
-			kgo.ProducerBatchMaxBytesFn(w.batchBytes), kgo.MaxBufferedRecords(2 * TransactionRows), kgo.BrokerMaxWriteBytes(512 << 20), kgo.UnknownTopicRetries(8),
+			kgo.ProducerBatchMaxBytesFn(w.batchBytes), kgo.MaxBufferedRecords(2 * TransactionRows), kgo.BrokerMaxWriteBytes(requestBytes), kgo.UnknownTopicRetries(8),
 		},
 	}
 	err = w.open(ctx, config)
@@ -112,7 +117,15 @@ func (w *Writer) Limit(topic string, bytes int32) {
 func (w *Writer) Watch(topic string) { w.Results = transaction.NewResults(topic) }
 
 // Put adds a record to the running transaction; a fault of it comes up when that ends.
-func (w *Writer) Put(ctx context.Context, r *kgo.Record) { w.Produce(ctx, r, w.Results.Take) }
+func (w *Writer) Put(ctx context.Context, r *kgo.Record) {
+	if w.IsWide() {
+		if err := w.makeRoom(ctx, r); err != nil {
+			w.Results.Take(r, err)
+			return
+		}
+	}
+	w.Produce(ctx, r, w.Results.Take)
+}
 
 // Transact runs one transaction around what fill puts into it.
 func (w *Writer) Transact(ctx context.Context, fill func() error) error {

@@ -25,7 +25,9 @@ type filling struct {
 }
 
 func (f *filling) put(p int32, row state.Row) error {
-	f.j.Writer.Put(f.ctx, changelog.Encode(f.j.to.changelog, p, row))
+	if err := f.send(changelog.Encode(f.j.to.changelog, p, row)); err != nil {
+		return err
+	}
 	f.rows++
 	f.bytes += len(row.Key) + len(row.Value)
 	f.j.Meter.Add(1)
@@ -36,6 +38,21 @@ func (f *filling) put(p int32, row state.Row) error {
 		return err
 	}
 	return f.j.Writer.Begin()
+}
+
+// send adds a record of any size. The first one that fits only compressed begins a new transaction.
+func (f *filling) send(r *kgo.Record) error {
+	w := f.j.Writer
+	if !w.Takes(r) {
+		if err := f.end(); err != nil {
+			return err
+		}
+		if err := f.j.WidenWriter(f.ctx); err != nil {
+			return err
+		}
+	}
+	w.Put(f.ctx, r)
+	return nil
 }
 
 func (f *filling) end() error {
@@ -88,7 +105,9 @@ func (j *job) write(ctx context.Context) error {
 	}
 	for _, r := range j.source.invalid {
 		to := router.Partition(string(r.Key), j.to.partitions)
-		j.Writer.Put(ctx, &kgo.Record{Topic: j.to.mailbox, Partition: to, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp})
+		if err := f.send(&kgo.Record{Topic: j.to.mailbox, Partition: to, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}); err != nil {
+			return err
+		}
 	}
 	for p, id := range router.IDs(j.to.partitions) {
 		for fn := range j.source.paused {

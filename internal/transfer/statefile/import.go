@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
@@ -76,7 +78,8 @@ type importer struct {
 	unserved   map[string]bool
 	partitions int32
 	topicIDs   map[string][16]byte
-	most       int    // bytes of a row
+	sizes      *recordsize.Limits
+	largest    int    // bytes of a row before compression
 	replaces   bool   // there may be older values
 	anew       bool   // the application has run on topics that are deleted
 	exists     bool   // the application has a changelog
@@ -97,7 +100,7 @@ func (i *importer) run(ctx context.Context, cancel context.CancelCauseFunc, fill
 			return err
 		}
 	}
-	i.follow(plan)
+	i.follow(ctx, plan)
 	if !i.report.DryRun {
 		if err := i.openChangelog(ctx, plan); err != nil {
 			return err
@@ -117,9 +120,14 @@ func (i *importer) run(ctx context.Context, cancel context.CancelCauseFunc, fill
 }
 
 // follow learns from the topics what fits them.
-func (i *importer) follow(plan *topics.Plan) {
+func (i *importer) follow(ctx context.Context, plan *topics.Plan) {
 	i.partitions, i.report.Changelog, i.topicIDs = plan.Partitions, plan.ChangelogName(), plan.IDs()
-	i.most = int(plan.MaxRecordBytes()) - recordOverhead
+	i.sizes = recordsize.New(recordsize.Config{
+		Mailbox: plan.MailboxName(), Changelog: plan.ChangelogName(), DeadLetter: plan.DeadLetterName(),
+		RecordBytes: int(plan.MaxRecordBytes()), Describe: cluster.New(i.Admin).DescribeTopicConfigs,
+	})
+	i.sizes.Learn(ctx) // The brokers may compress in another way.
+	i.largest = i.sizes.Largest()
 	i.exists = plan.Has(topics.RoleChangelog)
 }
 
@@ -162,7 +170,7 @@ func (i *importer) openChangelog(ctx context.Context, plan *topics.Plan) error {
 	if err := i.OpenWriter(ctx); err != nil {
 		return err
 	}
-	i.Writer.Limit(i.report.Changelog, plan.MaxRecordBytes())
+	i.Writer.Limit(i.report.Changelog, int32(i.sizes.RecordBytes()))
 	spans, err := i.Spans(ctx, i.report.Changelog, i.partitions, nil)
 	i.next = map[int32]int64{}
 	deleted := false
@@ -207,7 +215,7 @@ func (i *importer) readLines(ctx context.Context, from io.Reader, take func(cont
 		from = c.Reader // a Parquet file is not read from its beginning to its end
 	}
 	lines := newLineReader(from)
-	lines.longest = min(lineFactor*i.most+readAhead, LongestLine) // there may be more in it than the state
+	lines.longest = min(lineFactor*i.largest+readAhead, LongestLine) // there may be more in it than the state
 	for batch := range lines.ahead(ctx) {
 		for _, p := range batch {
 			switch {
@@ -238,6 +246,9 @@ func (i *importer) take(ctx context.Context, v *Value, line int) error {
 	if err := i.check(v); err != nil {
 		i.refuse(line, err)
 		return nil
+	}
+	if err := i.widenFor(ctx, v); err != nil {
+		return err
 	}
 	stored, err := i.stored(ctx, v)
 	if err != nil {
@@ -285,10 +296,29 @@ func (i *importer) check(v *Value) error {
 	if err != nil {
 		return fmt.Errorf("state %s of %.100s: %w", v.State, v.Address, err)
 	}
-	if size := v.rowBytes(); size > i.most {
-		return fmt.Errorf("state %s of %.100s has %d bytes, %s allows %d: raise its max.message.bytes", v.State, v.Address, size, i.report.Changelog, i.most)
+	if i.fitsUncompressed(v) {
+		return nil
+	}
+	if err := i.sizes.Check(v.Bytes, state.NameBytes(v.Address, v.State, v.Type)+recordsize.RowOverhead); err != nil {
+		return fmt.Errorf("state %s of %.100s is too large: %w: raise max.message.bytes of the changelog and the mailbox", v.State, v.Address, err)
 	}
 	return nil
+}
+
+func (i *importer) fitsUncompressed(v *Value) bool {
+	return v.rowBytes()+recordOverhead <= i.sizes.RecordBytes()
+}
+
+// widenFor prepares the writer for the first value that fits only compressed.
+func (i *importer) widenFor(ctx context.Context, v *Value) error {
+	if i.report.DryRun || i.Writer.IsWide() || i.fitsUncompressed(v) {
+		return nil
+	}
+	if err := i.commit(ctx); err != nil {
+		return err
+	}
+	i.rows, i.bytes = 0, 0
+	return i.WidenWriter(ctx)
 }
 
 func (i *importer) write(ctx context.Context, v *Value) {

@@ -148,7 +148,7 @@ type parsed struct {
 const (
 	atOnce      = 1000
 	bytesAtOnce = 1 << 20
-	bytesAhead  = 64 << 20
+	bytesAhead  = 256 << 20
 )
 
 // ahead reads all values beside whoever takes them, until there is an error or ctx is done. The end is io.EOF.

@@ -123,7 +123,7 @@ func (r *running) run(ctx context.Context, from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	r.follow(plan)
+	r.follow(ctx, plan)
 	return r.sendAll(ctx, from)
 }
 

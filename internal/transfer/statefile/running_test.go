@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -55,7 +56,7 @@ func importThrough(t *testing.T, w *someWorkers, lines io.Reader) (*Report, erro
 		t.Fatal(err)
 	}
 	r := &running{importer: newImporter(&offline.Application{}, &Config{Module: m}, false), to: w, later: map[valueName]*entry{}, moved: time.Now()}
-	r.most = 1 << 20
+	r.sizes, r.largest = recordsize.New(recordsize.Config{RecordBytes: 1 << 20}), 1<<20
 	return r.report.ended(r.sendAll(t.Context(), lines))
 }
 

@@ -1,0 +1,55 @@
+package transfer_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// noise is a text that no compression makes smaller than size.
+func noise(size int) string {
+	b := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return base64.StdEncoding.EncodeToString(b)
+}
+
+// largeLines has values that fit only compressed. Between them are values that fit no batch together.
+func largeLines() []string {
+	lines := []string{stateLine("ada", "large", strings.Repeat("x", 3500<<10))}
+	const part = 600 << 10
+	text := noise(3 * part)
+	for i := range 4 {
+		lines = append(lines, stateLine("ada", fmt.Sprint("part", i), text[i*part:][:part]))
+	}
+	return append(lines, entryLine("ada", "books", "a", strings.Repeat("y", 1200<<10)))
+}
+
+func TestValuesThatFitOnlyCompressedAreImported(t *testing.T) {
+	stoppedAndRunning(t, func(f *flock, imports func(int, ...string) string) {
+		lines := largeLines()
+		file := writeLines(f.t, lines...)
+		imports(clitest.ExitOK, file, "--dry-run")
+		imports(clitest.ExitOK, file)
+		f.exports(lines)
+	})
+}
+
+func TestValuesThatFitOnlyCompressedAreRestoredAndRescaled(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		f, lines := newFlock(t), largeLines()
+		f.state(clitest.ExitOK, "import", writeLines(t, lines...))
+		f.start(4)()
+		path, _ := f.backup(4)
+		f.loseCluster()
+		if err := f.restoreFile(path, 2); err != nil {
+			t.Fatal(err)
+		}
+		f.command(clitest.ExitOK, "--partitions", "4")
+		f.exports(lines)
+	})
+}
