@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -33,6 +34,9 @@ const (
 	// waitLimit, which leaves the fate of the record unknown.
 	waitsOneIn = 5
 	waitLimit  = 900 * time.Millisecond
+	// refusedOneIn is how many records there are to one that may be too large for Kafka. Faults alone
+	// hardly ever lead to a certain refusal.
+	refusedOneIn = 23
 	// appendShare is the share of the load's rate that each program appends.
 	appendShare = 0.25
 	appendFan   = 10
@@ -102,18 +106,23 @@ func (a *appender) goesOn() bool {
 func (a *appender) append(ctx context.Context, n int, root load.Root) {
 	// BEFORE the record may be durable: one that nobody wrote down would be a stranger.
 	a.say(wordTry, n)
-	targets := statefun.Header{Key: targetsHeader, Value: []byte(strings.Join(root.Ingress.Targets, ","))}
+	headers := []statefun.Header{{Key: targetsHeader, Value: []byte(strings.Join(root.Ingress.Targets, ","))}}
+	if n%refusedOneIn == 0 && len(root.Ingress.Targets) > 1 { // no other record depends on these
+		padding := make([]byte, 2<<20)
+		_, _ = rand.Read(padding) // so that compression does not make it fit
+		headers = append(headers, statefun.Header{Key: "padding", Value: padding})
+	}
 	if n%waitsOneIn == 0 {
 		waiting, cancel := context.WithTimeout(ctx, waitLimit)
 		defer cancel()
-		a.tell(n, a.ingress.Append(waiting, root.Key, root.Command, targets))
+		a.tell(n, a.ingress.Append(waiting, root.Key, root.Command, headers...))
 		return
 	}
 	a.open.Add(1)
 	a.ingress.AppendAsync(ctx, root.Key, root.Command, func(err error) {
 		defer a.open.Done()
 		a.tell(n, err)
-	}, targets)
+	}, headers...)
 }
 
 func (a *appender) tell(n int, err error) {

@@ -118,12 +118,8 @@ func playShort(t *testing.T, runs int, seed uint64, form ...string) report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	faults, err := chooseFaults(o.Faults)
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Logf("seed %d; go run ./test/chaos %s --seed %d repeats it", o.Seed, strings.Join(form, " "), o.Seed)
-	r, err := play(t.Context(), o, faults)
+	r, err := play(t.Context(), o)
 	if err != nil {
 		t.Error(err)
 	}
@@ -165,7 +161,7 @@ func TestNeighbouringSeedsDrawEveryKindOfFault(t *testing.T) {
 				t.Errorf("%s was drawn for %d brokers", k.name, brokers)
 			}
 			// Those that need no cluster are for runs without one.
-			if !drawn[k.name] && max(k.brokers, 1) == brokers {
+			if !drawn[k.name] && max(k.brokers, 1) == brokers && !includes(namedFaults, k.name) {
 				t.Errorf("%s was not drawn for %d brokers", k.name, brokers)
 			}
 		}
@@ -258,5 +254,24 @@ func TestWrongUsageIsRefused(t *testing.T) {
 		if code := chaos(arguments); code != exitUsage {
 			t.Errorf("%v ended with %d", arguments, code)
 		}
+	}
+}
+
+func TestASuiteWithoutARefundIsUnproven(t *testing.T) {
+	var f figures
+	for _, field := range reflect.ValueOf(&f).Elem().Fields() {
+		if field.CanSet() && field.CanInt() {
+			field.SetInt(1)
+		}
+	}
+	f.TooLate, f.Mistaken = 0, 0
+	if r := (report{Unproven: f.unproven()}); !r.good() {
+		t.Errorf("each promise has had its case, but %q are unproven", r.Unproven)
+	}
+	f.Refunds = 0
+	r := report{Unproven: f.unproven()}
+	var text bytes.Buffer
+	if err := r.writeText(&text); err != nil || r.good() || !strings.Contains(text.String(), "no run had any: charges that were refunded") {
+		t.Errorf("without a refund, the suite is good: %v, and prints (%v):\n%s", r.good(), err, &text)
 	}
 }

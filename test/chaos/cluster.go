@@ -29,6 +29,7 @@ type kind struct {
 	weight   int // its part of the runs
 	features map[string]int
 	filter   proxy.Filter // between workers and brokers
+	racks    bool         // see addRacks
 }
 
 // sharesEpochs reports whether the transactions of a producer have one epoch, as before transaction.version 2.
@@ -76,6 +77,7 @@ type cluster struct {
 	brokers         *realkafka.Cluster
 	workerProxies   []brokerProxies
 	operatorProxies brokerProxies // for the commands that an operator runs
+	replicaProxies  brokerProxies // between the brokers, if they have racks
 	controllerProxy *proxy.Proxy  // between several brokers and their controller
 	dir             string
 	dialer          directDialer
@@ -119,6 +121,11 @@ func startCluster(ctx context.Context, k kind, dir string) (_ *cluster, err erro
 	}
 	if c.operatorProxies, err = startProxies(mostWorkers, nodes, k.filter); err != nil {
 		return nil, err
+	}
+	if k.racks {
+		if err := c.addRacks(nodes); err != nil {
+			return nil, err
+		}
 	}
 	if c.brokers, err = c.startBrokers(ctx, nodes); err != nil {
 		return nil, err
@@ -194,7 +201,7 @@ func (c *cluster) close() {
 	if c.client != nil {
 		c.client.Close()
 	}
-	for _, proxies := range append(c.workerProxies, c.operatorProxies) {
+	for _, proxies := range append(c.workerProxies, c.operatorProxies, c.replicaProxies) {
 		proxies.close()
 	}
 	if c.controllerProxy != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
@@ -44,7 +45,7 @@ func playBeside(t *testing.T, s suite, c *cluster, release string) {
 	}
 	r := s.playOne(t.Context(), c, plan{
 		Seed: s.options.Seed, Fleet: fleetCommand, Workers: 3, Standbys: 1, Faults: []plannedFault{{Kind: "kill-each", AfterMs: 1000, Draw: 1}},
-		Maps: release == process.FifthRelease, // the last one without maps; such a run ends with an upgrade
+		Maps: slices.Contains(process.ReleasesSince(process.FifthRelease), release), // from the last one without maps on; such a run ends with an upgrade
 	})
 	t.Logf("%+v", r.Figures)
 	if !r.good() {

@@ -32,6 +32,19 @@ func slowBroker(h *hazard) {
 	})
 }
 
+const kindSlowCluster = "cluster-slow"
+
+// slowCluster delays each request to every broker, so that no quick broker can answer in the place
+// of a slow one. Timers then depend on how many round trips a worker needs to learn the end offsets.
+func slowCluster(h *hazard) {
+	c, delay := h.run.cluster, h.between(1200*time.Millisecond, 1400*time.Millisecond)
+	h.expectProgress(spread, slowProbes, func() func() {
+		h.note("each request takes %v longer", delay.Round(time.Millisecond))
+		all := append(slices.Concat(c.workerProxies...), c.operatorProxies...)
+		return all.intercept(func(proxy.Request) bool { return process.Pause(h.ctx, delay) })
+	})
+}
+
 // silentLeader is silentBroker for a broker that the workers need. Kafka elects no other leader, so work
 // stands still while the metadata shows nothing wrong.
 func silentLeader(h *hazard) {

@@ -125,6 +125,9 @@ func (f *fleet) launch(s *slot, log, folder, name string, change func(*exec.Cmd)
 	if f.run.plan.embedded() {
 		args = []string{modeProgram, "--dir", f.run.dir, "--appends", appendsOf(log), "--seed", fmt.Sprint(f.run.plan.Seed),
 			"--rate", fmt.Sprint(appendShare * float64(f.run.options.Rate)), "--functions", f.run.functions.url(), "--service", f.run.service.name()}
+		for _, property := range f.run.plan.properties() {
+			args = append(args, "--property", property)
+		}
 	}
 	if s.older {
 		program = f.run.options.Earlier

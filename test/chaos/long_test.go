@@ -44,7 +44,7 @@ func TestTheWholeSuiteHasEveryLongAndIsolatedFaultOnTheNewestKafka(t *testing.T)
 		for _, o := range all {
 			plans = append(plans, plansOn(realkafka.Version4, o)...)
 		}
-		for _, f := range slices.Concat(longFaults, isolatedFaults) {
+		for _, f := range slices.Concat(longFaults, isolatedFaults, namedFaults) {
 			if !slices.ContainsFunc(plans, func(p plan) bool { return p.has(f.name) }) {
 				t.Errorf("the suite from seed %d lacks %s", seed, f.name)
 			}
@@ -53,7 +53,7 @@ func TestTheWholeSuiteHasEveryLongAndIsolatedFaultOnTheNewestKafka(t *testing.T)
 }
 
 func plansOn(version string, o options) (plans []plan) {
-	s := suite{options: o, faults: catalogue}
+	s := suite{options: o}
 	for i, k := range o.kinds {
 		for n, to := o.runsOn(i); n < to && k.version == version; n++ {
 			plans = append(plans, s.plan(n, k))

@@ -44,10 +44,14 @@ type options struct {
 	All, Resume         bool
 
 	kinds  []kind
+	faults []fault
 	given  string   // the flags that a repetition of a run needs
 	python []string // see findPython
 	noBox  error    // why this machine has no small disks
 }
+
+// defaultRuns is enough runs for each kind of fault to fall.
+const defaultRuns = 30
 
 const usage = `Usage: go run ./test/chaos [flags]
 
@@ -114,7 +118,7 @@ func parseFlags(arguments []string) (o options, err error) {
 		flags.PrintDefaults()
 	}
 	flags.Uint64Var(&o.Seed, "seed", 0, "seed of the first run, the next ones have the next numbers; 0 takes one from the clock")
-	flags.IntVar(&o.Runs, "runs", 30, "how many runs, spread over the brokers")
+	flags.IntVar(&o.Runs, "runs", defaultRuns, "how many runs, spread over the brokers")
 	flags.IntVar(&o.Jobs, "jobs", 1, "how many kinds of brokers have their runs at once")
 	flags.IntVar(&o.Rate, "rate", 100, "ingress records a second; each leads to some three inputs")
 	flags.DurationVar(&o.Load, "load", 18*time.Second, "how long the load of a run lasts")
@@ -151,6 +155,9 @@ func parseFlags(arguments []string) (o options, err error) {
 			return o, fmt.Errorf("--brokers: %w", err)
 		}
 		o.kinds = append(o.kinds, k)
+	}
+	if o.faults, err = chooseFaults(o.Faults); err != nil {
+		return o, err
 	}
 	if o.Seed == 0 {
 		o.Seed = uint64(time.Now().UnixMilli())
@@ -208,8 +215,7 @@ func chaos(arguments []string) int {
 	if errors.Is(err, flag.ErrHelp) {
 		return exitGood
 	}
-	faults, faultsErr := chooseFaults(o.Faults)
-	if err = errors.Join(err, faultsErr); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		return exitUsage
 	}
@@ -218,14 +224,14 @@ func chaos(arguments []string) int {
 		return exitGood
 	}
 	for _, k := range o.kinds {
-		if len(fitting(faults, k.brokers)) == 0 {
+		if len(fitting(o.faults, k.brokers)) == 0 {
 			fmt.Fprintf(os.Stderr, "chaos: none of --faults %s can fall on %s, which is %d broker\n", o.Faults, k.name, k.brokers)
 			return exitUsage
 		}
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	r, err := play(ctx, o, faults)
+	r, err := play(ctx, o)
 	if err == nil || len(r.Runs) > 0 {
 		write := r.writeText
 		if o.Output == "json" {
@@ -243,7 +249,7 @@ func chaos(arguments []string) int {
 }
 
 // play makes all runs in a folder that stays when one of them is bad.
-func play(ctx context.Context, o options, faults []fault) (r report, err error) {
+func play(ctx context.Context, o options) (r report, err error) {
 	o.noBox = boxes()
 	if o.noBox != nil {
 		fmt.Fprintln(os.Stderr, "chaos: without disk-full, this machine has no small disks for everyone:", o.noBox)
@@ -253,7 +259,7 @@ func play(ctx context.Context, o options, faults []fault) (r report, err error) 
 		return report{}, fmt.Errorf("make a folder for the runs: %w", err)
 	}
 	fmt.Fprintf(os.Stderr, "seed %d, logs in %s\n", o.Seed, dir)
-	s := suite{options: o, faults: faults, progress: os.Stderr, dir: dir, worker: o.Worker}
+	s := suite{options: o, progress: os.Stderr, dir: dir, worker: o.Worker}
 	if o.All {
 		r, err = s.playAll(ctx)
 	} else {

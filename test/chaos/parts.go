@@ -22,6 +22,8 @@ func parts(first options) ([]options, error) {
 	for _, flags := range [][]string{
 		{"--runs", "4", "--brokers", realkafka.Version4 + "x3," + realkafka.Version4, "--workflows"},
 		{"--runs", "3", "--brokers", realkafka.Version4},
+		{"--runs", "1", "--brokers", realkafka.Version4 + "x3", "--load", "6s", "--faults", kindFollower},
+		{"--runs", "1", "--brokers", realkafka.Version4, "--load", "6s", "--faults", kindSlowCluster},
 	} {
 		o, err := parseFlags(append(flags, "--functions", functionsPython, "--fleet", fleetCommand, "--seed", fmt.Sprint(seed)))
 		if err != nil {
@@ -59,6 +61,8 @@ func (s *suite) playAll(ctx context.Context) (r report, err error) {
 	r.Simulations, r.Foreign = simulations, s.results.foreign
 	if err != nil {
 		err = fmt.Errorf("the suite is not complete: %w; go on with: %s", err, resume)
+	} else if first.Runs >= defaultRuns && len(first.kinds) == len(kinds) {
+		r.Unproven = r.Totals.unproven()
 	}
 	return r, err
 }

@@ -49,6 +49,19 @@ func (p plan) has(kind string) bool {
 // cuts tells whether ingress topics lose records.
 func (p plan) cuts() bool { return p.has(kindCut) }
 
+// properties returns the workers' Kafka properties, each as a line of YAML.
+func (p plan) properties() []string {
+	session := sessionTimeout
+	if p.has(kindSlowCluster) {
+		session = 20 * time.Second // heartbeats are slow too
+	}
+	all := []string{fmt.Sprintf("session.timeout.ms: %d", session.Milliseconds())}
+	if p.has(kindFollower) {
+		all = append(all, "client.rack: "+rackOf(nearBroker))
+	}
+	return all
+}
+
 // plannedFault is one fault of a plan.
 type plannedFault struct {
 	Kind string `json:"kind"`
@@ -60,7 +73,9 @@ type plannedFault struct {
 
 func (f plannedFault) after() time.Duration { return time.Duration(f.AfterMs) * time.Millisecond }
 
-func (f plannedFault) isolated() bool { return includes(isolatedFaults, f.Kind) }
+func (f plannedFault) isolated() bool {
+	return includes(isolatedFaults, f.Kind) || includes(namedFaults, f.Kind)
+}
 
 // afterLoad reports whether the fault falls when the load is done, whatever its time.
 func (f plannedFault) afterLoad() bool { return f.Kind == kindDeleted || f.isolated() }
@@ -89,7 +104,11 @@ func draw(seed uint64, kinds []fault, load time.Duration, brokers int) plan {
 	if long := among(kinds, longFaults); len(long) > 0 {
 		p.drawLong(random, needing(long, brokers), load, brokers)
 	}
-	if isolated := among(kinds, isolatedFaults); len(isolated) > 0 {
+	isolated := among(kinds, isolatedFaults)
+	if named {
+		isolated = append(isolated, among(kinds, namedFaults)...)
+	}
+	if len(isolated) > 0 {
 		p.drawIsolated(random, isolated, load, brokers, named)
 	}
 	slices.SortFunc(p.Faults, byTime)
@@ -219,7 +238,14 @@ type fault struct {
 }
 
 // catalogue are all kinds of faults.
-var catalogue = slices.Concat(shortFaults, longFaults, isolatedFaults)
+var catalogue = slices.Concat(shortFaults, longFaults, isolatedFaults, namedFaults)
+
+// namedFaults are isolated faults that need other settings of workers or brokers. So they fall only
+// if --faults names them, and --all gives each a run of its own.
+var namedFaults = []fault{
+	{kindFollower, "the follower from which workers read by client.rack falls out of sync; commits and timers must go on", 1, followerBehind, 3},
+	{kindSlowCluster, "every broker takes about 1.3 s longer for each request; commits and timers may slow down only in proportion", 1, slowCluster, 0},
+}
 
 // isolatedFaults fall under a light load when the other faults are over, so that nothing else can explain
 // a wait or a problem in status. A run has at most one of them.

@@ -98,6 +98,12 @@ func parseProgram(arguments []string) (p program, err error) {
 	flags.StringVar(&p.options.WorkerID, "worker-id", "", "name of the worker; empty: the one in the folder")
 	flags.Uint64Var(&p.seed, "seed", 0, "seed of the run")
 	flags.Float64Var(&p.rate, "rate", 0, "appended records a second")
+	p.options.Properties = map[string]string{}
+	flags.Func("property", "a Kafka property, like client.rack: zone-1; may be repeated", func(line string) error {
+		name, value, _ := strings.Cut(line, ": ")
+		p.options.Properties[name] = value
+		return nil
+	})
 	if err := flags.Parse(arguments); err != nil {
 		return p, err
 	}
@@ -109,7 +115,6 @@ func parseProgram(arguments []string) (p program, err error) {
 		return p, fmt.Errorf("read the log level: %w", err)
 	}
 	p.options.Brokers, p.options.Modules = strings.Split(p.brokers, ","), []string{p.module}
-	p.options.Properties = map[string]string{"session.timeout.ms": fmt.Sprint(sessionTimeout.Milliseconds())}
 	p.options.Logger = slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	return p, nil
 }

@@ -49,7 +49,7 @@ func TestEverySeedGivesAWorkerEachIsolatedFaultTwiceOnThreeBrokers(t *testing.T)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, runs := suite{options: o, faults: catalogue}, map[string]int{}
+		s, runs := suite{options: o}, map[string]int{}
 		for _, b := range batches(o) {
 			for n := b.from; n < b.to && b.kind.brokers > 1; n++ {
 				p := s.plan(n, b.kind)

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -244,10 +245,10 @@ spec:
   consumerGroupId: %[1]s
   startupPosition: {type: earliest}
   properties:
-    - session.timeout.ms: "%[7]d"
+    - %[7]s
   topics:
 `, application, load.Namespace, r.endpoint(), budget(r.plan.Workflows), egressName,
-		r.cluster.workerProxies[0].addr(), sessionTimeout.Milliseconds(), largestAnswer)
+		r.cluster.workerProxies[0].addr(), strings.Join(r.plan.properties(), "\n    - "), largestAnswer)
 	for _, in := range r.ingresses {
 		text += fmt.Sprintf("    - topic: %s\n      valueType: %s\n      targets:\n", in.Topic, load.CommandType)
 		for _, target := range in.Targets {

@@ -16,7 +16,6 @@ import (
 // suite is many runs on several brokers.
 type suite struct {
 	options  options
-	faults   []fault
 	progress io.Writer
 	dir      string
 	worker   string // the worker's program
@@ -73,6 +72,7 @@ func (o *options) runsOn(i int) (from, to int) {
 func (s *suite) playOn(ctx context.Context, k kind, from, to int) (all []outcome, err error) {
 	for n := from; n < to; n++ {
 		p := s.plan(n, k)
+		k.racks = p.has(kindFollower)
 		title := fmt.Sprintf("run %d/%d on Kafka %s, seed %d: %s", n+1, s.options.Runs, k.name, p.Seed, p)
 		o, err := s.once(ctx, title, repeat(p.Seed, k.name, s.options.given), func() (outcome, error) {
 			if err := s.useCluster(ctx, k); err != nil {
@@ -92,7 +92,7 @@ func (s *suite) playOn(ctx context.Context, k kind, from, to int) (all []outcome
 
 // plan is the plan of the n-th run, within what the options say.
 func (s *suite) plan(n int, k kind) plan {
-	p := draw(s.options.Seed+uint64(n), s.faults, s.options.Load, k.brokers)
+	p := draw(s.options.Seed+uint64(n), s.options.faults, s.options.Load, k.brokers)
 	if s.options.Fleet != fleetBoth {
 		p.Fleet = s.options.Fleet
 	} else if s.options.Worker != "" {
@@ -135,7 +135,7 @@ func (s *suite) once(ctx context.Context, title, command string, play func() (ou
 
 // useCluster starts brokers of a kind, unless those of the last run will do.
 func (s *suite) useCluster(ctx context.Context, k kind) (err error) {
-	if s.cluster != nil && s.cluster.kind.name == k.name {
+	if s.cluster != nil && s.cluster.kind.name == k.name && s.cluster.kind.racks == k.racks {
 		return nil
 	}
 	s.closeCluster(s.options.Keep)
