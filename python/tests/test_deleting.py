@@ -1,7 +1,7 @@
 """Tombstones, forgetting an address, and workers that have neither."""
 
 import struct
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 
 import pytest
@@ -11,6 +11,7 @@ import statefun_kafka as sf
 from statefun_kafka import TOMBSTONE
 from statefun_kafka._app.context import _warn_of_null
 from statefun_kafka._app.features import offer
+from statefun_kafka._app.forgotten import warn_of_lost_change
 from statefun_kafka._app.module import Addresses, required_features, write
 from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
@@ -141,3 +142,58 @@ def test_features_are_found_in_helpers_and_not_on_other_objects(helper, features
         helper(c)
 
     assert required_features(other) == features
+
+
+@dataclass
+class Profile:
+    erased: bool = False
+    large: list[int] = field(default_factory=list)
+    tags: sf.Map[str, list[int]] = field(default_factory=sf.Map)
+
+
+@pytest.mark.parametrize(
+    ("use", "lost"),
+    [
+        (lambda old: (old.erased, old.large, old.tags["stored"], old.tags["new"]), []),
+        (lambda old: setattr(old, "erased", True), ["erased"]),
+        (lambda old: old.large.append(1), ["large"]),
+        (lambda old: old.tags.update({"mail": []}), ["tags"]),
+        (lambda old: old.tags["stored"].append(1), ["tags"]),
+        (lambda old: setattr(old, "tags", sf.Map()), ["tags"]),
+    ],
+)
+def test_a_change_of_the_state_from_before_forgetting_is_logged_once(use, lost, caplog):
+    own = sf.App("test")
+
+    @own.function
+    async def profile(ctx: sf.Context[Profile], message: str) -> None:
+        state = ctx.state
+        state.tags[message] = []
+        if message == "stored":
+            state.large = list(range(10_000))
+        else:
+            ctx.forget()
+            use(state)
+
+    warn_of_lost_change.cache_clear()
+    kit = TestKit(own)
+    for message in ["stored", "new"] * 2:
+        kit.send(profile, "ada", message)
+    assert [each.args[1] for each in caplog.records if "ctx.forget()" in each.msg] == lost
+    assert not kit._states
+
+
+def test_a_state_that_is_assigned_again_after_forgetting_is_saved_without_a_warning(caplog):
+    own = sf.App("test")
+
+    @own.function
+    async def visit(ctx: sf.Context[Customer], message: str) -> None:
+        state = ctx.state
+        ctx.forget()
+        state.visits = 7
+        ctx.state = state
+
+    kit = TestKit(own)
+    kit.send(visit, "ada", "")
+    assert kit.state(visit, "ada") == Customer(7)
+    assert "ctx.forget()" not in caplog.text

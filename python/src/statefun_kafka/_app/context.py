@@ -15,6 +15,7 @@ from .._codec.write import Unfit, exact_json
 from .._wire.protobuf import Message, Stored, address, answer, field, header, length, read_address, typed_value, value_head
 from .encoding import encode_message, json_for_registry, readable_tag
 from .features import FORGET, TOMBSTONE, TOMBSTONE_TYPE, TOMBSTONES, check_offer
+from .forgotten import ForgottenState
 from .log import log
 from .messages import (
     CALL,
@@ -55,13 +56,15 @@ _WRITTEN_AS_THEY_ARE = (str, bytes, bytearray, memoryview)
 class Effects:
     """What the messages of a call have asked for so far, encoded. All of it takes effect, or nothing."""
 
-    __slots__ = ("delayed", "layout", "maps", "messages", "mutations", "needs", "outputs", "state", "states")
+    __slots__ = ("delayed", "forgotten", "function", "layout", "maps", "messages", "mutations", "needs", "outputs", "state", "states")
 
     def __init__(self, bound: Bound, states: dict[bytes, Stored | None]) -> None:
         self.messages: list[bytes] = []
         self.delayed: list[bytes] = []
         self.outputs: list[bytes] = []
+        self.function = bound.name
         self.layout = bound.layout
+        self.forgotten: tuple[ForgottenState, ...] = ()
         self.states = states
         self.state: Any = None  # made when a function first asks for it
         self.needs: tuple[str, ...] = ()  # the features that the answer uses
@@ -78,6 +81,8 @@ class Effects:
         self.need(FORGET)
         self.delayed.append(_FORGET)
         self.mutations += b"".join(field(b"\x0a", field(b"\x12", name)) for name, stored in self.states.items() if stored)
+        if self.state is not None and self.layout is not None:
+            self.forgotten += (ForgottenState(self.layout, self.state),)
         self.state, self.states = None, dict.fromkeys(self.states)
 
     def answer(self) -> bytes:
@@ -85,6 +90,8 @@ class Effects:
         changes = [] if self.state is None or self.layout is None else self.layout.changes(self.state, self.states)
         if self.needs:
             check_offer(self.needs)
+            for each in self.forgotten:
+                each.warn_of_changes(self.function)
         if self.mutations:
             changes.insert(0, self.mutations)
         return answer(changes, self.messages, self.delayed, self.outputs)
@@ -134,6 +141,8 @@ class Context(Generic[S]):
         if effects.layout is None or not isinstance(value, effects.layout.cls):
             raise TypeError(f"the state of {self._bound.name} cannot be {value!r}")
         effects.state = value
+        if effects.forgotten:  # The function may take its old object back, whose changes are saved then.
+            effects.forgotten = tuple(each for each in effects.forgotten if each.state is not value)
 
     @property
     def caller(self) -> Address | None:
@@ -218,6 +227,7 @@ class Context(Generic[S]):
         """Deletes all states of the address, and cancels the delayed messages that it has sent to itself.
 
         From here on it is like a new address: ctx.state is a new object, and what the function changes or sends afterwards is kept.
+        The old object can still be read. A change of it is not saved, and is logged as a warning.
         As with cancel, a delayed message that is due already may still arrive.
         """
         self._open().forget()

@@ -11,6 +11,7 @@ from ..._wire.maps import ALL, MAP, Reads, View, read_view, write_wanted
 from ..._wire.protobuf import Message, Stored, missing_states
 from ..context import Context, Effects
 from ..features import MAP_STATE, check_offer
+from ..forgotten import warn_of_lost_change
 from ..functions import Bound
 from ..state import MapCell
 from .entries import NewEntries, NotSent, StoredEntries
@@ -38,6 +39,14 @@ def _is_sent_as_plain(stored: Stored | None) -> bool:
     return stored is None or stored[0].startswith(MAP.encode())
 
 
+def _changes_of(forgotten: StoredEntries) -> bytes | None:
+    """The entries of a forgotten map need not be ones that can be saved, so no error fails the call."""
+    try:
+        return forgotten.unsettled_changes()
+    except Exception:
+        return None
+
+
 class MapCall(Effects):
     """The effects of a call, with the changes of its maps."""
 
@@ -49,6 +58,7 @@ class MapCall(Effects):
         self._has_asked = False
         self._current: dict[str, StoredEntries] = {}  # by the field
         self._opened: list[StoredEntries] = []  # also those that were replaced or forgotten
+        self._forgotten: list[tuple[StoredEntries, bytes | None]] = []  # each with its changes until then
         self.maps: dict[str, Map[Any, Any]] = {}
         for cell in bound.maps:
             stored = states[cell.name]
@@ -64,6 +74,7 @@ class MapCall(Effects):
 
     def forget(self) -> None:
         super().forget()
+        self._forgotten += [(entries, _changes_of(entries)) for entries in self._current.values()]
         for cell in self._bound.maps:
             self._attach(cell, Map(), View({}, [ALL]))
 
@@ -141,6 +152,9 @@ class MapCall(Effects):
         value.update(items)
 
     def answer(self) -> bytes:
+        for old, before in self._forgotten:
+            if _changes_of(old) != before:
+                warn_of_lost_change(self.function, old.cell.attribute)
         # The check of the other fields comes later. It may run a __post_init__ again, whose writes must not count.
         changes = [(entries.cell, entries.changes()) for entries in self._current.values()]
         self.mutations += b"".join(cell.change(data) for cell, data in changes if data)

@@ -148,6 +148,11 @@ class StoredEntries:
             if data != stored:
                 self._write(key, data)
 
+    def unsettled_changes(self) -> bytes:
+        """What changes would return after settle. The message at hand keeps its objects."""
+        lent = {key: data for key, (value, stored) in self._lent.items() if (data := self.cell.entry(value, stored)) != stored}
+        return write_changes(self._cleared, self._written | lent)
+
     def changes(self) -> bytes:
         """The encoded changes, which are empty if there are none."""
         return write_changes(self._cleared, self._written)
