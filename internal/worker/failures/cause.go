@@ -2,7 +2,6 @@ package failures
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -54,11 +53,11 @@ func causeOfStatus(err error) cause {
 	switch {
 	case !is:
 		return causeOutage
-	case answer.Status == http.StatusGatewayTimeout:
+	case answer.Status == 504:
 		return causeSilence
 	case answer.FromProxy, slices.ContainsFunc(serverRefusals, func(text string) bool { return strings.Contains(answer.Text, text) }):
 		return causeOutage
-	case answer.Status == http.StatusInternalServerError, answer.Status == http.StatusTooManyRequests:
+	case answer.Status == 500, answer.Status == 429:
 		return causeCode
 	}
 	return causeOutage

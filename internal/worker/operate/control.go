@@ -262,25 +262,6 @@ func (c *Control) State(ctx context.Context, a protocol.Address) ([]control.Stat
 	return list, nil
 }
 
-// stillNeeded selects the expired values that a waiting message of their address will still get.
-func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired []control.StateValue) (list []control.StateValue, err error) {
-	if len(expired) == 0 {
-		return nil, nil
-	}
-	asked := c.ask(ctx, func() {
-		var t *task.Task
-		t, _, err = c.loop.Owned(c.partitionOf(a))
-		for i := 0; i < len(expired) && err == nil; i++ {
-			var at time.Time
-			at, err = t.JudgedAt(a, expired[i].Name, time.Now())
-			if at.Before(*expired[i].Expires) {
-				list = append(list, expired[i])
-			}
-		}
-	})
-	return list, errors.Join(asked, err)
-}
-
 // partitionOf is the partition that has an address.
 func (c *Control) partitionOf(a protocol.Address) int32 {
 	return router.Partition(a.ID, c.app.Partitions)

@@ -1,0 +1,30 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+)
+
+// stillNeeded selects the expired values that a waiting message of their address will still get.
+func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired []control.StateValue) (list []control.StateValue, err error) {
+	if len(expired) == 0 {
+		return nil, nil
+	}
+	asked := c.ask(ctx, func() {
+		var t *task.Task
+		t, _, err = c.loop.Owned(c.partitionOf(a))
+		for i := 0; i < len(expired) && err == nil; i++ {
+			var at time.Time
+			at, err = t.JudgedAt(a, expired[i].Name, time.Now())
+			if at.Before(*expired[i].Expires) {
+				list = append(list, expired[i])
+			}
+		}
+	})
+	return list, errors.Join(asked, err)
+}
