@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -42,6 +43,8 @@ type exchange struct {
 	probes bool
 	// streamedLately says that another attempt has shown what a probe would.
 	streamedLately bool
+	// withdrawn may be set during a probe. The attempt must not begin then.
+	withdrawn *atomic.Bool
 }
 
 // A report is what the worker reads of the body with which a server ends an attempt.
@@ -73,7 +76,11 @@ func (c *client) doStep(ctx context.Context, r *Request, with sending) outcome {
 	probed := probeNone
 	if with.step.probes {
 		var outage *outcome
-		if probed, outage = c.probe(ctx, r, with); outage != nil {
+		probed, outage = c.probe(ctx, r, with)
+		if with.step.withdrawn.Load() {
+			return withdrawnOutcome()
+		}
+		if outage != nil {
 			return *outage
 		}
 	}

@@ -68,3 +68,17 @@ func TestABreakIsALossUnlessTheServerIsDownOrStreams(t *testing.T) {
 		})
 	}
 }
+
+func TestAStepThatIsCancelledDuringItsProbeDoesNotBegin(t *testing.T) {
+	var attempts atomic.Int32
+	slowProbe := after(20*time.Second, streamed(probeStarted, probePause, ""))
+	withStep(t, crashing(slowProbe, broken, &attempts), func(l *stepLab) {
+		l.send("a", keyedStep)
+		pass(20 * time.Second)
+		l.expect("probes under way", l.running.Load(), 1)
+		l.putRows(time.Now(), 0, "a", l.stop())
+		pass(time.Minute)
+		l.expect("answers", l.got("a"), "1=ended 2=ended")
+		l.expect("attempts", attempts.Load(), 1)
+	})
+}

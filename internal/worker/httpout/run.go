@@ -3,6 +3,7 @@ package httpout
 import (
 	"cmp"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -32,9 +33,9 @@ type run struct {
 	retrying bool
 	end      func() // ends the attempt under way
 
-	started     bool // the server has said that it runs the attempt under way
-	cancellable bool // and that it stops the attempt when the connection closes
-	withdrawn   bool // no further attempt follows
+	started     bool        // the server has said that it runs the attempt under way
+	cancellable bool        // and that it stops the attempt when the connection closes
+	withdrawn   atomic.Bool // no further attempt follows; the goroutine of a probe reads it
 	firstBreak  firstBreak
 
 	stops        []*run          // that have withdrawn it, and end when its row is removed
@@ -113,7 +114,7 @@ func (s *Service) attempted(r *run, o outcome, t ticket) {
 	if at := s.circuit.next(); at.After(next) {
 		next = at
 	}
-	if lasting || r.withdrawn || !o.repeats(r.doubt) || r.counted >= s.Egress.MaxAttempts || s.expired(r.since, next) {
+	if lasting || r.withdrawn.Load() || !o.repeats(r.doubt) || r.counted >= s.Egress.MaxAttempts || s.expired(r.since, next) {
 		s.finish(r, o)
 		return
 	}

@@ -90,7 +90,7 @@ func (s *Service) beginExchange(r *run, t ticket) *exchange {
 	s.batch.add(r)
 	recovers := s.circuit.recovers()
 	probes, streamed := r.firstBreak != breakNone, time.Since(s.steps.streamedAt) < streamedLately
-	return &exchange{streams: s.streams, probes: probes, streamedLately: streamed, started: func(cancellable bool) {
+	return &exchange{streams: s.streams, probes: probes, streamedLately: streamed, withdrawn: &r.withdrawn, started: func(cancellable bool) {
 		at := time.Now()
 		s.postQuietly(func() { s.started(r, t, at, cancellable) })
 		if recovers || cancellable { // Otherwise nothing waits for the news, and waking decide costs time.
@@ -108,7 +108,7 @@ func (s *Service) started(r *run, t ticket, at time.Time, cancellable bool) {
 	if s.steps.failing.last.step.kind == stepRefused {
 		s.steps.failing = streak{}
 	}
-	if r.withdrawn {
+	if r.withdrawn.Load() {
 		s.endWithdrawn(r)
 	}
 }

@@ -46,7 +46,8 @@ func (s *Service) applyStops(feed *partitionFeed) {
 			stops[of], idle[r] = r, true
 		} else {
 			delete(idle, stops[of])
-			r.withdrawn, r.stops = true, append(r.stops, stops[of])
+			r.withdrawn.Store(true)
+			r.stops = append(r.stops, stops[of])
 			s.endWithdrawn(r)
 		}
 	}

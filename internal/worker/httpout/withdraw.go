@@ -45,7 +45,7 @@ func (s *Service) withdraw(feed *partitionFeed, withdrawals map[outbox.Mark]uint
 		if q.run == nil {
 			s.start(q, false)
 		}
-		q.run.withdrawn = true
+		q.run.withdrawn.Store(true)
 		s.endWithdrawn(q.run)
 	}
 }
@@ -62,5 +62,9 @@ func (s *Service) endWithdrawn(r *run) {
 	if r.calling {
 		r.end()
 	}
-	s.finish(r, outcome{fault: faultEnded, why: "its run has ended, or has cancelled it"})
+	s.finish(r, withdrawnOutcome())
+}
+
+func withdrawnOutcome() outcome {
+	return outcome{fault: faultEnded, why: "its run has ended, or has cancelled it"}
 }
