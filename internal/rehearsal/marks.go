@@ -2,6 +2,7 @@ package rehearsal
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/httprequest"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -15,10 +16,18 @@ var sdkMarks = []string{
 	workflow.HistoryType + ".earlier.suspends",
 	httprequest.Type + ".json.arguments.@strict",
 	httprequest.AnswerType + ":headers.statefun.workflow/refused",
+	httprequest.AnswerType + ".headers.statefun-run-state",
 }
 
+// versionsMark is a checksum of the versions of all workflows of an application. So it also changes in
+// the steps of a workflow whose own code is the same.
+const versionsMark = httprequest.Type + ".json.versions"
+
 // isSDKMark reports whether a place is a mark that only one side has. A mark whose value changes is
-// a difference, because that value comes from the user's code.
+// a difference, because that value comes from the user's code. The exception is versionsMark.
 func isSDKMark(p place, before any, now []any) bool {
+	if p.inType == versionsMark {
+		return strings.Contains(p.where, "/step.") // The body of another request is the user's.
+	}
 	return slices.Contains(sdkMarks, p.inType) && (before == absent{} || now[0] == absent{})
 }

@@ -11,6 +11,9 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		history = `,"writes":[{"state":"s","type":"statefun.workflow/History","value":{%s}}]`
 		own     = `,"writes":[{"state":"journal","type":"a/Journal","value":{%s}}]`
 		step    = `,"records":[{"egress":"a/step.pay","type":"statefun.http/Request","value":{"json":{"arguments":{%s}}}}]`
+		attempt = `,"records":[{"egress":"a/step.pay","type":"statefun.http/Request","value":{"json":{%s}}}]`
+		request = `,"records":[{"egress":"a/bank","type":"statefun.http/Request","value":{"json":{%s}}}]`
+		answer  = `,"records":[{"egress":"a/out","type":"statefun.http/Answer","value":{"headers":{%s}}}]`
 	)
 	for name, c := range map[string]struct {
 		effect, one, other string
@@ -21,6 +24,10 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		"a step":                     {step, `"n":1`, `"@strict":0,"n":1`, 0, 1},
 		"another argument beside it": {step, `"n":1`, `"@strict":0,"n":2`, 1, 1},
 		"another value of the mark":  {step, `"@strict":0`, `"@strict":7`, 1, 0},
+		"the versions of workflows":  {attempt, ``, `"versions":7`, 0, 1},
+		"a raised version":           {attempt, `"versions":5`, `"versions":7`, 0, 1},
+		"a request of the user":      {request, ``, `"versions":7`, 1, 0},
+		"the answer for a client":    {answer, ``, `"statefun-run-state":"cancelled"`, 0, 1},
 		"a field of the start":       {journal, `"start":{"value":{}}`, `"start":{"value":{"suspends":true}}`, 1, 0},
 		"a state of the user":        {own, ``, `"suspends":true`, 1, 0},
 	} {
