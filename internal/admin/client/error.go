@@ -72,6 +72,9 @@ type Error struct {
 // Error says what has happened.
 func (e *Error) Error() string { return e.Detail }
 
+// IsTooLarge reports whether a worker has refused the request for its size.
+func (e *Error) IsTooLarge() bool { return e.Status == http.StatusRequestEntityTooLarge }
+
 // IsNoPath reports whether the worker does not know what it was asked, because it is of an older version.
 func (e *Error) IsNoPath() bool {
 	return e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed

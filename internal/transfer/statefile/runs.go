@@ -82,6 +82,9 @@ func (i *importer) refuseJournal(j *runJournal, why error) {
 // takeJournal writes a journal, and the notice by which its run asks again for what it waits for.
 func (i *importer) takeJournal(ctx context.Context, j *runJournal) error {
 	for _, v := range j.states {
+		if err := i.widenFor(ctx, v); err != nil {
+			return err
+		}
 		stored, err := i.stored(ctx, v)
 		if err != nil {
 			return err
