@@ -286,7 +286,7 @@ func (c *cancellation) advise(r *cancelResult) (text string) {
 	case r.State == cancelSent:
 		return text + "\nTo see why it waits: " + c.nextCommand("address", address)
 	case r.Earlier:
-		text += "\nTo interrupt the undoing: " + c.nextCommand("workflows", "cancel", address, "--again")
+		text += "\nTo end a sleep or a receive of the undoing: " + c.nextCommand("workflows", "cancel", address, "--again")
 	}
 	return text + "\nTo follow it: " + c.nextCommand("workflows", "show", address)
 }

@@ -13,7 +13,7 @@ func (r *Run) PlanCancel(address string, force bool) (cancel Cancel, what string
 		cancel.Number = r.Journal.Cancels() + 1
 	}
 	if r.Undoing() {
-		return cancel, "cancel the run of " + address + " again; this interrupts the undoing of its steps"
+		return cancel, "cancel the run of " + address + " again; this ends a sleep or a receive outside a shield, and no other step"
 	}
 	return cancel, "cancel the run of " + address + "; its code may undo its steps"
 }
