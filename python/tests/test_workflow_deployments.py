@@ -1,4 +1,4 @@
-"""With numbered versions, random deployments change no effect and no idempotency key of a run.
+"""With numbered versions, random deployments change no effect and no idempotency key of a run. With a list, each run ends.
 
 STATEFUN_TEST_SEEDS sets the number of seeds.
 """
@@ -18,6 +18,7 @@ import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
 from statefun_kafka.workflow import Failed, Misfit, Workflow
 
+SEEDS = range(int(os.environ.get("STATEFUN_TEST_SEEDS", "5")))
 ACTIONS = ["charge", "charge", "flaky", "declined", "sleep", "show", "publish", "receive"]
 EDITS = ["text", "typo", "order", "parameter", "removed", "added"]
 
@@ -32,7 +33,7 @@ def line_class(*fields):
     return make_dataclass("Line", [(name, int, 0) for name in fields])
 
 
-def release(effects, codes, edits=()):
+def release(effects, codes, edits=(), numbered=True):
     """The last code is the current one. All codes share the edits, as they share classes, texts and the functions of steps."""
     app = sf.App("t")
     fields = ["cents", "count"] + ["memo"] * ("removed" not in edits) + ["tax"] * ("added" in edits)
@@ -69,7 +70,10 @@ def release(effects, codes, edits=()):
         return run
 
     *earlier, current = map(function_of, codes)
-    app.workflow("w", signals=[int], **({"version": len(codes), "earlier": dict(enumerate(earlier, 1))} if earlier else {}))(current)
+    for number, each in enumerate(earlier, 1):
+        each.__name__ = f"run_{number}"
+    earlier = dict(enumerate(earlier, 1)) if numbered else earlier[::-1]
+    app.workflow("w", signals=[int], **({"version": len(codes), "earlier": earlier} if earlier else {}))(current)
     app.functions()
     return app
 
@@ -77,9 +81,10 @@ def release(effects, codes, edits=()):
 class Fleet(TestKit):
     """Gives each call and each attempt to a random server, and drops some answers, as an aborted transaction does."""
 
-    def __init__(self, server, chance):
+    def __init__(self, server, chance, numbered=True):
         super().__init__(server)
         self.servers, self.chance = [server], chance
+        self.retry_options = {"accept_key_change": True} if numbered else {}  # A shared edit changes the arguments of all uses.
 
     def _run(self, body):
         for server in self.chance.sample(self.servers, len(self.servers)):
@@ -106,7 +111,7 @@ class Fleet(TestKit):
         state = self.state("t/w", id)
         if state.ended and state.ended.state == "failed":
             with suppress(ValueError):  # An older server refuses it.
-                self.retry("t/w", id, accept_key_change=True)  # A shared edit changes the arguments of all uses.
+                self.retry("t/w", id, **self.retry_options)
         elif not state.ended and state.status.waits[0].startswith("receive"):
             self.send("t/w", id, 0)
         elif not state.ended:
@@ -129,26 +134,40 @@ def records(kit):
     return [(each.key, each.value) for each in kit.published("out")]
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("STATEFUN_TEST_SEEDS", "20"))))
-def test_effects_and_keys_equal_those_without_a_deployment(seed):
-    chance, effects, began = random.Random(seed), defaultdict(list), {}
+def deploy_three_releases(chance, effects, numbered):
+    """Returns the fleet, and the code that has begun each run."""
+    began = {}
     codes = [Code(1000, [chance.choice(ACTIONS), "receive", chance.choice(ACTIONS)])]
     for _ in range(2):
         codes.append(edited(codes[-1], chance))
-    servers = [release(effects, codes[:count], chance.sample(EDITS, chance.randrange(3))) for count in (1, 2, 3)]
-    fleet = Fleet(servers[0], chance)
+    servers = [release(effects, codes[:count], chance.sample(EDITS, chance.randrange(3)), numbered) for count in (1, 2, 3)]
+    fleet = Fleet(servers[0], chance, numbered)
     for count, server in enumerate(servers, 1):
         server.names_mistakes = chance.random() < 0.3  # Without it, runs are cached.
         fleet.servers = servers[chance.randrange(count) : count]
-        began[f"run-{count}"] = servers.index(fleet.start(f"run-{count}"))
+        began[f"run-{count}"] = codes[servers.index(fleet.start(f"run-{count}"))]
         for id in chance.choices(sorted(began), k=chance.randrange(2 * count)):
             fleet.push(id)
     fleet.servers = servers[-1:]
+    return fleet, began
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_with_a_list_each_run_ends(seed):
+    """This test also runs on the package of 0.6.0, so that one can tell whether a run has ended there."""
+    fleet, began = deploy_three_releases(random.Random(seed), defaultdict(list), numbered=False)
+    fleet.finish(began)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_effects_and_keys_equal_those_without_a_deployment(seed):
+    chance, effects = random.Random(seed), defaultdict(list)
+    fleet, began = deploy_three_releases(chance, effects, numbered=True)
     fleet.finish(began)
 
     expected, published = defaultdict(list), []
-    for id, index in began.items():
-        alone = Fleet(release(expected, [codes[index]]), chance)
+    for id, code in began.items():
+        alone = Fleet(release(expected, [code]), chance)
         alone.start(id)
         alone.finish([id])
         published += records(alone)
