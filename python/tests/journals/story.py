@@ -17,6 +17,7 @@ NAMES = sorted(each.stem for each in FOLDER.glob("*.txt"))
 ADDRESS = "story/flow/a"
 REFERENCE = "0.5.0"  # the release whose answers every later one has to give
 FORMAT_3 = "0.6.0"  # takes that place in the stories of what 0.5.0 does not have
+NUMBERED = "0.7.0"  # and in the story of numbered versions
 
 Server = Callable[[bytes], Any]  # answers a ToFunction
 States = dict[bytes, tuple[bytes, bytes] | None]
@@ -56,6 +57,8 @@ class Call:
 
 
 def reference_of(name: str) -> str:
+    if name == "numbered":
+        return NUMBERED
     return FORMAT_3 if name.startswith("version") else REFERENCE
 
 

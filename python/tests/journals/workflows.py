@@ -225,6 +225,12 @@ async def version_fix(wf: Workflow, start: Start, work: Any) -> None:
     await wf.run(work.named("deposit") if HAS_VERSIONS else work, "charge")
 
 
+async def numbered(wf: Workflow, start: Start, work: Any, fee: str = "high" if HAS_VERSIONS else "low") -> Any:
+    await ask(wf, "seat")
+    await wf.run(work, "charge", fee)
+    return None if start.text == "again" else wf.restart(Start("again"))
+
+
 def app_of(story: str) -> sf.App:
     """A new application, of which the cache has no run. The stories steps and steps-format-1 have the same code."""
     app, name = sf.App("story"), story.partition("-")[0]
@@ -233,6 +239,12 @@ def app_of(story: str) -> sf.App:
     options = {"steps": {"keep_steps": True}, "queue": {"queue": True}}.get(story, {})
     if name.startswith("version") and HAS_VERSIONS:
         options = {"version": 2}
+    if name == "numbered" and HAS_VERSIONS:
+
+        async def flow_1(wf: Workflow, start: Start) -> Any:
+            return await numbered(wf, start, step, "low")
+
+        options = {"version": 2, "earlier": {1: flow_1}}
 
     @app.workflow("flow", signals=[Note], **options)
     async def flow(wf: Workflow, start: Start) -> Any:
