@@ -51,9 +51,16 @@ type Clusters struct {
 	Group   *cluster.Group
 	Sources *sources.Sources
 	Away    []*sources.Separate // not asked, because each look would wait for the time-out
-	// Timeout bounds each step of a look, on top of the allowance for slow brokers. It is that of a
-	// transaction, so that timers go on wherever commits do.
-	Timeout time.Duration
+	Timeout time.Duration       // of a transaction, so that timers go on wherever commits do
+}
+
+// shortestStep leaves time for a log-in and a second opinion, however short transactions are.
+const shortestStep = 5 * time.Second
+
+// stepTime bounds one step of a look. A leader that hangs must not make each look outlast longestLook,
+// or timersWait would never end the wait for it.
+func (c Clusters) stepTime(at *cluster.Client) time.Duration {
+	return min(max(c.Timeout, shortestStep), longestLook/2) + at.Allowance()
 }
 
 var (
@@ -112,7 +119,7 @@ func (c Clusters) clusterOf(name string) (*cluster.Client, string) {
 
 // fetch reads how far the owners have come. A stale coordinator has older offsets, which only delays the proof.
 func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+c.Group.Cluster.Allowance())
+	ctx, cancel := context.WithTimeout(ctx, c.stepTime(c.Group.Cluster))
 	defer cancel()
 	all := slices.Collect(maps.Keys(a.Ends))
 	offsets, err := c.Group.Offsets(ctx, slices.DeleteFunc(slices.Clone(all), func(tp module.TopicPartition) bool { return module.HasIngressID(tp.Topic) }))
@@ -124,7 +131,7 @@ func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
 
 // probe passes over the end of a partition whose last records compaction has removed. No reader is told of those offsets, so no position reaches them.
 func (c Clusters) probe(ctx context.Context, goals []goal, a *Answer) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+c.Group.Cluster.Allowance())
+	ctx, cancel := context.WithTimeout(ctx, c.stepTime(c.Group.Cluster))
 	defer cancel()
 	for _, to := range goals {
 		p, known := a.Read[to.TopicPartition]
@@ -142,7 +149,7 @@ func (c Clusters) probe(ctx context.Context, goals []goal, a *Answer) {
 
 // list adds the ends of one cluster, and reports whether it has found any.
 func (c Clusters) list(ctx context.Context, at *cluster.Client, topics map[string][]string, a *Answer) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout+at.Allowance())
+	ctx, cancel := context.WithTimeout(ctx, c.stepTime(at))
 	defer cancel()
 	ends, err := at.KnownEnds(ctx, slices.Collect(maps.Keys(topics)))
 	a.Err = cmp.Or(a.Err, err)
