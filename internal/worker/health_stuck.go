@@ -15,7 +15,10 @@ import (
 func (w *runningWorker) watchStuckSources(ctx context.Context) {
 	for backoff.Sleep(ctx, health.StuckEvery) {
 		var suspects []health.Suspect
-		if err := w.background.ask(ctx, func() { suspects = w.suspectSources() }); err != nil {
+		if err := w.background.ask(ctx, func() {
+			w.readers.AdaptToBacklogs()
+			suspects = w.suspectSources()
+		}); err != nil {
 			return
 		}
 		if len(suspects) == 0 {

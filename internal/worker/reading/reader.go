@@ -73,6 +73,7 @@ type reader struct {
 	ahead    *readAhead // for which the reader waits; nil: it does not wait for one
 
 	seenRouted int64 // at the last call of activity
+	unsuited   int   // looks in a row at which the client did not suit the backlog, see followers.go
 
 	// The reader's goroutine's.
 	failed     bool  // a record was read that must fail the worker
@@ -97,7 +98,7 @@ const (
 )
 
 // open starts to read the feeds from a cluster.
-func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kind) *reader {
+func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kind, more ...kgo.Opt) *reader {
 	if len(feeds) == 0 {
 		return nil
 	}
@@ -124,7 +125,7 @@ func (rs *Readers) open(c *Cluster, feeds map[module.TopicPartition]*Feed, k kin
 	if k != ofMailbox && rs.byTime() {
 		options = append(options, kgo.FetchMaxPartitionBytes(alignedFetchBytes), kgo.FetchMaxWait(alignedFetchWait))
 	}
-	client, err := c.Settings.Open(options...)
+	client, err := c.Settings.Open(append(options, more...)...)
 	if err != nil {
 		rs.Fail(fmt.Errorf("open a client to read: %w", err))
 		return nil

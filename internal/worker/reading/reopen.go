@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -73,7 +75,7 @@ func (rs *Readers) Reopen(sources []*task.Source) {
 	}
 }
 
-func (rs *Readers) reopen(old *reader) {
+func (rs *Readers) reopen(old *reader, options ...kgo.Opt) {
 	old.replaced = true
 	old.cancel()
 	rs.now = slices.DeleteFunc(rs.now, func(r *reader) bool { return r == old })
@@ -86,7 +88,7 @@ func (rs *Readers) reopen(old *reader) {
 			feeds[tp] = rs.ingressFeed(f.Task, f.Source)
 		}
 	}
-	r := rs.open(old.cluster, feeds, old.kind)
+	r := rs.open(old.cluster, feeds, old.kind, options...)
 	if r == nil {
 		return
 	}
