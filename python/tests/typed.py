@@ -264,7 +264,7 @@ async def uses_of_the_client(client: Client, async_client: AsyncClient, card: sf
     client.call(card, "a", Charge("k"), Charged | TooLate)
     client.runs(app.workflow(web=True)(new_code), state="failed")
     run.signal(Refund(), key=7)
-    assert run.status().state != "completed"  # type: ignore[comparison-overlap]
+    assert_type(run.status().state, str)  # A Literal would refuse a fake that is built from a str.
     run.start(Refund())  # type: ignore[arg-type]
     run.signal(Place("tea"))  # type: ignore[arg-type]
     client.send(card, "a", Refund())  # type: ignore[arg-type]

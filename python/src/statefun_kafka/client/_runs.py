@@ -3,7 +3,7 @@
 import heapq
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 from urllib.parse import urlencode
 
 import msgspec
@@ -12,17 +12,14 @@ from ._errors import ClientError, Unavailable
 from ._exchange import Deadline, Exchange, Plan, Workers
 
 RunState = Literal["running", "done", "failed", "cancelled"]
-if TYPE_CHECKING:
-    _State = RunState | Literal["unknown"]
-else:
-    _State = str  # A newer server may know further states.
 
 
 @dataclass
 class RunStatus:
     """Where a run stands, with the fields of the message Status."""
 
-    state: _State
+    state: str
+    """One of running, done, failed, cancelled and unknown."""
     waits: list[str] = field(default_factory=list)
     since: datetime | None = None
     steps: int = 0
