@@ -299,3 +299,15 @@ def test_only_a_start_of_numbered_versions_names_its_version(lab, earlier, versi
     for message in Place(), Approve():
         lab.play(Operations(own, Workers("http://a", None), None, 30).send(claim, "c", message, None), COMMITTED)
     assert [each.headers.get("Statefun-Workflow-Version") for each in lab.requests] == [version, None]
+
+
+def test_a_start_that_may_wait_for_its_version_says_so(lab):
+    own = sf.App("shop")
+
+    @own.workflow(version=2, earlier={})
+    async def claim(wf: Workflow, place: Place) -> None:
+        pass
+
+    run = Operations(own, Workers("http://a", None), None, 30).workflow(claim, "c")
+    with pytest.raises(Pending, match="no server has version=2 yet"):
+        lab.play(run.start(Place(), None), COMMITTED)

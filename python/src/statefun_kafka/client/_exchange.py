@@ -19,6 +19,8 @@ from ._errors import ClientError, OutcomeUnknown, Pending, Refused, Unavailable
 
 T = TypeVar("T")
 
+VERSION_HEADER = "Statefun-Workflow-Version"
+
 _LONGEST_WAIT = 10  # seconds of one request, so that a frozen worker does not use up the whole time-out
 _GRACE = 3  # seconds in which a worker can still say how the request stands
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0
@@ -224,6 +226,8 @@ class Exchange:
         again = f"send it again with key={self.key!r}"
         if self._query:
             causes = "its function is down, fails or does not reply, or a worker or server is not newer than 0.5.0"
+            if version := self.headers.get(VERSION_HEADER):
+                causes = f"no server has version={version} yet, or {causes}"
             advice = f"The message is committed. Perhaps {causes}. For the answer, {again}"
             return self.error(Pending, reason, advice=advice)
         return self.error(OutcomeUnknown, reason, advice=f"The message may have been accepted: {again}")

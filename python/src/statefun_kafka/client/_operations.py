@@ -24,7 +24,7 @@ from ..workflow._format.values import kinds_of
 from ..workflow._messages import Cancel, Failure, Result, Status
 from . import _values
 from ._errors import ClientError, Pending, Refused, RunCancelled
-from ._exchange import Deadline, Exchange, GivenKey, Plan, Response, Workers, header_value
+from ._exchange import VERSION_HEADER, Deadline, Exchange, GivenKey, Plan, Response, Workers, header_value
 from ._runs import RunInfo, RunState, RunStatus, list_runs
 
 Duration = timedelta | float
@@ -102,7 +102,7 @@ class Operations:
         path, headers = _target(name, _text(id), purpose)
         headers["Content-Type"] = f"application/vnd.{typename}"
         if isinstance(bound, Definition) and bound.is_numbered and typename in bound.starts:
-            headers["Statefun-Workflow-Version"] = str(bound.version)
+            headers[VERSION_HEADER] = str(bound.version)
         return Exchange(self._web, f"{type(message).__name__} for {name}/{id}", path, deadline, headers, body, key)
 
     def reply(self, exchange: Exchange, got: Response, expected: list[Any]) -> Any:
