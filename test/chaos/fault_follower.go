@@ -34,7 +34,7 @@ func (c *cluster) addRacks(nodes []realkafka.Options) (err error) {
 	for i, node := range nodes {
 		node.Properties["broker.rack"] = rackOf(int32(i + 1))
 		node.Properties["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-		node.Properties["inter.broker.listener.name"] = node.Listeners[len(node.Listeners)-1].Name
+		node.Listeners[len(node.Listeners)-1].InterBroker = true
 		node.Properties["replica.lag.time.max.ms"] = "4000" // writes wait so long for a follower
 	}
 	return nil

@@ -73,6 +73,8 @@ type Listener struct {
 	Port int
 	// Advertised is the address that clients are told, host:port.
 	Advertised string
+	// InterBroker lets the other brokers replicate through this listener.
+	InterBroker bool
 }
 
 // Broker is one running, stopped or killed Kafka broker. Its methods are not safe for concurrent use,

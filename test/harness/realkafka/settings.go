@@ -64,6 +64,9 @@ func (b *Broker) properties() map[string]string {
 		all["listeners"] += fmt.Sprintf(",%s://127.0.0.1:%d", l.Name, l.Port)
 		all["advertised.listeners"] += fmt.Sprintf(",%s://%s", l.Name, l.Advertised)
 		all["listener.security.protocol.map"] += fmt.Sprintf(",%s:PLAINTEXT", l.Name)
+		if l.InterBroker {
+			all["inter.broker.listener.name"] = l.Name
+		}
 	}
 	maps.Copy(all, b.options.Properties)
 	return all
