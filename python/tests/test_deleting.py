@@ -197,3 +197,19 @@ def test_a_state_that_is_assigned_again_after_forgetting_is_saved_without_a_warn
     kit.send(visit, "ada", "")
     assert kit.state(visit, "ada") == Customer(7)
     assert "ctx.forget()" not in caplog.text
+
+
+def test_a_field_that_is_carried_over_to_the_new_state_changes_without_a_warning(caplog):
+    own = sf.App("test")
+
+    @own.function
+    async def carry(ctx: sf.Context[Profile], message: str) -> None:
+        kept = ctx.state.large
+        ctx.forget()
+        ctx.state.large = kept
+        ctx.state.large.append(1)
+
+    kit = TestKit(own)
+    kit.send(carry, "ada", "")
+    assert kit.state(carry, "ada").large == [1]
+    assert "ctx.forget()" not in caplog.text

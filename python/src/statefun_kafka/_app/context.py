@@ -91,7 +91,7 @@ class Effects:
         if self.needs:
             check_offer(self.needs)
             for each in self.forgotten:
-                each.warn_of_changes(self.function)
+                each.warn_of_changes(self.function, self.state)
         if self.mutations:
             changes.insert(0, self.mutations)
         return answer(changes, self.messages, self.delayed, self.outputs)

@@ -20,11 +20,13 @@ class ForgottenState:
         self._fields = {cell: _snapshot(cell, state) for cell in layout.cells}
         self._maps = {cell.attribute: getattr(state, cell.attribute, None) for cell in layout.maps}
 
-    def warn_of_changes(self, function: str) -> None:
-        """Logs the fields that have changed since. The entries of maps are left to MapCall."""
+    def warn_of_changes(self, function: str, saved: Any) -> None:
+        """Logs the fields that have changed since, unless the saved state has the change too. The entries of maps are left to MapCall."""
         for cell, before in self._fields.items():
             now = _snapshot(cell, self.state)
-            if now != before and not (isinstance(before, Unread) and _was_only_read(cell, before, now)):
+            if now == before or (isinstance(before, Unread) and _was_only_read(cell, before, now)):
+                continue
+            if saved is None or now != _snapshot(cell, saved):
                 warn_of_lost_change(function, cell.attribute)
         for attribute, map in self._maps.items():
             if getattr(self.state, attribute, None) is not map:
