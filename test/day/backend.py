@@ -25,6 +25,7 @@ profile = sf.Function("shop/profile")
 forking = multiprocessing.get_context("fork")
 
 CUSTOMERS = ("ada", "bob", "cy")
+shown_by_children = forking.Value("i", 0)
 
 
 @dataclass
@@ -48,11 +49,13 @@ async def order(wf: Workflow, place: Place) -> None:
     """Only declares the messages. The backend outlives all releases of shop.py, which may also run on another SDK."""
 
 
-def show_profile(client: Client, customer: str) -> None:
+def show_profile(client: Client, customer: str, is_child: bool = False) -> None:
     with suppress(Unavailable):
         for _ in range(4):
             if (owner := client.state(profile, customer, Profile).owner) != customer:
                 sys.exit(f"answer-crossed: {customer} got the profile of {owner!r}")
+        if is_child:
+            shown_by_children.value += 1
 
 
 def show_profiles(client: Client, closing: Event) -> None:
@@ -60,7 +63,7 @@ def show_profiles(client: Client, closing: Event) -> None:
     backend = multiprocessing.parent_process().pid
     while os.getppid() == backend:  # A failed day kills the backend.
         show_profile(client, CUSTOMERS[0])
-        children = [forking.Process(target=show_profile, args=(client, each)) for each in CUSTOMERS]
+        children = [forking.Process(target=show_profile, args=(client, each, True)) for each in CUSTOMERS]
         for child in children:
             child.start()
         for child in children:
@@ -86,6 +89,8 @@ def showing_profiles(urls: list[str]) -> Iterator[None]:
             server.join()
     if server.exitcode:
         sys.exit("a forked process has got a wrong answer or an error: see earlier in this log")
+    if not shown_by_children.value:
+        sys.exit("no forked process has got an answer, so the forks have proven nothing")
 
 
 async def deliver(client: AsyncClient, id: str, message: Any, places: asyncio.Semaphore, only_commit: bool) -> None:
