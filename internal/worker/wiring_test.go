@@ -41,7 +41,7 @@ func testAWorkerIsMadeInOneGo(t *testing.T) {
 	defer close(w.background.done) // nobody answers the member in place of the loop
 	none := []string{
 		"loop.paused", // no function yet
-		"loop.committing", "loop.stall.committing", "loop.writers.commit", "loop.standbys.now", "loop.differences",
+		"loop.committing", "loop.stall.committing", "loop.writers.commit", "loop.standbys.now", "loop.differences", "loop.stuck.standing",
 		"loop.owned.groupErr", "loop.owned.sessionErr", "loop.stall.lastErr", "loop.shutdown.failure",
 	}
 	missing := slices.Concat(unset(reflect.ValueOf(w).Elem(), ""), unset(reflect.ValueOf(w.owned.member).Elem(), "member."),
