@@ -19,8 +19,10 @@ var textReaders = map[string]string{
 	// These read the words of others.
 	"internal/doctor/gather.go":                  "errors of the Kafka client",
 	"internal/doctor/rules_access.go":            "the names of Kafka's error codes",
+	"internal/doctor/rules_brokers.go":           "the refusal of a connection by Amazon MSK",
 	"internal/doctor/rules_recording.go":         "the names of Kafka's error codes",
 	"internal/doctor/rules_runs.go":              "the names of Kafka's error codes",
+	"internal/kafka/dial/limit.go":               "the refusal of a connection by Amazon MSK, which has no code of its own",
 	"internal/kafka/schemas/jsonschema_rules.go": "errors of the library for JSON Schema",
 	"internal/kafka/schemas/protobuf_write.go":   "errors of the library for Protobuf",
 	"internal/kafka/topics/fit.go":               "why brokers refuse a topic",

@@ -70,7 +70,8 @@ func askLeaders(ctx context.Context, at *cluster.Client, suspects []suspectAt) {
 		s.Stable, s.Listed = stable[s.TopicPartition]
 		// A leader that fails this fetch excuses nothing. The other suspects then wait for the next
 		// look, so that the first report does not wait for a time-out of each.
-		if s.Overdue = failed == nil && s.IsOverdue(at.Allowance()); s.Overdue {
+		s.Overdue = failed == nil && s.IsOverdue(at.Allowance())
+		if s.Overdue {
 			s.Empty, failed = at.Empty(ctx, s.Topic, s.Partition, s.Next, s.Stable-1)
 		}
 	}

@@ -57,7 +57,8 @@ func (r *resources) unrestorable(ctx context.Context) (why string, provenWhole b
 		defer func() { _ = store.Close() }() // it was only read
 		env.Store = store
 	}
-	if provenWhole, err = env.ProvenRestorable(ctx); err == nil && !provenWhole {
+	provenWhole, err = env.ProvenRestorable(ctx)
+	if err == nil && !provenWhole {
 		why, err = env.Unrestorable(ctx)
 	}
 	return why, provenWhole, err

@@ -176,7 +176,8 @@ func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Ru
 		return err
 	}
 	run.send = client.Send(run.at, adminapi.Message{Type: workflow.RetryType, Bytes: message})
-	if run.Preview = r.preview(ctx, run); run.Preview.NeedsAcceptance {
+	run.Preview = r.preview(ctx, run)
+	if run.Preview.NeedsAcceptance {
 		return notRetried(cli.ExitConflict, "in the changed code, the run of %s may give another idempotency key to %s, which was attempted: "+
 			"if that work may be done twice, or the step has kept its name and place, give --accept-key-change", address, stepNames(run.Preview.KeysMayChange))
 	}

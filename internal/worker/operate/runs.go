@@ -64,11 +64,13 @@ func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *pro
 // addCallErrors says why runs stand still. A call that fails writes nothing, so their states look healthy.
 func (c *Control) addCallErrors(addresses []control.AddressRuns) {
 	for _, a := range addresses {
-		if failure, isFailing := c.book.Of(a.Address()); isFailing {
-			for i := range a.Runs {
-				if r := &a.Runs[i]; r.State == workflow.Running && !r.Retrying {
-					r.LastError = failure.Last.Error
-				}
+		failure, isFailing := c.book.Of(a.Address())
+		if !isFailing {
+			continue
+		}
+		for i := range a.Runs {
+			if r := &a.Runs[i]; r.State == workflow.Running && !r.Retrying {
+				r.LastError = failure.Last.Error
 			}
 		}
 	}
