@@ -14,7 +14,7 @@ POSITIONAL = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR
 VARIABLE = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
 # Programs get these classes from the package and cannot make one: the constructor needs private objects.
-PRIVATE_CONSTRUCTORS = {(".workflow", "Step")}
+PRIVATE_CONSTRUCTORS = {(".workflow", "Step"), (".client", "WorkflowHandle"), (".client", "AsyncWorkflowHandle")}
 
 
 def public(module: ModuleType) -> list[str]:
@@ -54,7 +54,8 @@ def test_a_name_stays(module: str, name: str) -> None:
         assert {base.__name__ for base in then.__mro__} <= {base.__name__ for base in now.__mro__}
         assert issubclass(now, Exception) == issubclass(then, Exception)
         then, now = then.__init__, now.__init__
-    if (inspect.isclass(then) or inspect.isroutine(then)) and (module, name) not in PRIVATE_CONSTRUCTORS:
+    is_function = inspect.isroutine(then) and callable(then)  # A cached_property counts as a routine too.
+    if (inspect.isclass(then) or is_function) and (module, name) not in PRIVATE_CONSTRUCTORS:
         check_parameters(inspect.signature(then), inspect.signature(now))
 
 
@@ -66,7 +67,9 @@ def check_parameters(then: inspect.Signature, now: inspect.Signature) -> None:
         assert new.kind in (old.kind, inspect.Parameter.POSITIONAL_OR_KEYWORD)
         if old.kind in POSITIONAL:
             assert list(now.parameters).index(old.name) == place
-        if old.default is not old.empty:
+        if type(old.default) is object:  # A sentinel for "not given", whose repr is its address.
+            assert type(new.default) is object
+        elif old.default is not old.empty:
             assert repr(new.default) == repr(old.default)
     added = [new for new in now.parameters.values() if new.name not in then.parameters]
     assert [new.name for new in added if new.default is new.empty and new.kind not in VARIABLE] == []
