@@ -127,7 +127,7 @@ class _Copy(Failed):
 
     def __getattr__(self, name: str) -> Any:
         kept = f"attributes that are plain JSON, decimals, times or UUIDs, up to {_ATTRIBUTES_BYTES} bytes"
-        rule = f"clients get no attributes, and only {kept}, leave a step or a workflow"
+        rule = f"only {kept}, leave a step or a workflow, and clients get no attributes"
         raise AttributeError(f"this {type(self).__name__} has no attribute {name!r}: {rule}")
 
 
