@@ -12,9 +12,18 @@ import (
 )
 
 // leftOut are the tests of the package's source text, and those that need the official SDK.
-var leftOut = []string{
-	"--ignore=tests/official", "--ignore=tests/test_public_names.py", "--ignore=tests/test_structure.py",
-	"--deselect=tests/test_workflow_stories.py::test_a_planted_change",
+var leftOut = []string{"--ignore=tests/official", "--ignore=tests/test_public_names.py", "--ignore=tests/test_structure.py"}
+
+// withoutSlow deselects the tests that the release leaves out of make test. With them, this tier
+// would take more than five minutes.
+func withoutSlow(t *testing.T, tree string) (arguments []string) {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(tree, "test/slow.txt"))
+	must(t, err)
+	for _, name := range regexp.MustCompile(`(?m)^tests/.*`).FindAllString(string(list), -1) {
+		arguments = append(arguments, "--deselect="+name)
+	}
+	return arguments
 }
 
 var (
@@ -29,14 +38,15 @@ func pytest(t *testing.T, arguments ...string) []string {
 // pythonTests runs the tests of the last release on the package in the folder sdk.
 func pythonTests(t *testing.T, sdk string, only ...string) (o outcome) {
 	t.Helper()
-	folder := filepath.Join(process.Unpack(t, root, process.LastRelease()), "python")
+	tree := process.Unpack(t, root, process.LastRelease())
+	folder := filepath.Join(tree, "python")
 	// Some tests find the package by its place. conftest.py resets private state, so it goes with the package.
 	for name, target := range map[string]string{"src": sdk, "tests/conftest.py": today(t, "python/tests/conftest.py")} {
 		must(t, os.RemoveAll(filepath.Join(folder, name)))
 		output(t, command(t, folder, "cp", "-R", target, name))
 	}
 	output(t, python(t, sdks.PythonTools, "", folder, "compileall", "-q", "src")) // Many tests start Python.
-	o.run(t, python(t, sdks.PythonTools, "", folder, pytest(t, slices.Concat(leftOut, only)...)...), pytestFailure)
+	o.run(t, python(t, sdks.PythonTools, "", folder, pytest(t, slices.Concat(leftOut, withoutSlow(t, tree), only)...)...), pytestFailure)
 	return o
 }
 
