@@ -23,6 +23,7 @@ from ..._app.messages import Request
 from ..._codec.classes import Field, fields_of, is_constant, is_model
 from ..._codec.round_trips import SCALARS, difference
 from ..._codec.slots import SEQUENCES
+from .._messages import Retry
 from .journal import digest
 from .rules import Rules
 
@@ -36,6 +37,8 @@ _text_json = msgspec.json.Encoder(enc_hook=str).encode
 _LONGEST_TEXT = 200
 _MOST_FIELDS = 16
 _NUMBERS = frozenset((int, bool, float, Decimal, UUID))
+# The fields that the SDK's own messages have gained. No digest covers them, because a server with an older SDK replays the same journal.
+_ADDED_FIELDS = ((Retry, "accept_key_change"),)
 
 
 def argument_checksum(arguments: Iterable[Any]) -> int:
@@ -122,6 +125,7 @@ class _Class:
     def __init__(self, cls: Any, fields: Iterable[Field]) -> None:
         self.is_model = is_model(cls)
         fields = [each for each in fields if not (self.is_model and cls.model_fields[each.name].exclude)]
+        fields = [each for each in fields if (cls, each.name) not in _ADDED_FIELDS]
         self.keys = sorted((each.key, each.name) for each in fields)
         name = cls.__name__.partition("[")[0]  # how pydantic spells the arguments depends on its version
         self.marks = {int(digest(f"{name}.{each.key}".encode()), 16): each for each in fields if _has_default(cls, each)}
