@@ -1,6 +1,7 @@
 package transfer_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"maps"
@@ -97,14 +98,19 @@ func (f *flock) exports(lines []string, flags ...string) (said string) {
 func stoppedAndRunning(t *testing.T, test func(f *flock, imports func(code int, args ...string) string)) {
 	t.Parallel()
 	for _, mode := range []string{"stopped", "running"} {
-		virtual.Subtest(t, mode, func(t *testing.T) {
-			f, command := newFlock(t), []string{"import"}
-			if mode == "running" {
-				defer f.start(4)()
-				command = append(command, "--admin", clitest.ServeWorker(t, f.worker.Control(), access.Config{}))
-			}
-			test(f, func(code int, args ...string) string { return f.state(code, append(command, args...)...) })
-		})
+		virtual.Subtest(t, mode, importing(mode, test))
+	}
+}
+
+// importing gives a test of imports into an application that is "stopped" or "running".
+func importing(mode string, test func(f *flock, imports func(code int, args ...string) string)) func(*testing.T) {
+	return func(t *testing.T) {
+		f, command := newFlock(t), []string{"import"}
+		if mode == "running" {
+			defer f.start(4)()
+			command = append(command, "--admin", clitest.ServeWorker(t, f.worker.Control(), access.Config{}))
+		}
+		test(f, func(code int, args ...string) string { return f.state(code, append(command, args...)...) })
 	}
 }
 
@@ -340,4 +346,11 @@ func TestAMapThatBeganAgainIsKeptInAFile(t *testing.T) {
 		f.state(clitest.ExitOK, "import", writeLines(t, file.String()))
 		f.exports(append(first, entryLine(id, "books", "c", "3")))
 	})
+}
+
+// noise is a text that no compression makes smaller than size.
+func noise(size int) string {
+	b := make([]byte, size)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return base64.StdEncoding.EncodeToString(b)
 }
