@@ -107,7 +107,7 @@ func wrongForPython(t *testing.T, name string, arguments []string) string {
 		if err != nil {
 			return fmt.Sprintf("%v: %s", err, help)
 		}
-		pythonHelp[name] = string(help)
+		pythonHelp[name] = strings.ReplaceAll(string(help), "]", " ]") // so that a switch ends as a flag with a value does
 	}
 	for _, argument := range arguments {
 		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(pythonHelp[name], "["+flag+" ") {
