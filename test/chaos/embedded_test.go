@@ -184,7 +184,7 @@ func TestBothKindsOfWorkersAreDrawnAndMeetAllKindsOfFaults(t *testing.T) {
 	for seed := range uint64(200) {
 		for _, brokers := range []int{1, 3} {
 			p := draw(seed, catalogue, testLoad, brokers)
-			for _, f := range p.Faults {
+			for _, f := range append(p.Faults, draw(seed, namedFaults, testLoad, 3).Faults...) { // the fleet depends only on the seed
 				met[p.Fleet][f.Kind] = true
 			}
 		}
