@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 )
@@ -108,7 +109,9 @@ func (a *Admin) list(ctx context.Context, q query) (listings, error) {
 	metadata, err := a.metadata(ctx, q.topics)
 	for began, pause := time.Now(), firstListPause; err == nil; pause = min(2*pause, longestListPause) {
 		all := q.listings(metadata)
-		askEach(ctx, a.requests, all.requests(q), all.take)
+		askEach(ctx, a.requests, all.requests(q), func(broker int32, response kmsg.Response, err error) time.Duration {
+			return all.take(broker, response, err, allowance(a.requests))
+		})
 		again, fault := all.outcome()
 		if keeps && all.succeeded() {
 			a.kept.keep(metadata)

@@ -48,8 +48,10 @@ const (
 
 // Allowance returns the time to add to a fixed time-out, so that it grows in proportion while brokers
 // are slow. Quick brokers add next to nothing, and silent brokers nothing.
-func (c *Client) Allowance() time.Duration {
-	_, slowest := dial.Latencies(c.Requests)
+func (c *Client) Allowance() time.Duration { return allowance(c.Requests) }
+
+func allowance(client *kgo.Client) time.Duration {
+	_, slowest := dial.Latencies(client)
 	return min(allowedLatencies*slowest, longestAllowance)
 }
 

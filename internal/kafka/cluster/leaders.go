@@ -96,7 +96,7 @@ func (a *Admin) listAtKeptLeaders(ctx context.Context, q query) listings {
 	}
 	askEach(ctx, a.requests, requests, func(broker int32, response kmsg.Response, err error) time.Duration {
 		grown = grown || err == nil && !confirmsCounts(response.(*kmsg.ListOffsetsResponse), counts)
-		return all.take(broker, response, err)
+		return all.take(broker, response, err, allowance(a.requests))
 	})
 	if grown || !all.succeeded() {
 		a.kept.forget(q.topics)

@@ -122,8 +122,9 @@ func (all listings) requests(q query) map[int32]kmsg.Request {
 	return requests
 }
 
-// take notes the answer of a broker, for askEach.
-func (all listings) take(broker int32, response kmsg.Response, err error) time.Duration {
+// take notes the answer of a broker, for askEach. The wait for the first witness grows by the
+// allowance, because a witness that is slow is not dead.
+func (all listings) take(broker int32, response kmsg.Response, err error, allowance time.Duration) time.Duration {
 	if err == nil {
 		all.note(broker, response.(*kmsg.ListOffsetsResponse))
 	}
@@ -137,7 +138,7 @@ func (all listings) take(broker int32, response kmsg.Response, err error) time.D
 		case l.pending || l.lacksWitness():
 			incomplete = true
 		case !l.witnessed && len(l.witnesses) > 0:
-			wait = firstWitnessWait
+			wait = firstWitnessWait + allowance
 		}
 	}
 	if incomplete {
