@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,7 +25,8 @@ type destination struct {
 
 // A target is where the calls of one function type go, with everything that is the same for all of them.
 type target struct {
-	rehearsal bool // see Rehearse
+	rehearsal bool         // see Rehearse
+	ownSDK    *atomic.Bool // see noteServer
 
 	at       *url.URL
 	public   *url.URL // at, without what may be a secret
@@ -39,7 +41,10 @@ type target struct {
 }
 
 func (c *Caller) newTarget(u *url.URL, d destination) *target {
-	return &target{at: u, public: c.endpoint.Public(u), url: c.shown(u), to: d, head: requestHead(requestTarget(u), hostHeader(u), mediaType, c.rules.acceptEncoding)}
+	return &target{
+		at: u, public: c.endpoint.Public(u), url: c.shown(u), to: d, ownSDK: new(atomic.Bool),
+		head: requestHead(requestTarget(u), hostHeader(u), mediaType, c.rules.acceptEncoding),
+	}
 }
 
 // shown is a URL for errors.

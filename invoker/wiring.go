@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/wording/failedcall"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -42,9 +41,6 @@ func (e *Error) BlamesMessage() bool {
 // noteWiring marks a failure that other code than the module's has caused. The connection is not
 // used again, because a new connection may reach a replica with the right code.
 func (c *Caller) noteWiring(cn *conn, failure *Error) {
-	if status, is := errors.AsType[*failedcall.StatusError](failure.Err); is {
-		status.FromProxy = c.endpoint.Wiring != "" && len(cn.answer.wiring) == 0
-	}
 	if failure.BlamesMessage() && c.otherWiring(&cn.answer) {
 		failure.OtherWiring, cn.answer.closes, cn.keep = true, true, false
 		failure.NoWiring = c.noWiring(&cn.answer)
