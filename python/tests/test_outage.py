@@ -126,3 +126,19 @@ def test_the_order_is_a_key_of_the_module():
     assert "backlogOrder" not in write(shop(), Addresses())
     with pytest.raises(ValueError, match='write "arrival" or "time"'):
         shop(backlog_order="event")
+
+
+def test_a_record_has_its_timestamp_and_a_delay_counts_from_its_arrival():
+    kit = TestKit(shop())
+    kit.produce("in", "date", key="a", timestamp=kit.now - MINUTE + timedelta(microseconds=999))
+    kit.produce("in", "place", key="a", timestamp=kit.now - MINUTE)
+    assert play(kit, ". .") == "date deadline place"
+    assert play(kit, ".") == "deadline"
+
+
+@pytest.mark.parametrize(
+    ("timestamp", "reason"), [(5, "no datetime"), (datetime(2000, 1, 1), "no time zone"), (datetime(1969, 1, 1, tzinfo=UTC), "before 1970")]
+)
+def test_a_timestamp_that_no_record_can_have_is_refused(timestamp, reason):
+    with pytest.raises((TypeError, ValueError), match=reason):
+        TestKit(shop()).produce("in", "place", key="a", timestamp=timestamp)

@@ -115,12 +115,15 @@ class TestKit(Clock):
             self._put(to, id, message, None, None)
         self._deliver()
 
-    def produce(self, topic: str, value: Any, *, key: Any = None, headers: Headers | None = None) -> None:
+    def produce(self, topic: str, value: Any, *, key: Any = None, headers: Headers | None = None, timestamp: datetime | None = None) -> None:
         """Plays a producer. As a worker does, the kit finds the id and the type of the record, and delivers it to the topic's functions.
 
         Bytes and texts are written as they are, None makes a tombstone or a record without a key, and all else becomes JSON. For the format
         registry, give the JSON that a worker makes. An invalid record raises an InvalidMessage, or is found in dead_letters().
+
+        The timestamp, in whole milliseconds, is the function's ctx.now(). The record still arrives at kit.now, from which delays count.
         """
+        written = None if timestamp is None else _records.timestamp_of(timestamp)
         keys, headers = ingress_topics(self._app).get(topic), _records.forwarded(headers)
         if keys is None:
             raise LookupError(f"no function reads the topic {topic!r}: name it in topic= of a function")
@@ -133,8 +136,9 @@ class TestKit(Clock):
             self._dead_letters.append(DeadLetter(Address(keys["targets"][0], ""), str(error)))
             return
         if message is not None:
+            key_header = _records.key_header(keys, record.key)
             for function in keys["targets"]:
-                self._put(function, *message, headers, None, topic=topic, key_header=_records.key_header(keys, record.key))
+                self._put(function, *message, headers, None, topic=topic, key_header=key_header, written=written)
             self._deliver()
 
     def post(self, to: Function[Any] | str, id: str, message: Any) -> Response:

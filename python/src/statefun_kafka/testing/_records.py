@@ -12,6 +12,7 @@ import math
 import re
 from codecs import BOM_UTF8
 from collections.abc import Mapping
+from datetime import datetime
 from decimal import Decimal
 from typing import Any, NamedTuple
 from uuid import UUID
@@ -57,6 +58,17 @@ def forwarded(headers: Headers | None) -> list[tuple[str, bytes | None]]:
     """The headers that a function gets. A worker leaves out those that only it may set."""
     pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
     return [(name, bytes_of(value)) for name, value in pairs if not name.startswith(("statefun.invalid/", "statefun.kafka/"))]
+
+
+def timestamp_of(given: datetime) -> datetime:
+    """The timestamp of a record as Kafka keeps it."""
+    if not isinstance(given, datetime):
+        raise TypeError(f"timestamp={given!r} is no datetime: write, for example, timestamp=kit.now - timedelta(hours=1)")
+    if given.utcoffset() is None:
+        raise ValueError(f"timestamp={given.isoformat()} has no time zone: give it one, such as tzinfo=UTC")
+    if given.timestamp() < 0:
+        raise ValueError(f"timestamp={given.isoformat()} is before 1970, which Kafka refuses")
+    return given.replace(microsecond=given.microsecond // 1000 * 1000)
 
 
 def bytes_of(given: Any) -> bytes | None:

@@ -152,6 +152,7 @@ class Worker:
         message_id: str | None = None,
         topic: str = DEFAULT_TOPIC,
         key_header: bytes = b"",
+        written: datetime | None = None,
     ) -> None:
         """Queues a message. One without a sender and without an id of its own is a record."""
         head = self._app._head(to)
@@ -169,11 +170,11 @@ class Worker:
         with within("a worker refuses the message"):
             check_message(self._deployment, id, value)
         self._count += 1
-        moment = str(milliseconds(self.now))
+        moment = str(milliseconds(written or self.now))
         place = {TOPIC: topic, PARTITION: "0", OFFSET: str(self._count - 1), TIMESTAMP: moment}
         if sender or message_id:
             place = {ID: message_id or f"test/{self._count}", SENT: moment}
-        value += b"".join(header(name, text.encode()) for name, text in place.items()) + exact_time(microseconds(self.now))
+        value += b"".join(header(name, text.encode()) for name, text in place.items()) + exact_time(microseconds(written or self.now))
         target = address(head, id)
         self._queue(Way(target, address(function_head(sender.function), sender.id)) if sender else Way(target, topic=topic), value)
 
