@@ -38,7 +38,7 @@ func (a *Awaited) Add(t *Task, functions []protocol.TypeName) {
 		if a.silent[fn] || functions != nil && !slices.Contains(functions, fn) {
 			continue
 		}
-		for _, q := range f.queues {
+		for q := range f.queues.all {
 			if n := q.unfinished(); n > 0 && !a.givenUp[q] {
 				a.left[q] = n
 				a.messages += n

@@ -228,7 +228,7 @@ func (t *Task) Reroute(moved func(fn protocol.TypeName) bool) {
 		if !moved(fn) {
 			continue
 		}
-		for _, q := range f.queues {
+		for q := range f.queues.all {
 			switch {
 			case q.retryAt == never:
 				t.unshelve(q)

@@ -101,7 +101,7 @@ func (q *Queue) since() int64 {
 // Oldest is from when on the message of a function waits that waits for the longest time, in milliseconds; 0: none waits.
 func (t *Task) Oldest(fn protocol.TypeName) (since int64) {
 	f := t.functions[fn]
-	if f != nil && len(f.queues) > 0 {
+	if f != nil && f.queues.len() > 0 {
 		since = f.oldest
 	}
 	if f != nil && f.buffered > 0 {

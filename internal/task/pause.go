@@ -59,7 +59,7 @@ func (t *Task) IsMostlyPaused(fn protocol.TypeName) bool {
 	if f == nil {
 		return false
 	}
-	for _, q := range f.queues {
+	for q := range f.queues.all {
 		if q.paused {
 			paused += q.Waiting()
 		}

@@ -20,11 +20,13 @@ func Preload(queues []*Queue) {
 	runtime.KeepAlive(sum)
 }
 
-// PreloadRelease is Preload for queues that are about to be removed from their maps.
+// PreloadRelease is Preload for queues that are about to be removed from their tables.
 func PreloadRelease(queues []*Queue) {
 	Preload(queues)
 	for _, q := range queues {
-		runtime.KeepAlive(q.queues[q.ID])
+		if q.inTable() {
+			runtime.KeepAlive(q.queues.at(q.slot.hash).row)
+		}
 	}
 }
 

@@ -48,6 +48,7 @@ func (m *message) place() *Origin {
 type Queue struct {
 	Target
 
+	slot      slot // in the table of its function; zero: the queue was removed
 	head      []message
 	tail      *[]message // nil: nothing
 	storedSeq uint64     // seq below which the stored rows have been loaded
@@ -69,7 +70,7 @@ type Queue struct {
 	evictAll    bool // all messages leave memory, though the address can be called; it stays set until the spill is committed
 }
 
-// failureNotes is what is known of the failures in a row of an address. They share a byte, because a Queue has no other to spare.
+// failureNotes is what is known of the failures in a row of an address. They share a byte, to keep a Queue small.
 type failureNotes uint8
 
 const (

@@ -23,7 +23,7 @@ func (t *Task) SpillOldest(bytes int64, of func(fn protocol.TypeName) bool) (fou
 		if of != nil && !of(fn) {
 			continue
 		}
-		for _, q := range f.queues {
+		for q := range f.queues.all {
 			switch taken := q.taken(); {
 			case q.memory() == taken:
 			case q.evictAll: // it goes already, in portions

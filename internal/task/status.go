@@ -43,7 +43,7 @@ func (t *Task) InMemory(fn protocol.TypeName) iter.Seq[protocol.Address] {
 			if f.inMemory == 0 || fn != (protocol.TypeName{}) && fn != f.Type {
 				continue
 			}
-			for _, q := range f.queues {
+			for q := range f.queues.all {
 				if q.memory() > 0 && !yield(q.Address()) {
 					return
 				}

@@ -107,11 +107,11 @@ func BenchmarkWaitingAddress(b *testing.B) {
 	}
 }
 
-// TestAWaitingAddressIsSmall holds what the limits count against the heap: of the number of addresses here the map of a
+// TestAWaitingAddressIsSmall holds what the limits count against the heap: of the number of addresses here the table of a
 // function has the most room to spare.
 func TestAWaitingAddressIsSmall(t *testing.T) {
-	const addresses = 120_000
-	// One that waits on disk has an entry, and the map may have a little more room to spare.
+	const addresses = 100_000
+	// One that waits on disk has an entry, and the table may have a little more room to spare.
 	onDisk, inMemory := EntryCost*1.05, float64(EntryCost+(&message{invocation: make([]byte, 100)}).cost())
 	if got := heapOf(addresses, func() (*Task, []*Queue) { return waitingAddresses(addresses, true) }); got > onDisk {
 		t.Errorf("an address whose message is only on disk holds %.0f bytes, counted are %d", got, EntryCost)
