@@ -303,7 +303,7 @@ func understood(t *testing.T, kind, key, value string) string {
 }
 
 // set puts a value under a path such as topics[].keyFormat.
-func set(spec map[string]any, path, value string) {
+func set(spec map[string]any, path string, value any) {
 	first, rest, deeper := strings.Cut(path, ".")
 	if !deeper {
 		spec[first] = value

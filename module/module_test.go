@@ -40,6 +40,7 @@ func loadFiles(t *testing.T, files map[string]string, paths []string, opt Option
 	m, err := Load(paths, opt)
 	if err == nil {
 		checkPrinted(t, m, opt)
+		checkFilesBySchema(t, paths, opt)
 	}
 	return m, err
 }
@@ -54,6 +55,7 @@ func loadAside(t *testing.T, text string, opt Options) (*Module, error) {
 	m, err := Load([]string{path}, opt)
 	if err == nil {
 		checkPrinted(t, m, opt)
+		checkFilesBySchema(t, []string{path}, opt)
 	}
 	return m, err
 }
