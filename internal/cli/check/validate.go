@@ -1,4 +1,4 @@
-// Package check has the commands that check a module, a cluster, a function or a worker: validate, doctor, topics, rehearse and health.
+// Package check has the commands that check a module, a cluster, a function or a worker: validate, schema, doctor, topics, rehearse and health.
 package check
 
 import (

@@ -33,7 +33,7 @@ Flags override environment variables, and both override the module.`,
 	root.SetCompletionCommandGroupID("run")
 	addGroup(root, "run", "Run an application, and set it up:",
 		serve.NewRun(p), serve.NewDev(p), serve.NewBroker(p),
-		check.NewValidate(p), check.NewTopics(p), check.NewDoctor(p), check.NewRehearse(p), check.NewHealth(p),
+		check.NewValidate(p), check.NewSchema(p), check.NewTopics(p), check.NewDoctor(p), check.NewRehearse(p), check.NewHealth(p),
 		records.NewSend(p), records.NewTail(p), records.NewBench(p),
 		transfer.NewRescale(p), transfer.NewBackup(p), transfer.NewRestore(p), transfer.NewRecover(p),
 		cli.NewVersion(p), cli.NewMan(), cli.NewReference())
