@@ -10,14 +10,15 @@ import pytest
 import statefun_kafka as sf
 from statefun_kafka._app.declarations import listing
 from statefun_kafka._app.module import Addresses, write
-from statefun_kafka._app.reaches import reaches
-from statefun_kafka.workflow import Workflow
+from statefun_kafka._app.reaches import notes_on_cycles, reaches
+from statefun_kafka.command import main
+from statefun_kafka.workflow import Result, Workflow
 
 PROGRAM = """
 import contextlib, functools, types
 from dataclasses import dataclass
 import statefun_kafka as sf
-app = sf.App("t")
+app = sf.App("t", backlog_order="time")
 NAMESPACE = "t"
 @dataclass
 class Payment:
@@ -36,10 +37,18 @@ async def customer(ctx: sf.Context, m: Payment) -> None:
 """
 
 
-def reached(setup, body):
+def app_of(setup, body):
     scope = {"__name__": __name__}
     exec(PROGRAM.format(setup=setup, body=body), scope)
-    return reaches(scope["app"])["payments"]
+    return scope["app"]
+
+
+def reached(setup, body):
+    return reaches(app_of(setup, body))["payments"]
+
+
+def function(name, body, arguments=""):
+    return f"@app.function({arguments})\ndef {name}(ctx: sf.Context, m: Payment) -> None: {body}\n"
 
 
 @pytest.mark.parametrize(
@@ -166,3 +175,126 @@ def test_a_topic_can_say_what_it_reaches():
         reaches(app_with(["oder"]))
     with pytest.raises(ValueError, match="is no list of functions"):
         app_with("order")
+
+
+@pytest.mark.parametrize(
+    ("setup", "body"),
+    [
+        ("", "key = ID; ctx.send(customer, key, m)"),
+        ("", "state, key = ctx.state, ID; ctx.send(customer, key, m, after=m.delay)"),
+        ("", "a, key, b, c = 1, ID, m, m.order; same = also = key; ctx.send(customer, also, m)"),
+        ("", "ctx.send(customer, (key := ID), await m.load() if key else [x for x in m.order if x])"),
+        ("", "ctx.send(message=m, id=ID, to=customer)"),
+        ("", "ctx.send(customer, ID, m, **m.options)"),
+        ("", "ctx.send(customer, ID if m else ctx.id, m or 5, token=f'{m!r:>{m}}')"),
+        ("", "me, send = ctx.function, ctx.send; send(me, ID, m)"),
+        ("", "key = ID; [ctx.send(customer, key, each) for each in m.order]"),
+        ("", "key = ID; later = lambda: ctx.send(customer, key, m); later()"),
+        ("", "try: m.load()\n    except OSError: key = ID; ctx.send(customer, key, m)"),
+        ("def remind(c, key): c.send(customer, key, 1)", "remind(ctx, key=ID)"),
+        ("def send(c, to, key): c.send(to, key, 1)", "send(ctx, customer, ID); send(ctx, 'elsewhere/f', m.order)"),
+        ("class R:\n def remind(self, key): self._ctx.send(customer, key, 1)", "R().remind(ID)"),
+        ("routes = types.SimpleNamespace(me='t/customer')", "ctx.send(routes.me, ID, m)"),
+    ],
+)
+def test_only_another_id_makes_a_cycle_however_it_is_spelled(setup, body):
+    assert reached(setup, body.replace("ID", "ctx.id")) == []
+    for other in ("m.id", "ctx.id + 'x'", "ctx.id[1:]", "ctx.id.lower()", "(m.order or ctx.id)"):
+        assert reached(setup, body.replace("ID", other)) == ["t/customer"], other
+
+
+def test_a_variable_that_changes_may_be_another_id():
+    assert reached("", "key = ctx.id\n    while key: ctx.send(customer, key, m); key = key.parent") == ["t/customer"]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "ctx.reply(m)",
+        "answer(ctx)",
+        "ctx.send(*ctx.caller, m)",
+        "ctx.send(ctx.caller.function, ctx.caller.id, m)",
+        "to, key = ctx.caller; ctx.forward(to, key)",
+    ],
+)
+def test_a_reply_goes_back_to_the_function_that_has_asked(body):
+    setup = "def answer(c): c.reply(1)\n" + function("check", body, "topic='cards'")
+    setup += function("shop", "ctx.forward(check, 'x')", "topic='sales'")
+    want = {"payments": ["t/check", "t/customer"], "sales": ["t/check", "t/shop"], "cards": []}
+    assert reaches(app_of(setup, "ctx.forward(check, 'x')")) == want
+
+
+@pytest.mark.parametrize("body", ["m.reply(1)", "ctx.publish('out', ctx.caller.id)", "ctx.caller and ctx.send(check, ctx.id, m)"])
+def test_a_look_at_the_caller_is_no_way_back(body):
+    assert reached(function("check", body), "ctx.forward(check, 'x')") == ["t/check"]
+
+
+def test_a_caller_may_be_kept_or_passed_on():
+    keeps = function("stock", "ctx.send(*ctx.state.waiting, m); ctx.state.waiting = ctx.caller", "topic='goods'")
+    want = {"payments": ["t/stock", "t/customer"], "goods": ["t/customer", "t/stock"]}
+    assert reaches(app_of(keeps, "ctx.forward(stock, 'x')")) == want
+    passes = function("check", "ctx.send(bank, 'x', Payment(ctx.caller))") + function("bank", "ctx.send(*m.order, m)")
+    assert reached(passes, "ctx.forward(check, 'x')") == ["t/check", "t/bank", "t/customer"]
+
+
+def test_a_function_is_listed_twice_where_one_mention_does_not_tell_its_cycle():
+    check = function("check", "ctx.reply(m)")
+    assert reached(check + function("cart", "ctx.forward(check, 'x')"), "ctx.forward(cart, 'x')") == ["t/cart", "t/check", "t/cart"]
+
+
+def test_a_cycle_stands_before_the_functions_that_it_leads_to():
+    setup = function("check", "ctx.reply(m)") + function("bill", "pass")
+    assert reached(setup, "ctx.forward(bill, 'x'); ctx.forward(check, 'x')") == ["t/check", "t/bill", "t/customer"]
+
+
+def test_a_way_between_two_readers_of_a_topic_is_named_like_a_cycle():
+    audit = function("audit", "ctx.send(audit, ctx.id, m, at=m.date)", "topic='payments'")
+    (note,) = notes_on_cycles(app_of(audit, "ctx.forward(audit, 'x')"))
+    assert note.startswith("t/audit is in a cycle: its timers wait for the messages from t/customer,")
+
+
+def test_a_workflow_answers_a_function_that_asks_for_its_result():
+    app = sf.App("t")
+
+    @app.workflow
+    async def flow(wf: Workflow, start: str) -> None:
+        pass
+
+    @app.function(topic="starts")
+    def starter(ctx: sf.Context, m: str) -> None:
+        ctx.send(flow, ctx.id, m)
+
+    assert reaches(app) == {"starts": ["t/flow"]}
+
+    @app.function(topic="questions")
+    def asker(ctx: sf.Context, m: str) -> None:
+        ctx.send(flow, ctx.id, Result())
+
+    assert reaches(app)["questions"] == ["t/flow", "t/asker"]
+
+
+def test_a_function_can_say_whom_it_sends_to():
+    def app_with(given):
+        return app_of(function("check", "ctx.reply(m); ctx.forward(other, 'x')", f"sends_to={given}"), "ctx.forward(check, 'x')")
+
+    assert reaches(app_with("[]"))["payments"] == ["t/check"]
+    assert reaches(app_with("[relay, 'customer', 'bank/card']"))["payments"] == ["t/check", "t/relay", "bank/card", "t/order", "t/customer"]
+    assert listing(app_with("[]")) == listing(app_with("None"))  # so a module without the way back still fits
+    with pytest.raises(ValueError, match="t/check sends to 'oder', which is no function"):
+        reaches(app_with("['oder']"))
+    with pytest.raises(TypeError, match="is no list of functions"):
+        app_with("'order'")
+
+
+def test_module_names_only_a_cycle_that_slows_a_backlog(monkeypatch, capsys):
+    check, ask, timer = function("check", "ctx.reply(m)"), "ctx.forward(check, 'x');", "ctx.send(customer, ctx.id, m, after=m.delay)"
+    assert notes_on_cycles(app_of(check, ask)) == notes_on_cycles(app_of(check, timer)) == []
+    app = app_of(check, ask + timer)
+    monkeypatch.setattr("statefun_kafka.command.load", lambda _: app)
+    monkeypatch.setattr(sys, "argv", ["statefun-kafka", "module", "shop.py"])
+    main()
+    out, note = capsys.readouterr()
+    assert "cycle" not in out
+    assert all(part in note for part in ("# note: t/customer is in a cycle", "from t/check,", "sends_to="))
+    app.backlog_order = "arrival"
+    assert notes_on_cycles(app) == []

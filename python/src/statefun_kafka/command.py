@@ -20,6 +20,7 @@ from typing import Any, NoReturn
 from ._app.app import App
 from ._app.log import log, shortened
 from ._app.module import Addresses, write
+from ._app.reaches import notes_on_cycles
 from ._codec.write import to_json
 from ._serve.calls import Handler
 from ._serve.load import NotFound, load
@@ -199,6 +200,9 @@ def _module(arguments: list[str]) -> None:
     if not isinstance(app, App):
         raise NotFound("only a statefun_kafka.App knows its topics: write the module by hand for functions of the official SDK")
     sys.stdout.write(f"# Made by: statefun-kafka module {given.file}\n" + write(app, Addresses(given.url, given.brokers, given.web_addr)))
+    sys.stdout.flush()
+    for note in notes_on_cycles(app):
+        print(f"# note: {note}", file=sys.stderr)  # A comment keeps the module valid where both streams go into one file.
 
 
 def _check(arguments: list[str]) -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
-from typing import Any, Literal, NamedTuple
+from collections.abc import Collection, Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from .maps.prefetch import Prefetch
 from .messages import Answer, Tick, WebRequest
@@ -11,7 +11,11 @@ from .state import Layout
 from .topics import Topic
 from .types import is_record, message_types
 
+if TYPE_CHECKING:
+    from .functions import Function
+
 Missed = Literal["last", "all", "none"]
+Receivers = Sequence["Function[Any] | str"] | None
 
 
 class Inputs(NamedTuple):
@@ -24,6 +28,7 @@ class Inputs(NamedTuple):
     zone: str | None
     missed: Missed | None
     prefetch: Prefetch | None = None
+    sends_to: tuple[str, ...] | None = None
 
 
 def several(value: Any) -> tuple[Any, ...]:
@@ -33,6 +38,16 @@ def several(value: Any) -> tuple[Any, ...]:
             raise TypeError("a set has no first class, which is that of a body in JSON: write a list, like web=[Subscribe, Cancel]")
         return tuple(sorted(value))
     return tuple(value) if isinstance(value, Iterable) and not isinstance(value, str | type) else (value,)
+
+
+def receivers_in(sends_to: Receivers) -> tuple[str, ...] | None:
+    """The names in the argument sends_to."""
+    if sends_to is None:
+        return None
+    names: tuple[Any, ...] = tuple(getattr(each, "name", each) for each in sends_to) if isinstance(sends_to, list | tuple) else ("",)
+    if not all(isinstance(each, str) and each for each in names):
+        raise TypeError(f'sends_to={sends_to!r} is no list of functions: write, for example, sends_to=[order, "invoice"]')
+    return names
 
 
 def web_types(inputs: Inputs, namespace: str, takes: Collection[bytes] | None) -> list[str]:

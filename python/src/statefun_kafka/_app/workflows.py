@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, Protocol, TypedDict
 
 from .functions import Accepted, Function
-from .inputs import Missed
+from .inputs import Missed, Receivers
 from .topics import Topics
 from .types import Value
 
@@ -65,3 +65,4 @@ class WorkflowOptions(TypedDict, total=False):
     cron: str | None
     zone: str | None
     missed: Missed | None
+    sends_to: Receivers
