@@ -142,3 +142,47 @@ def test_a_record_has_its_timestamp_and_a_delay_counts_from_its_arrival():
 def test_a_timestamp_that_no_record_can_have_is_refused(timestamp, reason):
     with pytest.raises((TypeError, ValueError), match=reason):
         TestKit(shop()).produce("in", "place", key="a", timestamp=timestamp)
+
+
+@pytest.mark.parametrize(
+    ("reaches", "order", "words", "warnings"),
+    [
+        (None, "time", "place relayed", 0),
+        ([], "arrival", "relayed", 0),
+        ([], "arrival", "relayed place relayed", 1),
+        ([], "time", "relayed relayed", 1),
+    ],
+)
+def test_the_kit_warns_of_an_undeclared_way_whose_order_counts(reaches, order, words, warnings, caplog):
+    play(TestKit(shop(reaches, backlog_order=order)), words)
+    assert caplog.text.count("t/relay sends to t/order on a way that the module does not declare") == len(caplog.messages) == warnings
+
+
+@pytest.mark.parametrize(
+    ("order", "words", "warnings"),
+    [
+        ("time", "ask . ship ask . ship", 1),
+        ("time", "timer ask . ship", 1),
+        ("time", "timer ask . . . ship", 0),
+        ("time", "ask ship", 0),
+        ("arrival", "ask . ship", 0),
+    ],
+)
+def test_the_kit_warns_of_a_record_behind_a_reply_without_a_timer_between(order, words, warnings, caplog):
+    app = sf.App("t", backlog_order=order)
+
+    @app.function(topic="in")
+    def cart(ctx: sf.Context, word: str) -> None:
+        if word == "timer":
+            ctx.send(cart, ctx.id, "deadline", after=MINUTE, token="t")
+        elif word == "ask":
+            ctx.send(stock, "tea", word)
+        else:
+            ctx.cancel("t")
+
+    @app.function
+    def stock(ctx: sf.Context, word: str) -> None:
+        ctx.reply("reserved")
+
+    after_outage(TestKit(app), "", words)
+    assert caplog.text.count("t/cart can overtake the message that comes back from t/stock") == len(caplog.messages) == warnings

@@ -115,7 +115,9 @@ class TestKit(Clock):
             self._put(to, id, message, None, None)
         self._deliver()
 
-    def produce(self, topic: str, value: Any, *, key: Any = None, headers: Headers | None = None, timestamp: datetime | None = None) -> None:
+    def produce(
+        self, topic: str, value: Any, *, key: Any = None, headers: Headers | None = None, timestamp: datetime | None = None
+    ) -> None:
         """Plays a producer. As a worker does, the kit finds the id and the type of the record, and delivers it to the topic's functions.
 
         Bytes and texts are written as they are, None makes a tombstone or a record without a key, and all else becomes JSON. For the format

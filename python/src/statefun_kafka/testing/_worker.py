@@ -46,6 +46,7 @@ from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
 from ._loops import complete, in_step_thread, refuse_other_loop
 from ._maps import Maps, PastMapLimit, Rounds, check_changes
+from ._order import OrderWarnings
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
@@ -138,6 +139,7 @@ class Worker:
         self._app = app if isinstance(app, App) else App("test")  # encodes names and messages
         self._app.names_mistakes = True
         self._names = frozenset(app.names())
+        self._order_warnings = OrderWarnings(self._app)
         self._own = {function_head(name) for name in self._names}
         self._prefetching = {head for head, bound in self._app._functions.items() if bound.prefetch}
         self._steps = {each.egress for each in self._app.steps.values()}
@@ -249,6 +251,8 @@ class Worker:
             times = [each.expires for each in states if each and each.expires and each.expires > first]
             expiry = min(times + self._maps.next_expiries(target, first), default=None)
             size = next((at for at, each in enumerate(batch) if expiry and each.time >= expiry), len(batch))
+            if self._app.backlog_order == "time" and any(not each.sender and MessageInfo("", each.value).topic for each in batch[:size]):
+                self._order_warnings.note_record(Address(*read_address(target)), first)
             with self._at_time(first):
                 errors += self._process(target, [(each.sender, self._delivered(each)) for each in batch[:size]])
             batch = batch[size:]
@@ -379,6 +383,7 @@ class Worker:
         """Does what an answer asks for. The tokens are looked at first, because a worker rejects the whole answer."""
         waiting = self._timers(target, answer)
         self._waiting = waiting
+        self._watch_order(target, answer)
         for delayed in answer.delayed:
             if delayed.forgets:
                 self._queues.forget(target)
@@ -410,6 +415,14 @@ class Worker:
         for egress, output in answer.outputs:
             self._write(target, egress, output)
         self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
+
+    def _watch_order(self, sender: bytes, answer: CallAnswer) -> None:
+        for delayed in answer.delayed:
+            if delayed.target:
+                self._order_warnings.note_timer(read_address(delayed.target)[0])
+        for sent in answer.messages:
+            timers = (each.due for each in self._waiting if each.sender == each.message.target == sent.target)
+            self._order_warnings.note_message(Address(*read_address(sender)), Address(*read_address(sent.target)), self.now, timers)
 
     def _delete(self, target: bytes, name: bytes) -> None:
         self._states.pop((target, name), None)
