@@ -2,9 +2,6 @@ package state
 
 import (
 	"bytes"
-	"fmt"
-	"hash/maphash"
-	"math/rand/v2"
 	"testing"
 )
 
@@ -13,12 +10,11 @@ func TestPreloadingChangesNothingAndWaitsForNoLock(t *testing.T) {
 	s := mustOpen(t, inMemory())
 	s.cache = newRowCache(0)
 	preload := func(when string) {
-		l := Preloader{Store: s}
 		s.cache.shards[0].mu.Lock()
 		for i := range uint32(rows) {
-			l.Add(int32(i%2), filterKey(i)) // partition 1 has no filter
+			s.filters.preload([]Lookup{{Partition: int32(i % 2), Key: filterKey(i)}}) // partition 1 has no filter
+			s.cache.preloadReads([]uint64{s.cache.hash(0, filterKey(i)), s.cache.hash(0, filterKey(i+1))})
 		}
-		l.Flush()
 		s.cache.shards[0].mu.Unlock()
 		for i := range s.cache.shards {
 			if !s.cache.shards[i].mu.TryLock() {
@@ -38,41 +34,11 @@ func TestPreloadingChangesNothingAndWaitsForNoLock(t *testing.T) {
 }
 
 func TestPreloadingFindsTheEntryOfARow(t *testing.T) {
-	c, key := newRowCache(0), filterKey(1)
+	c, key := newRowCache(0), TimerKey(1, 1) // a key without a shape
 	defer c.empty()
 	c.put(0, []Row{{Key: key, Value: []byte("value")}})
-	hash := maphash.Bytes(c.seed, key)
-	s, rest := &c.shards[hash%cacheShards], hash/cacheShards
-	if entry := s.likelyEntry(s.bucket(rest), rest); len(entry) == 0 || !bytes.HasPrefix(entry[entryHead:], key) {
+	hash := c.hash(0, key)
+	if entry, _ := c.shards[hash%cacheShards].find(hash); len(entry) == 0 || !bytes.HasPrefix(entry[4:], key) {
 		t.Errorf("the entry begins with %.20q", entry)
-	}
-}
-
-// BenchmarkCachedRows reads the rows of one bundle, out of more than the processor's cache holds.
-func BenchmarkCachedRows(b *testing.B) {
-	const ids = 800_000
-	s := &Store{cache: newRowCache(128 << 20), filters: newFilters(filterBytes)}
-	defer s.cache.empty()
-	rows := filterRows(0, ids, make([]byte, 50))
-	s.filters.begin(0, true)
-	s.filters.add(0, rows)
-	s.cache.put(0, rows)
-	for _, preloaded := range []int{0, rowsAtOnce} {
-		b.Run(fmt.Sprint("preloaded=", preloaded), func(b *testing.B) {
-			l, keys := Preloader{Store: s}, make([][]byte, rowsAtOnce)
-			for b.Loop() {
-				for i := range keys {
-					keys[i] = filterKey(rand.Uint32N(ids))
-				}
-				for _, key := range keys[:preloaded] {
-					l.Add(0, key)
-				}
-				for _, key := range keys {
-					if !s.filters.lacks(0, key) {
-						s.cache.get(0, key)
-					}
-				}
-			}
-		})
 	}
 }

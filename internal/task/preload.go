@@ -1,6 +1,10 @@
 package task
 
-import "runtime"
+import (
+	"runtime"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
 
 // With many addresses, a queue has left the processor's cache each time it is needed again. The
 // functions of this file read the memory of many queues in short loops, where the loads overlap.
@@ -49,11 +53,13 @@ func (c *Call) PreloadMessages() {
 	}
 }
 
-// UnknownKeys visits the keys of the values that Complete will read, except those of a long id.
-func (c *Call) UnknownKeys(yield func([]byte) bool) {
+// AppendLookups appends the values that Complete would read, except those of a long id. Complete
+// does not read a value again whose lookup is done.
+func (c *Call) AppendLookups(rows []state.Lookup) []state.Lookup {
 	for i := range c.states {
-		if k := &c.states[i]; !k.rowKnown && k.key != nil && !yield(k.key) {
-			return
+		if k := &c.states[i]; !k.rowKnown && k.key != nil {
+			rows = append(rows, state.Lookup{Partition: c.Task.Partition, Key: k.key, Value: &k.row, Done: &k.rowKnown})
 		}
 	}
+	return rows
 }

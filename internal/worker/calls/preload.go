@@ -2,6 +2,7 @@ package calls
 
 import (
 	"runtime"
+	"sync"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -10,16 +11,21 @@ import (
 // A call goes from one processor to another, and its state and its message were last used long ago.
 // So a small call spends much of its time waiting for memory, one load after the other. The functions
 // of this file make these loads for many calls in short loops, where they overlap. They change
-// nothing, and only the goroutine that owns the calls may use them.
+// no result, and only the goroutine that owns the calls may use them.
 
 const (
 	// fewestPreloaded is how many calls it takes for preloading to pay.
 	fewestPreloaded = 4
 	// answersPreloaded is how many answers are preloaded together.
 	answersPreloaded = 32
+	// lookupsAtOnce bounds the list of lookups for a function with many states.
+	lookupsAtOnce = 4096
 )
 
-// preloadRequests loads the messages and states of calls.
+// lookups keeps empty lists.
+var lookups = sync.Pool{New: func() any { return new([]state.Lookup) }}
+
+// preloadRequests loads the messages of calls, and reads their states as far as that is quick.
 func (c *Calls) preloadRequests(b Bundle) {
 	for _, t := range b {
 		t.PreloadStates()
@@ -30,13 +36,16 @@ func (c *Calls) preloadRequests(b Bundle) {
 	if c.Store == nil {
 		return
 	}
-	rows := state.Preloader{Store: c.Store}
-	for _, t := range b {
-		for key := range t.UnknownKeys {
-			rows.Add(t.Task.Partition, key)
+	rows := lookups.Get().(*[]state.Lookup)
+	defer lookups.Put(rows)
+	for i, t := range b {
+		*rows = t.AppendLookups(*rows)
+		if len(*rows) >= lookupsAtOnce || i == len(b)-1 {
+			c.Store.GetMany(*rows)
+			clear(*rows)
+			*rows = (*rows)[:0]
 		}
 	}
-	rows.Flush()
 }
 
 func (c *Calls) preloadInProcess(b Bundle) {
