@@ -16,6 +16,7 @@
 //	identity.json   whose folder this is, and which processes ran on it; replaced as a whole, fsynced
 //	lock            held by the process that runs on the folder
 //	db/             Pebble; every key begins with two bytes of partition number
+//	row-cache.tmp   the file of the row cache, which loses its name as soon as it is open
 //	kept-N/         copies of state that the changelog may lack
 //	damaged/        a db/ that was found damaged, and was set aside
 package state

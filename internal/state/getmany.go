@@ -33,8 +33,12 @@ func (s *Store) GetMany(rows []Lookup) {
 	defer s.leave()
 	var slab valueSlab
 	rows = s.lookUpInFilters(s.lookUpInMemory(rows, &slab))
+	budget := diskBudget{began: time.Now()}
+	if s.cache.overflow.file.Load() != nil {
+		rows = s.lookUpInFile(rows, &slab, &budget)
+	}
 	if len(rows) > 0 {
-		s.lookUpInPebble(rows, &slab, &diskBudget{began: time.Now()})
+		s.lookUpInPebble(rows, &slab, &budget)
 	}
 }
 
@@ -77,9 +81,29 @@ func (s *Store) lookUpInFilters(rows []Lookup) []Lookup {
 	return left
 }
 
+// lookUpInFile returns the lookups that the file of the row cache has not answered, or none if the
+// time is up.
+func (s *Store) lookUpInFile(rows []Lookup, slab *valueSlab, budget *diskBudget) []Lookup {
+	left := rows[:0]
+	for i, l := range rows {
+		if !budget.allowsRead() {
+			return nil
+		}
+		slab.more = len(rows) - i - 1
+		if value, known := s.cache.fromFile(slab, l.Partition, l.Key, s.cache.hash(l.Partition, l.Key)); known {
+			l.finish(value)
+		} else {
+			left = append(left, l)
+		}
+	}
+	return left
+}
+
 // lookUpInPebble reads rows in the order of their keys, so that one iterator opens each table once.
 func (s *Store) lookUpInPebble(rows []Lookup, slab *valueSlab, budget *diskBudget) {
-	slices.SortFunc(rows, func(a, b Lookup) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), bytes.Compare(a.Key, b.Key)) })
+	slices.SortFunc(rows, func(a, b Lookup) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), bytes.Compare(a.Key, b.Key))
+	})
 	it, err := dbOf(s).NewIter(nil)
 	if err != nil {
 		return

@@ -6,50 +6,56 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// getMany looks up the keys of rows. Row i is in partition i modulo partitions.
-func getMany(s *Store, partitions int, rows []Row) (values [][]byte, done []bool) {
+// getMany looks up the keys of rows in partition 0.
+func getMany(s *Store, rows []Row) (values [][]byte, done []bool) {
 	values, done = make([][]byte, len(rows)), make([]bool, len(rows))
-	lookups := make([]Lookup, len(rows))
-	for i := range rows {
-		lookups[i] = Lookup{int32(i % partitions), rows[i].Key, &values[i], &done[i]}
-	}
-	s.GetMany(lookups)
+	getUndone(s, 1, rows, values, done)
 	return values, done
 }
 
-// On the virtual clock no read takes time, so all lookups are done.
-func TestGetManyAgreesWithAMap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, r, model := mustOpen(t, inMemory()), rand.New(rand.NewPCG(1, 2)), cacheModel{{}, {}}
-		s.cache = newRowCache(0)
-		for step := range int64(150) {
-			rows := make([]Row, r.IntN(4*rowsAtOnce))
-			for i := range rows {
-				rows[i] = drawRow(r, 200)
-			}
-			values, done := getMany(s, 2, rows)
-			for i, got := range values {
-				if want := model[i%2][string(rows[i].Key)]; !done[i] || !reflect.DeepEqual(got, want) {
-					t.Fatalf("step %d: %q is %.20q, %v; want %.20q", step, rows[i].Key, got, done[i], want)
-				}
-				clear(got[:cap(got)]) // it is the caller's
-			}
-			p := r.Int32N(2)
-			mustApply(t, s, Change{p, rows, at(step)})
-			for _, row := range rows {
-				model[p][string(row.Key)] = row.Value
-			}
-			if step == 100 && s.Wipe(p) == nil {
-				clear(model[p])
-			}
+// getUndone looks up the rows that are not done. Row i is in partition i modulo partitions.
+func getUndone(s *Store, partitions int, rows []Row, values [][]byte, done []bool) {
+	var lookups []Lookup
+	for i := range rows {
+		if !done[i] {
+			lookups = append(lookups, Lookup{int32(i % partitions), rows[i].Key, &values[i], &done[i]})
 		}
-	})
+	}
+	s.GetMany(lookups)
+}
+
+func TestGetManyAgreesWithAMap(t *testing.T) {
+	s, r, model := mustOpen(t, inMemory()), rand.New(rand.NewPCG(1, 2)), cacheModel{{}, {}}
+	s.cache = newRowCache(0)
+	for step := range int64(150) {
+		rows := make([]Row, r.IntN(4*rowsAtOnce))
+		for i := range rows {
+			rows[i] = drawRow(r, 200)
+		}
+		values, done := make([][]byte, len(rows)), make([]bool, len(rows))
+		for range len(rows) + 100 { // a busy machine looks like a slow disk
+			getUndone(s, 2, rows, values, done)
+		}
+		for i, got := range values {
+			if want := model[i%2][string(rows[i].Key)]; !done[i] || !reflect.DeepEqual(got, want) {
+				t.Fatalf("step %d: %q is %.20q, %v; want %.20q", step, rows[i].Key, got, done[i], want)
+			}
+			clear(got[:cap(got)]) // it is the caller's
+		}
+		p := r.Int32N(2)
+		mustApply(t, s, Change{p, rows, at(step)})
+		for _, row := range rows {
+			model[p][string(row.Key)] = row.Value
+		}
+		if step == 100 && s.Wipe(p) == nil {
+			clear(model[p])
+		}
+	}
 }
 
 func TestGetManyLeavesASlowOrFailingDiskToItsCaller(t *testing.T) {
@@ -74,7 +80,7 @@ func TestGetManyLeavesASlowOrFailingDiskToItsCaller(t *testing.T) {
 			s.cache.empty()
 			mustApply(t, s, Change{0, rows[99:], at(2)})
 			disk.On()
-			values, done := getMany(s, 1, rows)
+			values, done := getMany(s, rows)
 			disk.Off()
 			for i := range rows {
 				if i > 0 && done[i] != (i == 99) || done[i] && string(values[i]) != "value" {

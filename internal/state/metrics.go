@@ -77,6 +77,10 @@ var (
 		"Size of the block cache.", nil, nil)
 	descRowCache = prometheus.NewDesc("statefun_state_row_cache_bytes",
 		"Memory of the cache of rows that were written last.", nil, nil)
+	descRowFile = prometheus.NewDesc("statefun_state_row_cache_file_bytes",
+		"Size of the temporary file into which the cache of rows overflows.", nil, nil)
+	descRowFileErrors = prometheus.NewDesc("statefun_state_row_cache_file_errors_total",
+		"Disk errors and wrong checksums after which the cache of rows did without its file.", nil, nil)
 	descFilters = prometheus.NewDesc("statefun_state_filter_bytes",
 		"Memory of the filters that spare new addresses a look at the disk.", nil, nil)
 	descHits = prometheus.NewDesc("statefun_state_cache_hits_total",
@@ -89,7 +93,9 @@ var (
 
 // Describe is for Prometheus.
 func (storeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descRows, descBytes, descDisk, descCache, descRowCache, descFilters, descHits, descMisses, descDebt} {
+	for _, d := range []*prometheus.Desc{
+		descRows, descBytes, descDisk, descCache, descRowCache, descRowFile, descRowFileErrors, descFilters, descHits, descMisses, descDebt,
+	} {
 		ch <- d
 	}
 }
@@ -114,6 +120,8 @@ func (c storeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descDisk, float64(m.DiskSpaceUsage()))
 	gauge(descCache, float64(m.BlockCache.Size))
 	gauge(descRowCache, float64(c.store.cache.used()))
+	gauge(descRowFile, float64(c.store.cache.overflow.size()))
+	counter(descRowFileErrors, float64(c.store.cache.overflow.failures.Load()))
 	gauge(descFilters, float64(c.store.filters.bytes.Load()))
 	counter(descHits, float64(m.BlockCache.Hits))
 	counter(descMisses, float64(m.BlockCache.Misses))

@@ -16,6 +16,8 @@ type rowCache struct {
 	shapes *rowShapes
 	shards [cacheShards]cacheShard
 	entry  []byte // a buffer of put
+
+	overflow overflow
 }
 
 const (
@@ -65,7 +67,11 @@ func (c *rowCache) hash(p int32, key []byte) uint64 {
 
 // get returns a copy of a row's value, or nil if the row was deleted.
 func (c *rowCache) get(p int32, key []byte) (value []byte, known bool) {
-	return c.fromMemory(&valueSlab{}, p, key, c.hash(p, key))
+	hash := c.hash(p, key)
+	if value, known := c.fromMemory(&valueSlab{}, p, key, hash); known || c.overflow.file.Load() == nil {
+		return value, known
+	}
+	return c.fromFile(&valueSlab{}, p, key, hash)
 }
 
 func (c *rowCache) fromMemory(to *valueSlab, p int32, key []byte, hash uint64) (value []byte, known bool) {
@@ -98,6 +104,7 @@ func (c *rowCache) put(p int32, rows []Row) {
 
 func (c *rowCache) putRow(p int32, row Row, hash uint64) {
 	s := &c.shards[hash%cacheShards]
+	saved := c.overflow.save(hash%cacheShards, s)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.memory == nil && !s.open() {
@@ -107,7 +114,7 @@ func (c *rowCache) putRow(p int32, row Row, hash uint64) {
 		s.index.remove(hash)
 		return
 	}
-	if data, _ := s.find(hash); data != nil {
+	if data, position := s.find(hash); data != nil && position >= saved {
 		if e, _ := c.shapes.parse(data); e.is(p, row.Key) && e.overwrite(row.Value) {
 			return
 		}
@@ -116,7 +123,8 @@ func (c *rowCache) putRow(p int32, row Row, hash uint64) {
 	s.add(hash, c.entry)
 }
 
-// empty forgets all rows, and frees their memory.
+// empty forgets all rows, and frees their memory. Positions go on, so no later slot leads to an
+// entry that the file has now.
 func (c *rowCache) empty() {
 	for i := range c.shards {
 		s := &c.shards[i]

@@ -442,7 +442,7 @@ func TestMetricsFollowTheStore(t *testing.T) {
 	s := mustOpen(t, o)
 	mustApply(t, s, Change{Rows: []Row{row("a", "1"), row("b", "2")}, Position: at(1)})
 	before := gather(t, registry)
-	if before["statefun_state_unflushed_rows"] != 2 || before["statefun_state_unflushed_bytes"] == 0 || len(before) != 13 {
+	if before["statefun_state_unflushed_rows"] != 2 || before["statefun_state_unflushed_bytes"] == 0 || len(before) != 15 {
 		t.Errorf("after two rows: %v", before)
 	}
 	if p := s.Pressure(); p.UnflushedRows != 2 || p.UnflushedBytes == 0 || p.Stalled || p.Err != nil {

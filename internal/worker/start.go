@@ -273,7 +273,7 @@ func (c *Config) openStore(clusterID string, log *slog.Logger) (*state.Store, er
 func (c *Config) storeOptions(clusterID string) state.Options {
 	o := state.Options{
 		Dir: c.StateDir, FS: c.FileSystem, ApplicationID: c.ApplicationID, WorkerID: c.WorkerID, ClusterID: clusterID,
-		CacheBytes: c.Module.Application.Limits.StateCacheBytes,
+		CacheBytes: c.Module.Application.Limits.StateCacheBytes, CacheFile: true,
 	}
 	if c.WipeOtherCluster {
 		o.OtherCluster = state.WipeOtherCluster
