@@ -35,6 +35,32 @@ func TestOnlyAQuickEndpointGetsSeveralBundlesWithoutATrial(t *testing.T) {
 	}
 }
 
+// A server takes 150 ms for its first calls, which ask for states or fail. Afterwards each takes 20 ms.
+func TestASlowStartWithoutGoodAnswersDoesNotHoldTheLimit(t *testing.T) {
+	const first, later = 150 * time.Millisecond, 20 * time.Millisecond
+	for _, good := range []int{0, FewestCalls / 2} {
+		l, began := newLimit(1024), time.Unix(1000, 0)
+		l.reached(true, began)
+		l.filled(true, FewestCalls, began)
+		if l.grow(began.Add(silentFor), false); l.now() != 2*FewestCalls {
+			t.Fatalf("the silence allows %d calls", l.now())
+		}
+		now := began.Add(first)
+		for i := range FewestCalls {
+			if l.ended(first, now); i < good {
+				l.answered(1, first, 0, now)
+			}
+		}
+		for ; now.Sub(began) < 5*time.Second; now = now.Add(later / time.Duration(l.now())) {
+			l.ended(later, now)
+			l.answered(1, later, 0, now)
+		}
+		if l.now() != 1024 {
+			t.Errorf("with %d good answers at first, the limit is %d after 5 s", good, l.now())
+		}
+	}
+}
+
 func TestMessagesGatherOnlyBrieflyAndNotBesideUrgentOnes(t *testing.T) {
 	d, fn, now := newPatternDispatcher(64), protocol.TypeName{Namespace: "shop", Name: "cart"}, time.Unix(1000, 0)
 	e := d.Endpoint(fn)

@@ -38,6 +38,7 @@ type silence struct {
 	began, first, last time.Time // of the calls; and the first and the last time that more were allowed
 	calls              int       // allowed since the last time
 	part               float64   // seconds of one processor that each call had until then if they compute
+	earlyEnded         int       // calls from before the first time that came back, also without a good answer
 	usual, early, late spell     // calls before there were enough; from before the first time, and from after the last time
 }
 
@@ -76,6 +77,9 @@ func (l *limit) filled(is bool, messages int, now time.Time) {
 func (l *limit) ended(took time.Duration, now time.Time) {
 	s := &l.silence
 	s.since = now
+	if !s.first.IsZero() && now.Add(-took).Before(s.first) {
+		s.earlyEnded++
+	}
 	switch {
 	case !s.full:
 		s.usual.add(1, took)
@@ -135,8 +139,14 @@ func (l *limit) conclude(now time.Time) bool {
 	if s.first.IsZero() {
 		return true
 	}
+	if s.inconclusive() {
+		l.calls, l.trial = min(s.from, l.most), trial{}
+		*s = silence{}
+		l.tally.beginAfter(now)
+		return false
+	}
 	passed := now.Sub(s.last)
-	lost := passed > max(time.Minute, 3*l.times.held()) // they failed, or belonged to a partition that is elsewhere now
+	lost := passed > max(time.Minute, 3*l.times.held()) // they hang
 	patience := 2 * s.early.of(float64(s.messages)/float64(l.calls))
 	if !lost && (s.early.calls < s.from*3/4 || s.late.calls < s.calls*3/8 && passed <= patience) {
 		return false
@@ -160,6 +170,13 @@ func (l *limit) conclude(now time.Time) bool {
 	}
 	l.pause(now)
 	return false
+}
+
+// inconclusive reports whether too few of the early calls had a good answer to compare the late
+// calls with. That is usual for a server that is slow to start, because the first calls of a worker
+// only ask for states. The limit must not wait for those answers, which will never come.
+func (s *silence) inconclusive() bool {
+	return s.early.calls < s.from*3/4 && s.earlyEnded-s.early.calls > s.from/4
 }
 
 // shown is how many calls have shown that they help, or were allowed from the start.
