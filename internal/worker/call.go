@@ -170,6 +170,7 @@ func (w *runningWorker) callAgain(c *calls.Call) {
 
 const (
 	// answersAtOnce bounds the answers that the loop applies before it turns to its other work.
+	// Fewer would not make room for a whole bundle of new calls.
 	answersAtOnce = calls.MostInBundle
 
 	// maxRoundsWithoutNewStates is how often a function may ask for states that it was sent already.

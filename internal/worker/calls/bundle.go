@@ -13,8 +13,10 @@ type ticket struct {
 
 const (
 	// MostInBundle and mostBytesInBundle bound the calls of a bundle and the bytes of their messages.
-	MostInBundle      = 128
+	MostInBundle      = 256
 	mostBytesInBundle = 256 << 10
+	// mostInProcess is lower than MostInBundle, because a bundle in process has no request to pay for.
+	mostInProcess = 128
 
 	// quickCall is how long a call may take for others to wait behind it. A goroutine of its own costs a call a few microseconds.
 	quickCall = 100 * time.Microsecond
@@ -53,9 +55,17 @@ func (c *Calls) Make(call *Call) {
 	}
 	open := c.openFor(call)
 	open.calls, open.bytes = append(open.calls, t), open.bytes+call.Bytes
-	if len(open.calls) == MostInBundle || open.bytes >= mostBytesInBundle {
+	if len(open.calls) >= call.mostInBundle() || open.bytes >= mostBytesInBundle {
 		c.start(open.take())
 	}
+}
+
+// mostInBundle is how many calls fill the bundle of this call.
+func (c *Call) mostInBundle() int {
+	if c.inProcess() {
+		return mostInProcess
+	}
+	return min(c.Endpoint().CallsPerRequest(), MostInBundle)
 }
 
 // openFor returns the bundle that a call joins, or else an empty one.

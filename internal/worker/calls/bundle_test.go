@@ -67,8 +67,8 @@ func sleeps(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, e
 func TestQuickCallsComeBackTogether(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		b := inProcess(t, testModule(), sleeps)
-		b.call(b.beginMany("a", MostInBundle+5)...)
-		if got := b.parts(MostInBundle + 5); !slices.Equal(slices.Sorted(slices.Values(got)), []int{5, MostInBundle}) {
+		b.call(b.beginMany("a", mostInProcess+5)...)
+		if got := b.parts(mostInProcess + 5); !slices.Equal(slices.Sorted(slices.Values(got)), []int{5, mostInProcess}) {
 			t.Errorf("bundles of %v", got)
 		}
 		b.call(b.beginMany("busy", 90)...) // those that are done come back each millisecond
@@ -158,7 +158,14 @@ type server struct {
 	plain, shared atomic.Int32
 }
 
+// newServer returns a server whose endpoint has the highest limit of calls.
 func newServer(t *testing.T) *server {
+	s := newServerAtFirstLimit(t)
+	s.dispatcher.Endpoints()[0].AllowMost()
+	return s
+}
+
+func newServerAtFirstLimit(t *testing.T) *server {
 	h, err := statefun.NewHandler(statefun.Function{Type: "test/f", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
 		if topic, is := strings.CutPrefix(ctx.Self().ID, "to "); is {
 			ctx.Egress("test/out", statefun.KafkaRecord{Topic: topic, Value: []byte("v")})
@@ -214,6 +221,20 @@ func TestABundleIsOneRequest(t *testing.T) {
 		s.call(s.begin("large", large), s.begin("b"), s.begin("large too", large), s.begin("c"))
 		s.parts(4)
 		s.requested(2, 1)
+	})
+}
+
+func TestNoRequestTakesAllCallsThatAreAllowed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newServerAtFirstLimit(t)
+		allowed := s.dispatcher.Endpoints()[0].Limit()
+		s.call(s.beginMany("a", allowed)...)
+		for range allowed {
+			if call := s.next(); !call.Shared {
+				t.Errorf("the dispatcher is not told that %s has shared a request", call.Target)
+			}
+		}
+		s.requested(0, 2)
 	})
 }
 

@@ -52,7 +52,7 @@ func (c *Calls) sendShared(request *invoker.Bundle, sent Bundle) {
 		for _, o := range outcomes {
 			t := sent[o.Number]
 			if o.Answered {
-				t.body, t.OtherWiring, t.NoWiring = o.Body, o.OtherWiring, o.NoWiring
+				t.body, t.OtherWiring, t.NoWiring, t.Shared = o.Body, o.OtherWiring, o.NoWiring, true
 				answered = append(answered, t)
 			} else {
 				c.remote.run(func() { c.sendAlone(t, o.First) })

@@ -26,7 +26,7 @@ func (l *limit) outageBegan(now time.Time) {
 	s := &l.silence
 	failedAtOnce := s.from > 0 && s.first.IsZero() && !s.over && s.usual.mean() < StalledAfter
 	r := recovery{former: l.proven(), since: now, untried: l.times.calls == 0 && failedAtOnce}
-	*l = limit{calls: max(r.former/2, min(FewestCalls, l.most)), most: l.most, times: l.times, recovery: r}
+	*l = limit{calls: max(r.former/2, min(FewestCalls, l.most)), most: l.most, times: l.times, recovery: r, pipeline: l.pipeline}
 }
 
 // outageEnded lets a worker that has started during the outage begin as it would have without one: until the next answer, long calls do not

@@ -61,6 +61,7 @@ func (d *Dispatcher) Replace(endpoints []Declared) {
 	for fn, e := range moved { // what helped it before is a better beginning than the fewest calls
 		if now := d.Endpoint(fn); now != nil {
 			now.limit.calls = min(max(now.limit.calls, e.limit.calls), now.limit.most)
+			now.limit.pipeline = e.limit.pipeline
 		}
 	}
 }

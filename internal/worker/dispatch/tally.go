@@ -45,6 +45,7 @@ type tally struct {
 	began    time.Time // zero: it has not
 	after    time.Time // it begins with the first answer to a call that was made after this
 	calls    int
+	shared   int // calls that shared an HTTP request
 	messages int
 	took     time.Duration // all calls together
 
