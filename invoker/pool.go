@@ -70,6 +70,21 @@ func (p *pool) take(ctx context.Context, now, until time.Time) (*conn, error) {
 	return nil, err
 }
 
+// mixedAmong bounds the idle connections that mix keeps in use.
+const mixedAmong = 64
+
+// mix makes a random one of the recently used connections the next one. A backlog needs only a few
+// connections for its bundles, and the same few could all lead to one process of the server.
+func (p *pool) mix() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.idle); n > 1 {
+		at := n - 1 - rand.IntN(min(n, mixedAmong))
+		c := p.idle[at]
+		p.idle = append(slices.Delete(p.idle, at, at+1), c)
+	}
+}
+
 // youngest takes the idle connection that was used last, and closes those on the way that are too old.
 func (p *pool) youngest(now time.Time) *conn {
 	for len(p.idle) > 0 {

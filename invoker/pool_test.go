@@ -46,6 +46,29 @@ func TestThePoolReusesTheLastConnectionFirst(t *testing.T) {
 	}
 }
 
+func TestMixingUsesTheRecentConnectionsAndLetsTheOthersRest(t *testing.T) {
+	const resting = 10
+	p, used := newTestPool(rules{}), map[*conn]bool{}
+	var all []*conn
+	for range resting + mixedAmong {
+		all = append(all, take(t, p))
+	}
+	for _, c := range all {
+		p.put(c)
+	}
+	for range 100 * mixedAmong {
+		p.mix()
+		c := take(t, p)
+		used[c] = true
+		p.put(c)
+	}
+	for i, c := range all {
+		if used[c] != (i >= resting) {
+			t.Errorf("connection %d was used: %v", i, used[c])
+		}
+	}
+}
+
 func TestIdleConnectionsExpire(t *testing.T) {
 	tests := []struct {
 		name  string
