@@ -12,8 +12,8 @@ import (
 // forEach preloads a bundle, does a step for each of its calls, and passes the calls on to then. It returns at once.
 //
 // The step mostly takes microseconds, and may take for ever: a function, a disk or a schema registry can hang. One goroutine does it for one
-// call after the other, and one timer watches that goroutine. The timer passes on the calls that are done. If they are few, it also gives each of
-// the remaining calls a goroutine. So then may get the bundle in parts, at the same time.
+// call after the other, and one timer watches that goroutine. The timer passes on the calls that are done. If they are few, it also starts further
+// goroutines for the remaining calls. So then may get the bundle in parts, at the same time.
 func (g *goroutines) forEach(b Bundle, preload func(Bundle), step func(*Call), then func(Bundle)) {
 	p := &pass{on: g, step: step, then: then, calls: b, waiting: b, left: len(b)}
 	g.run(func() {
@@ -47,6 +47,16 @@ var errGoexit = &invoker.Error{Kind: invoker.KindPanic, URL: "in-process", Attem
 func (p *pass) work() {
 	for t := p.next(); t.Call != nil; t = p.next() {
 		p.workOn(t)
+	}
+}
+
+// help is work on a further goroutine, which first starts the next one. If the calls wait, each soon
+// has a goroutine. If they are quick and only lacked a processor, the first goroutines finish them all.
+func (p *pass) help() {
+	if t := p.next(); t.Call != nil {
+		p.on.run(p.help)
+		p.workOn(t)
+		p.work()
 	}
 }
 
@@ -125,11 +135,8 @@ func (p *pass) checkProgress() {
 	}
 	if p.done >= int(patience/quickCall) {
 		p.watch()
-	} else {
-		for _, t := range p.waiting {
-			p.on.run(func() { p.workOn(t) })
-		}
-		p.waiting = nil
+	} else if len(p.waiting) > 0 {
+		p.on.run(p.help)
 	}
 	if done := p.takeDone(); len(done) > 0 {
 		p.on.run(func() { p.then(done) })
