@@ -257,6 +257,7 @@ func (w *runningWorker) apply(p *partition, c *calls.Call) {
 		w.recorder.Add(c.Task, &c.Call.Call, head, c.Body())
 	}
 	since := c.Since()
+	w.next.backlog.add(c)
 	w.gate.Answered(&c.Call.Call, &c.Effects)
 	w.accepted(&c.Call.Call)
 	w.keepUnheardRefusals(c)

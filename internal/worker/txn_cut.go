@@ -70,6 +70,7 @@ func (w *runningWorker) cutTime() time.Time {
 	if w.shutdown.stopping() || len(w.drains) > 0 || len(next.barriers) > 0 || next.full() || next.bulk.full() {
 		return w.now
 	}
+	interval = laterOf(interval, w.waitForBacklogUntil())
 	switch chains := next.waitForChainsUntil(w.now); {
 	case w.messages.Holds(w.now):
 		return next.since.Add(router.HoldFor)

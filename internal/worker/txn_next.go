@@ -25,6 +25,7 @@ type nextTransaction struct {
 	records  []*kgo.Record // for mailbox, egresses and dead letters
 	bytes    int           // the size of records
 	bulk     bulk
+	backlog  backlogCalls
 	swept    int           // rows that the sweeps of maps have changed
 	begun    int           // messages sent by answers that began chains; see chainShare
 	done     int           // messages of chains that were done at the last check
@@ -136,7 +137,7 @@ func (n *nextTransaction) drop() {
 
 // clear resets the collected records, barriers and waiters without answering anybody. After a cut they belong to the cutTransaction.
 func (n *nextTransaction) clear() {
-	n.letters, n.bytes, n.barriers = nil, 0, nil
+	n.letters, n.bytes, n.barriers, n.backlog = nil, 0, nil, backlogCalls{}
 	n.bulk.bytes, n.swept, n.begun, n.done, n.replies = 0, 0, 0, 0, 0
 	n.records = make([]*kgo.Record, 0, len(n.records)) // the next transaction has about as many
 	n.waiters = waiters{latencies: make([]latency, 0, len(n.latencies))}

@@ -1,0 +1,69 @@
+package worker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
+)
+
+// This file lets a cut wait while the worker only works off a backlog. A commit costs worker and
+// broker as much as hundreds of calls, and records that have waited long lose little by waiting more.
+
+const (
+	// The cut waits for one part in backlogShare of the shortest time that a call of the transaction
+	// has waited, up to longestBacklogWait. The timers of other workers allow for that, see horizon.Margin.
+	backlogShare       = 10
+	longestBacklogWait = 80 * time.Millisecond
+
+	// windowShare ends the wait after that part of limits.recordsPerSource, because only a cut makes
+	// room for more records of a source.
+	windowShare = 8
+)
+
+// backlogCalls sums up the calls in the next transaction for as long as all of them are of a backlog.
+type backlogCalls struct {
+	urgent      bool // one call is not; the other fields are no longer kept then
+	leastWaited time.Duration
+	messages    int
+	records     int // for egresses
+}
+
+// add notes a call that is about to be applied.
+func (b *backlogCalls) add(c *calls.Call) {
+	b.urgent = b.urgent || !mayCommitLater(c)
+	if b.urgent {
+		return
+	}
+	if b.messages == 0 || c.Waited < b.leastWaited {
+		b.leastWaited = c.Waited
+	}
+	b.messages, b.records = b.messages+c.Messages(), b.records+len(c.Records)
+}
+
+// mayCommitLater reports whether a call is for records of a backlog, and no further work waits for
+// its commit. With backlogOrder: time, the watermarks do.
+func mayCommitLater(c *calls.Call) bool {
+	return c.Waited >= dispatch.BacklogFrom && c.Endpoint().Alone() && len(c.Effects.Messages)+len(c.Outbox) == 0 &&
+		c.FromTopic() && !c.CarriesDelayed() && !c.ByTime()
+}
+
+// hasOnlyBacklog reports whether the transaction has calls of a backlog, and nothing that somebody
+// waits for: no mailbox record, dead letter, request, sweep, or message that is on its way to disk.
+func (n *nextTransaction) hasOnlyBacklog() bool {
+	b := &n.backlog
+	return !b.urgent && b.messages > 0 && len(n.records) == b.records && len(n.web)+n.replies+n.swept == 0 &&
+		n.chains() == (chains{}) && !slices.ContainsFunc(n.tasks, (*task.Task).Copies)
+}
+
+// waitForBacklogUntil returns until when the cut waits for more calls of a backlog, or zero.
+func (w *runningWorker) waitForBacklogUntil() (until time.Time) {
+	n := &w.next
+	if !n.hasOnlyBacklog() || n.backlog.messages >= n.limits.RecordsPerSource/windowShare || w.outbox.Waiting() > 0 || w.dispatcher.Flight() == 0 {
+		return until
+	}
+	// Calls that began long ago may hang, and promise nothing.
+	return earlier(n.since, w.dispatcher.Latest()).Add(min(n.backlog.leastWaited/backlogShare, longestBacklogWait))
+}
