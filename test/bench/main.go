@@ -75,7 +75,8 @@ func (o *fleetOptions) check() error {
 	return nil
 }
 
-// usualScenarios are those of make bench.
+// usualScenarios are those of make bench. The restart is the last, because the system still writes
+// its gigabytes to the disk when the scenario is over.
 const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
 	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 
@@ -108,7 +109,7 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
 	flag.StringVar(&o.Systems, "systems", "limit,floor,floor-10k,floor-100k,worker,embedded", "what to measure")
 	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate,dbos")
-	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask; NAME:SYSTEM+SYSTEM asks only some of the systems")
+	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask, in this order; NAME:SYSTEM+SYSTEM asks only some of the systems")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
 	flag.IntVar(&o.Records, "records", 4_000_000, "records of a drain; half as many with new ids, and a quarter as many in JSON and Avro")
@@ -232,12 +233,12 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 	if l.cluster != nil {
 		rep.Replicas, rep.RoundTrip = o.Replicas, o.RoundTrip.Seconds()*1000
 	}
-	missing := buildPeers(ctx, log, split(o.Peers+","+o.Systems))
+	missing := buildPeers(ctx, log, systemsIn(questions))
 	if err := l.warm(ctx, o.WarmUp); err != nil && ctx.Err() == nil {
 		return false, err
 	}
 	for _, s := range systems() {
-		if !s.resides || !o.wants(s.Name) || missing[s.Name] != "" {
+		if !s.resides || !slices.Contains(systemsIn(questions), s.Name) || missing[s.Name] != "" {
 			continue
 		}
 		if err := l.warmResident(ctx, s, drains(o)[0]); err != nil && ctx.Err() == nil {
@@ -245,11 +246,14 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 		}
 	}
 	l.network.roundTrip.Store(int64(o.RoundTrip))
-	for _, q := range questions {
+	for i, q := range questions {
 		rep.Results = append(rep.Results, ask(ctx, l, q, missing, q.turns(o.Repeat, split(o.Once)))...)
 		if ctx.Err() != nil {
 			rep.Incomplete = "the run was interrupted before the end of the scenario " + q.Name
 			break
+		}
+		if i < len(questions)-1 {
+			_ = rep.writeScenario(os.Stderr, q.scenario) // This is only a preview of the report.
 		}
 	}
 	rep.Goals = rep.Results.goals()

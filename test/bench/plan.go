@@ -42,7 +42,8 @@ func (q question) turns(rounds int, once []string) (order []int) {
 	return append(order, single...)
 }
 
-// plan makes the questions that the flags ask for. It refuses what cannot be measured, so that nothing has been started by then.
+// plan makes the questions that the flags ask for, in their order. It refuses what cannot be
+// measured, so that nothing has been started by then.
 func plan(o options) ([]question, error) {
 	measured, err := choose(systems(), system.name, "systems", o.Systems, o.Peers)
 	if err != nil {
@@ -56,6 +57,7 @@ func plan(o options) ([]question, error) {
 	if err != nil {
 		return nil, err
 	}
+	slices.SortFunc(asked, func(a, b scenario) int { return slices.Index(names, a.Name) - slices.Index(names, b.Name) })
 	for _, name := range split(strings.ReplaceAll(o.Once, ":", ",")) {
 		if !slices.Contains(names, name) && !o.wants(name) {
 			return nil, fmt.Errorf("--once: nothing in this run is called %q", name)
@@ -100,6 +102,16 @@ func readScenarios(list string) (names []string, only map[string][]string, err e
 		}
 	}
 	return names, only, nil
+}
+
+// systemsIn names the systems that answer any of the questions.
+func systemsIn(questions []question) (names []string) {
+	for _, q := range questions {
+		for _, s := range q.systems {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 func (s system) name() string { return s.Name }

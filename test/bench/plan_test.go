@@ -62,3 +62,9 @@ func TestWhatCannotBeMeasuredIsRefusedByName(t *testing.T) {
 		t.Errorf("the plan is %q", got)
 	}
 }
+
+func TestScenariosRunInTheOrderOfTheFlag(t *testing.T) {
+	if got := planned(t, options{SDK: ownGo, Systems: "worker", Scenarios: "hops,start"}); got != "hops worker/own\nstart worker/own\n" {
+		t.Errorf("the plan is %q", got)
+	}
+}

@@ -32,7 +32,7 @@ type scenario struct {
 	measure func(context.Context, *lab, system) (result, error)
 }
 
-// scenarios are all questions, in the order of the tables.
+// scenarios are all questions.
 func scenarios(o options) []scenario {
 	start := []scenario{{"start", "start to first committed record", false, startView, measureStart}}
 	latencies := []scenario{
@@ -40,7 +40,6 @@ func scenarios(o options) []scenario {
 		{"latency-200", "record in to committed record out at 200/s", false, latencyView, latency("latency-200", 200, o)},
 		{"latency-10", "record in to committed record out at 10/s", false, latencyView, latency("latency-10", 10, o)},
 	}
-	// The restart is the last, because the system still writes its gigabytes to the disk when the scenario is over.
 	return slices.Concat(start, drains(o), latencies, formats(o), crossings(o), webs(o), reads(o), disruptions(o), scalings(o),
 		[]scenario{storm(o), inside(o), paging(o), watching(o)},
 		pressures(o), waitings(o), pythons(o), sagas(o), stepScenarios(o), tens(o), promises(o), punctuality(o), mapScenarios(o), []scenario{restartOnStates(o)})
