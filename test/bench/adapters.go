@@ -35,7 +35,7 @@ const (
 
 // drain measures how fast a worker gets records through the function of the cell.
 func (c cell) drain(ctx context.Context, l *lab, s system, name string, records int, flags []string) (res result, err error) {
-	program, missing, err := c.program(ctx, l)
+	program, missing, err := c.program(ctx, l, s)
 	if err != nil || missing != "" {
 		return result{Missing: missing}, err
 	}

@@ -51,6 +51,11 @@ func (t table) ratioTo(base, scenario, system string, figure func(*result) float
 	return figure(r) / figure(floor)
 }
 
+// ofEarlier divides a figure of r by that of the same system at the earlier commit.
+func (t table) ofEarlier(r *result, figure func(*result) float64) float64 {
+	return t.ratioTo(earlierOf[r.System], r.Scenario, r.System, figure)
+}
+
 func perSecond(r *result) float64     { return r.PerSecond }
 func cpuMicros(r *result) float64     { return r.CPUMicros }
 func medianLatency(r *result) float64 { return r.Latency.P50 }
@@ -181,7 +186,7 @@ func (t table) earlierGoals(add func(scenario, name, unit string, want, got floa
 		if r.SDK != "" {
 			name = r.Scenario + ", " + r.SDK + " SDK"
 		}
-		add(r.Scenario, name+": processor time", "× earlier", want, t.ratioTo(earlierOf[r.System], r.Scenario, r.System, cpuMicros), false)
+		add(r.Scenario, name+": processor time", "× earlier", want, t.ofEarlier(&r, cpuMicros), false)
 	}
 }
 
@@ -205,6 +210,12 @@ func (t table) fleetGoals(add func(scenario, name, unit string, want, got float6
 	}
 	if r := t.find("rolling-standby", "worker"); r != nil {
 		add("rolling-standby", "rolling restart with standbys: longest wait", "s", 1, r.Pauses.at(1, pause.longest), false)
+	}
+	for _, r := range t {
+		if r.Pauses != nil {
+			served := func(r *result) float64 { return r.Pauses.at(0.5, pause.all) }
+			add(r.Scenario, r.Scenario+": p50 until all is served", "× earlier", 1.1, t.ofEarlier(&r, served), false)
+		}
 	}
 	for _, n := range scalingCrews[1:] {
 		add(scalingName(n), fmt.Sprintf("scaling to %d workers", n), "× linear", 0.9, t.linear(n), true)

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -36,6 +34,8 @@ type lab struct {
 	earlier         string // path of that of another commit
 	function        string // path of the functions on the official Go SDK
 	ownFunction     string // path of those on this project's
+	earlierFunction string // path of the same on the SDK of --release; empty without that flag
+	release         string // folder with the sources of --release; empty without that flag
 	floor           string
 	limit           string
 	earlierEmbedded string // path of the next one, of another commit
@@ -76,6 +76,9 @@ func (l *lab) open(ctx context.Context, o options) error {
 	if err := l.build(ctx, o); err != nil {
 		return err
 	}
+	if o.BuildOnly {
+		return nil
+	}
 	if l.brokers == "" {
 		if err := l.startCluster(ctx, o); err != nil {
 			return err
@@ -93,36 +96,6 @@ func (l *lab) open(ctx context.Context, o options) error {
 		return fmt.Errorf("open the client: %w", err)
 	}
 	l.client, l.admin = cl, kadm.NewClient(cl)
-	return nil
-}
-
-// build makes the programs that the runs start; a program given by flag is taken as it is.
-func (l *lab) build(ctx context.Context, o options) error {
-	const module = "github.com/statefun-kafka/statefun-kafka/"
-	for _, p := range []struct {
-		path *string
-		from string
-		want bool
-	}{
-		{&l.worker, "cmd/statefun-kafka", o.wants("worker", official, recorded)},
-		{&l.limit, "test/bench/limit", o.wants(limit)},
-		{&l.function, "test/bench/function", true},
-		{&l.ownFunction, "test/bench/own", true},
-		{&l.floor, "test/bench/floor", true},
-		{&l.embedded, "test/bench/embedded", o.wants(inProcess)},
-	} {
-		if *p.path != "" || !p.want {
-			continue
-		}
-		*p.path = filepath.Join(l.dir, filepath.Base(p.from))
-		build := exec.CommandContext(ctx, "go", "build", "-o", *p.path, module+p.from)
-		if p.path == &l.worker { // It is built as a release is. Without cgo, the store's cache is on Go's heap.
-			build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		}
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build %s (run inside the repository): %w\n%s", p.from, err, out)
-		}
-	}
 	return nil
 }
 

@@ -26,13 +26,14 @@ type options struct {
 	Earlier, Merge                 string
 	Embedded, Profile, SDK         string
 	Systems, Scenarios, Peers      string
+	Release, Programs              string
 	Output, Plots                  string
 	EarlierEmbedded, Once          string
 	Records, IDs, HopRecords       int
 	Delayed, Repeat, Orders, Steps int
 	States, WarmUp, RecurringIDs   int
 	LatencyFor                     time.Duration
-	Strict, Keep                   bool
+	Strict, Keep, BuildOnly        bool
 	Threads                        []int
 	clusterOptions
 	ringOptions
@@ -103,6 +104,9 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Worker, "worker", "", "the worker's binary (default built from the repository)")
 	flag.StringVar(&o.Earlier, "earlier", "", "a worker's binary of another commit: the system "+earlier)
 	flag.StringVar(&o.EarlierEmbedded, earlierInProcess, "", "a binary of test/bench/embedded of another commit: the system "+earlierInProcess)
+	flag.StringVar(&o.Release, "release", "", "a commit whose worker, SDKs and package embedded the earlier systems run")
+	flag.StringVar(&o.Programs, "programs", "", "folder that keeps the built programs for the next run (default the temporary one)")
+	flag.BoolVar(&o.BuildOnly, "build-only", false, "build the programs and the peers, and measure nothing")
 	flag.StringVar(&o.Merge, "merge", "", "measure nothing, show these reports of --output json together")
 	flag.StringVar(&o.Embedded, "embedded", "", "the binary of the process with functions inside (default built from the repository)")
 	flag.StringVar(&o.SDK, "sdk", officialGo, "Go SDK of the functions: official, or own, which takes many calls in one request")
@@ -142,25 +146,32 @@ func parseFlags() (options, error) {
 	if flag.NArg() > 0 {
 		return o, fmt.Errorf("unknown argument %q", flag.Arg(0))
 	}
+	return o, o.check()
+}
+
+func (o options) check() error {
 	if o.Output != "text" && o.Output != "json" {
-		return o, fmt.Errorf("--output is %q, want text or json", o.Output)
+		return fmt.Errorf("--output is %q, want text or json", o.Output)
 	}
 	if o.SDK != officialGo && o.SDK != ownGo {
-		return o, fmt.Errorf("--sdk is %q, want official or own", o.SDK)
+		return fmt.Errorf("--sdk is %q, want official or own", o.SDK)
 	}
 	if o.Records < 1 || o.HopRecords < 1 || o.IDs < 1 || o.Delayed < 1 || o.Repeat < 1 {
-		return o, errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
+		return errors.New("--records, --hop-records, --ids, --delayed and --repeat must be at least 1")
 	}
 	if o.States < 1 || o.RecurringIDs < 1 || o.Orders < 1 || o.Steps < 1 || o.WarmUp < 0 {
-		return o, errors.New("--states, --recurring-ids, --orders and --steps must be at least 1, and --warm-up at least 0")
+		return errors.New("--states, --recurring-ids, --orders and --steps must be at least 1, and --warm-up at least 0")
 	}
 	if o.IDs > min(o.Records, o.HopRecords) {
-		return o, fmt.Errorf("--ids %d is more than the records", o.IDs)
+		return fmt.Errorf("--ids %d is more than the records", o.IDs)
 	}
-	if o.wants(earlier, earlierOfficial) != (o.Earlier != "") || o.wants(earlierInProcess) != (o.EarlierEmbedded != "") {
-		return o, fmt.Errorf("the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
+	if o.Release != "" && !o.wants(earlier, earlierOfficial, earlierInProcess) {
+		return fmt.Errorf("--release needs one of the systems %s, %s and %s", earlier, earlierOfficial, earlierInProcess)
 	}
-	return o, errors.Join(o.clusterOptions.check(o.Brokers),
+	if o.Release == "" && (o.wants(earlier, earlierOfficial) != (o.Earlier != "") || o.wants(earlierInProcess) != (o.EarlierEmbedded != "")) {
+		return fmt.Errorf("without --release, the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
+	}
+	return errors.Join(o.clusterOptions.check(o.Brokers),
 		o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check(), o.mapOptions.check())
 }
 
@@ -229,11 +240,14 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 		return false, errors.Join(context.Cause(ctx), err)
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
-	rep := report{Time: time.Now().UTC(), Machine: machine(), Kafka: l.version}
+	rep := report{Time: time.Now().UTC(), Machine: machine(), Kafka: l.version, Release: o.Release}
 	if l.cluster != nil {
 		rep.Replicas, rep.RoundTrip = o.Replicas, o.RoundTrip.Seconds()*1000
 	}
 	missing := buildPeers(ctx, log, systemsIn(questions))
+	if o.BuildOnly {
+		return len(missing) == 0, nil
+	}
 	if err := l.warm(ctx, o.WarmUp); err != nil && ctx.Err() == nil {
 		return false, err
 	}

@@ -37,6 +37,7 @@ func buildPeers(ctx context.Context, log *slog.Logger, names []string) map[strin
 		log.Info("building peer", "system", s.Name)
 		if err := buildPeer(ctx, s.Peer); err != nil {
 			missing[s.Name] = err.Error()
+			log.Warn("the peer cannot be measured", "system", s.Name, "error", err)
 		}
 	}
 	return missing

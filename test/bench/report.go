@@ -20,6 +20,8 @@ type report struct {
 	Kafka   string    `json:"kafka"`
 	Results table     `json:"results"`
 	Goals   []goal    `json:"goals"`
+	// Release is the commit of the earlier systems, if --release has named it.
+	Release string `json:"release,omitempty"`
 	// Replicas is also the number of brokers. RoundTrip is in milliseconds.
 	Replicas  int     `json:"replicas,omitempty"`
 	RoundTrip float64 `json:"roundTripMs,omitempty"`
@@ -65,6 +67,9 @@ func (r *report) writeText(w io.Writer, all []scenario) error {
 	fmt.Fprintf(w, "\n%s; Kafka %s on the same machine\n", r.Machine, r.Kafka)
 	if r.Replicas > 1 || r.RoundTrip > 0 {
 		fmt.Fprintf(w, "brokers and replicas: %d; round trip: %v ms\n", r.Replicas, r.RoundTrip)
+	}
+	if r.Release != "" {
+		fmt.Fprintf(w, "earlier: %s\n", r.Release)
 	}
 	for _, s := range all {
 		if err := r.writeScenario(w, s); err != nil {

@@ -76,10 +76,7 @@ func (l *lab) newRun(ctx context.Context, s system, j job) (*run, error) {
 func (r *run) startFunction() (err error) {
 	program := r.program
 	if len(program) == 0 {
-		program = []string{r.lab.function}
-		if r.system.sdk == ownGo {
-			program = []string{r.lab.ownFunction}
-		}
+		program = []string{r.lab.goFunctions(r.system)}
 	}
 	var address string
 	r.function, address, err = startServer(filepath.Join(r.dir, "function.log"), slices.Concat(program, []string{"--egress-topic", r.out}, r.flags))

@@ -45,7 +45,7 @@ const plain = "floor"
 // inProcess is the system whose functions are in the worker's process.
 const inProcess = "embedded"
 
-// earlier is a worker of another commit, to compare with in the same run; its binary is given by flag.
+// earlier is a worker of another commit, to compare with in the same run. A flag names the commit or the binary.
 const earlier = "earlier"
 
 // earlierInProcess is the same for the program with the functions inside.

@@ -39,23 +39,24 @@ func windowCells(r *result) string {
 }
 
 var drainView = view{
-	"records\trecords/s\tof Streams\tof bare\t" + windowHead + "\tfrom start\tCPU µs\tfunction µs\tbroker µs\tinputs/call\tMiB\tbusy %\tothers %",
+	"records\trecords/s\tof Streams\tof earlier\tof bare\t" + windowHead + "\tfrom start\tCPU µs\tfunction µs\tbroker µs\tinputs/call\tMiB\tbusy %\tothers %",
 	func(t table, r *result) string {
 		if r.PerSecond == 0 {
 			return ""
 		}
-		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f", r.Inputs, r.PerSecond,
-			times(t.ratioTo(streams, r.Scenario, r.System, perSecond)), times(t.ratio(r.Scenario, r.System, perSecond)), windowCells(r), r.FromStart,
+		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%s\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f", r.Inputs, r.PerSecond,
+			times(t.ratioTo(streams, r.Scenario, r.System, perSecond)), times(t.ofEarlier(r, perSecond)), times(t.ratio(r.Scenario, r.System, perSecond)), windowCells(r), r.FromStart,
 			r.CPUMicros, r.FunctionMicros, r.BrokerMicros, r.PerCall, r.PeakRSSMiB, r.Busy*100, r.Others*100)
 	},
 }
 
-var latencyView = view{"p50 ms\tp90 ms\tp99 ms\tmax ms\t" + windowHead + "\tCPU µs\tMiB\tothers %", func(_ table, r *result) string {
+var latencyView = view{"p50 ms\tp90 ms\tp99 ms\tmax ms\tp50/p99 of earlier\t" + windowHead + "\tCPU µs\tMiB\tothers %", func(t table, r *result) string {
 	l := r.Latency
 	if l == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f\t%s\t%.0f\t%.0f\t%.0f", l.P50, l.P90, l.P99, l.Max, windowCells(r), r.CPUMicros, r.PeakRSSMiB, r.Others*100)
+	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f\t%s/%s\t%s\t%.0f\t%.0f\t%.0f", l.P50, l.P90, l.P99, l.Max,
+		times(t.ofEarlier(r, medianLatency)), times(t.ofEarlier(r, tailLatency)), windowCells(r), r.CPUMicros, r.PeakRSSMiB, r.Others*100)
 }}
 
 // pausesView has seconds: p50/p99/max over the rounds, or the longest of all.

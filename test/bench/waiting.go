@@ -125,7 +125,7 @@ func (c cell) sdk() string {
 }
 
 // program is how the function of a cell is started; missing says why it cannot be. Both Python SDKs run on the machine's python3.
-func (c cell) program(ctx context.Context, l *lab) (program []string, missing string, err error) {
+func (c cell) program(ctx context.Context, l *lab, s system) (program []string, missing string, err error) {
 	if !c.python {
 		return nil, "", nil
 	}
@@ -142,13 +142,13 @@ func (c cell) program(ctx context.Context, l *lab) (program []string, missing st
 		return nil, "", fmt.Errorf("write the Python function: %w", err)
 	}
 	if c.own {
-		return []string{"env", "PYTHONPATH=" + filepath.Join("python", "src"), python, path}, "", nil
+		return []string{"env", l.pythonPath(s), python, path}, "", nil
 	}
 	return []string{python, path}, "", nil
 }
 
 func (c cell) measure(ctx context.Context, l *lab, s system, o options) (res result, err error) {
-	program, missing, err := c.program(ctx, l)
+	program, missing, err := c.program(ctx, l, s)
 	if err != nil || missing != "" {
 		return result{Missing: missing}, err
 	}
