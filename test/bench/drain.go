@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,12 @@ const (
 	recurrences = 3
 )
 
+// The drains whose state is larger than the caches.
+const (
+	largeStates = "recurring-large"
+	manyIDs     = "recurring-many"
+)
+
 // drains ask how fast a system works off a backlog. The first one has few ids.
 func drains(o options) []scenario {
 	one := func(name, title, target string, inputs int, draw func(inputs int) *workload) scenario {
@@ -34,15 +41,20 @@ func drains(o options) []scenario {
 			if most, bounded := s.most[name]; bounded {
 				n = min(n, most)
 			}
-			return l.drain(ctx, s, job{scenario: name, target: target, work: draw(n)})
+			return l.drain(ctx, s, job{scenario: name, input: strings.Replace(name, largeStates, "recurring", 1), target: target, work: draw(n)})
 		}}
 	}
 	few, ids := func(n int) *workload { return newWorkload(n, o.IDs) }, plot.Thousands(o.IDs)
+	recurring := func(ids int) func(int) *workload { return func(n int) *workload { return newFilled(ids, n-ids) } }
+	many := o.RecurringIDs * 5 / 2
 	return []scenario{
 		one("drain", "a backlog with "+ids+" ids", "bench/counter", o.Records, few),
 		one("distinct", "a backlog in which each record has a new id", "bench/counter", (o.Records+1)/2, func(n int) *workload { return newWorkload(n, n) }),
 		one("recurring", "a backlog with "+plot.Thousands(o.RecurringIDs)+" ids that have state", "bench/counter", recurrences*o.RecurringIDs,
-			func(n int) *workload { return newFilled(o.RecurringIDs, n-o.RecurringIDs) }),
+			recurring(o.RecurringIDs)),
+		one(largeStates, "a backlog with "+plot.Thousands(o.RecurringIDs)+" ids that have states of 200 bytes", "bench/document", recurrences*o.RecurringIDs,
+			recurring(o.RecurringIDs)),
+		one(manyIDs, "a backlog with "+plot.Thousands(many)+" ids that have state", "bench/counter", many*100/windowFrom, recurring(many)),
 		one("hops", "a backlog with "+ids+" ids, through a chain of four functions", "bench/hop0", o.HopRecords, few),
 	}
 }
@@ -52,7 +64,7 @@ func drains(o options) []scenario {
 func (l *lab) drain(ctx context.Context, s system, j job) (res result, err error) {
 	inputs := len(j.work.ids)
 	j.partitions, j.readLater = partitions, true
-	if j.in, err = l.backlog(ctx, fmt.Sprintf("%s-%d", j.scenario, inputs), j.work); err != nil {
+	if j.in, err = l.backlog(ctx, fmt.Sprintf("%s-%d", cmp.Or(j.input, j.scenario), inputs), j.work); err != nil {
 		return res, err
 	}
 	syscall.Sync() // Otherwise the first system would run while the backlog goes to the disk.

@@ -105,7 +105,7 @@ func (t table) goals() []goal {
 	t.punctualityGoals(add)
 	var peak float64
 	for _, r := range t {
-		if (r.System == "worker" || r.System == inProcess) && slices.Contains([]string{"drain", "distinct", "recurring", "hops"}, r.Scenario) {
+		if (r.System == "worker" || r.System == inProcess) && slices.Contains([]string{"drain", "distinct", "recurring", largeStates, manyIDs, "hops"}, r.Scenario) {
 			peak = max(peak, r.PeakRSSMiB)
 		}
 	}
@@ -149,7 +149,8 @@ func (t table) comparisons() (out []goal) {
 		scenario, system string
 		want             float64
 	}{
-		{"drain", inProcess, 1.3}, {"distinct", inProcess, 1.3}, {"recurring", inProcess, 1.3},
+		{"drain", inProcess, 1.3}, {"distinct", inProcess, 1.3}, {"recurring", inProcess, 1.35},
+		{largeStates, inProcess, 1.2}, {manyIDs, inProcess, 1.2},
 		{"drain", "worker", 1.1}, {"distinct", "worker", 0.9}, {"recurring", "worker", 1},
 	} {
 		add(t.find(g.scenario, g.system), t.find(g.scenario, streams), "records/s", "× Kafka Streams", perSecond, g.want, true)

@@ -78,7 +78,8 @@ func (o *fleetOptions) check() error {
 
 // usualScenarios are those of make bench. The restart is the last, because the system still writes
 // its gigabytes to the disk when the scenario is over.
-const usualScenarios = "start,drain,distinct,recurring,hops,drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
+const usualScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many,hops," +
+	"drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
 	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
@@ -118,7 +119,7 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
 	flag.IntVar(&o.Records, "records", 4_000_000, "records of a drain; half as many with new ids, and a quarter as many in JSON and Avro")
 	flag.IntVar(&o.IDs, "ids", 10_000, "ids that they are spread over")
-	flag.IntVar(&o.RecurringIDs, "recurring-ids", 800_000, "ids of the scenario recurring, which has three times as many records")
+	flag.IntVar(&o.RecurringIDs, "recurring-ids", 800_000, "ids of the scenario recurring, which has three times as many records; "+manyIDs+" has 2.5 times as many ids")
 	flag.IntVar(&o.HopRecords, "hop-records", 800_000, "records of the drain through three hops")
 	flag.IntVar(&o.Delayed, "delayed", 50_000, "delayed messages whose lateness is measured")
 	flag.IntVar(&o.Orders, "orders", 20_000, "orders of a saga")

@@ -12,10 +12,14 @@ const page = "page"
 
 // pageScenarios are those of make bench-peers, from which docs/reference/performance.md is written. To keep the run short, each scenario names only
 // the systems that the page shows for it.
-const pageScenarios = "start,drain,distinct,recurring,hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
+const pageScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many," +
+	"hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
 	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker,restart:worker," +
 	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,saga-all,steps-all,map-all,distinct-restart:worker"
+
+// sdkOf names the Go SDK of the scenarios that do not take it from --sdk.
+var sdkOf = map[string]string{largeStates: ownGo, manyIDs: ownGo}
 
 // question is a scenario with the systems that answer it.
 type question struct {
@@ -68,7 +72,7 @@ func plan(o options) ([]question, error) {
 	for _, one := range asked {
 		q := question{scenario: one}
 		for _, s := range measured {
-			s.sdk = cmp.Or(s.sdk, o.SDK)
+			s.sdk = cmp.Or(s.sdk, sdkOf[one.Name], o.SDK)
 			if s.runs(one) && (len(only[one.Name]) == 0 || slices.Contains(only[one.Name], s.Name)) {
 				q.systems = append(q.systems, s)
 			}

@@ -19,6 +19,7 @@ import (
 // job is what a run has to do.
 type job struct {
 	scenario   string
+	input      string // names a backlog that several scenarios share; empty: the scenario has its own
 	in         string // topic of the inputs
 	target     string // function that they go to
 	perSecond  int    // 0: a drain

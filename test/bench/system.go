@@ -128,6 +128,8 @@ func (s system) runs(q scenario) bool {
 		return embeds
 	case q.Name == distinctRestart:
 		return embeds || s.Name == "worker" || s.Name == earlier
+	case q.Name == largeStates || q.Name == manyIDs:
+		return embeds || s.Name == "worker" || s.Name == earlier || s.Name == streams
 	case q.Name == sagaAsWorkflow:
 		return s.Name == "worker" || s.Name == "restate"
 	case q.Name == sagaByHand || q.Name == sagaReplay || q.Name == idFromField || q.Name == idByTime || strings.HasPrefix(q.Name, mapPrefix):

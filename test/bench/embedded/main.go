@@ -20,6 +20,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/embedded"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/document"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
 )
 
@@ -76,6 +77,9 @@ func run(o options) (err error) {
 	for name, f := range functions(o) {
 		app.Function(statefun.Function{Type: statefun.TypeName(name), States: []statefun.State{count}, Invoke: f})
 	}
+	app.Function(document.Function(func(ctx *statefun.Context, value []byte) {
+		ctx.Egress(egress, statefun.KafkaRecord{Topic: o.out, Key: ctx.Self().ID, Value: value})
+	}))
 	app.Egress(egress)
 	return app.Run(ctx)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/bench/document"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/record"
 	"github.com/statefun-kafka/statefun-kafka/test/bench/servicetime"
 )
@@ -129,6 +130,10 @@ func functions(m *meter, o options) []statefun.Function {
 	}
 	all := []statefun.Function{
 		function("bench/counter", out),
+		document.Function(func(ctx *statefun.Context, value []byte) {
+			m.invocations.Add(1)
+			out(ctx, value)
+		}),
 		reminding(function("bench/reminder", out)), function("bench/web", answer), function("bench/sleeper", sleepy), function(hopName(lastHop), out),
 		{Type: "bench/order", States: []statefun.State{count}, Invoke: m.counting(record.OfOrder, out)},
 		{Type: "bench/work", States: []statefun.State{count}, Invoke: m.counting(o.spend, out)},
