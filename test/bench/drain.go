@@ -97,30 +97,27 @@ func (r *run) tails() string { return "its log ends with\n" + r.process.tail() }
 
 // measureDrain follows a drain that has begun, and checks its outputs.
 func (r *run) measureDrain(ctx context.Context, by drainer) (res result, err error) {
-	inputs := len(r.work.ids)
-	passed, err := r.follow(ctx, by, r.system.patience*time.Duration(1+(inputs-1)/patientFor))
+	passed, err := r.follow(ctx, by)
 	if err != nil {
 		return res, err
 	}
-	r.reader.finish()
-	for i := range passed {
-		passed[i].outputs = r.reader.outputsBelow(passed[i].offsets)
-	}
-	res = passed.result(inputs)
+	res = passed.result(len(r.work.ids) - r.filled)
 	res.Problems = r.reader.problems()
 	res.PerCall, err = r.perCall()
 	return res, err
 }
 
-// follow notes the course of a drain, and returns when the reader has all outputs.
-func (r *run) follow(ctx context.Context, by drainer, patience time.Duration) (passed course, err error) {
-	inputs, step := int64(len(r.work.ids)), int64(-1)
+// follow notes the course of a drain, and returns when the reader has checked all outputs.
+func (r *run) follow(ctx context.Context, by drainer) (passed course, err error) {
+	inputs, step := int64(len(r.work.ids)-r.filled), int64(-1)
+	patience := r.system.patience * time.Duration(1+(inputs-1)/patientFor)
 	for read := false; !read; {
-		read = r.reader != nil && int64(r.reader.progress()) == inputs
-		offsets, sum, err := r.committed(ctx)
+		read = r.reader != nil && r.reader.progress() == len(r.work.ids)
+		offsets, sum, err := r.outputOffsets(ctx)
 		if err != nil {
 			return nil, err
 		}
+		sum -= int64(r.filled)
 		// The reader is late, so the last milestone is not the time at which it ends, but that of the last commit.
 		if now := sum * milestones / inputs; sum > 0 && (now > step || sum >= inputs && !slices.Equal(offsets, passed[len(passed)-1].offsets)) {
 			m := milestone{at: time.Since(r.started), offsets: offsets}
@@ -142,12 +139,19 @@ func (r *run) follow(ctx context.Context, by drainer, patience time.Duration) (p
 			return nil, err
 		}
 	}
+	r.reader.finish()
+	for i := range passed {
+		passed[i].outputs = r.reader.outputsBelow(passed[i].offsets) - r.filled
+	}
 	return passed, nil
 }
 
-// committed returns the last stable offset of each partition of the egress topic, and their sum. The sum is 0 while a partition has no leader.
-func (r *run) committed(ctx context.Context) (offsets []int64, sum int64, err error) {
-	const readCommitted, latest = 1, -1
+// outputOffsets returns the last stable offset of each partition of the egress topic, and their sum. The sum is 0 while a partition has no leader.
+//
+// Quix Streams commits too rarely for that to show its rate, so it gets the end offsets. The reader
+// later counts only the committed outputs below them.
+func (r *run) outputOffsets(ctx context.Context) (offsets []int64, sum int64, err error) {
+	const readUncommitted, readCommitted, latest = 0, 1, -1
 	topic := kmsg.ListOffsetsRequestTopic{Topic: r.out}
 	for n := range r.partitions {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
@@ -156,6 +160,9 @@ func (r *run) committed(ctx context.Context) (offsets []int64, sum int64, err er
 	}
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.IsolationLevel, request.Topics = readCommitted, []kmsg.ListOffsetsRequestTopic{topic}
+	if r.system.Name == quix {
+		request.IsolationLevel = readUncommitted
+	}
 	response, err := request.RequestWith(ctx, r.lab.client)
 	offsets = make([]int64, r.partitions)
 	for i := 0; err == nil && i < len(response.Topics); i++ {
@@ -184,7 +191,7 @@ func (r *run) deleteTopics(ctx context.Context, more ...string) error {
 		return fmt.Errorf("list the topics of %s: %w", r.name, err)
 	}
 	own := slices.DeleteFunc(all.Names(), func(topic string) bool {
-		return !strings.HasPrefix(topic, r.name+"-") && !strings.HasPrefix(topic, r.name+".")
+		return !strings.Contains(topic, r.name+"-") && !strings.HasPrefix(topic, r.name+".")
 	})
 	deleted, err := r.lab.admin.DeleteTopics(ctx, slices.Concat(own, more, []string{r.out})...)
 	if err = errors.Join(err, deleted.Error()); err != nil {

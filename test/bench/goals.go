@@ -51,6 +51,11 @@ func (t table) ratioTo(base, scenario, system string, figure func(*result) float
 	return figure(r) / figure(floor)
 }
 
+// ofRival divides the rate of r by that of Kafka Streams or Quix Streams. No scenario has both.
+func (t table) ofRival(r *result) float64 {
+	return max(t.ratioTo(streams, r.Scenario, r.System, perSecond), t.ratioTo(quix, r.Scenario, r.System, perSecond))
+}
+
 // ofEarlier divides a figure of r by that of the same system at the earlier commit.
 func (t table) ofEarlier(r *result, figure func(*result) float64) float64 {
 	return t.ratioTo(earlierOf[r.System], r.Scenario, r.System, figure)
@@ -105,7 +110,8 @@ func (t table) goals() []goal {
 	t.punctualityGoals(add)
 	var peak float64
 	for _, r := range t {
-		if (r.System == "worker" || r.System == inProcess) && slices.Contains([]string{"drain", "distinct", "recurring", largeStates, manyIDs, "hops"}, r.Scenario) {
+		drained := slices.Contains([]string{"drain", "distinct", "recurring", largeStates, manyIDs, "hops"}, r.Scenario) || strings.HasPrefix(r.Scenario, pythonPrefix)
+		if (r.System == "worker" || r.System == inProcess) && drained {
 			peak = max(peak, r.PeakRSSMiB)
 		}
 	}
@@ -154,6 +160,9 @@ func (t table) comparisons() (out []goal) {
 		{"drain", "worker", 1.1}, {"distinct", "worker", 0.9}, {"recurring", "worker", 1},
 	} {
 		add(t.find(g.scenario, g.system), t.find(g.scenario, streams), "records/s", "× Kafka Streams", perSecond, g.want, true)
+	}
+	for _, c := range orderCases(0) {
+		add(t.find(c.name, "worker"), t.find(c.name, quix), "records/s", "× Quix Streams", perSecond, c.goal, true)
 	}
 	add(t.find("distinct-python-own", "worker"), t.find("distinct-python", "worker"), "records/s", "× official SDK", perSecond, 18, true)
 	add(t.find(idFromField, "worker"), t.find(idFromKey, "worker"), "records/s", "× with keys", perSecond, 0.6, true)

@@ -27,6 +27,7 @@ type lab struct {
 	brokers         string // the address for the measured systems
 	uncounted       string // the address for the load and the checker
 	threads         []int  // that Kafka Streams is tried with
+	processes       []int  // that Python is tried with
 	version         string
 	dir             string
 	keep            bool   // leave the folder and its logs
@@ -64,7 +65,7 @@ func openLab(ctx context.Context, o options) (*lab, error) {
 	l := &lab{
 		dir: dir, keep: o.Keep, worker: o.Worker, earlier: o.Earlier, embedded: o.Embedded, earlierEmbedded: o.EarlierEmbedded,
 		profile: o.Profile, brokers: o.Brokers, version: "given", workloads: map[string]string{}, startUps: map[string]measuredStart{},
-		residents: map[string]*resident{}, uncounted: o.Brokers, threads: o.Threads,
+		residents: map[string]*resident{}, uncounted: o.Brokers, threads: o.Threads, processes: o.Processes,
 	}
 	if err := l.open(ctx, o); err != nil {
 		return nil, errors.Join(err, l.close())

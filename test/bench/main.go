@@ -42,6 +42,7 @@ type options struct {
 	waitingOptions
 	tenOptions
 	mapOptions
+	pythonOptions
 }
 
 // fleetOptions are about several workers of one application.
@@ -80,6 +81,7 @@ func (o *fleetOptions) check() error {
 // its gigabytes to the disk when the scenario is over.
 const usualScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many,hops," +
 	"drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
+	"python-hot,python-many,python-map-hot-filled," +
 	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
@@ -90,6 +92,7 @@ var families = strings.NewReplacer(
 	"pressure-all", "slow,outage,hang,poison-none,poison-retry,poison-dead-letter,poison-skip",
 	"waiting-all", waitingNames(),
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
+	"python-all", orderNames(),
 	"saga-all", "saga-hand,saga-workflow,saga-replay",
 	"steps-all", "steps-3,steps-100,steps-1000",
 	"map-all", "map-none,map-small,map-large,map-queue,map-expiring",
@@ -113,7 +116,7 @@ func parseFlags() (options, error) {
 	flag.StringVar(&o.SDK, "sdk", officialGo, "Go SDK of the functions: official, or own, which takes many calls in one request")
 	flag.StringVar(&o.Profile, "profile", "", "folder for profiles of that process; empty for none")
 	flag.StringVar(&o.Systems, "systems", "limit,floor,floor-10k,floor-100k,worker,embedded", "what to measure")
-	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate,dbos")
+	flag.StringVar(&o.Peers, "peers", "", "peers to measure too: any of statefun,streams,restate,dbos,quix")
 	flag.StringVar(&o.Scenarios, "scenarios", usualScenarios, "what to ask, in this order; NAME:SYSTEM+SYSTEM asks only some of the systems")
 	flag.StringVar(&o.Output, "output", "text", "text or json")
 	flag.StringVar(&o.Plots, "plots", "docs/plots", "folder for the plots; empty for none")
@@ -133,7 +136,7 @@ func parseFlags() (options, error) {
 	flag.BoolVar(&o.Strict, "strict", false, "exit 1 when a goal is missed, or not proven because the machine was busy or a run was not steady")
 	o.Threads = []int{1, 2, 4, partitions}
 	flag.Func("streams-threads", "threads to try Kafka Streams with; the best count is measured (default 1,2,4,8)", func(list string) (err error) {
-		o.Threads, err = threadCounts(list)
+		o.Threads, err = parseCounts(list)
 		return err
 	})
 	o.clusterOptions.add()
@@ -143,6 +146,7 @@ func parseFlags() (options, error) {
 	o.waitingOptions.add()
 	o.tenOptions.add()
 	o.mapOptions.add()
+	o.pythonOptions.add()
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return o, fmt.Errorf("unknown argument %q", flag.Arg(0))
@@ -172,7 +176,7 @@ func (o options) check() error {
 	if o.Release == "" && (o.wants(earlier, earlierOfficial) != (o.Earlier != "") || o.wants(earlierInProcess) != (o.EarlierEmbedded != "")) {
 		return fmt.Errorf("without --release, the flag --%s goes with the system %[1]s or %s, and --%s with the system %[3]s", earlier, earlierOfficial, earlierInProcess)
 	}
-	return errors.Join(o.clusterOptions.check(o.Brokers),
+	return errors.Join(o.clusterOptions.check(o.Brokers), o.pythonOptions.check(),
 		o.ringOptions.check(), o.fleetOptions.check(), o.pressureOptions.check(), o.waitingOptions.check(), o.tenOptions.check(), o.mapOptions.check())
 }
 
@@ -278,12 +282,7 @@ func bench(ctx context.Context, o options) (good bool, err error) {
 // ask puts one question to its systems, in the order of turns. If ctx ends, ask returns the results of the runs that were complete by then.
 func ask(ctx context.Context, l *lab, q question, missing map[string]string, turns []int) []result {
 	for i, s := range q.systems {
-		if s.Name == streams && q.Name != "start" {
-			q.systems[i].threads = bestThreads(l.threads, func(threads int) result {
-				s.threads = threads
-				return measure(ctx, l, q.scenario, s, missing[s.Name])
-			})
-		}
+		q.systems[i] = l.tuned(ctx, q.scenario, s, missing[s.Name])
 	}
 	all := make([][]result, len(q.systems))
 	for _, i := range turns {
@@ -312,7 +311,7 @@ func measure(ctx context.Context, l *lab, q scenario, s system, missing string) 
 			res = result{Problems: []string{err.Error()}}
 		}
 	}
-	res.Scenario, res.System, res.Title, res.Threads = q.Name, s.Name, s.Title, s.threads
+	res.Scenario, res.System, res.Title, res.Threads, res.Processes = q.Name, s.Name, s.Title, s.threads, s.processes
 	res.Missing = cmp.Or(res.Missing, missing)
 	if s.Remote {
 		res.SDK = cmp.Or(res.SDK, s.sdk)

@@ -16,7 +16,7 @@ const pageScenarios = "start,drain,distinct,recurring,recurring-large,recurring-
 	"hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
 	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker,restart:worker," +
-	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,saga-all,steps-all,map-all,distinct-restart:worker"
+	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,python-all,saga-all,steps-all,map-all,distinct-restart:worker"
 
 // sdkOf names the Go SDK of the scenarios that do not take it from --sdk.
 var sdkOf = map[string]string{largeStates: ownGo, manyIDs: ownGo}

@@ -117,6 +117,9 @@ func (r *report) writeScenario(w io.Writer, s scenario) error {
 		if row.Threads > 0 {
 			fmt.Fprintf(t, "threads of %s: %d\n", row.Title, row.Threads)
 		}
+		if row.Processes > 0 {
+			fmt.Fprintf(t, "Python processes of %s: %d\n", row.Title, row.Processes)
+		}
 		if len(row.Requests) > 0 {
 			fmt.Fprintf(t, "requests a second of %s: %s\n", row.Title, row.Requests)
 		}

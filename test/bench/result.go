@@ -56,6 +56,8 @@ type result struct {
 	Requests requestRates `json:"requestsPerSecond,omitempty"`
 	// Threads are those that Kafka Streams has run with.
 	Threads int `json:"threads,omitempty"`
+	// Processes are those of Python in the scenarios python-*.
+	Processes int `json:"processes,omitempty"`
 	// Problems is what the checker found, or why there is no figure; empty when all is right.
 	Problems []string `json:"problems,omitempty"`
 	// Missing says why the system was not measured at all, for example a toolchain that is not here.

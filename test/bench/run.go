@@ -29,6 +29,7 @@ type job struct {
 	renamed    []string // pairs of a name in the module and the one that the program has for it
 	flags      []string // of the process with the functions
 	program    []string // with the functions; empty: the one on the system's Go SDK
+	filled     int      // outputs that have come before the backlog begins
 	readLater  bool     // newRun starts no reader
 }
 
@@ -163,7 +164,7 @@ func (r *run) end() (err error) {
 
 // meter asks the function's process how many calls and invocations it has served.
 func (r *run) meter() (calls, invocations int64, err error) {
-	if r.function == nil {
+	if !r.system.Remote {
 		return 0, 0, nil
 	}
 	calls, invocations, err = readMeter(strings.TrimSuffix(r.endpoint, "/functions") + "/meter")

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,7 +126,7 @@ func (l *lab) steps(ctx context.Context, s system, c chains) (res result, err er
 		}
 		python := []string{"PYTHONPATH=python/src", "BENCH_IN=" + j.in, interpreter}
 		j.program = slices.Concat([]string{"env"}, python, []string{chainScript})
-		s.command = func(r *run) (*exec.Cmd, error) { return r.chainWorker(ctx, python) }
+		s.command = func(r *run) (*exec.Cmd, error) { return r.generatedWorker(ctx, python, chainScript) }
 	}
 	if err := l.createTopic(ctx, j.in, partitions); err != nil {
 		return res, err
@@ -142,22 +140,6 @@ func (l *lab) steps(ctx context.Context, s system, c chains) (res result, err er
 		return res, err
 	}
 	return r.measureChains(ctx, c)
-}
-
-// chainWorker is a worker with the module that the SDK generates. python has the arguments of env for the SDK's interpreter.
-func (r *run) chainWorker(ctx context.Context, python []string) (*exec.Cmd, error) {
-	arguments := []string{"-m", "statefun_kafka", "module", chainScript, "--url", r.endpoint, "--brokers", r.lab.brokers}
-	generate := exec.CommandContext(ctx, "env", slices.Concat(python, arguments)...)
-	generate.Stderr = os.Stderr
-	text, err := generate.Output()
-	if err != nil {
-		return nil, fmt.Errorf("generate the module of %s: %w", chainScript, err)
-	}
-	module := filepath.Join(r.dir, "module.yaml")
-	if err := os.WriteFile(module, text, 0o644); err != nil {
-		return nil, fmt.Errorf("write the module: %w", err)
-	}
-	return r.workerOf(module, "--application-id", r.name), nil
 }
 
 func (r *run) measureChains(ctx context.Context, c chains) (res result, err error) {

@@ -36,7 +36,9 @@ type system struct {
 	resides bool
 	// threads are those of Kafka Streams; 0 stands for defaultThreads.
 	threads int
-	command func(*run) (*exec.Cmd, error)
+	// processes are those of Python in the scenarios python-*.
+	processes int
+	command   func(*run) (*exec.Cmd, error)
 }
 
 // plain is the floor that all ratios refer to.
@@ -65,6 +67,9 @@ const (
 
 // streams is Kafka Streams, which the goals of throughput refer to.
 const streams = "streams"
+
+// quix is Quix Streams, which the goals of the scenarios python-* refer to. It runs no others.
+const quix = "quix"
 
 // dbos is DBOS on PostgreSQL, which the goals of steps refer to. It runs no other scenario.
 const dbos = "dbos"
@@ -102,6 +107,7 @@ func systems() []system {
 		{Name: "restate", Title: "Restate 1.8", Peer: "restate", patience: minutes, warmFor: 5 * time.Second,
 			most: map[string]int{"drain": 20_000, sagaAsWorkflow: 5000}, skip: []string{"distinct", "recurring", "hops", "latency-2000"}, command: peerCommand},
 		{Name: dbos, Title: "DBOS 3.9 on PostgreSQL", Peer: dbos, patience: minutes, command: peerCommand},
+		{Name: quix, Title: "Quix Streams 3.28", Peer: quix, patience: minutes, command: peerCommand},
 		{Name: earlier, Title: "statefun-kafka, earlier", Remote: true, Fleet: true, patience: minutes, command: workerCommand},
 		{Name: earlierOfficial, Title: "earlier, official SDK", Remote: true, Fleet: true, sdk: officialGo, patience: minutes,
 			most: batched, skip: slow, command: workerCommand},
@@ -122,7 +128,9 @@ func (s system) runs(q scenario) bool {
 	switch {
 	case strings.HasPrefix(q.Name, stepsPrefix):
 		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
-	case s.Name == dbos:
+	case strings.HasPrefix(q.Name, pythonPrefix):
+		return s.Name == "worker" || s.Name == earlier || s.Name == quix
+	case s.Name == dbos || s.Name == quix:
 		return false
 	case q.Name == insideName || q.Name == timersName:
 		return embeds
@@ -213,7 +221,8 @@ func (r *run) peerSettings() []string {
 		aim = "latency"
 	}
 	return []string{"BENCH_BROKERS=" + r.lab.brokers, "BENCH_IN=" + r.in, "BENCH_OUT=" + r.out, "BENCH_DIR=" + r.dir, "BENCH_APP=" + r.name,
-		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim, fmt.Sprint("BENCH_THREADS=", cmp.Or(r.system.threads, defaultThreads))}
+		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim, fmt.Sprint("BENCH_THREADS=", cmp.Or(r.system.threads, defaultThreads)),
+		fmt.Sprint("BENCH_PROCESSES=", max(1, r.system.processes))}
 }
 
 // manyInputs is how many inputs one call may carry where nothing else is asked.

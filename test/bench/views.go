@@ -39,13 +39,13 @@ func windowCells(r *result) string {
 }
 
 var drainView = view{
-	"records\trecords/s\tof Streams\tof earlier\tof bare\t" + windowHead + "\tfrom start\tCPU µs\tfunction µs\tbroker µs\tinputs/call\tMiB\tbusy %\tothers %",
+	"records\trecords/s\tof rival\tof earlier\tof bare\t" + windowHead + "\tfrom start\tCPU µs\tfunction µs\tbroker µs\tinputs/call\tMiB\tbusy %\tothers %",
 	func(t table, r *result) string {
 		if r.PerSecond == 0 {
 			return ""
 		}
 		return fmt.Sprintf("%d\t%.0f\t%s\t%s\t%s\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t%.1f\t%.0f\t%.0f\t%.0f", r.Inputs, r.PerSecond,
-			times(t.ratioTo(streams, r.Scenario, r.System, perSecond)), times(t.ofEarlier(r, perSecond)), times(t.ratio(r.Scenario, r.System, perSecond)), windowCells(r), r.FromStart,
+			times(t.ofRival(r)), times(t.ofEarlier(r, perSecond)), times(t.ratio(r.Scenario, r.System, perSecond)), windowCells(r), r.FromStart,
 			r.CPUMicros, r.FunctionMicros, r.BrokerMicros, r.PerCall, r.PeakRSSMiB, r.Busy*100, r.Others*100)
 	},
 }
