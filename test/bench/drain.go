@@ -61,7 +61,17 @@ func drains(o options) []scenario {
 
 // drain measures a system on a backlog that all systems and rounds share. The checker would compete with the system for the processors.
 // So the time is taken from the offsets that are committed, and the outputs are read afterwards.
-func (l *lab) drain(ctx context.Context, s system, j job) (res result, err error) {
+func (l *lab) drain(ctx context.Context, s system, j job) (result, error) {
+	return l.onBacklog(ctx, s, j, func(r *run) (result, error) {
+		if err := r.start(); err != nil {
+			return result{}, err
+		}
+		return r.measureDrain(ctx, r)
+	})
+}
+
+// onBacklog prepares a run on a shared backlog, lets measure start it, and cleans up.
+func (l *lab) onBacklog(ctx context.Context, s system, j job, measure func(*run) (result, error)) (res result, err error) {
 	inputs := len(j.work.ids)
 	j.partitions, j.readLater = partitions, true
 	if j.in, err = l.backlog(ctx, fmt.Sprintf("%s-%d", cmp.Or(j.input, j.scenario), inputs), j.work); err != nil {
@@ -73,10 +83,7 @@ func (l *lab) drain(ctx context.Context, s system, j job) (res result, err error
 		return res, err
 	}
 	defer func() { err = errors.Join(err, r.end(), r.deleteTopics(ctx)) }()
-	if err := r.start(); err != nil {
-		return res, err
-	}
-	return r.measureDrain(ctx, r)
+	return measure(r)
 }
 
 // drainer is what works off a backlog: the one process of a run, or a fleet.
@@ -107,10 +114,14 @@ func (r *run) measureDrain(ctx context.Context, by drainer) (res result, err err
 	return res, err
 }
 
+// patience is how long the drain may take.
+func (r *run) patience() time.Duration {
+	return r.system.patience * time.Duration(1+(len(r.work.ids)-1)/patientFor)
+}
+
 // follow notes the course of a drain, and returns when the reader has checked all outputs.
 func (r *run) follow(ctx context.Context, by drainer) (passed course, err error) {
 	inputs, step := int64(len(r.work.ids)-r.filled), int64(-1)
-	patience := r.system.patience * time.Duration(1+(inputs-1)/patientFor)
 	for read := false; !read; {
 		read = r.reader != nil && r.reader.progress() == len(r.work.ids)
 		offsets, sum, err := r.outputOffsets(ctx)
@@ -132,7 +143,7 @@ func (r *run) follow(ctx context.Context, by drainer) (passed course, err error)
 				return nil, err
 			}
 		}
-		if by.alive() != nil || time.Since(r.started) > patience {
+		if by.alive() != nil || time.Since(r.started) > r.patience() {
 			return nil, fmt.Errorf("%s has ended or run out of time, with %d offsets for %d inputs; %s", r.system.Title, sum, inputs, by.tails())
 		}
 		if err := rest(ctx, lookEvery); err != nil {
@@ -191,7 +202,7 @@ func (r *run) deleteTopics(ctx context.Context, more ...string) error {
 		return fmt.Errorf("list the topics of %s: %w", r.name, err)
 	}
 	own := slices.DeleteFunc(all.Names(), func(topic string) bool {
-		return !strings.Contains(topic, r.name+"-") && !strings.HasPrefix(topic, r.name+".")
+		return !strings.Contains(topic, r.name+"-") && !strings.HasPrefix(topic, r.name+".") && !strings.HasPrefix(topic, r.out+"-")
 	})
 	deleted, err := r.lab.admin.DeleteTopics(ctx, slices.Concat(own, more, []string{r.out})...)
 	if err = errors.Join(err, deleted.Error()); err != nil {

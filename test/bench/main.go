@@ -80,7 +80,7 @@ func (o *fleetOptions) check() error {
 // usualScenarios are those of make bench. The restart is the last, because the system still writes
 // its gigabytes to the disk when the scenario is over.
 const usualScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many,hops," +
-	"drain-json,drain-avro,inside,latency-2000,latency-200,web-2000,web-200,waiting-all,sdks-python," +
+	"drain-json,drain-avro,inside,latency-2000,latency-200,beside-backlog,web-2000,web-200,waiting-all,sdks-python," +
 	"python-hot,python-many,python-map-hot-filled," +
 	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 

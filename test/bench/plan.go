@@ -14,12 +14,12 @@ const page = "page"
 // the systems that the page shows for it.
 const pageScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many," +
 	"hops:floor+worker+official+embedded,drain-json:worker,drain-avro:worker,inside," +
-	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker," +
+	"latency-200:floor+worker+embedded+statefun+streams+restate,latency-2000:floor+worker+embedded+statefun+streams,web-200:worker,beside-backlog," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker,restart:worker," +
 	"scaling-1:worker,scaling-4:worker,storm:worker,waiting-go-200ms:worker,waiting-python-200ms,sdks-python,python-all,saga-all,steps-all,map-all,distinct-restart:worker"
 
 // sdkOf names the Go SDK of the scenarios that do not take it from --sdk.
-var sdkOf = map[string]string{largeStates: ownGo, manyIDs: ownGo}
+var sdkOf = map[string]string{largeStates: ownGo, manyIDs: ownGo, besideBacklog: ownGo}
 
 // question is a scenario with the systems that answer it.
 type question struct {

@@ -19,6 +19,8 @@ type result struct {
 	PerSecond float64 `json:"perSecond,omitempty"`
 	FromStart float64 `json:"fromStartPerSecond,omitempty"`
 	Window    *window `json:"window,omitempty"`
+	// Backlog is the rate of the drain beside which the Latency was measured.
+	Backlog float64 `json:"backlogPerSecond,omitempty"`
 	// Runs has the figure of each run that this one is the middle of, in their order.
 	Runs []string `json:"runs,omitempty"`
 	// Kept is the rate of the last third of a drain as a share of that of the first: below 1, the system slows down as its state grows.

@@ -128,6 +128,8 @@ func (s system) runs(q scenario) bool {
 	switch {
 	case strings.HasPrefix(q.Name, stepsPrefix):
 		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
+	case q.Name == besideBacklog || q.Name == pythonBesideBacklog:
+		return s.Name == "worker" || s.Name == earlier
 	case strings.HasPrefix(q.Name, pythonPrefix):
 		return s.Name == "worker" || s.Name == earlier || s.Name == quix
 	case s.Name == dbos || s.Name == quix:

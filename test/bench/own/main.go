@@ -130,6 +130,9 @@ func functions(m *meter, o options) []statefun.Function {
 	}
 	all := []statefun.Function{
 		function("bench/counter", out),
+		function("bench/quiet", func(ctx *statefun.Context, value []byte) {
+			ctx.Egress(egress, statefun.KafkaRecord{Topic: o.topic + "-quiet", Key: ctx.Self().ID, Value: value})
+		}),
 		document.Function(func(ctx *statefun.Context, value []byte) {
 			m.invocations.Add(1)
 			out(ctx, value)

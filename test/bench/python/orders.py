@@ -53,6 +53,14 @@ async def deduplicated(ctx: sf.Context[CustomerWithOrders], order: Order) -> Non
     ctx.publish(OUTPUT, Total(order.seq, state.count, state.cents))
 
 
+async def quiet(ctx: sf.Context[Customer], value: sf.Value) -> None:
+    ctx.state.count += 1
+    ctx.publish(f"{OUTPUT}-quiet", ctx.state.count.to_bytes(8, "big") + value.data[8:])
+
+
+if TARGET == "quiet":  # beside the backlog of totals
+    app.function(topic=f"{OUTPUT}-quiet-in")(quiet)
+
 if TARGET == "map":
     app.function(topic=INPUT)(deduplicated)
 elif TARGET == "prefetch":
