@@ -47,7 +47,7 @@ func (c *checker) add(key, value []byte) (record.Parsed, bool) {
 	if p.Count != c.work.rank[p.Seq] {
 		c.complain("wrong count", fmt.Sprintf("input %d of %s has count %d, want %d", p.Seq, key, p.Count, c.work.rank[p.Seq]))
 	}
-	if p.Seq < c.last[id] {
+	if p.Seq < c.last[id] && !c.work.unordered {
 		c.complain("out of order", fmt.Sprintf("input %d of %s after input %d", p.Seq, key, c.last[id]-1))
 	}
 	c.last[id] = max(c.last[id], p.Seq+1)

@@ -81,7 +81,7 @@ func (o *fleetOptions) check() error {
 // its gigabytes to the disk when the scenario is over.
 const usualScenarios = "start,drain,distinct,recurring,recurring-large,recurring-many,hops," +
 	"drain-json,drain-avro,inside,latency-2000,latency-200,beside-backlog,web-2000,web-200,waiting-all,sdks-python," +
-	"python-hot,python-many,python-map-hot-filled," +
+	"python-hot,python-many,python-map-hot-filled,python-window," +
 	"id-key,id-field,id-field-time,saga-all,steps-all,map-all,promises-all," + distinctRestart
 
 // families are the names that stand for several scenarios.
@@ -92,7 +92,7 @@ var families = strings.NewReplacer(
 	"pressure-all", "slow,outage,hang,poison-none,poison-retry,poison-dead-letter,poison-skip",
 	"waiting-all", waitingNames(),
 	"sdks-python", "distinct-python,distinct-python-adapter,distinct-python-own",
-	"python-all", orderNames(),
+	"python-all", orderNames()+","+pythonWindow,
 	"saga-all", "saga-hand,saga-workflow,saga-replay",
 	"steps-all", "steps-3,steps-100,steps-1000",
 	"map-all", "map-none,map-small,map-large,map-queue,map-expiring",

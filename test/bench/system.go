@@ -130,6 +130,8 @@ func (s system) runs(q scenario) bool {
 		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
 	case q.Name == besideBacklog || q.Name == pythonBesideBacklog:
 		return s.Name == "worker" || s.Name == earlier
+	case q.Name == pythonWindow: // Earlier SDKs may lack windows.
+		return s.Name == "worker" || s.Name == quix
 	case strings.HasPrefix(q.Name, pythonPrefix):
 		return s.Name == "worker" || s.Name == earlier || s.Name == quix
 	case s.Name == dbos || s.Name == quix:

@@ -21,6 +21,8 @@ type workload struct {
 	topics int
 	// linger is how long a paced producer collects inputs, as that of Java does; the wait counts as latency.
 	linger time.Duration
+	// unordered says that the outputs of an id may come in any order.
+	unordered bool
 	// value makes the values of a backlog; nil: they are those of record.New.
 	value func(seq uint64) ([]byte, error)
 	// parse says which input an output answers; nil: record.Parse reads that from its value.

@@ -7,6 +7,7 @@ from multiprocessing.connection import wait
 from typing import Any
 
 from quixstreams import Application, State
+from quixstreams.dataframe.windows import Sum
 
 Row = dict[str, Any]
 
@@ -38,7 +39,11 @@ def run(number: int) -> None:
         loglevel="WARNING",
     )
     source, target = os.environ["BENCH_IN"], os.environ["BENCH_TARGET"]
-    rows = app.dataframe(app.topic(source)).apply(totals if target == "totals" else deduplicated, stateful=True)
+    if target == "window":
+        payments = app.dataframe(app.topic(source, timestamp_extractor=lambda payment, *_: payment["time"]))
+        rows = payments.tumbling_window(1000).agg(cents=Sum("cents")).final().filter(lambda window: window["cents"] > 0)
+    else:
+        rows = app.dataframe(app.topic(source)).apply(totals if target == "totals" else deduplicated, stateful=True)
     rows.to_topic(app.topic(os.environ["BENCH_OUT"]))
     app.run()
 
