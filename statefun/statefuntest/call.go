@@ -56,6 +56,7 @@ func (h *Harness) call(ctx context.Context, target protocol.Address, r *rounds) 
 			if err := h.apply(target, answer, r.batch[0].time); err != nil {
 				return fmt.Errorf("apply the answer of %s: %w", self, err)
 			}
+			h.watchOrder(target, r.batch, &answer)
 			return nil
 		}
 	}

@@ -41,6 +41,9 @@
 // that too, by chance, and the same seed gives the same run again. A test that runs with a hundred seeds finds
 // most of what depends on the order by mistake.
 //
+// In a backlog, a worker keeps no order on a way that [Deployment] does not declare, nor between a
+// reply and a later record without a timer between them. The harness logs a warning for both.
+//
 // # Failures
 //
 // When a function fails the test fails, unless the message was sent with [Harness.Try], which returns the error. The messages

@@ -42,6 +42,7 @@ type Harness struct {
 	present          time.Time // the clock, while now goes through the times of a backlog
 
 	deployment  Deployment
+	order       order
 	keepInvalid bool
 	deadLetters []DeadLetter
 
@@ -82,6 +83,7 @@ func NewWith(t TB, functions []statefun.Function, options ...Option) *Harness {
 	t.Helper()
 	h := &Harness{
 		t:      t,
+		order:  newOrder(),
 		now:    time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
 		specs:  map[statefun.TypeName]map[string]protocol.StateSpec{},
 		states: map[stateKey]stored{},
