@@ -29,7 +29,7 @@ async def order(ctx: sf.Context[Order], message: str | Deadline) -> None:
         ctx.publish("results", "unpaid")
     elif ctx.message.topic == "orders" and not state.placed:
         state.placed = True
-        ctx.send(order, ctx.id, Deadline(), at=ctx.now() + LIMIT)
+        ctx.send(order, ctx.id, Deadline(), after=LIMIT)
         if state.paid:
             ctx.publish("results", "paid")
     elif ctx.message.topic == "payments" and not state.paid:

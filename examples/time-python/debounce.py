@@ -25,7 +25,7 @@ async def document(ctx: sf.Context[Draft], message: str | Save) -> None:
     if isinstance(message, str):
         ctx.state = Draft(message, ctx.now() + QUIET)
         ctx.cancel("save")
-        ctx.send(document, ctx.id, Save(), at=ctx.state.due, token="save")
+        ctx.send(document, ctx.id, Save(), after=QUIET, token="save")
     elif ctx.now() == ctx.state.due:  # a cancelled timer may still arrive
         ctx.publish("saved", ctx.state.text)
         ctx.state = Draft()

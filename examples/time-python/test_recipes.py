@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import deadline
 import debounce
+import duplicates
 import join
 import statefun_kafka as sf
 import window
@@ -94,6 +95,27 @@ def test_debounce() -> None:
         kit = play(seed, debounce.app, debounce.document, records)
         assert values(kit, "saved") == [*wanted, records[-1].value], seed
         assert kit.state(debounce.document, "key") == debounce.Draft()
+
+
+def test_old_timestamps_end_no_delay_early() -> None:
+    orders, edits = TestKit(deadline.app, now=START), TestKit(debounce.app, now=START)
+    for second, topic in enumerate(["orders", "payments"]):
+        written = START - DAY + timedelta(seconds=second)
+        orders.produce(topic, "tea", key="key", timestamp=written)
+        edits.produce("edits", f"version {second}", key="key", timestamp=written)
+    edits.advance(debounce.QUIET)
+    assert values(orders, "results") == ["paid"]
+    assert values(edits, "saved") == ["version 1"]
+
+
+def test_duplicates() -> None:
+    for seed in SEEDS:
+        records = [each._replace(value=f"p{number % 2}") for number, each in enumerate(history(seed, ["payments"], duplicates.WITHIN))]
+        wanted: list[Written] = []
+        for record in records:
+            if not any(each.value == record.value and record.time - each.time < duplicates.WITHIN for each in wanted):
+                wanted.append(record)
+        assert values(play(seed, duplicates.app, duplicates.account, records), "unique") == [each.value for each in wanted], seed
 
 
 def test_join() -> None:
