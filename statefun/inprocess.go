@@ -27,5 +27,5 @@ func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *p
 		h.log(err)
 		return err
 	}
-	return protocol.CopyAnswer(a, &w.answer)
+	return protocol.CopyAnswer(a, &w.answer, &w.copies)
 }

@@ -41,9 +41,15 @@ func AppendValue(dst []byte, v Value) []byte {
 }
 
 // ParseValue is the reverse of AppendValue; the result's bytes alias row.
-func ParseValue(row []byte) (Value, error) {
-	r := newRowReader("value", row)
-	v := Value{Type: r.string(), Bytes: r.remaining()}
+func ParseValue(row []byte) (Value, error) { return ParseValueOf("", row) }
+
+// ParseValueOf is ParseValue without an allocation if the value has the expected type.
+func ParseValueOf(expected string, row []byte) (Value, error) {
+	r, v := newRowReader("value", row), Value{Type: expected}
+	if stored := r.take(r.uvarint()); string(stored) != expected {
+		v.Type = string(stored)
+	}
+	v.Bytes = r.remaining()
 	return v, r.end()
 }
 

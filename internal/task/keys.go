@@ -14,6 +14,14 @@ func keyRoom(a *protocol.Address) int {
 	return kindAndLengths + len(a.Type.Namespace) + len(a.Type.Name) + len(a.ID)
 }
 
+// rowRoom returns room for the key or the value of a state. Both end with their call or their
+// transaction, so limits.inFlight and limits.transactionEffects bound the pieces that they keep alive.
+// Messages and timers may wait for long, and must not use it.
+func (t *Task) rowRoom(bytes int) []byte {
+	const piece = 512
+	return t.rowMemory.Take(bytes, piece)[:0]
+}
+
 func valueKey(a protocol.Address, name string) []byte {
 	return state.AppendValueKey(make([]byte, 0, keyRoom(&a)+len(name)), a, name)
 }
