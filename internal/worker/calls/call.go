@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -19,6 +18,7 @@ type Call struct {
 	Result
 
 	request protocol.Request // for a function in process
+	cache   *egressCache     // of the goroutine that works on the call; nil in between
 }
 
 // A Result is what came of a call: effects that were checked as far as the call's goroutine can, states that the function asks for, or why
@@ -41,13 +41,12 @@ type Result struct {
 	Bulky        bool // the function writes much while others write little, see Inbox
 	BeginsChains bool // it answers records with messages for other functions, see Inbox
 
-	body     []byte         // as a remote function has sent it
-	slow     bool           // a function in process has taken longer than quickCall
-	measured bool           // see CheckLarge
-	grown    int            // bytes of Size that schemas have added
-	checked  time.Time      // when its records were held against their topics: the clock costs as much as the check
-	verdict  egress.Verdict // on the last record
-	written  time.Time      // when the first record was written with a schema
+	body     []byte    // as a remote function has sent it
+	slow     bool      // a function in process has taken longer than quickCall
+	measured bool      // see CheckLarge
+	grown    int       // bytes of Size that schemas have added
+	checked  time.Time // when its records were held against their topics: the clock costs as much as the check
+	written  time.Time // when the first record was written with a schema
 
 	outputTime time.Time // for records without a timestamp; zero: when they are written
 }

@@ -44,8 +44,14 @@ var errGoexit = &invoker.Error{Kind: invoker.KindPanic, URL: "in-process", Attem
 	Err: errors.New("the function ended its goroutine (runtime.Goexit, which the FailNow of a test calls too)")}
 
 // work does the step for one call after the other.
-func (p *pass) work() {
-	for t := p.next(); t.Call != nil; t = p.next() {
+func (p *pass) work() { p.workFrom(p.next()) }
+
+// workFrom is work that begins with a call which was taken already.
+func (p *pass) workFrom(t ticket) {
+	cache := newEgressCache()
+	defer cache.release()
+	for ; t.Call != nil; t = p.next() {
+		t.cache = cache
 		p.workOn(t)
 	}
 }
@@ -55,8 +61,7 @@ func (p *pass) work() {
 func (p *pass) help() {
 	if t := p.next(); t.Call != nil {
 		p.on.run(p.help)
-		p.workOn(t)
-		p.work()
+		p.workFrom(t)
 	}
 }
 
@@ -92,6 +97,7 @@ func (p *pass) next() (t ticket) {
 
 // finish notes that a call has ended the step. The last one passes on all that are done.
 func (p *pass) finish(t ticket) {
+	t.cache = nil
 	p.mu.Lock()
 	p.calls[p.done] = t
 	p.done++
