@@ -181,26 +181,29 @@ const (
 
 // applyAnswers applies up to answersAtOnce answers, while the next transaction has room.
 func (w *runningWorker) applyAnswers(in *calls.Inbox) {
+	bytes := 0 // given back together, because the goroutines of all calls write the same counter
 	for range answersAtOnce {
 		a := in.Next()
 		if a == nil {
-			return
+			break
 		}
 		if len(a.Effects.Delayed) > 0 || a.Ended.After(w.now) { // The delay of a delayed message counts from here.
 			w.now = time.Now()
 		}
-		w.answered(a)
+		if !w.calls.CheckLarge(a) { // A large answer returns to the loop once its compressed size is known.
+			bytes += a.Size
+			w.answered(a)
+		}
+	}
+	if bytes > 0 {
+		w.dispatcher.Answers.Applied(bytes)
 	}
 }
 
 // answered handles the result of a call. If the call's task no longer runs, or the call was abandoned, the answer is dropped with all its
 // effects: another call with the same messages has been or will be made.
 func (w *runningWorker) answered(c *calls.Call) {
-	if w.calls.CheckLarge(c) {
-		return // The answer returns to the loop once its compressed size is known.
-	}
 	w.dispatcher.End(&c.Call, w.now)
-	w.dispatcher.Answers.Applied(c.Size)
 	w.metrics.answered(c)
 	if !w.partitions.runs(c.Task) || !c.Current() || w.shutdown.stopping() {
 		w.dispatcher.Idle(c.Endpoint(), c.Queue)

@@ -41,7 +41,7 @@ func (d *Dispatcher) findObstacle(e *Endpoint, now time.Time) Obstacle {
 		return Paused
 	case e.held:
 		return RequestsWait
-	case d.Answers.Full():
+	case d.answersFull:
 		return AnswersFull
 	case !d.slots.allow(e, d.Limits.InFlight-d.flight.count):
 		return SlotsUsed
