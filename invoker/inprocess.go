@@ -47,10 +47,14 @@ func (p *InProcess) Separate() *InProcess {
 
 // Call calls the function of a request, by the rules of Caller.Call. The call has begun at begin. Call fills the answer, which is empty after a
 // failure, and returns the size that the answer would have over HTTP: so many bytes have room in Shared.Bodies until they are applied.
+// If request.Began is set, each attempt renews it.
 // An error is an *Error, or else a protocol.ErrAnswer, with which ParseAnswer would refuse the answer.
 func (p *InProcess) Call(ctx context.Context, request *protocol.Request, answer *protocol.Answer, begin time.Time) (size int, err error) {
 	var refused error
-	try := func(_ int, _, deadline time.Time) (interim bool, failure *Error) {
+	try := func(_ int, began, deadline time.Time) (interim bool, failure *Error) {
+		if !request.Began.IsZero() {
+			request.Began = began
+		}
 		size, failure = p.attempt(ctx, request, answer, deadline)
 		if failure == nil {
 			return len(answer.Wanted) > 0, nil

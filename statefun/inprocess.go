@@ -21,7 +21,7 @@ func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *p
 	if err != nil {
 		err = fmt.Errorf("%w: %w", errRequest, err)
 	} else {
-		err = h.run(ctx, w)
+		err = h.run(ctx, w, r.Began)
 	}
 	if err != nil {
 		h.log(err)

@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -20,6 +21,7 @@ type Request struct {
 	States      []StateValue
 	Invocations [][]byte
 	Maps        MapReader // nil, unless the function is in the worker's process
+	Began       time.Time // of the attempt, which spares such a function a look at the clock; zero: not known
 }
 
 // A MapReader lets a function read entries without a further request. Only one goroutine at a time

@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -114,6 +115,29 @@ func TestCallsOfASlowFunctionDoNotWaitForEachOther(t *testing.T) {
 			if got := b.parts(mostSlowness); len(got) != want {
 				t.Errorf("bundles of %v, want %d of them", got, want)
 			}
+		}
+	})
+}
+
+func TestEachAttemptInProcessSeesThePresentTime(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m, attempts := testModule(), 0
+		m.Endpoints[0].MaxAttempts = 3
+		h, err := statefun.NewHandler(statefun.Function{Type: "test/f", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+			if attempts++; time.Since(ctx.Now()).Abs() > time.Millisecond {
+				t.Errorf("attempt %d sees a time that is %v old", attempts, time.Since(ctx.Now()))
+			}
+			return errors.New("not yet")
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], inprocess.Of(h), invoker.Shared{}))
+		call := b.begin("a")
+		time.Sleep(time.Second)
+		b.call(call)
+		if b.next(); attempts != 3 {
+			t.Errorf("%d attempts", attempts)
 		}
 	})
 }
