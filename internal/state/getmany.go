@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
 
 // A Lookup names a row for GetMany, and the place for its value.
@@ -31,21 +33,21 @@ func (s *Store) GetMany(rows []Lookup) {
 		return
 	}
 	defer s.leave()
-	var slab valueSlab
-	rows = s.lookUpInFilters(s.lookUpInMemory(rows, &slab))
+	var values slab.Slab[byte]
+	rows = s.lookUpInFilters(s.lookUpInMemory(rows, &values))
 	budget := diskBudget{began: time.Now()}
 	if s.cache.overflow.file.Load() != nil {
-		rows = s.lookUpInFile(rows, &slab, &budget)
+		rows = s.lookUpInFile(rows, &values, &budget)
 	}
 	if len(rows) > 0 {
-		s.lookUpInPebble(rows, &slab, &budget)
+		s.lookUpInPebble(rows, &values, &budget)
 	}
 }
 
 func (l *Lookup) finish(value []byte) { *l.Value, *l.Done = value, true }
 
 // lookUpInMemory returns the lookups that the memory of the row cache has not answered.
-func (s *Store) lookUpInMemory(rows []Lookup, slab *valueSlab) []Lookup {
+func (s *Store) lookUpInMemory(rows []Lookup, values *slab.Slab[byte]) []Lookup {
 	var hashes [rowsAtOnce]uint64
 	left := rows[:0]
 	for chunk := range slices.Chunk(rows, rowsAtOnce) {
@@ -54,8 +56,7 @@ func (s *Store) lookUpInMemory(rows []Lookup, slab *valueSlab) []Lookup {
 		}
 		s.cache.preloadReads(hashes[:len(chunk)])
 		for i, l := range chunk {
-			slab.more = len(chunk) - i - 1
-			if value, known := s.cache.fromMemory(slab, l.Partition, l.Key, hashes[i]); known {
+			if value, known := s.cache.fromMemory(values, l.Partition, l.Key, hashes[i]); known {
 				l.finish(value)
 			} else {
 				left = append(left, l)
@@ -83,14 +84,13 @@ func (s *Store) lookUpInFilters(rows []Lookup) []Lookup {
 
 // lookUpInFile returns the lookups that the file of the row cache has not answered, or none if the
 // time is up.
-func (s *Store) lookUpInFile(rows []Lookup, slab *valueSlab, budget *diskBudget) []Lookup {
+func (s *Store) lookUpInFile(rows []Lookup, values *slab.Slab[byte], budget *diskBudget) []Lookup {
 	left := rows[:0]
-	for i, l := range rows {
+	for _, l := range rows {
 		if !budget.allowsRead() {
 			return nil
 		}
-		slab.more = len(rows) - i - 1
-		if value, known := s.cache.fromFile(slab, l.Partition, l.Key, s.cache.hash(l.Partition, l.Key)); known {
+		if value, known := s.cache.fromFile(values, l.Partition, l.Key, s.cache.hash(l.Partition, l.Key)); known {
 			l.finish(value)
 		} else {
 			left = append(left, l)
@@ -100,7 +100,7 @@ func (s *Store) lookUpInFile(rows []Lookup, slab *valueSlab, budget *diskBudget)
 }
 
 // lookUpInPebble reads rows in the order of their keys, so that one iterator opens each table once.
-func (s *Store) lookUpInPebble(rows []Lookup, slab *valueSlab, budget *diskBudget) {
+func (s *Store) lookUpInPebble(rows []Lookup, values *slab.Slab[byte], budget *diskBudget) {
 	slices.SortFunc(rows, func(a, b Lookup) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), bytes.Compare(a.Key, b.Key))
 	})
@@ -112,7 +112,7 @@ func (s *Store) lookUpInPebble(rows []Lookup, slab *valueSlab, budget *diskBudge
 	var key []byte
 	for i := 0; i < len(rows) && budget.allowsRead(); i++ {
 		l := &rows[i]
-		key, slab.more = rowKey(key[:0], l.Partition, l.Key), len(rows)-i-1
+		key = rowKey(key[:0], l.Partition, l.Key)
 		s.traffic.reads.Add(1)
 		if !it.SeekPrefixGE(key) { // the prefix of a key is the whole key
 			if it.Error() != nil {
@@ -126,7 +126,7 @@ func (s *Store) lookUpInPebble(rows []Lookup, slab *valueSlab, budget *diskBudge
 		if err != nil {
 			return
 		}
-		l.finish(append(slab.take(len(value))[:0], value...))
+		l.finish(append(newValue(values, len(value))[:0], value...))
 	}
 }
 

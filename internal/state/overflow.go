@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
 
 // overflow keeps the entries that leave the memory of the row cache in a rowFile. They keep their
@@ -145,7 +147,7 @@ func (o *overflow) save(shard uint64, s *cacheShard) (saved uint64) {
 }
 
 // fromFile is fromMemory for a row that has left the memory.
-func (c *rowCache) fromFile(to *valueSlab, p int32, key []byte, hash uint64) (value []byte, known bool) {
+func (c *rowCache) fromFile(to *slab.Slab[byte], p int32, key []byte, hash uint64) (value []byte, known bool) {
 	shard := hash % cacheShards
 	s := &c.shards[shard]
 	s.mu.Lock()
@@ -166,6 +168,8 @@ func (c *rowCache) fromFile(to *valueSlab, p int32, key []byte, hash uint64) (va
 		}
 		if e, whole := c.shapes.parse(data); whole && e.is(p, key) {
 			return e.copyValue(to), true
+		} else if whole {
+			break
 		}
 	}
 	return nil, false

@@ -4,6 +4,8 @@ import (
 	"hash/maphash"
 	"slices"
 	"sync"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
 
 // rowCache keeps the rows that were written last. An address that is called again mostly reads what its last call wrote, and Pebble needs
@@ -68,13 +70,13 @@ func (c *rowCache) hash(p int32, key []byte) uint64 {
 // get returns a copy of a row's value, or nil if the row was deleted.
 func (c *rowCache) get(p int32, key []byte) (value []byte, known bool) {
 	hash := c.hash(p, key)
-	if value, known := c.fromMemory(&valueSlab{}, p, key, hash); known || c.overflow.file.Load() == nil {
+	if value, known := c.fromMemory(nil, p, key, hash); known || c.overflow.file.Load() == nil {
 		return value, known
 	}
-	return c.fromFile(&valueSlab{}, p, key, hash)
+	return c.fromFile(nil, p, key, hash)
 }
 
-func (c *rowCache) fromMemory(to *valueSlab, p int32, key []byte, hash uint64) (value []byte, known bool) {
+func (c *rowCache) fromMemory(to *slab.Slab[byte], p int32, key []byte, hash uint64) (value []byte, known bool) {
 	s := &c.shards[hash%cacheShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()

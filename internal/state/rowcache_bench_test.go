@@ -51,7 +51,7 @@ func benchDocument(id int) []byte {
 }
 
 // benchCommit reads states bundle by bundle, counts in their last bytes, and writes them all.
-func benchCommit(b *testing.B, s *Store, nextID func() int, newValue func(id int) []byte) {
+func benchCommit(b *testing.B, s *Store, nextID func() int, firstValue func(id int) []byte) {
 	const bundle, partitions = 256, 8
 	changes, lookups, a := make([]Change, partitions), make([]Lookup, bundle), counterAt(0)
 	for p := range changes {
@@ -76,7 +76,7 @@ func benchCommit(b *testing.B, s *Store, nextID func() int, newValue func(id int
 				b.Fatal(err)
 			}
 			if row.Value == nil {
-				row.Value = counterRow(ids[i], newValue(ids[i])).Value
+				row.Value = counterRow(ids[i], firstValue(ids[i])).Value
 			}
 			count := row.Value[len(row.Value)-4:]
 			binary.BigEndian.PutUint32(count, binary.BigEndian.Uint32(count)+1)

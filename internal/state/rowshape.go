@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"sync/atomic"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
 
 // A rowShape is what the rows of one state of one function have in common: the key before and
@@ -138,29 +140,23 @@ func (e *cacheEntry) overwrite(value []byte) bool {
 }
 
 // copyValue returns a copy of the row's whole value, or nil if the row was deleted.
-func (e *cacheEntry) copyValue(to *valueSlab) []byte {
+func (e *cacheEntry) copyValue(to *slab.Slab[byte]) []byte {
 	if e.value == nil {
 		return nil
 	}
-	value := to.take(len(e.shape.valuePrefix) + len(e.value))
+	value := newValue(to, len(e.shape.valuePrefix)+len(e.value))
 	copy(value[copy(value, e.shape.valuePrefix):], e.value)
 	return value
 }
 
-// A valueSlab lets values share allocations. The zero slab allocates each value by itself.
-type valueSlab struct {
-	free []byte
-	more int // how many values may follow the next one
-}
+// valuesPiece is how many bytes the values of a bundle share. They end with their calls, so
+// limits.inFlight bounds the pieces that are alive.
+const valuesPiece = 1 << 10
 
-// slabBytes bounds the memory of other values that a value keeps alive.
-const slabBytes = 4 << 10
-
-// take returns memory for a value, and never nil.
-func (s *valueSlab) take(size int) (value []byte) {
-	if s.free == nil || len(s.free) < size {
-		s.free = make([]byte, size*(1+min(s.more, slabBytes/max(size, 1))))
+// newValue returns memory for a value, which is its own if the slab is nil.
+func newValue(from *slab.Slab[byte], size int) []byte {
+	if from == nil {
+		return make([]byte, size)
 	}
-	value, s.free = s.free[:size:size], s.free[size:]
-	return value
+	return from.Take(size, valuesPiece)
 }
