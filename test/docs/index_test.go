@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"os"
 	"os/exec"
 	"path"
 	"regexp"
@@ -16,10 +17,14 @@ const (
 	lastFlatRelease = process.ThirdRelease
 )
 
-// isPointer tells whether a name is that of a page beside the index. Such a page only leads to one in a folder.
+// isPointer tells whether a name is that of a page that only leads to others. All pages beside the index must be such pages.
 func isPointer(name string) bool {
 	file, _, _ := strings.Cut(name, "#")
-	return path.Dir(file) == "docs" && path.Ext(file) == ".md" && file != indexPage
+	if path.Ext(file) != ".md" || file == indexPage {
+		return false
+	}
+	text, _ := os.ReadFile(path.Join(root, file)) // other tests report a missing page
+	return path.Dir(file) == "docs" || strings.HasPrefix(string(text), "# This page has moved\n")
 }
 
 func TestTheIndexHasEveryPage(t *testing.T) {
@@ -31,7 +36,7 @@ func TestTheIndexHasEveryPage(t *testing.T) {
 		t.Fatal("the folders of docs/ have no pages")
 	}
 	for _, file := range pages {
-		if !listed[file] {
+		if !listed[file] && !isPointer(file) {
 			t.Errorf("%s has no line for %s", indexPage, file)
 		}
 	}
@@ -41,7 +46,7 @@ func TestNoPageLinksToAPointer(t *testing.T) {
 	for _, p := range manual(t) {
 		for file := range linked(p) {
 			if isPointer(file) {
-				t.Errorf("%s links to %s, which has moved into a folder", p.path, file)
+				t.Errorf("%s links to %s, which has moved", p.path, file)
 			}
 		}
 	}
@@ -61,7 +66,7 @@ func printedByTheRelease(t *testing.T, release string) (names []string) {
 	return pageName.FindAllString(goComment.ReplaceAllString(string(out), ""), -1)
 }
 
-// Installed workers and alerts go on naming the old places. Only for them does a page stay beside the index.
+// Installed workers and alerts go on naming the old places. Only for them does a pointer stay.
 func TestWhatReleasedVersionsPrintLeadsToAPage(t *testing.T) {
 	printed := map[string]bool{}
 	for _, release := range process.ReleasesSince(lastFlatRelease) {
@@ -78,11 +83,11 @@ func TestWhatReleasedVersionsPrintLeadsToAPage(t *testing.T) {
 			continue
 		}
 		if !printed[p.path] {
-			t.Errorf("no release names %s: move it into a folder of docs/", p.path)
+			t.Errorf("no release names %s: delete it, or move it into a folder of docs/", p.path)
 		}
 		for _, part := range heading.Split(p.prose, -1)[1:] {
-			if !strings.Contains(part, "/") || !link.MatchString(part) {
-				t.Errorf("%s has a section that leads to no page in a folder: %q", p.path, part)
+			if !link.MatchString(part) {
+				t.Errorf("%s has a section that leads to no page: %q", p.path, part)
 			}
 		}
 	}

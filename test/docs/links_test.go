@@ -124,7 +124,7 @@ func TestPagesThatCodeNamesExist(t *testing.T) {
 			name := string(text[at[0]:at[1]])
 			why := broken(top, name)
 			if why == "" && isPointer(name) {
-				why = "the page has moved into a folder"
+				why = "the page has moved"
 			}
 			if why != "" {
 				t.Errorf("%s:%d names %s: %s", file, lineOf(string(text), at[0]), name, why)

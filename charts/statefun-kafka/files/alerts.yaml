@@ -105,7 +105,7 @@ groups:
         annotations:
           summary: '{{ $labels.job }}: {{ $value | humanize }} runs of {{ $labels.function }} have failed'
           description: '{{ $value | humanize }} runs of the workflow {{ $labels.function }} of {{ $labels.job }} have failed in the last 10 minutes. They do not run again unless you retry them.'
-          runbook_url: docs/operate/runs.md#a-run-has-failed
+          runbook_url: docs/operate/workflows.md#a-run-has-failed
       - alert: StatefunFunctionNotServed
         expr: sum by (namespace, job) (statefun_worker_unserved_addresses) > 0
         for: 5m
