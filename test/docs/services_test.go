@@ -10,10 +10,9 @@ import (
 )
 
 const (
-	servicesPage    = "docs/write/call-another-service.md"
-	ownRequestsPage = "docs/write/own-requests.md"
-	clientsPage     = "docs/write/web-clients.md"
-	otherSDKsPage   = "docs/write/other-sdks.md"
+	servicesPage  = "docs/write/call-another-service.md"
+	clientsPage   = "docs/write/web-clients.md"
+	otherSDKsPage = "docs/write/other-sdks.md"
 )
 
 // TestAnotherServiceIsCalledAsWritten follows the page up to the receipt, which the bank gives only after a failure and two delays.
@@ -23,14 +22,19 @@ func TestAnotherServiceIsCalledAsWritten(t *testing.T) {
 }
 
 func TestAFunctionMakesItsOwnRequestsAsWritten(t *testing.T) {
-	p, r := readerOf(t, ownRequestsPage)
-	r.follow(p, section(t, p, "## An example"))
+	p, r := readerOf(t, servicesPage)
+	r.follow(p, section(t, p, "## Make the request yourself"))
 }
 
 func TestTenantsGetSharesAsWritten(t *testing.T) {
-	p, r := readerOf(t, "docs/write/tenants.md")
-	r.enterAll(p, "## An example")
-	r.compare("1 passed")
+	_, r := readerOf(t, servicesPage)
+	r.enter(`python -c 'from invoices import *
+from statefun_kafka.testing import TestKit
+kit = TestKit(app)
+kit.send(invoice, "i-1", Invoice("tenant-7", 500))
+kit.send(invoice, "i-2", Invoice("tenant-7", 900))
+print([sent.request.share for sent in kit.requests(bank)])'`)
+	r.compare("['tenant-7', 'tenant-7']")
 }
 
 func TestStatusSaysWhyRequestsWaitAsWritten(t *testing.T) {
@@ -47,13 +51,14 @@ func TestStatusSaysWhyRequestsWaitAsWritten(t *testing.T) {
 }
 
 func TestTheReasonsForWaitingAreThoseOfStatus(t *testing.T) {
-	_, text, _ := strings.Cut(find(t, servicesPage).prose, "\n| `status` says |")
+	const path = "docs/operate/troubleshooting.md"
+	_, text, _ := strings.Cut(find(t, path).prose, "\n| `status` says |")
 	text, _, _ = strings.Cut(text, "\n\n")
 	if strings.Count(text, "\n| `") < 8 {
-		t.Fatalf("%s has no table of what status says", servicesPage)
+		t.Fatalf("%s has no table of what status says", path)
 	}
 	for _, message := range unknownMessages(text, sources(t)) {
-		t.Errorf("%s explains a reason that no program writes: %s", servicesPage, message)
+		t.Errorf("%s explains a reason that no program writes: %s", path, message)
 	}
 }
 
@@ -107,7 +112,7 @@ func TestPartsOfExamplesAreShownAsTheyAre(t *testing.T) {
 		files       map[string]string // by the language of the block
 	}{
 		{otherSDKsPage, "## Call a service", map[string]string{"go": "payments-go/main.go", "yaml": "payments/module.yaml"}},
-		{ownRequestsPage, "## What such a function needs", map[string]string{"yaml": "own-requests/module.yaml"}},
+		{servicesPage, "## What such a function needs", map[string]string{"yaml": "own-requests/module.yaml"}},
 		{otherSDKsPage, "## Answer web clients", map[string]string{"python": "accounts-python/accounts.py", "yaml": "accounts-python/module.yaml"}},
 	} {
 		compared += compareParts(t, find(t, part.page), part.title, part.files)
