@@ -118,7 +118,7 @@ func TestTheRulesFireWhenTheyShould(t *testing.T) {
 
 // That the sections exist is checked in test/docs.
 func TestEachAlertHasARunbook(t *testing.T) {
-	manual := read(t, "../../docs/operate/deploy.md")
+	manual := read(t, "../../docs/operate/monitor.md")
 	names := regexp.MustCompile(`(?m)- alert: (\w+)$`).FindAllStringSubmatch(read(t, deploy+"prometheus/alerts.yaml"), -1)
 	links := regexp.MustCompile(`(?m)runbook_url: docs/(\S+)$`).FindAllStringSubmatch(read(t, deploy+"prometheus/alerts.yaml"), -1)
 	if len(names) == 0 || len(names) != len(links) {
@@ -127,7 +127,7 @@ func TestEachAlertHasARunbook(t *testing.T) {
 	for i, name := range names {
 		row := regexp.MustCompile("(?m)^\\| `" + name[1] + "` \\| .*\\]\\((.+)\\) \\|$").FindStringSubmatch(manual)
 		if row == nil || filepath.ToSlash(filepath.Join("operate", row[1])) != links[i][1] {
-			t.Errorf("the table of alerts in docs/operate/deploy.md has no row for %s, or its link is not the alert's runbook", name[1])
+			t.Errorf("the table of alerts in docs/operate/monitor.md has no row for %s, or its link is not the alert's runbook", name[1])
 		}
 	}
 }
