@@ -136,7 +136,7 @@ var statements = map[string][]statement{
 		{"waiting messages uses %s of", size, "internal/task/function.go:EntryCost"},
 		{"if its id exceeds %s.", size, "internal/task/function.go:usualID"},
 	},
-	"docs/operate/failover.md": {
+	"docs/operate/deploy.md": {
 		{"standbys have its state | after %s |", duration, "internal/worker/membership/removedead.go:restartTime"},
 		{"no standbys | after %s |", duration, "internal/worker/membership/removedead.go:restartAlone"},
 	},
