@@ -59,13 +59,13 @@ func written(message, source string) bool {
 // TestMessagesOfTheManualAreWritten keeps operators from searching a log for a line that was worded anew.
 func TestMessagesOfTheManualAreWritten(t *testing.T) {
 	const title = "## Log lines"
-	_, text, found := strings.Cut(find(t, "docs/operate/troubleshooting.md").prose, title)
+	_, text, found := strings.Cut(find(t, "docs/reference/problems.md").prose, title)
 	text, _, _ = strings.Cut(text, "\n## ")
 	if !found || strings.Count(text, "\n| `") < 20 {
-		t.Fatalf("docs/operate/troubleshooting.md has no table of log lines under %q", title)
+		t.Fatalf("docs/reference/problems.md has no table of log lines under %q", title)
 	}
 	for _, message := range unknownMessages(text, sources(t)) {
-		t.Errorf("docs/operate/troubleshooting.md explains a message that no program writes: %s", message)
+		t.Errorf("docs/reference/problems.md explains a message that no program writes: %s", message)
 	}
 	if got := unknownMessages("| `partitions run`, `partitions walk` | |", sources(t)); len(got) != 1 {
 		t.Errorf("of a known and an unknown message %q are unknown", got)

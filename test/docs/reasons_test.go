@@ -49,7 +49,7 @@ func TestTheTablesOfReasonsAreThoseOfTheCode(t *testing.T) {
 		{metrics, "| `reason` of a topic |", "internal/worker/reading/hold.go", namesOfString},
 		{metrics, "| `reason` of the worker |", "internal/worker/health/waits.go", `LoopSeconds\.WithLabelValues\("(\w+)"\)`},
 		{metrics, "| `outcome` |", "internal/worker/httpin/metrics.go", `\toutcome\w+ += "(\w+)"`},
-		{"docs/operate/troubleshooting.md", "| `kind` |", "internal/admin/adminapi/status.go", `TroubleKind .json:"kind" enum:"([\w,-]+)"`},
+		{"docs/reference/problems.md", "| `kind` |", "internal/admin/adminapi/status.go", `TroubleKind .json:"kind" enum:"([\w,-]+)"`},
 	} {
 		want := regexp.MustCompile(`[\w-]+`).FindAllString(strings.Join(textsIn(t, c.file, c.pattern), " "), -1)
 		got := firstColumn(find(t, c.page).prose, c.head)
