@@ -30,7 +30,7 @@ var applicationKeys = []row{
 
 var recordingKeys = []row{
 	{"recording.functions", listOf(typeName), required,
-		"functions whose calls are [recorded](../change/recording.md): `namespace/name` or `namespace/*`"},
+		"functions whose calls are [recorded](../change/rehearse.md#record-calls): `namespace/name` or `namespace/*`"},
 	{"recording.calls", oneOf("all", "failed"), "`all`", "`all`, or `failed` for failed calls only"},
 	{"recording.share", percentage, "`100%`", "share of the ids that are recorded: the same ones in every function and worker"},
 	{"recording.keep", duration, "`1d`", "time for which calls are kept. Once their topic exists, change its `retention.ms` instead"},
