@@ -292,3 +292,18 @@ async def shelves(ctx: sf.Context[Shelves], item: Item) -> None:
     counts["tea"] = "many"  # type: ignore[assignment]
     counts.range()  # type: ignore[call-arg]
     len(counts)  # type: ignore[arg-type]
+
+
+@dataclass
+class Count:
+    items: int = 0
+
+    def add(self, item: Item) -> None:
+        self.items += 1
+
+
+@app.window(size=timedelta(hours=1))
+async def hourly(ctx: sf.Context, window: sf.Window[Count]) -> None:
+    assert_type(window.value, Count)
+    ctx.send(hourly, "all", Item("tea"))
+    ctx.send(hourly, "all", Reminder())  # type: ignore[arg-type]

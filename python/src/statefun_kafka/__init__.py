@@ -32,6 +32,7 @@ from ._app.state import State
 from ._app.steps import StepFunction
 from ._app.topics import Topic
 from ._app.types import Value, typename
+from ._app.windows.window import Window
 from ._app.workflows import WorkflowFunction
 from ._codec.invalid import InvalidMessage
 from ._serve.server import serve
@@ -59,6 +60,7 @@ __all__ = [
     "Topic",
     "Value",
     "WebRequest",
+    "Window",
     "WorkflowFunction",
     "asgi",
     "serve",

@@ -134,7 +134,7 @@ class Cell:
             value = self.type.decode(data)
         except Exception as error:  # also of the program's validators
             raise ValueError(f"the state {self.attribute} cannot be read: {error}") from error
-        return _dict_like(self.first, value) if self._is_special_dict else value
+        return dict_like(self.first, value) if self._is_special_dict else value
 
     def refusal(self, fault: Unfit) -> ValueError:
         """The error for a value that cannot be saved."""
@@ -435,13 +435,13 @@ def _in_order(value: Any) -> Any:
     return dict(value) if type(value) is OrderedDict else value
 
 
-def _dict_like(default: Any, value: Any) -> Any:
+def dict_like(default: Any, value: Any) -> Any:
     """A dict that was read, as an object of the default's class."""
     if type(value) is not dict:
         return value
     if type(default) is defaultdict:
         if default.default_factory and any(type(each) is dict for each in value.values()):
             inner = default.default_factory()
-            value = {key: _dict_like(inner, each) for key, each in value.items()}
+            value = {key: dict_like(inner, each) for key, each in value.items()}
         return defaultdict(default.default_factory, value)
     return type(default)(value) if type(default) in (Counter, OrderedDict) else value

@@ -23,7 +23,7 @@ def answer_with_maps(
     bound: Bound, id: str, states: dict[bytes, Stored | None], messages: list[Message]
 ) -> bytes | Coroutine[Any, Any, bytes]:
     """The effects of the call, or the states or the entries that it needs first."""
-    undeclared = [cell.spec for cell in bound.maps if _is_sent_as_plain(states[cell.name])]
+    undeclared = [cell.spec for cell in bound.maps if is_sent_as_plain(states[cell.name])]
     if undeclared:
         check_offer([MAP_STATE])
         return missing_states(undeclared)
@@ -34,7 +34,7 @@ def answer_with_maps(
     return call.run_async(messages) if bound.is_async else call.run(messages)
 
 
-def _is_sent_as_plain(stored: Stored | None) -> bool:
+def is_sent_as_plain(stored: Stored | None) -> bool:
     """Whether the worker has no maps, or knows the name as a plain state of an earlier version."""
     return stored is None or stored[0].startswith(MAP.encode())
 

@@ -1,0 +1,80 @@
+"""A function of @app.window, with what its annotations say."""
+
+from __future__ import annotations
+
+import inspect
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, get_args, get_origin
+
+import msgspec
+
+from ..._codec.classes import fields_of
+from ..._codec.write import Unfit
+from ..functions import Bound
+from ..hints import hints_in, state_and_message
+from ..inputs import Inputs
+from ..state import Cell, dict_like
+from ..types import is_record, members
+from .settings import Settings
+from .stored import layout_of
+from .times import TimeOf
+from .window import Window
+
+if TYPE_CHECKING:
+    from ..app import App
+
+
+class BoundWindow(Bound):
+    """Its messages go to the method add of the value, and its Python function gets the results."""
+
+    def __init__(
+        self, app: App, name: str, call: Any, inputs: Inputs, scope: Mapping[str, Any], settings: Settings, time_of: TimeOf | None
+    ) -> None:
+        if time_of is not None and not callable(time_of):
+            raise TypeError(f"time={time_of!r} is no function: write, for example, time=lambda message: message.time")
+        cls, layout = _class_of_value(call, scope), layout_of(app.namespace, settings.keep)
+        super().__init__(app, name, call, inputs, layout, members(_message_of(cls, scope)))
+        self.code.append(cls)
+        self.settings, self.time_of, self.new_value = settings, time_of, cls
+        self.recent, (self.open, self.closed) = layout.cells[0], layout.maps
+        self._value = Cell(cls.__name__, cls, app.namespace)
+        try:
+            empty = cls()
+        except Exception as error:
+            raise TypeError(f"{cls.__name__} needs a default for each field, which a new window has: {error}") from error
+        defaults = [(each.name, getattr(empty, each.name, None)) for each in fields_of(cls) or ()]
+        self._special_dicts = [each for each in defaults if type(each[1]) in (defaultdict, Counter, OrderedDict)]
+
+    def read_value(self, data: Any) -> Any:
+        """As in a state, a dict gets the class of its default."""
+        value = self._value.read(data)
+        for name, default in self._special_dicts:
+            setattr(value, name, dict_like(default, getattr(value, name)))
+        return value
+
+    def write_value(self, value: Any) -> msgspec.Raw:
+        """A value that would not come back as it is fails the call."""
+        cell = self._value
+        try:
+            return msgspec.Raw(cell.check.readable(value, cell.encode(value), cell.type.decode))
+        except Unfit as fault:
+            raise cell.refusal(fault) from None
+
+
+def _class_of_value(call: Callable[..., Any], scope: Mapping[str, Any]) -> Any:
+    state, window = state_and_message(call, scope)
+    if state is not None:
+        raise TypeError("it has no state but its windows: write ctx: sf.Context, and send the results to a function that has the state")
+    if get_origin(window) is not Window or not is_record(get_args(window)[0]):
+        raise TypeError("its second parameter needs the annotation sf.Window[VALUE], where VALUE is a dataclass with a method add")
+    return get_args(window)[0]
+
+
+def _message_of(cls: Any, scope: Mapping[str, Any]) -> Any:
+    add = getattr(cls, "add", None)
+    if inspect.isfunction(add) and not inspect.iscoroutinefunction(add):
+        names, hints = list(inspect.signature(add).parameters), hints_in(add, scope)
+        if len(names) == 2 and names[1] in hints:
+            return hints[names[1]]
+    raise TypeError(f"{cls.__name__} needs a method that adds a message to it: def add(self, message: CLASS) -> None")

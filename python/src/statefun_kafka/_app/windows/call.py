@@ -1,0 +1,226 @@
+"""Answers a call of a function of @app.window."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Coroutine, Iterator
+from typing import Any
+
+from ..._codec.write import to_json
+from ..._wire.maps import Reads, read_view, write_changes, write_wanted
+from ..._wire.protobuf import Message, Stored, missing_states
+from ..context import Context, Effects
+from ..features import MAP_STATE, check_offer
+from ..maps.call import is_sent_as_plain
+from ..maps.entries import StoredEntries
+from ..messages import EPOCH, MILLISECOND
+from ..state import MapCell
+from ..types import Value
+from .bound import BoundWindow
+from .settings import Bounds
+from .stored import TIMER, Entry, Timer, read_entries, read_timer
+from .times import invalid_time, time_in, timestamp_of
+from .window import Window
+
+_TIMER = TIMER.encode()
+
+# The plain state has room for the windows of one message and so many more, within so many bytes of values.
+_SPARE_WINDOWS = 3
+_RECENT_BYTES = 16 << 10
+
+_Event = tuple[Message, Any, int, list[Bounds]]
+"""A message with its decoded value or its Timer, its time, and its windows."""
+
+
+def answer_with_windows(
+    bound: BoundWindow, id: str, states: dict[bytes, Stored | None], messages: list[Message]
+) -> bytes | Coroutine[Any, Any, bytes]:
+    """The effects of the call, or the states or the entries that it needs first. Only a call with a timer needs a task."""
+    for cell in bound.maps:
+        stored = states[cell.name]
+        if stored is None or stored[0] != cell.typename:
+            if stored and not is_sent_as_plain(stored):
+                raise cell.wrong_type(stored[0].decode())
+            check_offer([MAP_STATE])
+            return missing_states([cell.spec])
+    call = WindowCall(bound, id, states)
+    try:
+        events = call.read(messages)
+        if call.lacking and (reads := call.look_up()):
+            return write_wanted(reads, len(messages))
+        if call.has_timers:
+            return call.run_async(events) if bound.is_async else call.run(events)
+        for event in events:
+            call.add(event)
+    except SystemExit as error:
+        raise _exited(bound, error) from error
+    return call.answer()
+
+
+def _exited(bound: BoundWindow, error: SystemExit) -> RuntimeError:
+    """A SystemExit would end the server, and the next one with the same message."""
+    return RuntimeError(f"{bound.name} called sys.exit({error.code})")
+
+
+class WindowCall(Effects):
+    """The effects of a call, with the windows that its messages need."""
+
+    __slots__ = ("_bound", "_closed", "_id", "_open", "_values", "_writes", "has_timers", "lacking")
+
+    def __init__(self, bound: BoundWindow, id: str, states: dict[bytes, Stored | None]) -> None:
+        Effects.__init__(self, bound, states)
+        self.layout = None  # The program has no ctx.state.
+        self._bound, self._id = bound, id
+        self.has_timers = False
+        self.lacking: dict[Bounds, None] = {}  # the windows of the messages that the plain state does not have
+        self._open: dict[Bounds, Entry] = {}  # the newest last
+        self._closed: dict[Bounds, Entry] = {}
+        self._values: dict[Bounds, Any] = {}  # the changed values of open windows
+        self._writes: dict[MapCell, dict[bytes, bytes | None]] = {}
+        if stored := states[bound.recent.name]:
+            if stored[0] != bound.recent.typename:
+                raise bound.recent.wrong_type(stored[0].decode())
+            for entry in read_entries(stored[1]):
+                self._open[entry.start, entry.end] = entry
+
+    def read(self, messages: list[Message]) -> list[_Event]:
+        """Decodes the whole batch before anything runs, so that one request can bring all entries."""
+        bound, events = self._bound, []
+        time_of, settings = bound.time_of, bound.settings
+        for message in messages:
+            if message[1] == _TIMER:
+                value = read_timer(message[2])
+                time, windows, self.has_timers = 0, [(value.start, value.end)], True
+            else:
+                value = bound.decode(message)
+                time = timestamp_of(bound.name, message[3]) if time_of is None else time_in(time_of, value)
+                if not (windows := settings.windows_at(time)):
+                    raise invalid_time(time_of, value, "has a window that is not within the years 1 to 9999")
+            for bounds in windows:
+                if bounds not in self._open:
+                    self.lacking[bounds] = None
+            events.append((message, value, time, windows))
+        return events
+
+    def look_up(self) -> Reads:
+        """Takes the lacking windows from the maps, and returns those of which the request tells nothing."""
+        bound, keys = self._bound, {self._bound.open.keys.encode(bounds): bounds for bounds in self.lacking}
+        reads: Reads = {}
+        for cell in bound.maps:
+            stored = self.states[cell.name]
+            entries = StoredEntries(cell, read_view(stored[1] if stored else b""), reads)
+            for key, bounds in keys.items():
+                if not entries.tells(key):
+                    reads.setdefault(cell.name, {})[key] = None
+                elif not entries.has(key):
+                    continue
+                elif cell is bound.closed:
+                    self._closed[bounds] = entries.value(key)
+                else:
+                    self._open[bounds] = entries.value(key)
+                    self._write(cell, bounds, None)
+        return reads
+
+    def _write(self, cell: MapCell, bounds: Bounds, entry: Entry | None) -> None:
+        self._writes.setdefault(cell, {})[cell.keys.encode(bounds)] = None if entry is None else to_json(entry)
+
+    def add(self, event: _Event) -> None:
+        """Adds a message to each of its windows."""
+        message, decoded, time, windows = event
+        bound, settings, timers = self._bound, self._bound.settings, []
+        for bounds in windows:
+            entry = self._open.get(bounds)
+            if entry is None:
+                entry = self._open[bounds] = self._closed.pop(bounds, Entry(*bounds))
+                if entry.revision:
+                    self._write(bound.closed, bounds, None)
+                # A delay counts from the arrival, so old messages too get the rest of their window to arrive.
+                timers.append((Timer(*bounds, entry.revision, final=True), entry.end + settings.grace - time))
+            if settings.early and not entry.early:
+                entry.early = True
+                timers.append((Timer(*bounds, entry.revision, final=False), settings.early))
+            value = self._values.get(bounds)
+            if value is None:
+                value = self._values[bounds] = bound.read_value(entry.value) if entry.value else bound.new_value()
+            # A value may keep a part of the message and change it later, so no two windows get the same object.
+            returned = value.add(decoded if bounds is windows[0] else bound.decode(message))
+            if returned is not None and returned is not value:
+                raise TypeError(f"{type(value).__name__}.add returns a value, which would be lost: change self, and return None")
+        if timers:
+            context: Context[Any] = Context(bound, self._id, self, message)
+            for timer, delay in timers:
+                context.send(bound.name, self._id, Value(TIMER, to_json(timer)), after=delay * MILLISECOND)
+
+    def _result(self, timer: Timer) -> Window[Any] | None:
+        """The result that a timer asks for. There is none if the window has closed or was forgotten meanwhile."""
+        bound, bounds = self._bound, (timer.start, timer.end)
+        entry = self._open.get(bounds)
+        if entry is None or not (timer.final or timer.revision == entry.revision):
+            return None
+        if bounds in self._values:
+            entry.value = bound.write_value(self._values.pop(bounds))
+        start, end = EPOCH + entry.start * MILLISECOND, EPOCH + entry.end * MILLISECOND
+        result = Window(start, end, bound.read_value(entry.value), entry.revision, timer.final)
+        entry.revision, entry.early = entry.revision + 1, False
+        if timer.final:
+            del self._open[bounds]
+            if bound.settings.keep:
+                self._closed[bounds] = entry
+                self._write(bound.closed, bounds, entry)
+        return result
+
+    def _calls(self, events: list[_Event]) -> Iterator[Any]:
+        """Goes through the batch, and yields what the program's function returns for each result."""
+        for event in events:
+            if type(event[1]) is not Timer:
+                self.add(event)
+            elif result := self._result(event[1]):
+                context: Context[Any] = Context(self._bound, self._id, self, event[0])
+                try:
+                    yield self._bound.call(context, result)
+                finally:
+                    context._effects = None
+
+    def run(self, events: list[_Event]) -> bytes:
+        for returned in self._calls(events):
+            if returned is not None and inspect.isawaitable(returned):
+                raise TypeError(f"{self._bound.name} returns something to wait for: declare it with async def")
+        return self.answer()
+
+    async def run_async(self, events: list[_Event]) -> bytes:
+        try:
+            for returned in self._calls(events):
+                if returned is not None:  # of a decorator that waits itself
+                    await returned
+        except SystemExit as error:
+            raise _exited(self._bound, error) from error
+        return self.answer()
+
+    def forget(self) -> None:
+        super().forget()
+        self._open, self._closed, self._values, self._writes = {}, {}, {}, {}
+
+    def answer(self) -> bytes:
+        bound = self._bound
+        for bounds, value in self._values.items():
+            self._open[bounds].value = bound.write_value(value)
+        recent = list(self._open.values())
+        data = to_json(recent) if recent else None
+        if data and (len(recent) > bound.settings.overlap + _SPARE_WINDOWS or len(data) > _RECENT_BYTES):
+            data = self._make_room(recent)
+        stored = self.states[bound.recent.name]
+        if data != (stored and stored[1]):
+            self.mutations += bound.recent.change(data)
+        for cell, entries in self._writes.items():
+            self.mutations += cell.change(write_changes(False, entries))
+        return Effects.answer(self)
+
+    def _make_room(self, entries: list[Entry]) -> bytes | None:
+        """Moves the oldest open windows into their map, and returns the plain state with the others."""
+        size, most = sum(len(each.value) for each in entries), self._bound.settings.overlap + _SPARE_WINDOWS
+        for at, entry in enumerate(entries):
+            if len(entries) - at <= most and size <= _RECENT_BYTES:
+                return to_json(entries[at:])
+            self._write(self._bound.open, (entry.start, entry.end), entry)
+            size -= len(entry.value)
+        return None

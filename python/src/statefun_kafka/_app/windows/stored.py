@@ -1,0 +1,58 @@
+"""The states and the timers of windows. The Go SDK reads and writes the same."""
+
+from __future__ import annotations
+
+from dataclasses import field, make_dataclass
+from typing import Annotated
+
+import msgspec
+
+from ..maps.map import Map
+from ..messages import MILLISECOND
+from ..state import Layout, State
+from .settings import Bounds
+
+TIMER = "statefun.window/Timer"
+_ENTRY = "statefun.window/Entry"
+_ENTRIES = "statefun.window/Entries"
+
+
+class Entry(msgspec.Struct, gc=False):
+    """A stored window. Its value stays encoded until a message needs it."""
+
+    start: int
+    end: int
+    revision: int = 0  # of the next result
+    early: bool = False  # whether a timer for an early result waits
+    value: msgspec.Raw = msgspec.Raw()
+
+
+class Timer(msgspec.Struct, gc=False):
+    """Asks for a result. A timer for an early result counts only while the window has its revision."""
+
+    start: int
+    end: int
+    revision: int
+    final: bool
+
+
+read_entries = msgspec.json.Decoder(list[Entry]).decode
+read_timer = msgspec.json.Decoder(Timer).decode
+
+
+def layout_of(namespace: str, keep: int) -> Layout:
+    """A window is in one of three states.
+
+    The newest open windows are a plain state, which comes with each call, so most messages need no further request. The other open
+    windows are in a map, because old data can open any number of them. Neither state expires, so no wait loses a result.
+    """
+    fields = [
+        ("recent_windows", Annotated[list[Entry], State(type=_ENTRIES)], field(default_factory=list)),
+        ("open_windows", Annotated[Map[Bounds, Entry], State(type=_ENTRY)], field(default_factory=Map)),
+        (
+            "closed_windows",
+            Annotated[Map[Bounds, Entry], State(type=_ENTRY, expire_after_write=max(keep, 1) * MILLISECOND)],
+            field(default_factory=Map),
+        ),
+    ]
+    return Layout(make_dataclass("Windows", fields), namespace)

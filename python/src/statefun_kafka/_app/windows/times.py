@@ -1,0 +1,73 @@
+"""Finds the time of a message, or says which field lacks it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from datetime import datetime
+from typing import Any
+
+from ..._codec.classes import fields_of
+from ..._codec.invalid import InvalidMessage
+from ..messages import EPOCH, FORWARD, MILLISECOND, MessageInfo
+
+TimeOf = Callable[[Any], datetime | None]
+
+
+def timestamp_of(function: str, metadata: bytes) -> int:
+    """The milliseconds of ctx.now(). The clock cannot stand in for them, because it would choose a wrong window."""
+    info = MessageInfo(function, metadata)
+    if (micros := info._microseconds()) is not None:
+        return micros // 1000
+    if info._find_id() is None:
+        raise LookupError(f"the message has no timestamp: give the window time=…, or {FORWARD}")
+    raise invalid_time(None, None, "is missing or after the year 9999: producers must write milliseconds")
+
+
+def time_in(time_of: TimeOf, message: Any) -> int:
+    """The milliseconds since 1970 of the time that the program finds in a message."""
+    try:
+        time = time_of(message)
+    except (ValueError, OverflowError, OSError) as error:  # datetime.fromtimestamp raises each of them
+        raise invalid_time(time_of, message, f"cannot be read: {error}") from None
+    except LookupError as error:
+        raise invalid_time(time_of, message, f"is missing: {error}") from None
+    except (TypeError, AttributeError):
+        if message is not None and None not in _fields_read(time_of, message).values():
+            raise  # A bug must not turn sound messages into dead letters.
+        time = None
+    if time is None:
+        raise invalid_time(time_of, message, "is missing")
+    if not isinstance(time, datetime):
+        raise TypeError(
+            f"time= must return a datetime, and returns {type(time).__name__}: "
+            "declare the field as a datetime, or convert it, as with datetime.fromtimestamp(SECONDS, UTC)"
+        )
+    try:
+        return (time - EPOCH) // MILLISECOND
+    except TypeError:
+        advice = "let the producer write one, or add it in time=, as with .replace(tzinfo=UTC)"
+        raise invalid_time(time_of, message, f"has no time zone: {advice}") from None
+
+
+def invalid_time(time_of: TimeOf | None, message: Any, cause: str) -> InvalidMessage:
+    """The error for a message whose time chooses no window."""
+    if time_of is None:
+        return InvalidMessage(f"the timestamp of the message {cause}")
+    fields = ", ".join(_fields_read(time_of, message))
+    return InvalidMessage(f"{fields}: the time {cause}" if fields else f"the time of the message {cause}")
+
+
+def _fields_read(time_of: TimeOf, message: Any) -> dict[str, Any]:
+    """The values of the fields that the code of time= names, by their paths."""
+    code = getattr(time_of, "__code__", None)
+    # An attrgetter has no code, and tells its path only in its text.
+    return _fields_named(code.co_names if code else repr(time_of).replace("'", ".").split("."), message, "")
+
+
+def _fields_named(names: Collection[str], value: Any, path: str) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+    for each in fields_of(value.__class__) or ():
+        if each.name in names:
+            part = getattr(value, each.name, None)
+            found |= _fields_named(names, part, f"{path}{each.name}.") or {path + each.name: part}
+    return found

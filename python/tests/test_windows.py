@@ -1,0 +1,233 @@
+"""Windows by the time of the event. test/sdks compares them with those of the Go SDK."""
+
+import random
+from collections import Counter, defaultdict
+from contextlib import nullcontext
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from operator import attrgetter
+from zoneinfo import ZoneInfo
+
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+
+SECOND, MINUTE, HOUR, DAY = timedelta(seconds=1), timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
+NOW, OLD = datetime(2027, 1, 1, tzinfo=UTC), datetime(1969, 12, 31, 22, tzinfo=UTC)
+DRIVER = "taxi/driver"
+
+
+@dataclass
+class Fare:
+    paid_at: datetime | None = None
+    tip: int = 1
+
+
+@dataclass
+class Tips:
+    cents: int = 0
+
+    def add(self, fare: Fare) -> None:
+        self.cents += fare.tip
+
+
+def taxi(value=Tips, order="arrival", then=lambda ctx, window: None, **settings):
+    app = sf.App("taxi", backlog_order=order)
+
+    @app.window(topic="fares", **{"size": HOUR, "time": lambda fare: fare.paid_at} | settings)
+    async def driver(ctx: sf.Context, window: sf.Window[value]) -> None:
+        ctx.publish("tips", window)
+        then(ctx, window)
+
+    return app
+
+
+def results(kit, after):
+    kit.advance(after)
+    found = [each.json() for each in kit.published("tips")]
+    return [(each["start"][11:16], each["end"][11:16], *each["value"].values(), each["revision"], each["final"]) for each in found]
+
+
+def stored(kit, id="ada"):
+    maps = (kit.entries(DRIVER, id, name) for name in ("open_windows", "closed_windows"))
+    return len(kit.state(DRIVER, id).recent_windows), *map(len, maps)
+
+
+@pytest.mark.parametrize("order", ["arrival", "time"])
+@pytest.mark.parametrize(("every", "early"), [(HOUR, None), (25 * MINUTE, 7 * MINUTE)])
+def test_random_records_give_the_result_of_a_plain_calculation(order, every, early):
+    app = taxi(order=order, every=every, early=early, keep=30 * DAY)
+    for seed in range(8):
+        chance, kit, wanted = random.Random(seed), TestKit(app, seed=seed, repeat=True, now=NOW), Counter()
+        for _ in range(4):
+            with kit.outage() if chance.random() < 0.5 else nullcontext():
+                for _ in range(15):
+                    kit.advance(chance.choice([0, 0, 0, 1, 40]) * MINUTE)
+                    id, minute = chance.choice("ab"), chance.choice([kit.now, OLD]) + chance.randint(-30, 30) * 5 * MINUTE
+                    fare = Fare((minute + chance.choice([timedelta(), MINUTE - timedelta.resolution])), chance.randrange(1 << 30))
+                    kit.send(DRIVER, id, fare)
+                    starts = (minute - n * MINUTE for n in range(60))
+                    wanted.update({(id, start): fare.tip for start in starts if start.timestamp() % every.total_seconds() == 0})
+        kit.advance(HOUR + 5 * SECOND)
+        found = defaultdict(list)
+        for record in kit.published("tips"):
+            found[record.key, datetime.fromisoformat(record.json()["start"])].append(record.json())
+        assert {key: each[-1]["value"]["cents"] for key, each in found.items()} == wanted, seed
+        assert all(each[-1]["final"] and [one["revision"] for one in each] == list(range(len(each))) for each in found.values()), seed
+        kit.advance(30 * DAY)
+        assert stored(kit, "a") == stored(kit, "b") == (0, 0, 0)
+        assert not kit._states
+
+
+def test_old_records_get_the_rest_of_their_window_and_late_ones_correct_it():
+    kit = TestKit(taxi(then=lambda ctx, window: window.value.add(Fare(tip=100))), now=NOW)
+    kit.send(DRIVER, "ada", Fare(OLD + 50 * MINUTE))
+    assert results(kit, 10 * MINUTE + 4 * SECOND) == []
+    kit.send(DRIVER, "ada", Fare(OLD.astimezone(ZoneInfo("Asia/Kolkata"))))
+    assert results(kit, SECOND) == [("22:00", "23:00", 2, 0, True)]
+    kit.advance(DAY - SECOND)
+    kit.send(DRIVER, "ada", Fare(OLD))
+    assert results(kit, HOUR + 5 * SECOND + DAY) == [("22:00", "23:00", 3, 1, True)]
+    kit.send(DRIVER, "ada", Fare(OLD))
+    assert results(kit, DAY) == [("22:00", "23:00", 1, 0, True)]
+
+
+def test_the_timestamp_is_the_default_time_and_an_open_window_never_expires():
+    kit = TestKit(taxi(time=None, keep=timedelta(), grace=timedelta()), now=NOW)
+    for hours in range(1, 10):
+        kit.produce("fares", Fare(), key="ada", timestamp=NOW - hours * HOUR)
+    with kit.hold(DRIVER):
+        kit.advance(30 * DAY)
+    assert [each[0] for each in results(kit, timedelta())] == [f"{24 - hours}:00" for hours in range(1, 10)]
+    assert stored(kit) == (0, 0, 0)
+
+
+def test_early_results_follow_changes_at_most_once_in_their_time():
+    kit = TestKit(taxi(early=10 * MINUTE), now=NOW)
+    for minutes in (1, 53, 2):
+        kit.send(DRIVER, "ada", Fare(kit.now))
+        kit.advance(minutes * MINUTE)
+    assert [each[2:] for each in results(kit, 5 * MINUTE)] == [(2, 0, False), (3, 1, True)]
+    kit.send(DRIVER, "ada", Fare(NOW))
+    assert results(kit, 9 * MINUTE) == [], "the timer from before the close has counted"
+    assert [each[2:] for each in results(kit, HOUR)] == [(4, 2, False), (4, 3, True)]
+
+
+def test_stored_windows_end_with_their_own_bounds():
+    kit = TestKit(taxi())
+    kit.send(DRIVER, "ada", Fare(NOW, 1))
+    kit.deploy(taxi(size=20 * MINUTE, every=10 * MINUTE))
+    kit.send(DRIVER, "ada", Fare(NOW, 2))
+    assert [each[:3] for each in results(kit, DAY)] == [("23:50", "00:10", 2), ("00:00", "00:20", 2), ("00:00", "01:00", 1)]
+
+
+def test_only_the_first_record_of_a_window_takes_a_further_request():
+    kit = TestKit(taxi(every=MINUTE))
+    for _ in range(10):
+        kit.send(DRIVER, "ada", Fare(NOW))
+    assert kit.calls(DRIVER) == 11
+
+
+def test_windows_may_together_be_larger_than_a_state():
+    @dataclass
+    class Notes:
+        text: str = ""
+
+        def add(self, fare: Fare) -> None:
+            self.text += random.Random(len(self.text)).randbytes(150_000).hex()
+
+    kit = TestKit(taxi(Notes, every=15 * MINUTE))
+    kit.send_all(DRIVER, "ada", Fare(NOW), Fare(NOW))
+    assert stored(kit) == (0, 4, 0)
+    assert [len(each[2]) for each in results(kit, DAY)] == [600_000] * 4
+
+
+def test_batches_change_no_value():
+    @dataclass
+    class Merged:
+        first: Fare | None = None
+        counts: dict[str, int] = field(default_factory=Counter)
+
+        def add(self, fare: Fare) -> None:
+            self.first = self.first or fare
+            self.first.tip += 10
+            self.counts[str(self.first.tip)] += 1
+
+    for seed in range(5):
+        kit = TestKit(taxi(Merged, every=30 * MINUTE), seed=seed)
+        kit.send_all(DRIVER, "ada", *[Fare(NOW)] * 3)
+        assert [each[3] for each in results(kit, DAY)] == [{"11": 1, "21": 1, "31": 1}] * 2
+
+
+def test_forget_deletes_all_windows():
+    kit = TestKit(taxi(then=lambda ctx, window: ctx.forget()))
+    kit.send_all(DRIVER, "ada", *(Fare(NOW + n * 61 * MINUTE) for n in range(10)))
+    assert len(results(kit, 2 * HOUR)) == 1
+    assert stored(kit) == (0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("time", "record", "text"),
+    [
+        (lambda fare: fare.paid_at, {}, "paid_at: the time is missing"),
+        (lambda fare: {}[fare.tip], {}, "tip: the time is missing: 1"),
+        (attrgetter("paid_at"), {"paid_at": None}, "paid_at: the time is missing"),
+        (lambda fare: fare.paid_at.replace(tzinfo=UTC), {}, "paid_at: the time is missing"),
+        (lambda fare: fare.paid_at, {"paid_at": "2020-01-01T09:00:00"}, "paid_at: the time has no time zone"),
+        (lambda fare: fare.paid_at, {"paid_at": "9999-12-31T23:59:59Z"}, "paid_at: .* years 1 to 9999"),
+        (lambda fare: fare.paid_at, {"paid_at": "0001-01-01T00:00:00Z"}, "paid_at: .* years 1 to 9999"),
+        (lambda fare: datetime.fromtimestamp(fare.tip, UTC), {"tip": 10**13}, "tip: the time cannot be read"),
+        (lambda fare: datetime.fromtimestamp(fare.tip, UTC), {"tip": 10**18}, "tip: the time cannot be read"),
+    ],
+)
+def test_a_time_that_chooses_no_window_names_its_field(time, record, text):
+    with pytest.raises(sf.InvalidMessage, match=text):
+        TestKit(taxi(time=time)).produce("fares", record, key="ada")
+
+
+@dataclass
+class Returning:
+    def add(self, fare: Fare) -> Tips:
+        return Tips(fare.tip)
+
+
+@dataclass
+class Lossy(Tips):
+    def add(self, fare: Fare) -> None:
+        self.cents += fare.tip / 2
+
+
+@pytest.mark.parametrize(
+    ("settings", "text"),
+    [
+        ({"time": lambda fare: fare.tip}, "must return a datetime"),
+        ({"time": lambda fare: fare.payed_at}, "payed_at"),
+        ({"value": Returning}, "returns a value"),
+        ({"value": Lossy}, "cannot be saved: Lossy.cents"),
+    ],
+)
+def test_a_bug_makes_no_dead_letter(settings, text):
+    kit = TestKit(taxi(**settings), keep_dead_letters=True)
+    with pytest.raises((TypeError, ValueError, AttributeError), match=text):
+        kit.send(DRIVER, "ada", Fare(NOW))
+
+
+@pytest.mark.parametrize(
+    ("settings", "text"),
+    [
+        ({"size": 60}, "size=60 is no timedelta"),
+        ({"size": timedelta()}, "size=.* from 1 ms"),
+        ({"grace": -SECOND}, "grace=.* from 0 ms"),
+        ({"every": HOUR / 7}, "every=.* whole milliseconds"),
+        ({"every": DAY}, "in no window"),
+        ({"every": SECOND}, "change 3600 windows"),
+        ({"early": DAY}, "first early result"),
+        ({"time": "paid_at"}, "is no function"),
+        ({"value": int}, r"sf.Window\[VALUE\]"),
+        ({"value": Fare}, "def add"),
+    ],
+)
+def test_wrong_declarations_are_refused(settings, text):
+    with pytest.raises((TypeError, ValueError), match=text):
+        taxi(**settings).functions()
