@@ -79,7 +79,10 @@ func Encoded(name TypeName, value []byte) TypedValue {
 func (t Type[T]) Is(m Message) bool { return string(m.typename) == string(t.name) }
 
 // From reads a message. If the message is of another type or cannot be decoded, the error is an [*InvalidMessageError].
-func (t Type[T]) From(m Message) (value T, err error) {
+func (t Type[T]) From(m Message) (value T, err error) { return t.from(m, lenient.Reader{}) }
+
+// from uses the reader if the type is one of JSON.
+func (t Type[T]) from(m Message, reader lenient.Reader) (value T, err error) {
 	if t.codec == nil {
 		return value, errNoCodec
 	}
@@ -92,7 +95,7 @@ func (t Type[T]) From(m Message) (value T, err error) {
 		m.own()
 	}
 	if messages, is := t.codec.(jsonCodec[T]); is {
-		value, err = messages.decodeMessage(m.value)
+		value, err = messages.decodeMessage(m.value, reader)
 	} else {
 		value, err = t.codec.Decode(m.value)
 	}
@@ -166,8 +169,8 @@ func (jsonCodec[T]) Decode(src []byte) (value T, err error) {
 }
 
 // decodeMessage reads JSON that another program may have written.
-func (jsonCodec[T]) decodeMessage(src []byte) (value T, err error) {
-	fault := lenient.Unmarshal(src, &value)
+func (jsonCodec[T]) decodeMessage(src []byte, reader lenient.Reader) (value T, err error) {
+	fault := reader.Unmarshal(src, &value)
 	if fault == nil {
 		return value, nil
 	}

@@ -46,6 +46,10 @@
 // Each call carries the whole value. For state that grows, [MapOf] and [MapBy] make a [MapSpec]: a
 // sorted map of which a call carries only the entries that it uses.
 //
+// # Windows
+//
+// [Windows] makes a function that adds up messages in tumbling or hopping windows, by the time in a field.
+//
 // # Errors
 //
 // A function that returns an error, or panics, has had no effect at all; the runtime calls it again, by the policy of

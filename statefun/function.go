@@ -37,6 +37,9 @@ func (f *Function) check() error {
 			faults = append(faults, fmt.Errorf("state %d is nil", i))
 			continue
 		}
+		if wrong, is := s.(refusal); is {
+			faults = append(faults, wrong.err)
+		}
 		spec := s.spec()
 		if err := spec.check(); err != nil {
 			faults = append(faults, err)

@@ -8,6 +8,7 @@
 //	object.go   which member of an object goes into which field
 //	scalar.go   strings and bytes; number.go: numbers; time.go: times and durations
 //	connect.go  the records of Kafka Connect that would leave fields empty by mistake
+//	zone.go     the times that a window cannot use
 //	plan.go     what is worked out once for each Go type
 //	scan.go     the tokens of the JSON
 package lenient
@@ -21,6 +22,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A Fault says which value of the JSON cannot be read, and why.
@@ -58,12 +60,21 @@ func (f *Fault) inItem(i int) *Fault {
 }
 
 // Unmarshal reads one JSON value into the zero value that into points to. The result is nil if the value was read.
-func Unmarshal(src []byte, into any) *Fault {
+func Unmarshal(src []byte, into any) *Fault { return Reader{}.Unmarshal(src, into) }
+
+// A Reader has the options of reading.
+type Reader struct {
+	// MarksNoZone gives a time without a zone the location NoZone.
+	MarksNoZone bool
+}
+
+// Unmarshal is the function of that name, with the reader's options.
+func (r Reader) Unmarshal(src []byte, into any) *Fault {
 	src = bytes.TrimPrefix(src, []byte("\ufeff"))
 	if _, own := into.(json.Unmarshaler); own && reflect.TypeOf(into).Elem() != timeType {
 		return faultOf(json.Unmarshal(src, into))
 	}
-	s := scanner{src: src, hasNaN: !json.Valid(src)}
+	s := scanner{Reader: r, src: src, hasNaN: !json.Valid(src)}
 	if s.hasNaN && !json.Valid(withoutNaN(src)) {
 		return faultOf(json.Unmarshal(src, new(json.RawMessage)))
 	}
@@ -102,6 +113,11 @@ func (s *scanner) read(p *plan, v reflect.Value) *Fault {
 			v.Set(reflect.ValueOf(value))
 		}
 		return fault
+	case p.form == timeForm && s.MarksNoZone && v.CanInterface():
+		value := s.value()
+		err := p.readScalar(value, v)
+		markNoZone(v.Addr().Interface().(*time.Time), value)
+		return faultOf(err)
 	case p.form == ownForm && s.hasNaN && v.CanInterface(): // the method expects JSON
 		return faultOf(json.Unmarshal(s.value(), v.Addr().Interface()))
 	}
@@ -161,7 +177,7 @@ func (s *scanner) readMap(p *plan, v reflect.Value) (fault *Fault) {
 		probe := *s
 		if name, inner := unwrap(probe.value()); name == "map" && inner[0] == '{' {
 			*s = probe
-			s = &scanner{src: inner}
+			s = &scanner{Reader: s.Reader, src: inner}
 		}
 	}
 	if v.IsNil() {

@@ -13,6 +13,7 @@ import (
 
 // A scanner moves through JSON whose syntax has been checked.
 type scanner struct {
+	Reader
 	src []byte
 	at  int
 

@@ -1,0 +1,170 @@
+package statefun
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
+)
+
+// A windowFunction handles the messages and the timers of Windows whose settings are complete.
+type windowFunction[M, V any] struct {
+	Windows[M, V]
+	store *windowStore
+}
+
+// A windowTimer asks for a result. A timer for an early result counts only while the window has its revision.
+type windowTimer struct {
+	windowKey
+	Revision int  `json:"revision"`
+	Final    bool `json:"final"`
+}
+
+var windowTimerType = JSON[windowTimer]("statefun.window/Timer")
+
+var (
+	errNoHeaders   = errors.New("the message has no timestamp: set Windows.Time, or let the ingress forward headers. In a test, use statefuntest.Forwarded")
+	errNoTimestamp = errors.New("the timestamp of the message is missing or after the year 9999: producers must write milliseconds")
+	errNoTime      = errors.New("the time is missing")
+	errNoZone      = errors.New("the time has no time zone: let the producer write one, or add it in Windows.Time, as with UTC()")
+	errNoWindow    = errors.New("the time has a window that is not within the years 1 to 9999")
+)
+
+func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
+	if windowTimerType.Is(m) {
+		return f.fire(ctx, m)
+	}
+	message, millis, err := f.read(ctx, m)
+	if err != nil {
+		return err
+	}
+	keys := f.windowsAt(millis)
+	windows, err := f.store.load(ctx, keys...)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		e := windows.find(key)
+		if e == nil {
+			e = windows.begin(ctx, key)
+			// A delay counts from the arrival, so old messages too get the rest of their window to arrive.
+			rest := time.Duration(key.End-millis) * time.Millisecond
+			ctx.SendAfter(rest+f.Grace, ctx.Self(), windowTimerType.Of(windowTimer{key, e.Revision, true}))
+		}
+		if f.Early > 0 && !e.Early {
+			e.Early = true
+			ctx.SendAfter(f.Early, ctx.Self(), windowTimerType.Of(windowTimer{key, e.Revision, false}))
+		}
+		if err := f.add(e, message); err != nil {
+			return err
+		}
+	}
+	windows.save(ctx)
+	return nil
+}
+
+// read returns a message with its time in milliseconds since 1970.
+func (f *windowFunction[M, V]) read(ctx *Context, m Message) (message M, millis int64, err error) {
+	message, err = f.Message.from(m, lenient.Reader{MarksNoZone: f.Time != nil})
+	if err != nil {
+		return message, 0, err
+	}
+	var at time.Time
+	known := true
+	if f.Time != nil {
+		at = f.Time(message)
+	} else {
+		at, known = ctx.MessageTime()
+	}
+	switch {
+	case !known && ctx.MessageID() == "":
+		return message, 0, errNoHeaders
+	case !known: // The clock would choose a wrong window.
+		err = errNoTimestamp
+	case at.IsZero():
+		err = errNoTime
+	case at.Location() == lenient.NoZone:
+		err = errNoZone
+	case at.UTC().Add(-f.Size).Year() < 1 || at.UTC().Add(f.Size).Year() > 9999:
+		err = errNoWindow
+	default:
+		return message, at.UnixMilli(), nil
+	}
+	return message, 0, &InvalidMessageError{Field: lenient.FieldsWith(&message, at), Err: err}
+}
+
+// windowsAt returns the windows that hold a time, the earliest first.
+func (f *windowFunction[M, V]) windowsAt(millis int64) (keys []windowKey) {
+	size, every := f.Size.Milliseconds(), f.Every.Milliseconds()
+	behind := ((millis-size)%every + every) % every // Before 1970, the remainder is negative.
+	for start := millis - size - behind + every; start <= millis; start += every {
+		keys = append(keys, windowKey{start, start + size})
+	}
+	return keys
+}
+
+// keysOf returns the windows that a message will need. A message that cannot be read fails in its own turn.
+func (f *windowFunction[M, V]) keysOf(ctx *Context, m Message) []windowKey {
+	if windowTimerType.Is(m) {
+		timer, _ := windowTimerType.From(m)
+		return []windowKey{timer.windowKey}
+	}
+	if _, millis, err := f.read(ctx, m); err == nil {
+		return f.windowsAt(millis)
+	}
+	return nil
+}
+
+func (f *windowFunction[M, V]) valueOf(e *windowEntry) (value V, err error) {
+	if e.Value == nil {
+		return value, nil
+	}
+	if err := json.Unmarshal(e.Value, &value); err != nil {
+		return value, fmt.Errorf("read the value of a window: %w", notInvalid(err))
+	}
+	return value, nil
+}
+
+func (f *windowFunction[M, V]) add(e *windowEntry, message M) error {
+	value, err := f.valueOf(e)
+	if err != nil {
+		return err
+	}
+	if err := f.Add(&value, message); err != nil {
+		return err
+	}
+	e.Value, err = json.Marshal(&value)
+	if err != nil {
+		return fmt.Errorf("save the value of a window: %w", notInvalid(err))
+	}
+	return nil
+}
+
+// fire gives the result that a timer asks for. There is none if the window has closed or was forgotten meanwhile.
+func (f *windowFunction[M, V]) fire(ctx *Context, m Message) error {
+	timer, err := windowTimerType.From(m)
+	if err != nil {
+		return err
+	}
+	windows, err := f.store.load(ctx, timer.windowKey)
+	if err != nil {
+		return err
+	}
+	e := windows.find(timer.windowKey)
+	if e == nil || !timer.Final && timer.Revision != e.Revision {
+		return nil
+	}
+	value, err := f.valueOf(e)
+	if err != nil {
+		return err
+	}
+	result := Window[V]{Start: time.UnixMilli(e.Start).UTC(), End: time.UnixMilli(e.End).UTC(), Value: value, Revision: e.Revision, Final: timer.Final}
+	e.Revision, e.Early = e.Revision+1, false
+	if timer.Final {
+		windows.close(ctx, *e)
+	}
+	windows.save(ctx) // This comes first, because Result may forget the instance.
+	return f.Result(ctx, result)
+}
