@@ -73,6 +73,7 @@ type sendFlags struct {
 	valueType string
 	schemas   schemaFlags
 	json      []string
+	timestamp string
 	timeout   time.Duration
 }
 
@@ -89,7 +90,11 @@ Give the records as arguments, with --json, or on standard input, one on each li
 without a value. An object without a key makes a record without a key. If the topic has its id or type in a field or a header,
 the command warns of a record that would reach no function, or another id than its key.
 
-A record has the time at which it is sent, and workers run on the real clock. To try another date, such as the first of a month,
+A record has the time at which it is sent, unless --timestamp or the field "timestamp" of its object gives another: a time like
+2026-03-01T09:30:00Z, or milliseconds since 1970. The topic's retention counts from that time. Kafka can store a record twice
+if its timestamp is a day old and its write is repeated, as after the restart of a broker.
+
+Workers run on the real clock, whatever the timestamp. To try another date, such as the first of a month,
 use the test kit of the Python or Go SDK, whose clock a test sets: see "Test your functions" in the manual.
 
 If the topic's valueType is io.statefun.types/string, int, long, bool, float or double, the value is encoded as the SDKs
@@ -103,7 +108,7 @@ The records go to the brokers of --brokers. Without it they go to the "dev" on t
 as the module, if there is one, else to the brokers in the module. Without --module too, they go to the only "dev" on this
 machine. The output names the brokers. If a "dev" that may be meant does not answer within 5 s, nothing is sent.
 
-The lines of "tail --output json" can be sent as they are.`,
+The lines of "tail --output json" can be sent as they are. Their timestamps are not kept.`,
 		Example: `  statefun-kafka send ada=hello     # to the dev that runs
   statefun-kafka send --module module.yaml ada=hello bob=hi
   statefun-kafka send --module module.yaml --ingress greeter/names < names.txt
@@ -118,6 +123,7 @@ The lines of "tail --output json" can be sent as they are.`,
 	cmd.Flags().StringVar(&flags.valueType, "type", "", "type of the values; default: the topic's valueType in the module")
 	flags.schemas.add(cmd.Flags())
 	cmd.Flags().StringArrayVar(&flags.json, "json", nil, `record as JSON, {"key":"…","value":…}; can be repeated`)
+	cmd.Flags().StringVar(&flags.timestamp, "timestamp", "", "timestamp of the records that have none of their own; default: the time of sending")
 	cmd.Flags().DurationVar(&flags.timeout, "timeout", 30*time.Second, "how long to wait until a record is acknowledged")
 	return cmd
 }
@@ -125,6 +131,10 @@ The lines of "tail --output json" can be sent as they are.`,
 func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string) error {
 	if err := checkPairs(args); err != nil {
 		return err
+	}
+	timestamp, err := parseTimestamp(flags.timestamp)
+	if err != nil && flags.timestamp != "" {
+		return cli.AsUsage(err)
 	}
 	to, err := flags.target(ctx, p)
 	if err == nil {
@@ -142,7 +152,7 @@ func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string
 	if err != nil {
 		return cli.AsUsage(err)
 	}
-	cl, err := to.OpenWriter(p, kgo.RecordDeliveryTimeout(flags.timeout), kgo.ProducerLinger(0))
+	cl, err := to.OpenWriter(p, kgo.ProducerLinger(0))
 	if err != nil {
 		return err
 	}
@@ -153,7 +163,7 @@ func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string
 		return err
 	}
 	// A signal ends the reading of records. Records that the client has by then are still flushed, up to their timeout.
-	s := &sender{cl: cl, to: to, preview: newPreview(ctx, to, p.Log)}
+	s := &sender{cl: cl, to: to, preview: newPreview(ctx, to, p.Log), timestamp: timestamp, timeout: flags.timeout}
 	err = s.sendAll(ctx, p, records)
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), flags.timeout+flushSlack)
 	defer cancel()
@@ -256,9 +266,11 @@ var errRefused = errors.New("a record was refused")
 
 // sender produces records and counts the acknowledgements.
 type sender struct {
-	cl      *kgo.Client
-	to      target
-	preview *preview
+	cl        *kgo.Client
+	to        target
+	preview   *preview
+	timestamp time.Time // for the records without one; zero means the time of sending
+	timeout   time.Duration
 
 	mu           sync.Mutex // guards the fields below, which the client's callbacks write
 	acknowledged int
@@ -356,7 +368,11 @@ func (s *sender) send(ctx context.Context, t inputRecord) error {
 		return errRefused
 	}
 	s.preview.look(r, t.key)
-	s.cl.Produce(context.WithoutCancel(ctx), r, func(r *kgo.Record, err error) {
+	r.Timestamp = cmp.Or(t.timestamp, s.timestamp)
+	// The client's own timeout counts from the record's timestamp, and so would refuse an old record at once.
+	delivering, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
+	s.cl.Produce(delivering, r, func(r *kgo.Record, err error) {
+		cancel()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if err == nil {
@@ -371,6 +387,9 @@ func (s *sender) send(ctx context.Context, t inputRecord) error {
 func (t target) explainProduceError(r *kgo.Record, err error) error {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return fmt.Errorf("topic %s does not exist (%w): create it with: %s", r.Topic, err, t.createCommand())
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = kgo.ErrRecordTimeout
 	}
 	return fmt.Errorf("send the record with key %q to topic %s: %w", r.Key, r.Topic, err)
 }

@@ -11,7 +11,9 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/text/encoding"
@@ -32,6 +34,7 @@ type inputRecord struct {
 	// noKey marks a record without a key, and tombstone a record without a value.
 	noKey, tombstone bool
 	headers          []kgo.RecordHeader
+	timestamp        time.Time // zero if the record has none of its own
 	// keyBytes and valueBytes are sent as they are, in place of key and value.
 	keyBytes, valueBytes []byte
 	// fromTail marks a line that tail has printed.
@@ -113,9 +116,10 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 		return parseTailed(s)
 	}
 	var in struct {
-		Key     *string           `json:"key"`
-		Value   json.RawMessage   `json:"value"`
-		Headers map[string]string `json:"headers"`
+		Key       *string           `json:"key"`
+		Value     json.RawMessage   `json:"value"`
+		Headers   map[string]string `json:"headers"`
+		Timestamp *json.RawMessage  `json:"timestamp"`
 	}
 	d := json.NewDecoder(strings.NewReader(s))
 	d.DisallowUnknownFields()
@@ -129,6 +133,15 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 		return inputRecord{}, fmt.Errorf(`record %s: want {"key":"…","value":…}, with the value null for a tombstone`, s)
 	}
 	t := inputRecord{noKey: in.Key == nil}
+	if in.Timestamp != nil {
+		text := string(*in.Timestamp)
+		_ = json.Unmarshal(*in.Timestamp, &text) // A number stays as it is written.
+		timestamp, err := parseTimestamp(text)
+		if err != nil {
+			return inputRecord{}, fmt.Errorf("record %s: %w", s, err)
+		}
+		t.timestamp = timestamp
+	}
 	for _, name := range slices.Sorted(maps.Keys(in.Headers)) {
 		t.headers = append(t.headers, kgo.RecordHeader{Key: name, Value: []byte(in.Headers[name])})
 	}
@@ -150,6 +163,19 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 	}
 	t.value = text.String()
 	return t, nil
+}
+
+// parseTimestamp reads RFC 3339, or milliseconds since 1970.
+func parseTimestamp(text string) (time.Time, error) {
+	const lastYear = 2261 // The Kafka client counts nanoseconds in 64 bits.
+	at, err := time.Parse(time.RFC3339, text)
+	if millis, notNumber := strconv.ParseInt(text, 10, 64); notNumber == nil {
+		at, err = time.UnixMilli(millis), nil
+	}
+	if year := at.UTC().Year(); err != nil || year < 1970 || year > lastYear {
+		return time.Time{}, fmt.Errorf("the timestamp %q is no time from 1970 to %d: write it like 2026-03-01T09:30:00Z, or as milliseconds since 1970", text, lastYear)
+	}
+	return at, nil
 }
 
 // parseTailed parses a line of tail --output json into a record with the original bytes and headers.

@@ -49,6 +49,18 @@ func testSentRecordsAreReadBackByTheirType(t *testing.T) {
 	}
 }
 
+func TestRecordsAreSentWithTheirTimestamps(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 1})
+		clitest.Run(t, clitest.ExitOK, []string{"send", "-b", addr, "-t", "names", "--timestamp", "1990-01-01T10:00:00+01:00", "a=1",
+			"--json", `{"value":2,"timestamp":"1980-01-01T00:00:00.123Z"}`, "--json", `{"value":null,"timestamp":0}`})
+		out, _ := clitest.Run(t, clitest.ExitOK, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "3", "--output", "json"})
+		if !regexp.MustCompile(`(?s)1990-01-01T09:00:00.*1980-01-01T00:00:00\.123Z.*1970-01-01T00:00:00`).MatchString(out) {
+			t.Errorf("read %s", out)
+		}
+	})
+}
+
 func TestNullInJSONIsNoValueAndNoKey(t *testing.T) {
 	virtual.Test(t, testNullInJSONIsNoValueAndNoKey)
 }
@@ -84,6 +96,8 @@ func testRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
 		{"no JSON", []string{"--json", "{"}, "record {"},
 		{"JSON without a value", []string{"--json", `{"key":"a"}`}, `want {"key":"…","value":…}`},
 		{"JSON with an unknown field", []string{"--json", `{"key":"a","value":1,"topic":"x"}`}, `unknown field "topic"`},
+		{"timestamp without a zone", []string{"--timestamp", "2020-01-01T09:00:00", "a=1"}, "write it like 2026-03-01T09:30:00Z"},
+		{"timestamp in microseconds", []string{"--json", `{"key":"a","value":1,"timestamp":1700000000000000}`}, "no time from 1970 to 2261"},
 		{"two JSON objects", []string{"--json", `{"key":"a","value":1}{}`}, "more than one JSON object"},
 		{"unknown ingress", []string{"--ingress", "a/b", "a=1"}, "the module has no ingress a/b: it has greeter/names"},
 		{"topic of another ingress", []string{"--ingress", "greeter/names", "--topic", "x", "a=1"}, "does not read topic x: it reads names"},
