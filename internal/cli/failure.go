@@ -25,6 +25,13 @@ const (
 	ExitUnknown     = 8 // it is not known whether a change was made
 )
 
+// AdminExitCodes ends the help of each command that uses the admin API.
+const AdminExitCodes = `
+
+Exit codes: 0 success; 1 failure; 2 wrong usage, or an impossible change; 3 no answer, or not now: try again; 4 not allowed; 5 does not
+exist; 6 conflict, such as a running call or a state that has changed; 7 incomplete: some changes failed, or a worker did not answer;
+8 unknown whether the change was made.`
+
 // exitCodes maps the kinds of errors of the admin API's client to exit codes.
 var exitCodes = map[client.Kind]int{
 	client.Failed: ExitFailure, client.Invalid: ExitUsage, client.Unavailable: ExitUnavailable, client.Forbidden: ExitForbidden,

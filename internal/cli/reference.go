@@ -55,7 +55,8 @@ func reference(root *cobra.Command) string {
 		}
 	}
 	return "\n## All commands\n" + list.String() + "\n## Flags of all commands\n" + global.table() +
-		"\n## Shared flags\n\nMany commands have these flags. The section of each command names those that it takes.\n" + shared.table() + sections.String()
+		"\n## Shared flags\n\nMany commands have these flags. The section of each command names those that it takes.\n" + shared.table() +
+		"\n## Shared exit codes\n" + markdownParagraphs(AdminExitCodes) + sections.String()
 }
 
 // referenceSection adds a command and those below it to the list of all commands, and gives each a section.
@@ -63,7 +64,11 @@ func referenceSection(list, sections *strings.Builder, cmd *cobra.Command, share
 	name := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 	fmt.Fprintf(list, "| [`%s`](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), markdown(cmd.Short))
 	fmt.Fprintf(sections, "\n### %s\n\n```text\nUsage: %s\n```\n", name, cmd.UseLine())
-	sections.WriteString(markdownParagraphs(cmp.Or(cmd.Long, cmd.Short+".")))
+	before, after, hasCodes := strings.Cut(cmp.Or(cmd.Long, cmd.Short+"."), AdminExitCodes)
+	sections.WriteString(markdownParagraphs(before + after))
+	if hasCodes {
+		sections.WriteString("\n[Shared exit codes](#shared-exit-codes).\n")
+	}
 	sections.WriteString(referenceFlags(cmd, shared))
 	if cmd.Example != "" {
 		fmt.Fprintf(sections, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimSpace(cmd.Example), "\n  ", "\n"))

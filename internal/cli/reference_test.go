@@ -61,3 +61,19 @@ func TestTheReferenceExplainsASharedFlagOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReferenceExplainsSharedExitCodesOnce(t *testing.T) {
+	t.Parallel()
+	root := &cobra.Command{Use: "program"}
+	root.AddGroup(&cobra.Group{ID: "all", Title: "All:"})
+	for name, help := range map[string]string{"skip": "Skip." + AdminExitCodes, "drop": "Drop." + AdminExitCodes, "check": "Exit codes: 0 equal."} {
+		root.AddCommand(&cobra.Command{Use: name, Long: help, GroupID: "all", Run: func(*cobra.Command, []string) {}})
+	}
+
+	page := reference(root)
+	for text, want := range map[string]int{AdminExitCodes: 1, "(#shared-exit-codes)": 2, "Exit codes: 0 equal.": 1} {
+		if got := strings.Count(page, text); got != want {
+			t.Errorf("the reference has %q %d times, want %d:\n%s", text, got, want, page)
+		}
+	}
+}

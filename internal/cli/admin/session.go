@@ -35,7 +35,7 @@ func (f *sessionFlags) command(p *cli.Program, cmd *cobra.Command, run func(cont
 	f.Add(cmd.Flags())
 	f.output.Add(cmd.Flags())
 	cli.PrintsFailuresAsJSON(cmd, cli.ByFlagOrVariable)
-	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + exitCodeHelp
+	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + cli.AdminExitCodes
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		asJSON, err := f.output.IsJSON()
 		if err != nil {
@@ -111,10 +111,3 @@ func explainOlderWorker(err error, lack string) error {
 	}
 	return err
 }
-
-// exitCodeHelp ends the help of each command of this package.
-const exitCodeHelp = `
-
-Exit codes: 0 success; 1 failure; 2 wrong usage, or an impossible change; 3 no answer, or not now: try again; 4 not allowed; 5 does not
-exist; 6 conflict, such as a running call or a state that has changed; 7 incomplete: some changes failed, or a worker did not answer;
-8 unknown whether the change was made.`
