@@ -264,6 +264,8 @@ prometheusRule:
   enabled: false
   # Labels by which Prometheus selects them
   labels: {}
+  # URL of the folder docs in your copy of the repository, so that the runbook of each alert is a link
+  runbookBaseUrl: ""
 dashboards:
   # Give the dashboards to Grafana's sidecar, as ConfigMaps. They cover all applications, so enable them in one release
   enabled: false

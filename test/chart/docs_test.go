@@ -53,3 +53,12 @@ func TestTheManualHasTheTriggerOfTheChart(t *testing.T) {
 		t.Errorf("the ScaledObject has no %s%s", want, text)
 	}
 }
+
+func TestRunbooksLeadToTheGivenCopyOfTheManual(t *testing.T) {
+	for base, want := range map[string]string{"": "docs/", "https://git.example.com/docs/": "https://git.example.com/docs/"} {
+		text := install(t, "prometheusRule.enabled=true", "prometheusRule.runbookBaseUrl="+base)["PrometheusRule/greeter-statefun-kafka"].text
+		if !strings.Contains(text, "runbook_url: "+want+"operate/") || strings.Count(text, "runbook_url: "+want) != strings.Count(text, "- alert: ") {
+			t.Errorf("not all runbooks begin with %s:\n%s", want, text)
+		}
+	}
+}

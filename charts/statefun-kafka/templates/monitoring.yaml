@@ -10,7 +10,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- $docs := .Values.prometheusRule.runbookBaseUrl | default "docs" | trimSuffix "/" }}
+  {{- .Files.Get "files/alerts.yaml" | replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) | nindent 2 }}
 {{- end }}
 {{- if .Values.dashboards.enabled }}
 {{- range $path, $dashboard := .Files.Glob "files/dashboards/*.json" }}
