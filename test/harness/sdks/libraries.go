@@ -11,6 +11,15 @@ func WebLibraries(ctx context.Context) (interpreter string, err error) {
 	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(packages) })
 }
 
+// SiteTools is python3 with what builds the manual's site.
+func SiteTools(ctx context.Context) (interpreter string, err error) {
+	packages := []string{
+		"zensical==0.1.6", "zensical-ui==0.0.45", "mkdocstrings==1.0.8", "mkdocstrings-python==2.0.11", "griffelib==2.5.0", "mkdocs==1.6.1",
+		"mkdocs-autorefs==1.4.5", "Markdown==3.11.5", "pymdown-extensions==14.1", "Pygments==2.21.1", "Jinja2==3.1.6", "click==8.5.1",
+	}
+	return get(ctx, "deploy", func(i *installer) (string, error) { return i.environment("python3", packages, packages[0]) })
+}
+
 // DataLibraries is an interpreter with what this project's SDK and its tests need, and with the libraries
 // that steps commonly use: Django, SQLAlchemy, SQLModel, psycopg, asyncpg, numpy and pandas.
 func DataLibraries(ctx context.Context) (interpreter string, err error) {

@@ -2,7 +2,8 @@
 //
 //	go run ./test/harness/sdks/setup core programs released kafka sdks deploy
 //
-// With -wheels it prints the folder of sdks.Wheels, for the tests of other Go modules.
+// With -wheels it prints the folder of sdks.Wheels, for the tests of other Go modules. With
+// -site it prints the interpreter of sdks.SiteTools, for make docs.
 package main
 
 import (
@@ -27,7 +28,7 @@ var tiers = map[string][]need{
 	"released": {sdks.PythonTools, sdks.PythonLinters, sdks.WebLibraries},
 	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient, sdks.DataLibraries, sdks.WebLibraries},
 	"sdks":     {allLanguages, sdks.DataLibraries},
-	"deploy":   {sdks.Axe, sdks.PythonTools, sdks.Wheels},
+	"deploy":   {sdks.Axe, sdks.PythonTools, sdks.Wheels, sdks.SiteTools},
 }
 
 func allLanguages(ctx context.Context) (string, error) {
@@ -50,7 +51,13 @@ func run() error {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	wheels := flag.Bool("wheels", false, "only print the folder of the wheels that pip needs to install ./python")
+	site := flag.Bool("site", false, "only print the Python that builds the manual's site")
 	flag.Parse()
+	if *site {
+		interpreter, err := sdks.SiteTools(ctx)
+		fmt.Println(interpreter)
+		return err
+	}
 	if *wheels {
 		folder, err := sdks.Wheels(ctx)
 		fmt.Println(folder)

@@ -1,0 +1,28 @@
+# The settings of Zensical. build.py adds the menu, which it takes from the manual's index.
+site_name: statefun-kafka
+use_directory_urls: false # so that pages also open from a disk
+theme:
+  name: material
+  font: false # the default fonts load from Google
+  features: [content.code.copy, navigation.footer]
+markdown_extensions:
+  - tables
+  - pymdownx.superfences
+  - pymdownx.highlight
+  - toc: {permalink: true}
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [!ENV PYTHON_SOURCE]
+          options:
+            extensions: [docstrings.py]
+            separate_signature: true
+            show_labels: false
+            filters: ["!^_", "!^next_message$"]
+            inherited_members: true
+            merge_init_into_class: true
+            show_if_no_docstring: true
+            show_signature_annotations: true
+            show_source: false
