@@ -64,6 +64,9 @@ func (l *mapLab) obey(ctx *statefun.Context, m statefun.Message) error {
 	switch verb {
 	case "range":
 		found, _ = labEntries.Range(ctx, statefun.Range{Start: first, Limit: count})
+	case "get-now":
+		time.Sleep(time.Millisecond)
+		_, _, _ = labEntries.Lookup(ctx, int(time.Now().UnixMilli()))
 	case "until-now":
 		time.Sleep(time.Millisecond)
 		found, _ = labEntries.Range(ctx, statefun.Range{Stop: int(time.Now().UnixMilli()), Limit: 100})
@@ -183,12 +186,27 @@ func TestRoundsAreNoFailuresUpToTheirLimit(t *testing.T) {
 		if rounds := l.metric("statefun_function_map_rounds_total"); (rounds == 0) != l.direct || l.metric("statefun_function_failures_total") > 0 {
 			t.Errorf("there were %v rounds, or some have counted as failures", rounds)
 		}
-		l.tell("get 0 101")
+		l.tell("get 0 1001")
+		l.expect(l.id, "0", "3", "3", "3")
+		l.tell("put-large 2000 5") // The map no longer fits into a request.
+		l.expect(l.id, "0", "3", "3", "3", "0")
+		l.tell("get-now 0 0")
 		if l.direct {
-			l.expect(l.id, "0", "3", "3", "3")
+			l.expect(l.id, "0", "3", "3", "3", "0", "0")
 		} else {
-			l.says("asked for entries 100 times")
+			l.says("asked for entries 1000 times")
 		}
+	})
+}
+
+func TestAWholeMapThatAProxyRefusesOnlyCostsTime(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newMapLab(t, false, "")
+		l.tooLarge.Store(http.StatusRequestEntityTooLarge)
+		l.tell("put-large 149 3")
+		l.expect(l.id, "0")
+		l.tell("get 0 150")
+		l.expect(l.id, "0", "1")
 	})
 }
 

@@ -303,11 +303,12 @@ def test_only_a_single_message_fails_for_changing_too_much():
         kit.send(F, id, 450)
 
 
-def test_a_message_may_ask_a_hundred_times():
-    kit = TestKit(app_of(Queue, lambda ctx, n: [key in ctx.state.m for key in range(n)]))
-    kit.send(F, "a", 100)
-    with pytest.raises(AssertionError, match=r"asked for entries 100 times.*get_many"):
-        kit.send(F, "a", 101)
+def test_a_message_may_ask_a_thousand_times():
+    clock = count()
+    kit = TestKit(app_of(Queue, lambda ctx, _: next(clock) in ctx.state.m))
+    with pytest.raises(AssertionError, match=r"asked for entries 1000 times.*get_many"):
+        kit.send(F, "a", 0)
+    assert next(clock) == 1001
 
 
 def test_a_range_that_ends_later_in_each_round_gets_covered():

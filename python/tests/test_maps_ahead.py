@@ -58,3 +58,10 @@ def test_reading_ahead_fails_no_message(prefetched, taken, last, runs, error):
     with pytest.raises(AssertionError, match=error) if error else nullcontext():
         kit.send(F, "a", taken)
     assert len(ran) == runs
+
+
+@pytest.mark.parametrize(("size", "reads", "runs"), [(1, 100, 101), (1, 2000, 102), (1000, 150, 151)])
+def test_scattered_reads_get_a_map_whole_if_it_fits(size, reads, runs):
+    entries = dict.fromkeys(range(3000), bytes(size))
+    kit = in_one_batch(Pages, lambda ctx: sum(7 * n in ctx.state.m for n in range(reads)), entries=entries)
+    assert (kit.calls(F), results(kit)) == (runs, [str(min(reads, 429))])

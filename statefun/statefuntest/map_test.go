@@ -25,23 +25,16 @@ func bookWith(t statefuntest.TB, s statefun.State, invoke func(*statefun.Context
 }
 
 func TestEachReadRunsTheFunctionAgainUpToTheLimit(t *testing.T) {
-	runs := 0
-	h := bookWith(t, pages, func(ctx *statefun.Context, n int64) error {
+	runs := int64(0)
+	h := bookWith(t, pages, func(ctx *statefun.Context, _ int64) error {
 		runs++
-		pages.Set(ctx, -n, "ran")
-		for i := range n {
-			pages.Lookup(ctx, i)
-		}
+		pages.Set(ctx, 0, "ran")
+		pages.Lookup(ctx, runs)
 		return nil
 	})
-	statefuntest.SetEntry(h, book, pages, 0, "")
-	h.Send(book, statefun.Int64.Of(100))
-	if runs != 101 {
-		t.Errorf("100 reads take %d runs", runs)
-	}
-	err := h.Try(book, statefun.Int64.Of(101))
-	if got := fmt.Sprint(statefuntest.Entries(h, book, pages)); !errors.Is(err, mapstate.ErrTooManyRounds) || got != "[{-100 ran} {0 }]" {
-		t.Errorf("after 101 reads the map is %s: %v", got, err)
+	err := h.Try(book, statefun.Int64.Of(0))
+	if got := fmt.Sprint(statefuntest.Entries(h, book, pages)); !errors.Is(err, mapstate.ErrTooManyRounds) || got != "[]" || runs != 1001 {
+		t.Errorf("after %d runs the map is %s: %v", runs, got, err)
 	}
 }
 

@@ -26,8 +26,10 @@ func (r *rounds) want(encoded []byte) error {
 }
 
 // view returns a map as the next request carries it. Unlike a worker, the kit does not tell unasked
-// that a map is empty. So code that acts before it reads acts twice in the smallest test.
+// that a map is empty. So code that acts before it reads acts twice in the smallest test, and code
+// that reads random keys fails there.
 func (r *rounds) view(name string, head stored) (protocol.StateValue, error) {
+	r.HidesWhole = head.entries.Len() == 0
 	v, err := r.View(source{head, r.batch[0].time}, name)
 	v.Asked = r.Asked()
 	return protocol.StateValue{Name: name, Type: mapstate.ViewTypeOf(head.typename), Value: v.Append(nil), Present: true}, err

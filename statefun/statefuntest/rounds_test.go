@@ -94,3 +94,27 @@ func TestReadingAheadFailsNoMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestScatteredReadsGetAMapWholeIfItFits(t *testing.T) {
+	for _, c := range []struct{ size, reads, runs int }{{1, 100, 101}, {1, 2000, 102}, {1000, 150, 151}} {
+		runs, found := 0, 0
+		h := bookWith(t, pages, func(ctx *statefun.Context, n int64) error {
+			runs, found = runs+1, 0
+			for i := range n {
+				_, present, err := pages.Lookup(ctx, 7*i)
+				if err != nil {
+					return err
+				}
+				if present {
+					found++
+				}
+			}
+			return nil
+		})
+		fillBook(h, 0, 3000, c.size)
+		h.Send(book, statefun.Int64.Of(int64(c.reads)))
+		if runs != c.runs || found != min(c.reads, 429) {
+			t.Errorf("%+v: %d runs find %d entries", c, runs, found)
+		}
+	}
+}

@@ -31,7 +31,7 @@ type Range struct {
 // The limits of one call, in all its maps together.
 const (
 	MaxReadBytes = 4 << 20
-	MaxRounds    = 100
+	MaxRounds    = 1000
 	// MaxRowKeyBytes bounds the row keys of the changed entries. Each repeats the address and is
 	// padded, so a small answer could otherwise make a huge transaction.
 	MaxRowKeyBytes = 32 << 20
@@ -40,14 +40,17 @@ const (
 	EntryOverhead = 8
 	// WideFromRound is the first round in which ranges are widened: see Reader.
 	WideFromRound = 2
+	// ManyRounds is the number of rounds after which a call gets a map whole, if the map fits. It is
+	// also the limit of a call whose ranges cannot be read ahead, because its requests are large.
+	ManyRounds = 100
 )
 
 // The errors of a call that goes past a limit.
 var (
 	ErrTooManyBytes = fmt.Errorf("one message reads more than %d MiB of entries: give ranges a lower limit and get_many (LookupMany in Go) fewer keys, "+
 		"and go on in a message to the same address", MaxReadBytes>>20)
-	ErrTooManyRounds = fmt.Errorf("one message has asked for entries %d times: read many entries at once with get_many (LookupMany in Go) or "+
-		"a range with a limit, and read no keys that come from the clock or from random numbers", MaxRounds)
+	ErrTooManyRounds = errors.New("read many entries at once with get_many (LookupMany in Go) or " +
+		"a range with a limit, and read no keys that come from the clock or from random numbers")
 	ErrTooManyChanges = fmt.Errorf("one message changes so many entries that their rows have more than %d MiB of keys: change fewer, "+
 		"and go on in a message to the same address", MaxRowKeyBytes>>20)
 )

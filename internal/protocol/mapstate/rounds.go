@@ -10,15 +10,19 @@ import (
 //
 // A range that begins where a widened span of the last view ends is read ahead, by as many bytes as
 // that span has. So a loop that takes one entry at a time doubles its entries with each round.
+// Scattered reads cannot be foreseen, so after ManyRounds a map is sent whole, if it fits.
 type Rounds struct {
 	Reader
 	// Prefetched says that entries were asked for which perhaps no message reads.
 	Prefetched bool
+	// HidesWhole keeps the next View from telling the whole map.
+	HidesWhole bool
 
 	wanted     map[string]*wantedEntries // by the names of the maps
 	readsAhead bool
+	sentWhole  bool
 
-	noPrefetch, noReadAhead bool // see Shrink
+	noPrefetch, noReadAhead, noWhole bool // see Shrink
 }
 
 // wantedEntries has each key and range once, because an attempt that is repeated reads them again.
@@ -29,6 +33,9 @@ type wantedEntries struct {
 	ahead map[Range]int
 	// behind has the bytes of each covered span of the last view, under both of its edges.
 	behind map[edge]int
+
+	wantsWhole bool // The map was asked for after ManyRounds.
+	tooLarge   bool // The whole map did not fit, so it is not scanned again.
 }
 
 // An edge is where a scan in one direction begins.
@@ -45,33 +52,42 @@ func (r Range) edge() edge {
 }
 
 var errNoReadAhead = fmt.Errorf("%w. Reading ahead has made the request too large: take fewer entries, "+
-	"and go on in a message to the same address", ErrTooManyRounds)
+	"and go on in a message to the same address", tooManyRounds(ManyRounds))
+
+func tooManyRounds(n int) error {
+	return fmt.Errorf("one message has asked for entries %d times: %w", n, ErrTooManyRounds)
+}
 
 // Asked is that of the views of the next request.
 func (r *Rounds) Asked() bool { return r.Round > 0 || r.noPrefetch }
 
 // HasSurplus reports whether the request has entries that perhaps no message reads.
-func (r *Rounds) HasSurplus() bool { return r.Prefetched || r.readsAhead }
+func (r *Rounds) HasSurplus() bool { return r.Prefetched || r.readsAhead || r.sentWhole }
 
 // Want notes the answer to a batch of so many messages, and returns how many the next round has.
 func (r *Rounds) Want(w Wanted, messages int) (int, error) {
 	switch {
-	case r.Round >= MaxRounds && r.noReadAhead:
+	case r.Round >= ManyRounds && r.noReadAhead:
 		return 0, errNoReadAhead
 	case r.Round >= MaxRounds:
-		return 0, ErrTooManyRounds
+		return 0, tooManyRounds(MaxRounds)
 	case w.Messages > 0:
 		messages = w.Messages
 	case !r.Asked():
 		r.Prefetched = true
 	}
-	room := max(MaxReadBytes-r.Bytes, 0) / 2 // The other half is for what the function reads next.
+	room := r.spareBytes()
 	for _, read := range w.Reads {
 		room = r.add(read, room)
+		r.wanted[read.Map].wantsWhole = r.Round >= ManyRounds && !r.noWhole
 	}
 	r.Round++
 	return messages, nil
 }
+
+// spareBytes is the room for entries that nobody has asked for. The other half of what is left is for
+// what the function reads next.
+func (r *Rounds) spareBytes() int { return max(MaxReadBytes-r.Bytes, 0) / 2 }
 
 // Add notes a direct read, which takes no round and so is not read ahead.
 func (r *Rounds) Add(read Read) { r.add(read, 0) }
@@ -109,11 +125,33 @@ func (r *Rounds) View(source Source, name string) (View, error) {
 	if w == nil {
 		return View{}, nil
 	}
+	if w.wantsWhole && !w.tooLarge && !r.HidesWhole {
+		if whole, fits := r.readWhole(source); fits {
+			return whole, nil
+		}
+		w.tooLarge = true
+	}
 	v, err := r.read(source, &w.Read, w.ahead)
 	if r.Round >= WideFromRound && !r.noReadAhead {
 		w.behind = v.bytesByEdge()
 	}
 	return v, err
+}
+
+// readWhole reports no error, because a damaged entry must fail only a call that reads it.
+func (r *Rounds) readWhole(source Source) (whole View, fits bool) {
+	size, room := 0, r.spareBytes()
+	err := source.Scan(All, false, func(e Entry) bool {
+		whole.Entries = append(whole.Entries, e)
+		size += e.size() + EntryOverhead
+		return size <= room
+	})
+	if err != nil || size > room {
+		return View{}, false
+	}
+	r.Bytes += size
+	r.sentWhole, whole.Covered = true, []Span{All}
+	return whole, true
 }
 
 // bytesByEdge leaves out the spans without entries.
@@ -142,12 +180,14 @@ func (r *Rounds) CanShrink(err error, messages int) bool {
 }
 
 // Shrink begins the call anew, and returns how many messages it keeps. A batch is halved. A single
-// message is tried without reading ahead, then without its prefetch, and then without both. So
-// neither can fail a message that would pass without it.
+// message is tried without whole maps. Then it is tried without reading ahead, without its prefetch,
+// and without both. So none of these can fail a message that would pass without it.
 func (r *Rounds) Shrink(messages int) int {
 	switch {
 	case messages > 1:
 		*r = Rounds{}
+	case r.sentWhole:
+		*r = Rounds{noPrefetch: r.noPrefetch, noWhole: true}
 	case r.readsAhead:
 		*r = Rounds{noPrefetch: r.noPrefetch, noReadAhead: true}
 	default:

@@ -7,13 +7,14 @@ from datetime import datetime
 from operator import itemgetter
 
 from .._app.maps.sorted import Sorted
-from .._wire.maps import CHANGES, END, MAP, VIEW, Scan, Span, View, after, read_changes, read_wanted, write_view
+from .._wire.maps import ALL, CHANGES, END, MAP, VIEW, Scan, Span, View, after, read_changes, read_wanted, write_view
 from .._wire.protobuf import Stored
 from ._refusals import Refused
 
 # The limits of one call, in all its maps together.
 _MOST_BYTES = 4 << 20
-_MOST_ROUNDS = 100
+_MOST_ROUNDS = 1000
+_MANY_ROUNDS = 100  # also the limit of a call whose scans cannot be read ahead
 _OVERHEAD = 8  # what each entry, absent key and range counts besides its bytes
 _WIDE_FROM_ROUND = 2
 _MOST_ROW_KEY_BYTES = 32 << 20
@@ -110,14 +111,17 @@ class Rounds:
     """What one call has asked for so far.
 
     A scan that begins where a widened span of the last view ends is read ahead, by as many bytes as that span has.
+    After many rounds a map is sent whole, if it fits.
     """
 
     def __init__(self) -> None:
         self._begin(may_prefetch=True, may_read_ahead=True)
 
-    def _begin(self, *, may_prefetch: bool, may_read_ahead: bool) -> None:
+    def _begin(self, *, may_prefetch: bool, may_read_ahead: bool, may_send_whole: bool = True) -> None:
         self._may_prefetch, self._may_read_ahead = may_prefetch, may_read_ahead
-        self._prefetched = False
+        self._may_send_whole = may_send_whole
+        self._whole: dict[bytes, bool] = {}  # the maps that were asked for after many rounds, and whether they may fit
+        self._prefetched = self._sent_whole = False
         self._count = 0
         self._bytes = 0
         self._reads: dict[bytes, dict[bytes | Scan, int]] = {}  # with the bytes that each scan gets beyond its limit
@@ -129,6 +133,8 @@ class Rounds:
         room = (_MOST_BYTES - self._bytes) // 2 if self._may_read_ahead and self._count >= _WIDE_FROM_ROUND else 0
         for name, lacking in reads.items():
             noted = self._reads.setdefault(name, {})
+            if self._count >= _MANY_ROUNDS and self._may_send_whole:
+                self._whole.setdefault(name, True)
             for asked in lacking:
                 ahead = min(_bytes_behind(asked, self._last[name]), room) if room and isinstance(asked, Scan) else 0
                 room -= noted.setdefault(asked, ahead)
@@ -144,7 +150,7 @@ class Rounds:
         self._bytes = 0
         try:
             self._check_count()
-            self._last = {name: self._view(name, entries) for name, (_, entries) in maps.items()}
+            self._last = {name: self._whole_view(name, entries) or self._view(name, entries) for name, (_, entries) in maps.items()}
         except PastMapLimit:
             if messages > 1 or not self._shrink():
                 raise
@@ -152,10 +158,11 @@ class Rounds:
         return {name: (typename, write_view(self._last[name])) for name, (typename, _) in maps.items()}
 
     def _check_count(self) -> None:
-        if self._count <= _MOST_ROUNDS:
+        most = _MOST_ROUNDS if self._may_read_ahead else _MANY_ROUNDS
+        if self._count <= most:
             return
         text = (
-            f"one message has asked for entries {_MOST_ROUNDS} times: read many entries at once with get_many or "
+            f"one message has asked for entries {most} times: read many entries at once with get_many or "
             "a range with a limit, and read no keys that come from the clock or from random numbers"
         )
         if not self._may_read_ahead:
@@ -163,16 +170,30 @@ class Rounds:
         raise PastMapLimit(text)
 
     def _shrink(self) -> bool:
-        """Whether a single message begins anew: without reading ahead, then without its prefetch, and then without both."""
+        """Whether a single message begins anew: without whole maps, without reading ahead, without its prefetch, or without both."""
         if self._count > _MOST_ROUNDS and self._may_read_ahead:
             return False
-        if any(any(noted.values()) for noted in self._reads.values()):
+        if self._sent_whole:
+            self._begin(may_prefetch=self._may_prefetch, may_read_ahead=True, may_send_whole=False)
+        elif any(any(noted.values()) for noted in self._reads.values()):
             self._begin(may_prefetch=self._may_prefetch, may_read_ahead=False)
         elif self._prefetched:
             self._begin(may_prefetch=False, may_read_ahead=True)
         else:
             return False
         return True
+
+    def _whole_view(self, name: bytes, entries: Sorted[bytes]) -> View | None:
+        """An empty map is not sent whole, so that code which reads random keys fails in the smallest test."""
+        if not self._whole.get(name):
+            return None
+        size = sum(len(key) + len(value) + _OVERHEAD for key, value in entries.values.items())
+        if not 0 < size <= (_MOST_BYTES - self._bytes) // 2:
+            self._whole[name] = False
+            return None
+        self._bytes += size
+        self._sent_whole = True
+        return View(dict(entries.values), [ALL], asked=True)
 
     def _view(self, name: bytes, entries: Sorted[bytes]) -> View:
         found: dict[bytes, bytes] = {}
