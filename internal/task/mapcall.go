@@ -17,14 +17,17 @@ type mapReads struct {
 	maps  []*calledMap
 	began time.Time // of the first round
 
-	asked     bool // The function has asked for entries, perhaps before the call began anew.
-	cutBehind int  // the number of messages with which the last answer wants to be called again
+	asked     bool       // The function has asked for entries, perhaps before the call began anew.
+	cutBehind int        // the number of messages with which the last answer wants to be called again
+	direct    bool       // The function reads without rounds, so a guess would save nothing.
+	avoidable *calledMap // the map that the last answer wants, if a prefetch could have saved that round
 }
 
 // calledMap is a map in one round.
 type calledMap struct {
 	name, typename string
 	source         mapSource
+	usage          *mapUsage
 	views          []mapstate.View // that of the request, and those of direct reads
 }
 
@@ -54,16 +57,23 @@ func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 		t.expiry.note(c.Target.Type, true)
 	}
 	m := &calledMap{name: spec.Name, typename: spec.Type, source: t.sourceOf(mapName{c.Target, spec.Name})}
+	m.usage = t.registryOf(c).usageOf(c.Target.Type, spec)
 	c.reads.maps = append(c.reads.maps, m)
 	return m
 }
 
-// completeMap reads the entries that were wanted of a map, once its head is known.
+// completeMap reads the entries that were wanted or are guessed of a map, once its head is known.
 func (c *Call) completeMap(k *known, now time.Time) error {
 	if head, exists := state.MapOf(c.Target, k.spec.Name, k.value); exists {
 		k.asMap.source.open(head, c.judgedAt(&k.spec, now), time.UnixMilli(c.first))
 	}
-	_, err := c.readMap(k.asMap, func(s mapstate.Source) (mapstate.View, error) { return c.reads.View(s, k.spec.Name) })
+	_, err := c.readMap(k.asMap, func(s mapstate.Source) (mapstate.View, error) {
+		wanted, err := c.reads.View(s, k.spec.Name)
+		if err != nil {
+			return wanted, err
+		}
+		return c.withGuesses(k.asMap, wanted), nil
+	})
 	return err
 }
 
@@ -105,12 +115,13 @@ func (c *Call) ReadMap(read mapstate.Read) (v mapstate.View, ok bool) {
 	if m == nil {
 		return v, false
 	}
+	c.reads.direct = true
 	c.reads.Add(read)
 	v, err := c.readMap(m, func(s mapstate.Source) (mapstate.View, error) { return c.reads.Read(s, &read) })
 	return v, err == nil
 }
 
-// Want takes the encoded reads with which the function has answered. It touches nothing but the call.
+// Want takes the encoded reads with which the function has answered. It may run beside the loop.
 func (c *Call) Want(encoded []byte) error {
 	w, err := mapstate.ParseWanted(encoded)
 	switch {
@@ -126,6 +137,7 @@ func (c *Call) Want(encoded []byte) error {
 		}
 	}
 	r.asked = true
+	c.learn(&w)
 	r.cutBehind, err = r.Want(w, len(c.messages))
 	return err
 }
@@ -169,4 +181,7 @@ func (c *Call) NextRound(err error) {
 }
 
 // endRound forgets what a round has read, and keeps what was wanted.
-func (r *mapReads) endRound() { r.maps, r.Bytes, r.cutBehind = nil, 0, 0 }
+func (r *mapReads) endRound() {
+	r.maps, r.cutBehind, r.avoidable = nil, 0, nil
+	r.BeginRequest()
+}

@@ -212,6 +212,7 @@ func (w *runningWorker) answered(c *calls.Call) {
 		return
 	}
 	if c.NeedsRound(c.Err) {
+		w.advisePrefetch(c)
 		c.NextRound(c.Err)
 		w.callAgain(c)
 		return

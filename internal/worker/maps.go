@@ -4,7 +4,16 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 )
+
+// advisePrefetch takes a call that needs another round.
+func (w *runningWorker) advisePrefetch(c *calls.Call) {
+	if name, costly := c.CostlyMap(w.now); costly {
+		w.log.Warn("the reads of a map cost many further requests, which slows its function", "function", c.Target.Type.String(), "map", name,
+			"advice", "name the keys and ranges in prefetch (WithPrefetch in Go), or read them at once with get_many (LookupMany) or a range")
+	}
+}
 
 // mapSweeper runs the searches of the tasks' sweeps beside the loop, one at a time. Only the loop touches it.
 type mapSweeper struct {

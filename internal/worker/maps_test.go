@@ -36,7 +36,8 @@ type mapLab struct {
 var labEntries = statefun.MapBy[int]("entries", statefun.String, statefun.ExpireAfterWrite(time.Minute))
 
 func commandOf(m statefun.Message) (verb string, first, count int) {
-	_, _ = fmt.Sscan(string(m.Bytes()), &verb, &first, &count)
+	words := strings.NewReplacer(`["`, "", `"`, "", ",", " ", "]", "").Replace(string(m.Bytes())) // It may be a list in JSON.
+	_, _ = fmt.Sscan(words, &verb, &first, &count)
 	return verb, first, count
 }
 

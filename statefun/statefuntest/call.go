@@ -110,7 +110,7 @@ func (h *Harness) register(function statefun.TypeName, missing []protocol.StateS
 // statesOf are the states of an instance, all that its function is known to have. The error says
 // that the function has asked for too many entries.
 func (h *Harness) statesOf(a statefun.Address, r *rounds) (states []protocol.StateValue, err error) {
-	r.Bytes = 0
+	r.BeginRequest()
 	for _, name := range slices.Sorted(maps.Keys(h.specs[a.Type])) {
 		key, typename := stateKey{a, name}, h.specs[a.Type][name].Type
 		s, present := h.stored(key, r.batch[0].time)

@@ -14,7 +14,6 @@ func TestSlowTheGuideToMapsRunsAsWritten(t *testing.T) {
 func TestSlowAStoredDictMovesIntoAMapAsWritten(t *testing.T) {
 	_, r := readerOf(t, mapsPage)
 	r.change("merchants.py", "sf.Map[str, int] = field(default_factory=sf.Map)", "dict[str, int] = field(default_factory=dict)")
-	r.change("merchants.py", `, prefetch=lambda order: {"orders": [order.id]}`, "")
 	r.enter("bin/statefun-kafka broker")
 	r.enter("statefun-kafka module moved.py --url http://127.0.0.1:8000/ --brokers kafka:9092 > module.yaml")
 	r.enter("bin/statefun-kafka topics --module module.yaml --create --create-ingress --topic totals")

@@ -13,7 +13,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 )
 
-func order(message string) []byte { return protocol.AppendIngressInvocation(nil, "shop/Order", []byte(message)) }
+func order(message string) []byte {
+	return protocol.AppendIngressInvocation(nil, "shop/Order", []byte(message))
+}
 
 func learnerOf(keyType string) *Learner { return NewLearner(mapstate.Type(keyType, "shop/Entry")) }
 

@@ -99,11 +99,8 @@ func (r *Reader) read(source Source, read *Read, ahead map[Range]int) (View, err
 			return View{}, err
 		case !r.count(len(key) + len(value)):
 			return View{}, ErrTooManyBytes
-		case value == nil:
-			v.Covered = append(v.Covered, Span{key, After(key)})
-		default:
-			v.Entries = append(v.Entries, Entry{key, value})
 		}
+		v.tell(key, value)
 	}
 	for _, asked := range read.Ranges {
 		if err := r.readRange(&v, source, asked, ahead[asked]); err != nil {

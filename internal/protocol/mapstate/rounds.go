@@ -21,6 +21,7 @@ type Rounds struct {
 	wanted     map[string]*wantedEntries // by the names of the maps
 	readsAhead bool
 	sentWhole  bool
+	guesses    guesses
 
 	noPrefetch, noReadAhead, noWhole bool // see Shrink
 }
@@ -62,7 +63,9 @@ func tooManyRounds(n int) error {
 func (r *Rounds) Asked() bool { return r.Round > 0 || r.noPrefetch }
 
 // HasSurplus reports whether the request has entries that perhaps no message reads.
-func (r *Rounds) HasSurplus() bool { return r.Prefetched || r.readsAhead || r.sentWhole }
+func (r *Rounds) HasSurplus() bool {
+	return r.Prefetched || r.readsAhead || r.sentWhole || r.guesses.sent
+}
 
 // Want notes the answer to a batch of so many messages, and returns how many the next round has.
 func (r *Rounds) Want(w Wanted, messages int) (int, error) {
@@ -119,7 +122,7 @@ func (r *Rounds) add(read Read, room int) int {
 	return room
 }
 
-// View reads all that was wanted of a map. The caller sets Bytes to 0 before each request.
+// View reads all that was wanted of a map. The caller calls BeginRequest before each request.
 func (r *Rounds) View(source Source, name string) (View, error) {
 	w := r.wanted[name]
 	if w == nil {
@@ -173,18 +176,19 @@ func (v *View) bytesByEdge() map[edge]int {
 
 // CanShrink reports whether a batch that has failed with err may stay within the limits after Shrink.
 func (r *Rounds) CanShrink(err error, messages int) bool {
-	if messages > 1 {
+	if messages > 1 || r.guesses.sent {
 		return LimitOf(err) != ""
 	}
 	return r.HasSurplus() && (errors.Is(err, ErrTooManyBytes) || errors.Is(err, errNoReadAhead))
 }
 
 // Shrink begins the call anew, and returns how many messages it keeps. A batch is halved. A single
-// message is tried without whole maps. Then it is tried without reading ahead, without its prefetch,
-// and without both. So none of these can fail a message that would pass without it.
+// message is tried without guesses, and then also without whole maps. Then it is tried without reading
+// ahead, without its prefetch, and without both. So none of these can fail a message that would pass
+// without it.
 func (r *Rounds) Shrink(messages int) int {
 	switch {
-	case messages > 1:
+	case messages > 1 || r.guesses.sent:
 		*r = Rounds{}
 	case r.sentWhole:
 		*r = Rounds{noPrefetch: r.noPrefetch, noWhole: true}
@@ -193,5 +197,6 @@ func (r *Rounds) Shrink(messages int) int {
 	default:
 		*r = Rounds{noPrefetch: true}
 	}
+	r.guesses.off = messages == 1
 	return max(messages/2, 1)
 }

@@ -28,6 +28,15 @@ func (v *View) Lookup(key string) (value []byte, known bool) {
 	return nil, i < len(v.Covered) && v.Covered[i].Has(key)
 }
 
+// tell appends the value of a key, or with nil that the map has no such entry.
+func (v *View) tell(key string, value []byte) {
+	if value == nil {
+		v.Covered = append(v.Covered, Span{key, After(key)})
+	} else {
+		v.Entries = append(v.Entries, Entry{key, value})
+	}
+}
+
 // Join returns a view that tells all that some views of the same map tell. Their lists may be in
 // any order.
 func Join(views ...View) (joined View) {
