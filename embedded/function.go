@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -172,7 +173,7 @@ func withTrace(ctx context.Context) context.Context {
 }
 
 // invoke is how the worker calls the functions of the process; nil when there are none.
-func invoke(functions []statefun.Function, traced bool) (invoker.Function, error) {
+func invoke(functions []statefun.Function, traced bool, log *slog.Logger) (invoker.Function, error) {
 	if len(functions) == 0 {
 		return nil, nil
 	}
@@ -180,6 +181,7 @@ func invoke(functions []statefun.Function, traced bool) (invoker.Function, error
 	if err != nil {
 		return nil, fmt.Errorf("make the functions: %w", err)
 	}
+	h.Logger = log
 	call := inprocess.Of(h)
 	return func(ctx context.Context, request *protocol.Request, answer *protocol.Answer) error {
 		if traced {

@@ -95,6 +95,7 @@ func (t Type[T]) from(m Message, reader lenient.Reader) (value T, err error) {
 		m.own()
 	}
 	if messages, is := t.codec.(jsonCodec[T]); is {
+		reader.Logger = m.logger
 		value, err = messages.decodeMessage(m.value, reader)
 	} else {
 		value, err = t.codec.Decode(m.value)

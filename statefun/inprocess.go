@@ -24,8 +24,7 @@ func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *p
 		err = h.run(ctx, w, r.Began)
 	}
 	if err != nil {
-		h.log(err)
-		return err
+		return err // The worker logs it.
 	}
 	return protocol.CopyAnswer(a, &w.answer, &w.copies)
 }

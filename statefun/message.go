@@ -3,6 +3,7 @@ package statefun
 import (
 	"fmt"
 	"iter"
+	"log/slog"
 	"sync/atomic"
 	"unsafe"
 
@@ -17,7 +18,8 @@ type Message struct {
 	typename, value []byte // views of whole
 	whole           []byte // the encoded TypedValue
 	hasHeaders      bool
-	restored        bool // by UnmarshalBinary, so it is not the message of the call
+	restored        bool         // by UnmarshalBinary, so it is not the message of the call
+	logger          *slog.Logger // of the call, for warnings about the value; may be nil
 
 	// copied is nil unless whole is memory of a worker in this process. Then it is the place for the first byte of the copy that own makes.
 	copied *atomic.Pointer[byte]

@@ -191,3 +191,22 @@ if pydantic:
     def test_a_model_that_would_keep_base64_is_refused():
         with pytest.raises(TypeError, match=r"Row\.b would get the base64"):
             received(pydantic.create_model("Row", b=(bytes, ...)), [])
+
+
+@both
+def test_a_record_that_fills_no_field_is_logged_once(make, caplog):
+    row = make("Row", city=str | None)
+    change, flat, whole = make("Change", after=row | None), {"id": 7, "city": "Oslo"}, {"op": "c", "after": {"city": "Oslo"}}
+    for cls, value, warnings in [
+        (change, flat, ["keys id, city fills no field of Change"]),
+        (row, whole, ["keys op, after fills no field of Row"]),
+        (change, {"after": {"title": "Ada"}}, ["keys title fills no field of Row"]),
+        (change, whole, []),
+        (row, flat, []),
+        (row, {}, []),
+        (row, {"@type": "Row"}, []),
+        (make("Nothing"), flat, []),
+    ]:
+        caplog.clear()
+        received(cls, [("7", value)] * 3, value_format="json")
+        assert all(text in message for text, message in zip(warnings, caplog.messages, strict=True)), value

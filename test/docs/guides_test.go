@@ -41,3 +41,8 @@ func TestAllKeysAreExportedAsWritten(t *testing.T) {
 	export := section(t, p, "## An answer now and then")[0]
 	r.do(&p.commandsAt(export.line, export.text)[1])
 }
+
+func TestSlowFlatRowsOfDebeziumAreReadAsWritten(t *testing.T) {
+	p, r := readerOf(t, "docs/write/debezium.md")
+	r.follow(p, section(t, p, "## Flat rows"))
+}

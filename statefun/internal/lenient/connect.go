@@ -3,7 +3,6 @@ package lenient
 import (
 	"encoding/json"
 	"errors"
-	"slices"
 )
 
 // unavailableColumns is the member in which the format debezium lists the columns that a row lacks.
@@ -32,7 +31,7 @@ func (p *plan) refuseUnavailable(list []byte, choices []choice) {
 // isUnreadEnvelope reports whether an object is Kafka Connect's schema with a payload, and has left
 // all fields empty. An insert would then look like a deletion.
 func isUnreadEnvelope(object []byte, choices []choice) bool {
-	if len(choices) == 0 || slices.ContainsFunc(choices, func(c choice) bool { return c.match != noMatch }) {
+	if !fillsNoField(choices) {
 		return false
 	}
 	var members, schema map[string]json.RawMessage

@@ -18,6 +18,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strconv"
@@ -66,6 +67,8 @@ func Unmarshal(src []byte, into any) *Fault { return Reader{}.Unmarshal(src, int
 type Reader struct {
 	// MarksNoZone gives a time without a zone the location NoZone.
 	MarksNoZone bool
+	// Logger, if there is one, is told of an object that fills no field, once for each struct.
+	Logger *slog.Logger
 }
 
 // Unmarshal is the function of that name, with the reader's options.

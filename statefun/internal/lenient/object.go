@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
@@ -35,7 +36,8 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 	var room [12]choice
 	choices := slices.Grow(room[:0], len(p.fields))[:len(p.fields)]
 	start, ignoresPayload := s.at, false
-	next := 0 // members usually come in the order of the fields
+	var unknown []byte // the name of a member without a field
+	next := 0          // members usually come in the order of the fields
 	for s.enter(); s.more(); {
 		name := unquote(s.name())
 		if next < len(p.fields) && p.fields[next].name == string(name) {
@@ -48,6 +50,9 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 			s.fill(&p.fields[found[0]], v, &choices[found[0]], name, how)
 			next = found[0] + 1
 			continue
+		}
+		if string(name) != "@type" {
+			unknown = name
 		}
 		switch ignored := s.value(); string(name) {
 		case unavailableColumns:
@@ -78,7 +83,20 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 			field.SetZero()
 		}
 	}
+	if unknown != nil && s.Logger != nil && fillsNoField(choices) && p.isFirstWarning(s.Logger) {
+		s.Logger.Warn("an object fills no field of its struct, so all fields are empty (this is logged once): compare the struct with a record, "+
+			"and for Debezium see docs/write/debezium.md#flat-rows", "type", v.Type().String(), "field", fmt.Sprintf("%.100s", unknown))
+	}
 	return nil
+}
+
+func (p *plan) isFirstWarning(log *slog.Logger) bool {
+	_, warned := p.warned.LoadOrStore(log, true)
+	return !warned
+}
+
+func fillsNoField(choices []choice) bool {
+	return len(choices) > 0 && !slices.ContainsFunc(choices, func(c choice) bool { return c.match != noMatch })
 }
 
 // find returns the fields that a member may be meant for.

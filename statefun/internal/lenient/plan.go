@@ -39,6 +39,7 @@ type plan struct {
 	key    *plan // of a map whose keys have an UnmarshalText method
 	fields []field
 	byFold map[string][]int // into fields, by the result of fold
+	warned sync.Map         // has each logger that was told of an object that fills no field
 }
 
 func (p *plan) isScalar() bool { return p.form >= boolForm }

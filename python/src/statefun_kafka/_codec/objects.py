@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import logging
 from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any, get_origin
@@ -11,7 +12,7 @@ from typing import Any, get_origin
 import msgspec
 
 from .classes import TYPENAME, fields_of
-from .invalid import REFUSALS, WrongValue, short
+from .invalid import PACKAGE, REFUSALS, WrongValue, short
 from .json_fields import Field, only_value, settings
 from .shapes import Memo, Mode, Shape, labelled, plain
 
@@ -68,6 +69,8 @@ class Record(Shape):
         self.tag: tuple[str, Any] | None = (config.tag_field, config.tag) if config and config.tag_field else None
         self.ignored: set[str] = set()
         """Keys that were seen, and are no spelling of a field."""
+        self.warns = False
+        """Whether the next object that has keys and fills no field is logged."""
         self._on_new_key = on_new_key
         self._extra = "forbid" if config and config.forbid_unknown_fields else settings(cls).get("extra") or "ignore"
         self._plans: dict[tuple[str, ...], _Plan] = {}
@@ -111,6 +114,8 @@ class Record(Shape):
             raise ValueError('it is a schema of Kafka Connect with a payload: give sf.Topic value_format="debezium", or "connect-json"')
         if UNAVAILABLE in value and UNAVAILABLE not in plan.known:
             self._refuse_unavailable(value[UNAVAILABLE])
+        if not plan.known and self._needs_warning(value):
+            self._warn(value)
         for name, first, second in plan.twins:
             if value[first] != value[second] or type(value[first]) is not type(value[second]):
                 raise WrongValue(f".{name}", f"the keys {short(first, 40)} and {short(second, 40)} both mean this field, and differ")
@@ -134,6 +139,24 @@ class Record(Shape):
         if value.keys() != _ENVELOPE or not self.fields or self._extra == "allow" or self.inner is Mode.VALIDATOR:
             return False
         return value["schema"] is None or (type(value["schema"]) is dict and "type" in value["schema"])
+
+    def _needs_warning(self, keys: Iterable[str]) -> bool:
+        """Whether an object has data that no field takes, and would be valid all the same."""
+        if not self.warns or not self.fields or self._extra != "ignore" or self.inner is Mode.VALIDATOR:
+            return False
+        names = [key for key in keys if key != TYPE]
+        if any(key in self._exact or folded(str(key)) in self._spelled or (self.tag and key == self.tag[0]) for key in names):
+            return False
+        return bool(names) and all(shape.optional or not field.required for field, shape in self.fields)
+
+    def _warn(self, keys: Iterable[str]) -> None:
+        self.warns = False
+        logging.getLogger(PACKAGE).warning(
+            "an object with the keys %s fills no field of %s, so all fields have their defaults (this is logged once): "
+            "compare the class with a record, and for Debezium see docs/write/debezium.md#flat-rows",
+            short(", ".join(map(str, keys))),
+            self.cls.__name__,
+        )
 
     def _refuse_unavailable(self, columns: Any) -> None:
         """Refuses a row that lacks the column for a field. The field's default would look like the column's value."""
@@ -159,6 +182,7 @@ class Record(Shape):
         exact = {self._exact[key][0].attribute for key, *_ in steps}
         spelled: dict[str, str] = {}  # the key by which a field is found
         twins = []
+        is_usual = not self._needs_warning(keys)  # No shortcut may take the object away from the warning.
         for key in keys:
             if key in self._exact:
                 continue
@@ -169,7 +193,7 @@ class Record(Shape):
             if wanting and len(fields) > 1:
                 raise ValueError(f"the key {short(key, 40)} may mean {' or '.join(field.keys[0] for field, _ in fields)}")
             if not wanting or self.inner is Mode.VALIDATOR:
-                steps += self._unknown(key, harmless=not fields)
+                steps += self._unknown(key, harmless=is_usual and not fields)
             for field, shape in wanting:
                 if spelled.setdefault(field.attribute, key) == key:
                     steps.append(self._step(key, field.keys[0], field, shape))

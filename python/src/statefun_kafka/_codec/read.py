@@ -23,6 +23,7 @@ from .json_fields import settings
 from .objects import TYPE, Record, named
 from .shapes import Broken, Mode, Scalar, Shape
 from .shortcuts import Read, shortcuts
+from .unions import Choice
 
 # After so many messages in a row that had to be rewritten, the shortcuts are tried only for one in so many.
 _MISSES = 16
@@ -63,6 +64,14 @@ class Reader:
                 return self._fill(message) if self._fill else message
         self._misses += 1
         return self.rewritten(data)
+
+    def warn_of_unfilled_objects(self) -> None:
+        """Has an object logged that fills no field of its class. The branches of a union are left out, because each is only tried."""
+        shapes = list(self.shape.within())
+        tried = {part for each in shapes if isinstance(each, Choice) and len(each.branches) > 1 for part in each.within()}
+        for each in shapes:
+            if isinstance(each, Record):
+                each.warns = each not in tried
 
     def bytes_as_text(self) -> list[str]:
         """The fields in which pydantic would put the text of base64, not the bytes that it stands for."""
@@ -143,6 +152,7 @@ def of_topic(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> Read:
     A record is of another class if it begins with that name as @type. With by_keys, which is for records with a schema, it is also of
     another class if it lacks fields of the usual class, and has all fields of that one alone.
     """
+    usual.warn_of_unfilled_objects()
     first = usual.shape
     readers = {each.shape: each for each in (usual, *others) if isinstance(each.shape, Record)}
     if len(readers) < 2 or not isinstance(first, Record):
