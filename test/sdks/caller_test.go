@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 )
 
 // A caller calls one address as a worker does. It keeps the states, and joins the effects of its calls.
@@ -20,12 +21,17 @@ type caller struct {
 	states map[string]protocol.StateValue
 	offer  []string // the values of the header of features
 
+	entries map[string]map[string][]byte // by the name of the map
+	wanted  []mapstate.Read              // in the call at hand; only single keys are answered
+	rounds  int                          // how many answers have asked for entries
+	timers  [][]byte                     // the values of the delayed messages
+
 	messages, delayed, outputs []string
 }
 
 func newCaller(t *testing.T, function string) *caller {
 	target := protocol.Address{Type: protocol.TypeName{Namespace: contractNamespace, Name: function}, ID: "a"}
-	return &caller{t: t, target: target, states: map[string]protocol.StateValue{}, offer: []string{protocol.Features}}
+	return &caller{t: t, target: target, states: map[string]protocol.StateValue{}, entries: map[string]map[string][]byte{}, offer: []string{protocol.Features}}
 }
 
 func (c *caller) must(err error) {
@@ -47,7 +53,7 @@ func (c *caller) call(f *function, batch ...[]byte) *caller {
 // try returns the status, Retry-After and the body of a refusal, or nothing after a success.
 func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
 	c.t.Helper()
-	request := protocol.AppendToFunction(nil, c.target, slices.Collect(maps.Values(c.states)), batch)
+	request := protocol.AppendToFunction(nil, c.target, c.sentStates(), batch)
 	post, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, "http://127.0.0.1:"+f.port+"/statefun", bytes.NewReader(request))
 	c.must(err)
 	post.Header = http.Header{"Content-Type": {"application/octet-stream"}, protocol.FeaturesHeader: c.offer}
@@ -64,6 +70,11 @@ func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
 	for _, s := range answer.Missing {
 		c.states[s.Name] = protocol.StateValue{Name: s.Name, Type: s.Type}
 	}
+	if len(answer.Wanted) > 0 {
+		wanted, err := mapstate.ParseWanted(answer.Wanted)
+		c.must(err)
+		c.wanted, c.rounds = append(c.wanted, wanted.Reads...), c.rounds+1
+	}
 	if answer.Incomplete {
 		return c.try(f, batch...)
 	}
@@ -71,7 +82,44 @@ func (c *caller) try(f *function, batch ...[]byte) (refusal string) {
 	return ""
 }
 
+func (c *caller) sentStates() (states []protocol.StateValue) {
+	for _, s := range c.states {
+		if mapstate.IsType(s.Type) {
+			v := c.view(s.Name)
+			s.Type, s.Value, s.Present = mapstate.ViewTypeOf(s.Type), v.Append([]byte{}), true
+		}
+		states = append(states, s)
+	}
+	return states
+}
+
+func (c *caller) view(name string) mapstate.View {
+	var views []mapstate.View
+	for _, read := range slices.DeleteFunc(slices.Clone(c.wanted), func(r mapstate.Read) bool { return r.Map != name }) {
+		for _, key := range read.Keys {
+			v := mapstate.View{Covered: []mapstate.Span{{Start: key, Stop: mapstate.After(key)}}}
+			if value := c.entries[name][key]; value != nil {
+				v.Entries = []mapstate.Entry{{Key: key, Value: value}}
+			}
+			views = append(views, v)
+		}
+	}
+	return mapstate.Join(views...)
+}
+
+func (c *caller) changeMap(m protocol.Mutation) {
+	changes, err := mapstate.ParseChanges(m.Value)
+	c.must(err)
+	if m.Delete || changes.Clear || c.entries[m.Name] == nil {
+		c.entries[m.Name] = map[string][]byte{}
+	}
+	for _, e := range changes.Entries {
+		c.entries[m.Name][e.Key] = e.Value
+	}
+}
+
 func (c *caller) apply(a *protocol.Answer) {
+	c.wanted = nil
 	forgets := slices.ContainsFunc(a.Delayed, func(m protocol.DelayedMessage) bool { return m.Forget })
 	for name, s := range c.states {
 		if forgets && s.Present && !slices.ContainsFunc(a.Mutations, func(m protocol.Mutation) bool { return m.Name == name }) {
@@ -79,6 +127,10 @@ func (c *caller) apply(a *protocol.Answer) {
 		}
 	}
 	for _, m := range a.Mutations {
+		if mapstate.IsType(c.states[m.Name].Type) {
+			c.changeMap(m)
+			continue
+		}
 		c.states[m.Name] = protocol.StateValue{Name: m.Name, Type: c.states[m.Name].Type, Value: m.Value, Present: !m.Delete}
 	}
 	for _, m := range a.Messages {
@@ -89,6 +141,9 @@ func (c *caller) apply(a *protocol.Answer) {
 		c.must(err)
 		if !due.IsZero() { // The delay of a date depends on the clock, and serves only older workers.
 			m.Delay = 0
+		}
+		if !m.Cancel {
+			c.timers = append(c.timers, m.Argument)
 		}
 		c.delayed = append(c.delayed, fmt.Sprintf("%s after %s, token %q, cancel %t: %s", m.Target, m.Delay, m.Token, m.Cancel, c.show(m.Argument)))
 	}
@@ -113,6 +168,11 @@ func (c *caller) effects() string {
 	for _, name := range slices.Sorted(maps.Keys(c.states)) {
 		if s := c.states[name]; s.Present {
 			lines = append(lines, fmt.Sprintf("state %s %s %q", name, s.Type, s.Value))
+		}
+		for _, key := range slices.Sorted(maps.Keys(c.entries[name])) {
+			if value := c.entries[name][key]; value != nil {
+				lines = append(lines, fmt.Sprintf("entry %s %s %q %q", name, c.states[name].Type, key, value))
+			}
 		}
 	}
 	return strings.Join(lines, "\n")

@@ -37,10 +37,15 @@ func TestOurSDKsKeepTheContract(t *testing.T) {
 			t.Run("replies to workflows", func(t *testing.T) { repliesToWorkflows(t, f) })
 			t.Run("statuses", func(t *testing.T) { statuses(t, f) })
 			t.Run("deleting", func(t *testing.T) { deleting(t, f) })
+			t.Run("windows", func(t *testing.T) { sameWindows(t, servers[sdks.Own], f) })
+			t.Run("times of windows", func(t *testing.T) { timesOfWindows(t, f) })
 			t.Run("JSON", func(t *testing.T) { readsJSON(t, name, f) })
 		})
 	}
 	t.Run("languages are equal", func(t *testing.T) { sameEffects(t, servers[sdks.Own], servers[sdks.OwnPython]) })
+	t.Run("windows move", func(t *testing.T) {
+		sameWindows(t, servers[sdks.OwnPython], servers[sdks.Own], servers[sdks.OwnPython])
+	})
 	t.Run("an address moves", func(t *testing.T) { sameEffects(t, servers[sdks.Own], servers[sdks.OwnPython], servers[sdks.Own]) })
 }
 

@@ -36,7 +36,7 @@ func main() {
 		functions = append(functions, statefun.Function{Type: statefun.TypeName(namespace + name), States: declared, Invoke: f.invoke})
 	}
 	functions = append(functions, statefun.Function{Type: statefun.TypeName(namespace + "/json"), Invoke: statefun.ByType(statefun.On(rowType, f.showRow))})
-	functions = append(functions, f.mapFunction())
+	functions = append(functions, f.mapFunction(), f.windowFunction())
 	if port == "kit" {
 		if err := playKit(functions[0].Type, functions); err != nil {
 			log.Fatal(err)

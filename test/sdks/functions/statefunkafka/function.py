@@ -9,7 +9,7 @@ import os
 import struct
 import sys
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Annotated
 
 import statefun_kafka as sf
@@ -213,6 +213,28 @@ class Row:
 @app.function("json")
 def show_row(ctx: sf.Context, row: Row) -> None:
     ctx.publish(TOPIC, f"{row.order_id} {row.note}")
+
+
+@sf.typename("sdks.types/Note")
+@dataclass
+class Note:
+    written_at: datetime | None
+    text: str
+
+
+@dataclass
+class Notes:
+    text: str = ""
+
+    def add(self, note: Note) -> None:
+        self.text += note.text
+
+
+@app.window(size=timedelta(minutes=1), every=timedelta(seconds=25), early=timedelta(seconds=10), time=lambda note: note.written_at)
+def windows(ctx: sf.Context, window: sf.Window[Notes]) -> None:
+    if window.value.text == "forget":
+        ctx.forget()
+    ctx.publish(TOPIC, window)
 
 
 def play_kit():
