@@ -18,6 +18,12 @@ func TestTheRecipesRunAsWritten(t *testing.T) {
 	r.follow(p, p.blocks)
 }
 
+func TestSlowTheGuideToWindowsRunsAsWritten(t *testing.T) {
+	p, r := find(t, "docs/write/windows.md"), newReader(t)
+	r.activate()
+	r.follow(p, p.blocks)
+}
+
 // An oldRecord was written so many seconds after the year 2020 began.
 type oldRecord struct {
 	second            int

@@ -45,7 +45,7 @@ func newReader(t *testing.T) *reader {
 	r.environment = append(os.Environ(), "STATEFUN_BROKER_ADDR="+broker, "STATEFUN_ADDR="+broker, "STATEFUN_ADMIN_ADDR="+realkafka.FreeAddress(t),
 		"STATEFUN_WEB_ADDR="+clients, "STATEFUN_TIMEOUT="+wait.Patience.String(), "PYTHONDONTWRITEBYTECODE=1")
 	examples := tracked(t, "examples/greeter", "examples/cart-official", "examples/order-python", "examples/own-requests", "examples/payments",
-		"examples/payments-python", "examples/accounts-python", "examples/billing-python", "examples/time-python", "examples/shoppingcart/module.yaml",
+		"examples/payments-python", "examples/accounts-python", "examples/billing-python", "examples/time-python", "examples/windows-python", "examples/shoppingcart/module.yaml",
 		"examples/agent-python", "examples/revenue-python")
 	for _, file := range examples {
 		r.copy(file, file)
