@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from hashlib import sha256
 from typing import Annotated
 
 import statefun_kafka as sf
@@ -11,7 +12,7 @@ WITHIN = timedelta(minutes=10)
 GRACE = timedelta(seconds=5)
 ALL = 1_000_000  # more than a call can read, so too many partners fail the call and none is left out
 
-# The id of the message keeps records of the same time apart.
+# The id of the message keeps records of the same time apart. It can be too long for a key, so the key has its hash.
 Records = Annotated[sf.Map[tuple[datetime, str], str], sf.State(expire_after_write=WITHIN + GRACE)]
 
 
@@ -33,4 +34,4 @@ async def customer(ctx: sf.Context[Recent], value: str) -> None:
     for _, partner in others.range((now - WITHIN + timedelta.resolution,), (now + WITHIN,), limit=ALL):
         click, purchase = (value, partner) if is_click else (partner, value)
         ctx.publish("pairs", {"click": click, "purchase": purchase})
-    own[now, ctx.message.id] = value
+    own[now, sha256(ctx.message.id.encode()).hexdigest()] = value
