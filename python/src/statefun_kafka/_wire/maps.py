@@ -50,7 +50,20 @@ class View(NamedTuple):
 
 def read_view(data: bytes) -> View:
     entries, covered, asked = {}, [], False
-    for key, content in _fields(data):
+    at, end = 0, len(data)
+    # Most entries and spans are short, so that each of their lengths is one byte.
+    while at + 5 < end and (size := data[at + 1]) < 128 and data[at + 2] == 0x0A:
+        middle, stop = at + 4 + data[at + 3], at + 2 + size
+        if not middle + 2 <= stop <= end or data[middle] != 0x12 or data[middle + 1] != stop - middle - 2:
+            break
+        if data[at] == 0x12:
+            covered.append((data[at + 4 : middle], data[middle + 2 : stop]))
+        elif data[at] == 0x0A:
+            entries[data[at + 4 : middle]] = data[middle + 2 : stop]
+        else:
+            break
+        at = stop
+    for key, content in _fields(data[at:]) if at < end else ():
         if key == 0x0A:
             parts = dict(_fields(content))
             entries[parts.get(0x0A, b"")] = parts[0x12]
@@ -109,7 +122,13 @@ def _key_or_scan(asked: bytes | Scan) -> bytes:
 
 
 def _entries(entries: Iterable[tuple[bytes, bytes | None]]) -> bytes:
-    return b"".join([field(b"\x0a", _pair(key, value)) for key, value in entries])
+    parts = []
+    for key, value in entries:
+        if value is not None and (size := len(key) + len(value) + 4) < 128:  # Each length is one byte.
+            parts.append(b"\x0a%c\x0a%c%b\x12%c%b" % (size, len(key), key, len(value), value))
+        else:
+            parts.append(field(b"\x0a", _pair(key, value)))
+    return b"".join(parts)
 
 
 def _pair(first: bytes, second: bytes | None) -> bytes:

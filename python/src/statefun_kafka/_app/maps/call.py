@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Coroutine, Iterator
-from contextlib import contextmanager
+from collections.abc import Coroutine
 from typing import Any
 
 from ..._wire.maps import ALL, MAP, Reads, View, read_view, write_wanted
@@ -18,18 +17,19 @@ from .entries import NewEntries, NotSent, StoredEntries
 from .map import Map
 from .prefetch import prefetched
 
+# After a read has lacked entries, no error counts: the function may have caught NotSent, and gone on without the value.
+_ENDINGS = (NotSent, Exception, BaseExceptionGroup)
+
 
 def answer_with_maps(
     bound: Bound, id: str, states: dict[bytes, Stored | None], messages: list[Message]
 ) -> bytes | Coroutine[Any, Any, bytes]:
     """The effects of the call, or the states or the entries that it needs first."""
-    undeclared = [cell.spec for cell in bound.maps if is_sent_as_plain(states[cell.name])]
-    if undeclared:
+    call = MapCall(bound, id, states)
+    if len(call.maps) < len(bound.maps) and (undeclared := [cell.spec for cell in bound.maps if is_sent_as_plain(states[cell.name])]):
         check_offer([MAP_STATE])
         return missing_states(undeclared)
-    call = MapCall(bound, id, states)
-    reads = call.prefetch(messages)
-    if reads:
+    if reads := call.prefetch(messages):
         return write_wanted(reads, 0)
     return call.run_async(messages) if bound.is_async else call.run(messages)
 
@@ -50,6 +50,8 @@ def _changes_of(forgotten: StoredEntries) -> bytes | None:
 class MapCall(Effects):
     """The effects of a call, with the changes of its maps."""
 
+    __slots__ = ("_begun", "_bound", "_current", "_forgotten", "_has_asked", "_id", "_opened", "_wanted")
+
     def __init__(self, bound: Bound, id: str, states: dict[bytes, Stored | None]) -> None:
         super().__init__(bound, states)
         self._bound, self._id = bound, id
@@ -65,7 +67,7 @@ class MapCall(Effects):
             if stored and stored[0] == cell.typename:  # As with any state, another type fails at the first use of ctx.state.
                 view = read_view(stored[1])
                 self._has_asked |= view.asked
-                self._attach(cell, Map(), view)
+                self._attach(cell, object.__new__(Map), view)  # Map() would make entries only to drop them.
 
     def _attach(self, cell: MapCell, map: Map[Any, Any], view: View) -> None:
         map._entries = self._current[cell.attribute] = entries = StoredEntries(cell, view, self._wanted)
@@ -85,48 +87,58 @@ class MapCall(Effects):
         return prefetched(self._bound, find, self._id, messages, self._current)
 
     def run(self, messages: list[Message]) -> bytes:
-        with self._until_entries_lack():
-            for message in messages:
-                with self._context(message) as context:
-                    result = self._bound.call(context, self._bound.decode(message))
-                if result is not None and inspect.isawaitable(result):
-                    raise TypeError(f"{self._bound.name} returns something to wait for: declare it with async def")
-            return self.answer()
-        return write_wanted(self._wanted, self._begun)
-
-    async def run_async(self, messages: list[Message]) -> bytes:
-        with self._until_entries_lack():
-            for message in messages:
-                with self._context(message) as context:
-                    result = self._bound.call(context, self._bound.decode(message))
-                    if result is not None:  # of a decorator that waits itself
-                        await result
-            return self.answer()
-        return write_wanted(self._wanted, self._begun)
-
-    @contextmanager
-    def _until_entries_lack(self) -> Iterator[None]:
-        """After a read has lacked entries, no error counts: the function may have caught NotSent, and gone on without the value."""
+        """It repeats lines of run_async, because a context manager for both would cost as much as a small function."""
+        bound = self._bound
         try:
-            yield
-        except (NotSent, Exception, BaseExceptionGroup):
+            for message in messages:
+                self._begun += 1
+                context: Context[Any] = Context(bound, self._id, self, message)
+                try:
+                    result = bound.call(context, bound.decode(message))
+                except SystemExit as error:
+                    raise RuntimeError(f"{bound.name} called sys.exit({error.code})") from error
+                finally:
+                    context._effects = None
+                self._settle()
+                if result is not None and inspect.isawaitable(result):
+                    raise TypeError(f"{bound.name} returns something to wait for: declare it with async def")
+            return self.answer()
+        except _ENDINGS:
             if not self._wanted:
                 raise
         finally:
-            for entries in self._opened:
-                entries.is_open = False
+            self._close()
+        return write_wanted(self._wanted, self._begun)
 
-    @contextmanager
-    def _context(self, message: Message) -> Iterator[Context[Any]]:
-        """The context of one message. At its end, the maps take over what the message has changed."""
-        self._begun += 1
-        context: Context[Any] = Context(self._bound, self._id, self, message)
+    async def run_async(self, messages: list[Message]) -> bytes:
+        bound = self._bound
         try:
-            yield context
-        except SystemExit as error:
-            raise RuntimeError(f"{self._bound.name} called sys.exit({error.code})") from error
+            for message in messages:
+                self._begun += 1
+                context: Context[Any] = Context(bound, self._id, self, message)
+                try:
+                    result = bound.call(context, bound.decode(message))
+                    if result is not None:  # of a decorator that waits itself
+                        await result
+                except SystemExit as error:
+                    raise RuntimeError(f"{bound.name} called sys.exit({error.code})") from error
+                finally:
+                    context._effects = None
+                self._settle()
+            return self.answer()
+        except _ENDINGS:
+            if not self._wanted:
+                raise
         finally:
-            context._effects = None
+            self._close()
+        return write_wanted(self._wanted, self._begun)
+
+    def _close(self) -> None:
+        for entries in self._opened:
+            entries.is_open = False
+
+    def _settle(self) -> None:
+        """At the end of a message, the maps take over what it has changed."""
         if self._wanted:
             raise NotSent
         for cell in () if self.state is None else self._bound.maps:
@@ -156,6 +168,7 @@ class MapCall(Effects):
             if _changes_of(old) != before:
                 warn_of_lost_change(self.function, old.cell.attribute)
         # The check of the other fields comes later. It may run a __post_init__ again, whose writes must not count.
-        changes = [(entries.cell, entries.changes()) for entries in self._current.values()]
-        self.mutations += b"".join(cell.change(data) for cell, data in changes if data)
+        for entries in self._current.values():
+            if data := entries.changes():
+                self.mutations += entries.cell.change(data)
         return super().answer()

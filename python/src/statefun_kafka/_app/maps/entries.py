@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+from ..._codec.write import WRITE_ERRORS
 from ..._wire.maps import ALL, HIGHEST_LIMIT, Reads, Scan, View, write_changes
 from .keys import Keys
 from .sorted import Sorted
@@ -56,6 +57,8 @@ class NewEntries:
 
 class StoredEntries:
     """A map of an address during one call: the view of the request, with the call's own writes laid over it."""
+
+    __slots__ = ("_cleared", "_covered", "_known", "_lent", "_wanted", "_written", "cell", "is_open", "keys")
 
     def __init__(self, cell: MapCell, view: View, wanted: Reads) -> None:
         """What a read lacks is added to wanted, which all maps of the call share."""
@@ -121,6 +124,13 @@ class StoredEntries:
 
     def put(self, key: Any, value: Any) -> None:
         encoded = self.keys.encode(key)
+        if type(value) is self.cell.exact is not float and encoded not in self._lent:  # It is neither changed in place nor rounded.
+            try:
+                self._write(encoded, self.cell.type.encode(value))
+            except WRITE_ERRORS:  # settle reports it, where the function cannot catch it.
+                pass
+            else:
+                return
         self._lent[encoded] = value, None
         self._write(encoded, b"")  # settle gives it its bytes
 
@@ -142,6 +152,8 @@ class StoredEntries:
         The next message gets new objects. Otherwise an object under two keys would change under both,
         but only if the two messages happened to be in one batch.
         """
+        if not self._lent:
+            return
         lent, self._lent = self._lent, {}
         for key, (value, stored) in lent.items():
             data = self.cell.entry(value, stored)

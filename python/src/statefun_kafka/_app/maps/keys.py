@@ -175,6 +175,15 @@ class DeclaredKeys(Keys):
         self._make_tuple: Callable[[list[Any]], Any] = getattr(cls, "_make", tuple)
         self._parts = [_part(each) for each in (within if self._is_tuple else [annotation])]
         self.name = ",".join(each.name for each in self._parts)
+        self._class = None if self._is_tuple else self._parts[0].cls
+
+    def encode(self, key: Any) -> bytes:
+        if type(key) is self._class:  # Most keys are plain texts or integers, which need few checks.
+            if type(key) is str and key.isascii() and len(key) <= LONGEST_KEY and "\0" not in key:
+                return key.encode()
+            if type(key) is int and 0 <= key < _SIGN:
+                return _encode_int(key)
+        return super().encode(key)
 
     def decode(self, data: bytes) -> Any:
         try:

@@ -82,12 +82,12 @@ def prefetched(bound: Bound, find: Finder, id: str, messages: list[Message], map
 
 
 def _lacking(found: object, maps: Mapping[str, StoredEntries]) -> Iterator[tuple[bytes, bytes | Scan]]:
-    if not isinstance(found, Mapping):
+    if type(found) is not dict and not isinstance(found, Mapping):
         raise TypeError(f"prefetch returns a {type(found).__name__}, and must return a dict: {_EXAMPLE}")
     for attribute, asked in found.items():
         if attribute not in maps:
             raise LookupError(f"prefetch names {attribute!r}, which is no Map of the state: choose from {list(maps)}")
-        if isinstance(asked, str) or not isinstance(asked, Iterable | Range):
+        if type(asked) is not list and (isinstance(asked, str) or not isinstance(asked, Iterable | Range)):
             raise TypeError(f"prefetch needs a list of keys and ranges for {attribute}: {_EXAMPLE}")
         entries = maps[attribute]
         for each in [asked] if isinstance(asked, Range) else asked:
