@@ -17,6 +17,8 @@ type Failure struct {
 	ErrTopic string
 	// Independent says that no commit and no take-over waits for the job, so its failure never explains why a worker stalls.
 	Independent bool
+	// First says that the job has succeeded since its last failure. A job that cannot tell leaves it false.
+	First bool
 }
 
 // Reporter receives failures from any goroutine. It is nil where there is no status, as in commands that run without a worker.

@@ -67,12 +67,12 @@ func (f *Finisher) Sweep(ctx context.Context, changelog string, abandoned Abando
 		pause := longestSweepPause
 		switch {
 		case len(left) == 0:
-			since = time.Time{}
+			since, s.warned = time.Time{}, false
 		case since.IsZero():
 			since, pause = time.Now(), 0
 		default:
 			pause = min(time.Since(since)/8, longestSweepPause)
-			f.warn(left)
+			s.warn(left)
 		}
 		select {
 		case <-f.wake:
@@ -86,14 +86,15 @@ func (f *Finisher) Sweep(ctx context.Context, changelog string, abandoned Abando
 var errNotListed = errors.New("the abandoned ids are not known")
 
 // warn logs the first reason that is more than a transaction on its way. The worker's status shows the warning if it lasts.
-func (f *Finisher) warn(left []error) {
+func (f *sweeper) warn(left []error) {
 	first := slices.IndexFunc(left, func(err error) bool {
 		return !isBusy(err) && !errors.Is(err, errNotListed) && !errors.Is(err, errUnknownTopic)
 	})
 	if first < 0 {
 		return
 	}
-	failure := retried.Failure{Job: "make sure that a transaction has ended on all its partitions", Err: left[first]}
+	failure := retried.Failure{Job: "make sure that a transaction has ended on all its partitions", Err: left[first], First: !f.warned}
+	f.warned = true
 	said := []any{"error", left[first]}
 	if at, is := errors.AsType[cluster.PartitionError](left[first]); is {
 		failure.ErrTopic = at.Topic
@@ -108,6 +109,7 @@ type sweeper struct {
 	*Finisher
 	changelog string
 	abandoned Abandoned
+	warned    bool // since the last sweep that left nothing
 	// swept has the ids that a search has found nothing of, each in the state that it had then, with
 	// the topics that gave no answer. Without such topics, the id is finished.
 	swept map[cluster.Status][]string

@@ -33,7 +33,8 @@ func NewRetries() *Retries { return &Retries{runs: map[string]retryRun{}} }
 // retryRun is a series of failures of one job.
 type retryRun struct {
 	first, last time.Time
-	gap         time.Duration // the longest pause between two failures
+	longest     time.Duration // of the pauses between two failures
+	nextLongest time.Duration
 	count       int
 	why         string
 	independent bool
@@ -44,11 +45,13 @@ func (r *Retries) Note(f retried.Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	run, now := r.runs[f.Job], time.Now()
-	if now.Sub(run.last) > retryGap {
+	if f.First || now.Sub(run.last) > retryGap {
 		run = retryRun{first: now, last: now}
 	}
+	pause := now.Sub(run.last)
 	r.runs[f.Job] = retryRun{
-		first: run.first, last: now, gap: max(run.gap, now.Sub(run.last)), count: run.count + 1, why: publicCause(f), independent: f.Independent,
+		first: run.first, last: now, count: run.count + 1, why: publicCause(f), independent: f.Independent,
+		longest: max(run.longest, pause), nextLongest: max(run.nextLongest, min(run.longest, pause)),
 	}
 }
 
@@ -67,8 +70,12 @@ func publicCause(f retried.Failure) string {
 	return strings.Join(why, ": ")
 }
 
-// over reports whether the next failure of the run is overdue.
-func (run retryRun) over(now time.Time) bool { return now.Sub(run.last) > run.gap*3/2+time.Second }
+// over reports whether the next failure of the run is overdue. One pause that is far longer than
+// all others lay between two outages, and says nothing about how often the job tries.
+func (run retryRun) over(now time.Time) bool {
+	pace := min(run.longest, max(2*run.nextLongest, control.LongWait))
+	return now.Sub(run.last) > pace*3/2+time.Second
+}
 
 // Refused describes the runs that go on and whose reason is known, however short they are, or returns "". They may explain why a worker stalls.
 func (r *Retries) Refused(now time.Time) string {

@@ -95,3 +95,24 @@ func TestJobsAreCountedApart(t *testing.T) {
 		}
 	})
 }
+
+func TestTheTimeBetweenTwoOutagesDoesNotProlongTheProblem(t *testing.T) {
+	for _, knowsOfSuccess := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := NewRetries()
+			for range 2 {
+				time.Sleep(80 * time.Second)
+				for i := range minRetries {
+					time.Sleep(2 * time.Second)
+					r.Note(retried.Failure{Job: "read a topic", First: knowsOfSuccess && i == 0})
+				}
+			}
+			if !knowsOfSuccess {
+				time.Sleep(2 * control.LongWait)
+			}
+			if list := r.Hindrances("a", time.Now()); len(list) > 0 {
+				t.Errorf("%+v", list)
+			}
+		})
+	}
+}
