@@ -21,7 +21,7 @@ type mapUsage struct {
 const (
 	// costlyRounds is how many avoidable rounds within a minute make a map costly.
 	costlyRounds = 100
-	// learningRounds is in how many rounds of a call its messages are searched for keys.
+	// learningRounds is in how many of each mapstate.ManyRounds rounds a message is searched for keys.
 	learningRounds = 2 * mapstate.MaxMisses
 )
 
@@ -38,12 +38,16 @@ func (r *Registry) usageOf(fn protocol.TypeName, spec *protocol.StateSpec) *mapU
 	return of.maps[spec.Name]
 }
 
+// getsGuesses is false after a failure, because a server may refuse a request for its size without
+// saying so. But a message with very many keys may need guesses to stay within the limit of rounds.
+func (c *Call) getsGuesses() bool { return !c.Retry || c.reads.Round >= mapstate.ManyRounds }
+
 // withGuesses adds the entries that the messages will probably read to those that were wanted.
 func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
+	if !c.getsGuesses() {
+		return wanted
+	}
 	if !c.reads.asked {
-		if c.Retry { // A server may refuse a request for its size without saying so.
-			return wanted
-		}
 		m.usage.learner.CountCall()
 	}
 	return c.reads.Guess(&m.source, wanted, m.usage.learner.Keys(c.messages), len(c.messages))
@@ -53,11 +57,11 @@ func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
 // If the next guess will serve the later messages too, it lets the batch stay whole.
 func (c *Call) learn(w *mapstate.Wanted) {
 	r, isField := c.reads, false
-	if r.direct {
+	if r.direct || !c.getsGuesses() {
 		return
 	}
 	for _, read := range w.Reads {
-		if r.Round < learningRounds && r.find(read.Map).usage.learner.Learn(c.messages[max(w.Messages, 1)-1], read.Keys) {
+		if r.Round%mapstate.ManyRounds < learningRounds && r.find(read.Map).usage.learner.Learn(c.messages[max(w.Messages, 1)-1], read.Keys) {
 			isField = true
 		}
 	}

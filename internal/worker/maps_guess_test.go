@@ -61,3 +61,14 @@ func TestAGuessThatAProxyRefusesOnlyCostsTime(t *testing.T) {
 		}
 	})
 }
+
+func TestARetryGetsNoGuesses(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newMapLab(t, false, "")
+		l.tooLarge.Store(http.StatusBadRequest)
+		l.tell("put-large 10 2", "put-large 20 1")
+		l.expect(l.id, "0", "0")
+		l.tell(`["get",10,8,20,11,12,13,14]`)
+		l.expect(l.id, "0", "0", "2")
+	})
+}

@@ -9,7 +9,9 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
@@ -37,7 +39,7 @@ type Learner struct {
 	credits []int   // for each field, the calls that it has left
 }
 
-// NewLearner returns a learner for a map of the declared type. It learns only texts and integers.
+// NewLearner returns a learner for a map of the declared type. It learns no keys of several parts.
 func NewLearner(mapType string) *Learner {
 	keyType, _ := mapstate.SplitType(mapType)
 	return &Learner{keyType: keyType}
@@ -46,7 +48,7 @@ func NewLearner(mapType string) *Learner {
 // Learn looks in an invocation for keys that the function has asked for, and reports whether a field
 // has one of them.
 func (l *Learner) Learn(invocation []byte, keys []string) bool {
-	if len(keys) == 0 || l.keyType != mapkey.Text && l.keyType != mapkey.Int {
+	if len(keys) == 0 || strings.Contains(l.keyType, ",") {
 		return false
 	}
 	asked := make(map[string]bool, len(keys))
@@ -137,9 +139,15 @@ func (l *Learner) keyOf(v scalar) (key string, ok bool) {
 	if !ok || l.keyType == mapkey.Text {
 		return key, ok && mapstate.CheckKey(key) == nil
 	}
-	n, err := strconv.ParseInt(key, 10, 64)
+	var part any
+	var err error
+	if l.keyType == mapkey.Time {
+		part, err = time.Parse(time.RFC3339, key)
+	} else {
+		part, err = strconv.ParseInt(key, 10, 64)
+	}
 	if err == nil {
-		key, err = mapkey.Encode(mapkey.Int, n)
+		key, err = mapkey.Encode(l.keyType, part)
 	}
 	return key, err == nil
 }

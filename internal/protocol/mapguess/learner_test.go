@@ -36,6 +36,7 @@ func TestOneRequestTeachesTheFieldOfAKey(t *testing.T) {
 		"illegal keys":      {"text", `["a"]`, "a", `["\u0000","` + strings.Repeat("k", 128) + `",null,"b"]`, "b"},
 		"a number as text":  {"text", `{"id":7}`, "7", `{"id":8}`, "8"},
 		"integers":          {"int", `[0]`, intKey(0), `[-5,1.5,9223372036854775808,"6"]`, intKey(-5) + " " + intKey(6)},
+		"a time":            {"time", `["2020-01-01T00:00:00Z"]`, "2020-01-01T00:00:00.000000000Z", `["2021-01-01T02:00:00.5+01:00"]`, "2021-01-01T01:00:00.500000000Z"},
 		"the whole message": {"text", "a", "a", "b", "b"},
 		"an SDK's text":     {"text", "\x0a\x01a", "a", "\x0a\x02bc", "bc"},
 		"an SDK's int":      {"int", "\x0d\x07\x00\x00\x00", intKey(7), "\x0d\xff\xff\xff\xff", intKey(-1)},

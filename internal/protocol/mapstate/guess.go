@@ -6,9 +6,9 @@ import "iter"
 // could have brought, the call's allowance becomes four times as large.
 const (
 	// firstAllowance is the bytes of guessed entries in a first request, for each message and map.
-	firstAllowance = 4 << 10
+	firstAllowance = 16 << 10
 	// lookupCost is the least that a key takes of the allowance, because each key costs a lookup.
-	lookupCost = 256
+	lookupCost = 1 << 10
 	// MaxGuessedBytes bounds the guessed entries of a request. They count towards MaxReadBytes too.
 	MaxGuessedBytes = 512 << 10
 	// MaxMisses is how often the allowance of a call can grow.
