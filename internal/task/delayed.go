@@ -86,12 +86,18 @@ func (t *Task) delay(c *Call, d *Delayed, now time.Time) error {
 	return nil
 }
 
-func (t *Task) addDelayed(fireAt int64, timer state.Timer) delayRef {
+// putDelayed writes the rows of a delayed message.
+func (t *Task) putDelayed(fireAt int64, timer state.Timer) delayRef {
 	ref := delayRef{fireAt: fireAt, seq: t.nextSeq()}
 	t.put(ref.key(), state.AppendTimer(nil, timer))
 	if timer.Token != "" {
 		t.put(state.TokenKey(timer.Sender, timer.Token), state.AppendToken(nil, state.Token{FireAtMs: ref.fireAt, Seq: ref.seq}))
 	}
+	return ref
+}
+
+func (t *Task) addDelayed(fireAt int64, timer state.Timer) delayRef {
+	ref := t.putDelayed(fireAt, timer)
 	if ref.before(t.delays.unread) {
 		heap.Push(&t.delays.near, ref)
 		t.delays.shorten(t.limits.delays)
@@ -304,7 +310,7 @@ const wasDelayed = 1 << 63
 // returns the queue when that waits for its turn already, with other messages: then it should come sooner.
 func (t *Task) Hasten(a protocol.Address, dateMillis int64) *Queue {
 	q := t.find(a)
-	if q == nil || q.memory() == 0 {
+	if q == nil || q.memory() == 0 || t.order != nil && t.order.displaced {
 		return nil
 	}
 	last := q.memory() - 1

@@ -116,7 +116,7 @@ func (t *Task) remember(r *Remembered, a protocol.Address, key []byte) error {
 			return err
 		}
 		m, live, err := t.readDelayed(delayRef{fireAt, seq})
-		if live && m.isOwnOf(a) {
+		if live && m.isOwnOf(a) && !IsWaitingMessage(fireAt, &m.Timer) {
 			r.timers = append(r.timers, delayedMessage{Timer: state.Timer{Sender: a.ID, Token: m.Token}, ref: m.ref}) // The payload may be large.
 		}
 		return err

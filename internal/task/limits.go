@@ -8,6 +8,10 @@ type limits struct {
 	delays int
 	// parked is how many delayed messages may wait for the earlier messages of their addresses. Further ones fire, and cannot be cancelled any more.
 	parked int
+	// besideBytes bounds the messages that wait beside their queues, with MessageCost for each.
+	besideBytes int64
+	// searchedForOwn bounds the messages on disk that an operator's forget reads, because the loop waits meanwhile.
+	searchedForOwn int
 	// restored is how many pending messages of an address are read at a restore, and restoredBytes is how much heap
 	// they take together: the messages of a long backlog do not fit. The rest follow when their turn comes.
 	restored      int
@@ -32,5 +36,5 @@ type limits struct {
 
 var defaultLimits = limits{
 	delays: 8192, parked: 100_000, restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, swept: 256, sent: 50_000,
-	sweptEntries: 2048,
+	sweptEntries: 2048, besideBytes: 4 << 20, searchedForOwn: 100_000,
 }

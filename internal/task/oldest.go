@@ -153,7 +153,9 @@ func (t *Task) firstUnfired() delayRef {
 	}
 	if t.order != nil {
 		for ref := range t.order.parkedAt {
-			first = firstOf(first, ref)
+			if ref.fireAt != besideDate {
+				first = firstOf(first, ref)
+			}
 		}
 	}
 	return first

@@ -10,9 +10,6 @@ import (
 // that have fired already. So it also deletes the waiting messages that the address has sent to
 // itself. A pending row does not say whether its message was delayed.
 
-// searchedForOwn bounds the messages on disk that are searched, because the loop waits meanwhile.
-const searchedForOwn = 100_000
-
 // OwnMessages counts the messages that DropOwnMessages would delete.
 func (t *Task) OwnMessages(a protocol.Address) (n int, err error) {
 	q := t.find(a)
@@ -24,12 +21,15 @@ func (t *Task) OwnMessages(a protocol.Address) (n int, err error) {
 			n++
 		}
 	}
+	if t.order != nil {
+		n += int(t.order.beside.senders[q][hashOf(&a)].beside)
+	}
 	err = t.visitStoredOwn(q, func(*message) { n++ })
 	return n, err
 }
 
 func (t *Task) visitStoredOwn(q *Queue, visit func(*message)) error {
-	return t.scanStored(q, searchedForOwn, func(key, value []byte) error {
+	return t.scanStored(q, t.limits.searchedForOwn, func(key, value []byte) error {
 		m, err := decodePending(key, value)
 		if err == nil && isFrom(q.Address(), m.invocation) {
 			visit(&m)
@@ -42,6 +42,14 @@ func (t *Task) visitStoredOwn(q *Queue, visit func(*message)) error {
 // address begin anew. The address must have messages, and must not be busy.
 func (t *Task) DropOwnMessages(a protocol.Address) error {
 	q := t.find(a)
+	for _, one := range t.besideOf(q) {
+		if one.message.sender != hashOf(&a) {
+			continue
+		}
+		if _, err := t.takeBeside(q, one); err != nil {
+			return err
+		}
+	}
 	had := q.memory() > 0
 	err := t.visitStoredOwn(q, func(m *message) {
 		t.finish(q, m)

@@ -92,6 +92,9 @@ func (t *Task) decideRows(copies copies) {
 		}
 	}
 	t.born = t.born[:0]
+	if t.order != nil {
+		t.decideRowsBeside()
+	}
 	t.copySpills(copies)
 	for len(t.partial) > 0 {
 		p := t.partial[len(t.partial)-1]

@@ -24,7 +24,7 @@ func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 		return AddressStatus{Held: t.isFunctionPaused(a.Type)}
 	}
 	s = AddressStatus{
-		Messages: q.unfinished(), Attempts: q.Attempts(),
+		Messages: q.unfinished() + len(t.besideOf(q)), Attempts: q.Attempts(),
 		Paused: q.paused, Held: t.isFunctionPaused(a.Type),
 	}
 	if q.flight != nil {
@@ -77,6 +77,12 @@ func (t *Task) Messages(a protocol.Address, limit int) (list []Waiting, err erro
 	tail := q.behind()
 	for i := range min(len(tail), max(limit-len(list), 0)) {
 		list = append(list, q.waiting(&tail[i], false))
+	}
+	beside := t.besideOf(q)
+	for i := 0; i < len(beside) && len(list) < limit && err == nil; i++ {
+		var m delayedMessage
+		m, _, err = t.readDelayed(beside[i].delayRef)
+		list = append(list, Waiting{Invocation: m.message.Invocation, Arrived: time.UnixMilli(beside[i].message.time)})
 	}
 	return list, err
 }

@@ -53,6 +53,7 @@ func (*member) Sort(_, _ func(protocol.Envelope) bool)                       {}
 func (*member) Realign(int)                                                  {}
 func (*member) InTransit() bool                                              { return false }
 func (*member) IsDown(protocol.TypeName) bool                                { return false }
+func (*member) IsFullOf(protocol.TypeName) bool                              { return false }
 func (*member) Get([]byte) ([]byte, error)                                   { return nil, nil }
 func (*member) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error     { return nil }
 func (*member) ScanBack(_, _ []byte, _ int, _ func(_, _ []byte) error) error { return nil }

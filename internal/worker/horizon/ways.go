@@ -42,7 +42,7 @@ func (g *Gate) Answered(c *task.Call, e *task.Effects) {
 		return
 	}
 	if g.byTime() {
-		g.ageInCycles(c, e.Messages)
+		g.age(c, e.Messages)
 	}
 	for i := range e.Messages {
 		if w := (way{c.Origin(0).Topic, c.Target.Type, e.Messages[i].Target.Type}); w != g.ways.last {

@@ -127,6 +127,16 @@ func (rs *Readers) Throttled() map[*task.Source]bool {
 	return all
 }
 
+// IsFullOf reports whether a source waits for a limit of which a function's messages take the most.
+func (rs *Readers) IsFullOf(fn protocol.TypeName) bool {
+	for f := range rs.Feeds() {
+		if culprit, _ := rs.Culprit(f); culprit == fn.String() {
+			return true
+		}
+	}
+	return false
+}
+
 // holdFor notes why a source waits, and stops its fetching or lets it go on.
 //
 // For memory the whole reader waits if all that it reads is for the same functions: it goes on as soon as there is room, with what

@@ -94,7 +94,7 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 			return err
 		}
 		at, _, err := state.ParseTimerKey(key)
-		if err != nil {
+		if err != nil || task.IsWaitingMessage(at, &timer) {
 			return err
 		}
 		found, sender, err := timerOf(&timer)

@@ -1,0 +1,18 @@
+package control
+
+import "time"
+
+// The kinds of notes.
+const (
+	NoteOutOfOrder = "out-of-order" // with backlogOrder: time, messages have missed their places
+	NoteCycle      = "cycle"        // timers wait for a cycle of functions, which slows a backlog
+)
+
+// Note is something that operators should know, although the application works.
+type Note struct {
+	Kind   string    `json:"kind" enum:"out-of-order,cycle"`
+	What   string    `json:"what" doc:"One sentence, without a full stop"`
+	Why    string    `json:"why" doc:"What else is known of it"`
+	Since  time.Time `json:"since" doc:"When it began"`
+	Advice string    `json:"advice" doc:"What to do about it"`
+}

@@ -1,0 +1,155 @@
+package horizon
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+)
+
+// The timers of a function in a cycle wait for the messages that may come back to it. A timer can send
+// such a message itself, so the earliest timer holds the cycle's watermark. Timers therefore go in
+// strides, of which each takes a round trip through the workers. The earliest timer is always free.
+
+const (
+	// backlogHops bounds the further rounds of a cycle's proof, which gets one for each second of its lag.
+	backlogHops = 12
+	// slowCycle is how long timers must have waited in a backlog before status names their cycle.
+	slowCycle = 2 * time.Second
+)
+
+// strides is how far the timers of a cycle have come.
+type strides struct {
+	from, length int64 // of the present stride, in milliseconds
+	began        time.Time
+
+	waitedAt time.Time // when a timer of this worker was last seen waiting
+	slowFrom time.Time // since when timers have been waiting in a backlog; zero: none does
+	jammed   bool
+}
+
+// end returns the time up to which timers may fire. If timers are too dense ever to catch up, a stride
+// grows to twice the time that the last one has taken.
+func (s *strides) end(watermark int64, now time.Time, longest time.Duration) int64 {
+	if moved := max(watermark, 0) - s.from; moved >= s.length || moved < 0 {
+		needed := 2 * now.Sub(s.began).Milliseconds()
+		if moved-s.length >= needed { // the gaps between the timers are enough
+			needed = 0
+		}
+		s.from, s.began = max(watermark, 0), now
+		s.length = max(min(needed, 2*s.length, now.UnixMilli()-s.from, longest.Milliseconds()), task.Precision)
+	}
+	return watermark + s.length
+}
+
+// returned returns the time up to which the timers of a lane need not wait for its cycle.
+func (g *Gate) returned(number int) int64 {
+	f := g.flows[number]
+	if len(f.returning) == 0 {
+		return task.NoCycle
+	}
+	at := g.passing(f.timers, g.now.UnixMilli())
+	if slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return t.WaitsForCycle(number) }) {
+		f.waitedAt, at = g.now, max(at, g.returnedWithinWorker(number))
+	}
+	switch {
+	case !g.timersWait(f) || !g.isInBacklog(f.timers):
+		f.slowFrom = time.Time{}
+	case f.slowFrom.IsZero():
+		f.slowFrom = g.now
+	}
+	if g.isJammed(f) {
+		return task.NoCycle
+	}
+	return f.end(at, g.now, g.wait)
+}
+
+// timersWait reports whether a cycle holds timers of this worker. Otherwise it costs nothing.
+func (g *Gate) timersWait(f *flow) bool { return g.now.Sub(f.waitedAt) < time.Second }
+
+// returnedWithinWorker needs no round trip, if a cycle only leads to other ids of its function and one
+// worker has them all. The messages then go straight into their queues.
+func (g *Gate) returnedWithinWorker(number int) int64 {
+	if !g.flows[number].ownIDsOnly || !g.hasAllDirectly() {
+		return task.NoTime
+	}
+	at := g.now.UnixMilli()
+	for _, t := range g.tasks {
+		at = min(at, t.Released(number), t.Earliest(number, g.now, g.Readers.IsDown))
+	}
+	return at
+}
+
+// isJammed reports whether a cycle has stood still for timersWait while a limit stops the reading. The
+// records behind its timers may have filled that limit, and so keep out what the timers wait for.
+func (g *Gate) isJammed(f *flow) bool {
+	isDown := func(number int) bool { return number > 0 && g.Readers.IsDown(g.flows[number].function) }
+	switch {
+	case g.now.Sub(f.timers.movedAt) <= g.wait:
+		f.jammed = false
+	case !f.jammed && g.timersWait(f) && g.Readers.IsFullOf(f.function) && !slices.ContainsFunc(f.timers.senders, isDown):
+		f.jammed = true
+		g.Log.Warn("timers no longer wait for their cycle, because the messages behind them have filled a limit",
+			"function", f.function.String(), "waited", g.wait, "remedy", "raise limits.pending and limits.readBudget")
+	}
+	return f.jammed
+}
+
+// settled returns the time before which a lane expects no message, not even after a turn of a cycle.
+func (g *Gate) settled(f *flow) int64 {
+	at := min(f.records.watermark, f.timers.watermark)
+	for _, sender := range f.senders {
+		at = min(at, g.flows[sender].timers.watermark)
+	}
+	return at
+}
+
+func (g *Gate) closesCycle(from, to protocol.TypeName) bool {
+	return slices.Contains(g.flows[g.Lane(to)].returning, g.Lane(from)) && !g.isSortedWay(from, to)
+}
+
+// age gives later times to the messages that no watermark sorts. Otherwise an exchange that goes on and
+// on would keep its time, and hold the timers and records behind it for as long.
+func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
+	now, took := g.now.UnixMilli(), g.now.Sub(c.Began()).Milliseconds()
+	for i := range messages {
+		e := &messages[i]
+		own, returns := e.Target == c.Target, g.closesCycle(c.Target.Type, e.Target.Type)
+		wasLive := now-took-e.Time <= task.Precision
+		switch {
+		case wasLive && (own || !returns && !g.isSortedWay(c.Target.Type, e.Target.Type)): // however long the call has taken
+			e.Time = now
+		case c.Origin(0).Topic != "":
+		case own:
+			e.Time = min(e.Time+2*c.UsualDuration().Milliseconds()+1, now)
+		case returns:
+			e.Time = min(e.Time+task.Precision+took, now)
+		}
+	}
+}
+
+// cycleNotes names the cycles that slow a backlog.
+func (g *Gate) cycleNotes() (list []control.Note) {
+	for _, f := range g.flows {
+		if f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle {
+			continue
+		}
+		var names []string
+		for _, number := range f.returning {
+			if fn := g.flows[number].function; fn != f.function && !slices.Contains(f.senders, number) {
+				names = append(names, fn.String())
+			}
+		}
+		list = append(list, control.Note{
+			Kind: control.NoteCycle, What: "a cycle slows the backlog of " + f.function.String(), Since: f.slowFrom,
+			Why: "its timers wait for earlier messages from " + strings.Join(append(names, "its other ids"), ", "),
+			Advice: fmt.Sprintf("If its timers need not wait for those, take %s out of reaches of the topics that lead back to it. "+
+				"statefun-kafka validate names them", f.function),
+		})
+	}
+	return list
+}
