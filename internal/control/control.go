@@ -50,6 +50,8 @@ type Worker interface {
 
 	// Hindrances lists what keeps this worker from its work.
 	Hindrances(ctx context.Context) ([]Hindrance, error)
+	// Notes lists what operators should know of this worker's results and speed.
+	Notes(ctx context.Context) ([]Note, error)
 	// Backlog tells what waits beside the inputs of functions.
 	Backlog(ctx context.Context) (Waiting, error)
 	// Standby lists the partitions of others that this worker keeps a copy of.

@@ -31,6 +31,7 @@ func (w *runningWorker) openControl() {
 	parts := operate.Parts{
 		Tasks: w.partitions.tasks(), Functions: maps.Keys(w.metrics.functions), Dispatcher: w.dispatcher, Failures: &w.failures, Recorder: w.recorder,
 		Messages: w.messages, Outbox: w.outbox, Web: w.web, Tables: w.gate.AwaitedTables,
+		Notes: func() []control.Note { return w.gate.Notes(w.self.Name) },
 	}
 	w.control.Open(adminAdapter{w}, adminAdapter{w}, parts, w.application())
 }

@@ -2,17 +2,28 @@ package adminapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
-// hindrances asks all workers what keeps them from their work.
-func (s *Server) hindrances(ctx context.Context) (all []control.Hindrance, missing []Missing, err error) {
+// hindrances asks all workers what keeps them from their work, and for their notes.
+func (s *Server) hindrances(ctx context.Context) (all WorkerList, missing []Missing, err error) {
 	parts, missing, err := ask(ctx, s, list(Prefix+"/workers").to(everybody), s.itself)
 	for _, p := range parts {
-		all = append(all, p.list.Hindrances...)
+		all.addFindings(&p.list)
 	}
 	return all, missing, err
+}
+
+// addFindings adds the hindrances and the notes of one worker. A cycle that slows several is named once.
+func (l *WorkerList) addFindings(one *WorkerList) {
+	l.Hindrances = append(l.Hindrances, one.Hindrances...)
+	for _, note := range one.Notes {
+		if !slices.ContainsFunc(l.Notes, func(other control.Note) bool { return other.What == note.What }) {
+			l.Notes = append(l.Notes, note)
+		}
+	}
 }
 
 // hindranceTroubles tells of each transaction once: several workers read the same topic. Effects are the waits that other troubles may cause.

@@ -18,6 +18,7 @@ type WorkerList struct {
 	Workers []control.Member `json:"workers" nullable:"false"`
 	// Hindrances are those of all workers that answer, also of one that the group does not take.
 	Hindrances []control.Hindrance `json:"hindrances,omitempty" doc:"Problems that workers have found by themselves; absent if there are none"`
+	Notes      []control.Note      `json:"notes,omitempty" doc:"The notes of the workers; absent if there are none"`
 }
 
 // PartitionList is the answer of /partitions.
@@ -127,9 +128,9 @@ func (s *Server) listWorkers(ctx context.Context, _ *struct{}) (*body[WorkerList
 	if senderOf(ctx).forwarded {
 		return &body[WorkerList]{parts[0].list}, nil
 	}
-	told, hindrances := map[string]control.Member{}, []control.Hindrance{}
+	told, whole := map[string]control.Member{}, WorkerList{Workers: all}
 	for _, p := range parts {
-		hindrances = append(hindrances, p.list.Hindrances...)
+		whole.addFindings(&p.list)
 		for _, m := range p.list.Workers {
 			told[m.Name] = m
 		}
@@ -137,12 +138,15 @@ func (s *Server) listWorkers(ctx context.Context, _ *struct{}) (*body[WorkerList
 	for i := range all {
 		all[i].Version, all[i].Standby = told[all[i].Name].Version, told[all[i].Name].Standby
 	}
-	return &body[WorkerList]{WorkerList{all, hindrances}}, nil
+	return &body[WorkerList]{whole}, nil
 }
 
 // itself is what this worker tells of itself. It asks no broker, because the brokers may be what keeps the worker from its work.
 func (s *Server) itself(ctx context.Context) (own WorkerList, err error) {
 	own.Hindrances, err = s.worker.Hindrances(ctx)
+	if err == nil {
+		own.Notes, err = s.worker.Notes(ctx)
+	}
 	if err != nil {
 		return own, err
 	}

@@ -17,6 +17,7 @@ type Status struct {
 	Healthy     bool               `json:"healthy" doc:"Whether there is no trouble"`
 	Troubles    []Trouble          `json:"troubles" nullable:"false" doc:"The problems. Those that may cause others come first"`
 	Unknown     []string           `json:"unknown,omitempty" doc:"What could not be checked, and why. It does not count as a trouble"`
+	Notes       []control.Note     `json:"notes,omitempty" doc:"What has come out of the order of time, and cycles that slow a backlog. A note is no trouble"`
 	Application string             `json:"application" doc:"Application id"`
 	Version     string             `json:"version" doc:"Version of the worker that answered"`
 	Partitions  int32              `json:"partitions"`
@@ -100,6 +101,7 @@ type findings struct {
 	paused      *body[AddressList]
 	failedRuns  *body[FailedRunList]
 	hindrances  []control.Hindrance
+	notes       []control.Note
 	unasked     []Missing // for hindrances
 	letters     LetterList
 	unreadable  error // why the dead letters cannot be read
@@ -131,7 +133,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*body[Status], error)
 	return &body[Status]{Status{
 		Healthy: len(troubles) == 0, Troubles: troubles, Application: a.ID, Version: s.version, Partitions: a.Partitions,
 		Workers: append([]control.Member{}, workers...), Backlog: found.backlog.Body, Schedules: schedulesOf(found.partitions.Body.Partitions),
-		Unknown: unknown,
+		Unknown: unknown, Notes: found.notes,
 	}}, nil
 }
 
@@ -144,7 +146,11 @@ func (s *Server) look(ctx context.Context) (found *findings, err error) {
 		func() (err error) { found.endpoints, err = s.endpoints(ctx, nil); return },
 		func() (err error) { found.services, err = s.httpEgresses(ctx, nil); return },
 		func() (err error) { found.functions, err = s.functions(ctx, nil); return },
-		func() (err error) { found.hindrances, found.unasked, err = s.hindrances(ctx); return },
+		func() error {
+			told, unasked, err := s.hindrances(ctx)
+			found.hindrances, found.notes, found.unasked = told.Hindrances, told.Notes, unasked
+			return err
+		},
 		func() (err error) { found.failedRuns, err = s.failedRuns(ctx, nil); return },
 		func() (err error) { found.backlog, err = s.backlog(ctx, &BacklogInput{}); return },
 		func() (err error) {

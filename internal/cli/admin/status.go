@@ -58,9 +58,16 @@ func (s *session) printStatus(o *adminapi.Status) error {
 		}
 		fmt.Fprintf(s.Out, "%s\n  next: %s\n\n", text, s.nextStep(t))
 	}
-	if o.Healthy && len(o.Unknown) > 0 {
+	for _, n := range o.Notes {
+		fmt.Fprintf(s.Out, "note: %s, since %s: %s\n  next: %s\n\n", cli.Flatten(n.What), cli.Age(time.Since(n.Since)), cli.Flatten(n.Why), cli.Flatten(n.Advice))
+	}
+	switch {
+	case !o.Healthy:
+	case len(o.Unknown) > 0:
 		fmt.Fprintln(s.Out, "no problem was found, but not everything could be checked")
-	} else if o.Healthy {
+	case len(o.Notes) > 0:
+		fmt.Fprintln(s.Out, "the application works, with", cli.Count(len(o.Notes), "note"))
+	default:
 		fmt.Fprintln(s.Out, "all is well")
 	}
 	for _, unknown := range o.Unknown {

@@ -311,6 +311,12 @@ func (c *Control) Events(ctx context.Context, q control.EventQuery) (page contro
 	return page, err
 }
 
+// Notes lists what operators should know of this worker's results and speed.
+func (c *Control) Notes(ctx context.Context) (list []control.Note, err error) {
+	err = c.ask(ctx, func() { list = c.parts.Notes() })
+	return list, err
+}
+
 // Hindrances is control.Worker's.
 func (c *Control) Hindrances(ctx context.Context) (list []control.Hindrance, err error) {
 	err = c.ask(ctx, func() { list = c.loop.Hindrances() })

@@ -85,7 +85,8 @@ type Parts struct {
 	Messages   *router.Sender
 	Outbox     *outbox.Partitions
 	Web        *httpin.Service
-	Tables     func() []string // returns the tables for which other topics wait
+	Tables     func() []string       // returns the tables for which other topics wait
+	Notes      func() []control.Note // returns what operators should know, although the worker works
 }
 
 // ModuleVersion is another version of the module on its way into the worker.
