@@ -68,7 +68,22 @@ func (t *Task) forgetTarget(c *Call) error {
 		c.states[i].present, c.states[i].expired = false, false
 	}
 	t.Registry.ExpectForgetting()
+	if t.FiredBeforeForget != nil && c.hasLaterTimer() {
+		t.FiredBeforeForget(c.Target)
+	}
 	return t.Forget(r)
+}
+
+// hasLaterTimer reports whether a call, or the front of its queue, has an own timer that was due well
+// after the call's first message. The answer does not say which of its messages has forgotten.
+func (c *Call) hasLaterTimer() bool {
+	q, first := c.Queue, c.first
+	if q.head[0].wasDelayed() {
+		first = q.head[0].date()
+	}
+	return slices.ContainsFunc(q.head[:min(len(q.head), q.taken()+shortQueue)], func(m message) bool {
+		return m.wasDelayed() && m.date()-first > Precision && m.isFrom(c.Target)
+	})
 }
 
 // candidateKeys returns the keys that may belong to an address, sorted. Their rows may be deleted

@@ -28,6 +28,14 @@ func (t *Task) OwnMessages(a protocol.Address) (n int, err error) {
 	return n, err
 }
 
+// Unsearched counts the waiting messages of an address at which OwnMessages does not look.
+func (t *Task) Unsearched(a protocol.Address) int {
+	if q := t.find(a); q != nil {
+		return max(int(q.stored)-t.limits.searchedForOwn, 0)
+	}
+	return 0
+}
+
 func (t *Task) visitStoredOwn(q *Queue, visit func(*message)) error {
 	return t.scanStored(q, t.limits.searchedForOwn, func(key, value []byte) error {
 		m, err := decodePending(key, value)

@@ -24,9 +24,10 @@ type parking struct {
 	address  protocol.Address
 	done     int // messages of the address since the first one was parked
 	messages []parkedMessage
-	free     int  // the first so many messages have waited enough
-	apart    bool // its timers get calls of their own, see mostApart
-	follows  bool // see follow
+	free     int   // the first so many messages have waited enough
+	apart    bool  // its timers get calls of their own, see mostApart
+	span     int64 // of its function, in milliseconds
+	follows  bool  // see follow
 }
 
 type parkedMessage struct {
@@ -41,8 +42,8 @@ type firedMessage struct {
 }
 
 // A timer may forget its address, which cancels the later timers. So if functions forget, the timers
-// that have become due together in an outage fire one after the other. That takes a call for each,
-// so an address with more than mostApart of them gets them together, and can catch up.
+// that have become due together in an outage fire one after the other. That takes a call for each. If an
+// address has more than mostApart of them, a slow function gets those of its span together, and can catch up.
 const mostApart = 16
 
 // park reports whether a message has to wait for its address. So does one that cannot be cancelled, if it would overtake a parked one.
@@ -106,16 +107,19 @@ func (p *parked) finished(q *Queue) {
 		return
 	}
 	if at := p.behind[q.Address()]; at != nil {
-		at.done++
+		at.done, at.span = at.done+1, q.span()
 		p.advance(at)
 	}
 }
 
 func (p *parked) advance(at *parking) {
-	apart := at.apart && len(at.messages) <= mostApart
+	together := int64(Precision)
+	if len(at.messages) > mostApart {
+		together = max(together, at.span)
+	}
 	for ; !at.follows && at.free < len(at.messages); at.free++ {
 		m := at.messages[at.free]
-		if m.after > at.done || apart && m.ref.fireAt-at.messages[0].ref.fireAt > Precision {
+		if m.after > at.done || at.apart && m.ref.fireAt-at.messages[0].ref.fireAt > together {
 			return
 		}
 		p.free = append(p.free, at)

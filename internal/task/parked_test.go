@@ -84,7 +84,7 @@ func TestATimerThatForgetsCancelsTheLaterTimersOfAnOutage(t *testing.T) {
 		{"", "end bill", "end"},
 		{"", "first second end bill bill", "first second end"},
 		{"record", "first end bill", "record first end"},
-		{"record", strings.Repeat("t ", mostApart+1), "record t" + strings.Repeat("+t", mostApart)},
+		{"record", "first end " + strings.Repeat("bill ", 3*mostApart), "record first end"},
 	} {
 		w, to := newMapWorld(t, 0), address("f/a")
 		w.task.Registry.ExpectForgetting()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -97,4 +98,18 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 		}
 	}
 	return err
+}
+
+// warnOfFiredTimers returns the warning of one task, which comes once a second at most.
+func (w *runningWorker) warnOfFiredTimers() func(protocol.Address) {
+	var warnedAt time.Time
+	calls := 0
+	return func(a protocol.Address) {
+		calls++
+		if w.now.Sub(warnedAt) >= time.Second {
+			warnedAt = w.now
+			w.log.Warn("an address has forgotten itself when later timers of its own had fired already, so these may give it a state again",
+				"address", a.String(), "times_in_partition", calls, "remedy", "let the timers do nothing if the address has no state")
+		}
+	}
 }

@@ -120,6 +120,7 @@ func (w *runningWorker) startPartition(p *partition) error {
 	t := task.New(task.Config{
 		Partition: p.id, Store: view, Registry: w.states, Ready: w.addressReady, Held: w.readers.Budget.Add,
 		MessagesInMemory: w.config.Module.Application.Limits.InputsPerAddress, WebChanged: w.webChanged, Undeclared: w.warnOfUndeclared,
+		FiredBeforeForget: w.warnOfFiredTimers(),
 	})
 	w.next.replaceTask(p.task, t)
 	p.task, p.mailbox, p.stage, p.cutAt = t, nil, running, w.now

@@ -59,6 +59,9 @@ func aboutQueue(t *task.Task, a protocol.Address, own int) (text string) {
 	if s.Messages > own {
 		text += "; it keeps " + wording.Count(s.Messages-own, "waiting message", "waiting messages") + ", which can give it a state again"
 	}
+	if n := t.Unsearched(a); n > 0 {
+		text += fmt.Sprintf("; the queue is too long to search, so %d of them may be timers or messages of its own: forget it again when they are processed", n)
+	}
 	if s.Paused {
 		text += "; it stays paused"
 	}
