@@ -17,6 +17,7 @@ func (w *mapWorld) fireDue() {
 	for w.task.NextMillis() > 0 && w.task.NextMillis() <= now {
 		for _, e := range must(w.task.TakeDelayed(now, 10, &twoLanes{Open(now), Open(now)})) {
 			w.task.Deliver(e, now)
+			w.task.Hasten(e.Target, e.Time)
 		}
 	}
 }
@@ -120,5 +121,31 @@ func TestOwnMessagesAreDroppedFromMemoryAndFromDisk(t *testing.T) {
 		if own != 3 || got != "b+d" || w.task.Rows() != (Rows{}) || w.task.heap != 0 || w.task.Addresses() > 0 || len(w.kind(state.KindPending)) > 0 {
 			t.Errorf("with %d on disk, %d are own and %q are called; %+v and %d bytes are left", stored, own, got, w.task.Rows(), w.task.heap)
 		}
+	}
+}
+
+func TestAForgetThatComesTooLateForATimerIsTold(t *testing.T) {
+	for _, expected := range []bool{false, true} {
+		w, to, told := newMapWorld(t, 0), address("f/a"), false
+		w.task.Registry.forgetting, w.task.FiredBeforeForget = expected, func(protocol.Address) { told = true }
+		w.setTimer(to, 0, "", "end")
+		w.setTimer(to, time.Second, "", "bill")
+		w.now = w.now.Add(time.Hour)
+		if calls := w.answerAll(to); told == expected {
+			t.Errorf("the calls are %q, and the worker is told: %t", calls, told)
+		}
+	}
+}
+
+func TestTheMessagesBeyondTheSearchForOwnOnesAreCounted(t *testing.T) {
+	w, to := newMapWorld(t, 0), address("f/a")
+	w.task.seq, w.task.limits.searchedForOwn = 1, 3
+	w.task.Pause(to, "ann")
+	for range 5 {
+		w.task.Deliver(newMessage(to, &to, "bill"), w.now.UnixMilli())
+	}
+	w.commit()
+	if own, left := must(w.task.OwnMessages(to)), w.task.Unsearched(to); own != 3 || left != 2 {
+		t.Errorf("%d are found, and %d are not searched", own, left)
 	}
 }

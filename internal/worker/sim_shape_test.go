@@ -35,7 +35,7 @@ type shape struct {
 	gaps     bool // but not by all workers, or not all the time
 	timed    bool // there are deadlines and windows
 	whole    bool // timers wait for the records of all functions
-	ordered  bool // backlogOrder: time, with a timeline
+	ordered  bool // backlogOrder: time, with a timeline and random programs
 	maps     bool // functions make random operations on maps
 }
 

@@ -121,3 +121,17 @@ func TestStatusDoesNotCallWellWhatItCouldNotCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestNotesChangeNeitherHealthNorTheExitCode(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		app.Worker.Noted = []control.Note{{Kind: control.NoteOutOfOrder, What: "replies came late", Why: "3 so far", Since: time.Now(), Advice: "Set a deadline"}}
+		out, _ := app.Run(clitest.ExitOK, "status", "--check")
+		clitest.HasInOrder(t, out, "note: replies came late", "3 so far", "next: Set a deadline", "works, with 1 note")
+		if strings.Contains(out, "all is well") {
+			t.Errorf("status says %q", out)
+		}
+		out, _ = app.Run(clitest.ExitOK, "status", "--check", "--output", "json")
+		clitest.Has(t, strings.Join(strings.Fields(out), ""), `"healthy":true`, `"notes":[{"kind":"out-of-order"`)
+	})
+}

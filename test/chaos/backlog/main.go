@@ -3,7 +3,7 @@
 //
 // With kills and outages, each id must have the output that it has in the undisturbed run. With wrong
 // clocks the results may differ, but nothing may stall, be lost, or pass an earlier record of its
-// partition.
+// partition. Further runs read the histories of random programs, also beside a worker of 0.6.0.
 package main
 
 import (
@@ -25,16 +25,21 @@ import (
 type options struct {
 	seed                         uint64
 	worker, brokers, order, only string
-	dir                          string
+	dir, earlier                 string
 }
 
 // A trial is one kind of run.
 type trial struct {
 	name                string
 	faults, wrongClocks bool
+	programs            bool // random ones, in place of the stories
+	mixed               bool // the first worker is an earlier version
 }
 
-var trials = []trial{{name: "undisturbed"}, {name: "faults", faults: true}, {name: "clocks", faults: true, wrongClocks: true}}
+var trials = []trial{
+	{name: "undisturbed"}, {name: "faults", faults: true}, {name: "clocks", faults: true, wrongClocks: true},
+	{name: "programs", programs: true}, {name: "mixed", programs: true, mixed: true},
+}
 
 func main() {
 	var o options
@@ -42,7 +47,8 @@ func main() {
 	flag.StringVar(&o.worker, "worker", "", "the worker's program; default: built from this repository")
 	flag.StringVar(&o.brokers, "brokers", "", "address of a broker; default: a Kafka of its own")
 	flag.StringVar(&o.order, "order", "time", "backlogOrder; with arrival, the run with faults fails")
-	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults or clocks")
+	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults, clocks, programs or mixed")
+	flag.StringVar(&o.earlier, "earlier", "", "the other program of the mixed run; default: 0.6.0, built from the history")
 	flag.Parse()
 	o.seed = cmp.Or(o.seed, uint64(time.Now().UnixMilli()))
 	if err := o.play(); err != nil {
@@ -85,8 +91,10 @@ func (o *options) play() (err error) {
 }
 
 func (o *options) playTrial(ctx context.Context, t trial) error {
-	began := time.Now()
-	r := &run{options: o, trial: t, application: fmt.Sprintf("%s-%d", t.name, began.UnixMilli()), outputs: map[string][]string{}}
+	if t.programs {
+		return o.playPrograms(ctx, t)
+	}
+	began, r := time.Now(), o.newRun(t)
 	if err := r.play(ctx); err != nil {
 		return fmt.Errorf("%s: %w", t.name, err)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http/httptest"
@@ -38,6 +37,10 @@ type run struct {
 	outputs map[string][]string // by function and id
 }
 
+func (o *options) newRun(t trial) *run {
+	return &run{options: o, trial: t, application: fmt.Sprintf("%s-%d", t.name, time.Now().UnixMilli()), outputs: map[string][]string{}}
+}
+
 func (r *run) path(name string) string { return filepath.Join(r.dir, r.application+"-"+name) }
 
 func (r *run) play(ctx context.Context) error {
@@ -47,14 +50,15 @@ func (r *run) play(ctx context.Context) error {
 	}
 	functions := httptest.NewServer(handler)
 	defer functions.Close()
-	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeTopics(r.application+"-out"))
-	if err != nil {
+	if err := r.connect(r.application + "-out"); err != nil {
 		return err
 	}
 	defer r.client.Close()
-	module := strings.NewReplacer("APP", r.application, "URL", functions.URL, "BROKERS", r.brokers, "ORDER", r.order).Replace(moduleText)
-	if err := errors.Join(r.createTopics(ctx), os.WriteFile(r.path("module.yaml"), []byte(module), 0o644)); err != nil {
+	topics := []string{r.application + "-out", r.application + "-prices"}
+	for _, s := range stories {
+		topics = append(topics, r.application+"-"+s.name)
+	}
+	if err := r.prepare(ctx, moduleText, functions.URL, topics); err != nil {
 		return err
 	}
 	defer func() { _ = r.each(kill) }()
@@ -68,23 +72,35 @@ func (r *run) play(ctx context.Context) error {
 		return err
 	}
 	r.awaitOutputs(ctx)
+	if err := r.finish(ctx); err != nil {
+		return err
+	}
+	return r.check()
+}
+
+// finish stops the workers, and reads what else they have written.
+func (r *run) finish(ctx context.Context) error {
 	if err := r.each((*process.Worker).Stop); err != nil {
 		return err
 	}
 	for r.read(ctx) > 0 { // Duplicates may follow the last output that was awaited.
 		process.Pause(ctx, tolerance)
 	}
-	return r.check()
+	return nil
 }
 
-func (r *run) createTopics(ctx context.Context) error {
-	topics := []string{r.application + "-out", r.application + "-prices"}
-	for _, s := range stories {
-		topics = append(topics, r.application+"-"+s.name)
-	}
+func (r *run) connect(output string, more ...kgo.Opt) (err error) {
+	r.client, err = kgo.NewClient(append(more, kgo.SeedBrokers(r.brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeTopics(output))...)
+	return err
+}
+
+// prepare writes the module, and creates the topics.
+func (r *run) prepare(ctx context.Context, text, url string, topics []string) error {
+	module := strings.NewReplacer("APP", r.application, "URL", url, "BROKERS", r.brokers, "ORDER", r.order).Replace(text)
 	keepAll := map[string]*string{"retention.ms": new("-1")} // Retention would take records with wrong clocks for old ones.
 	created, err := kadm.NewClient(r.client).CreateTopics(ctx, topicPartitions, 1, keepAll, topics...)
-	return cmp.Or(err, created.Error())
+	return cmp.Or(err, created.Error(), os.WriteFile(r.path("module.yaml"), []byte(module), 0o644))
 }
 
 func kill(w *process.Worker) error {
@@ -112,8 +128,11 @@ func (r *run) startAll(ctx context.Context) (err error) {
 		if w != nil {
 			continue
 		}
-		name := fmt.Sprint("worker-", i)
-		cmd := exec.Command(r.worker, "run", "--module", r.path("module.yaml"), "--state-dir", r.path(name), "--worker-id", name, "--admin-addr", "127.0.0.1:0")
+		name, program := fmt.Sprint("worker-", i), r.worker
+		if r.mixed && i == 0 {
+			program = r.earlier
+		}
+		cmd := exec.Command(program, "run", "--module", r.path("module.yaml"), "--state-dir", r.path(name), "--worker-id", name, "--admin-addr", "127.0.0.1:0")
 		if r.workers[i], err = process.StartWorker(name, process.LogFile(r.dir, r.application+"-"+name), cmd); err != nil {
 			return err
 		}

@@ -72,6 +72,9 @@ func New(partitions int32) *Application {
 
 // Worker is one worker of an application.
 type Worker struct {
+	// Noted is what Notes returns.
+	Noted []control.Note
+
 	application *Application
 	name        string
 	admin       string

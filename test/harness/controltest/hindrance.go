@@ -12,5 +12,5 @@ func (w *Worker) Hindrances(context.Context) ([]control.Hindrance, error) { retu
 // Backlog implements control.Worker. It answers with Waits.
 func (w *Worker) Backlog(context.Context) (control.Waiting, error) { return w.Waits, w.Err }
 
-// Notes implements control.Worker. The worker has none.
-func (w *Worker) Notes(context.Context) ([]control.Note, error) { return nil, w.Err }
+// Notes implements control.Worker.
+func (w *Worker) Notes(context.Context) ([]control.Note, error) { return w.Noted, w.Err }

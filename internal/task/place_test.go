@@ -1,0 +1,212 @@
+package task
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
+
+// orderedWorld is a task that goes by time, and the address f/a in it. Its present is at 1,000 s.
+type orderedWorld struct {
+	*mapWorld
+	to             protocol.Address
+	late, overflow int
+}
+
+func newOrderedWorld(t *testing.T, seed uint64) *orderedWorld {
+	w := &orderedWorld{mapWorld: newMapWorld(t, seed), to: address("f/a")}
+	w.end = 10_000
+	w.restart()
+	return w
+}
+
+func (w *orderedWorld) restart() {
+	w.crash()
+	w.check(w.task.UseGate(&twoLanes{}, 2))
+	w.check(w.task.OrderByTime(Ordering{Overflowed: func() { w.overflow++ }, Late: func(Late) { w.late++ }, Patience: &Patience{}}))
+	w.task.Returned(0, NoCycle)
+}
+
+func (w *orderedWorld) envelope(from string, second int, text string) protocol.Envelope {
+	e := newMessage(w.to, new(address(from)), text)
+	e.Time = int64(second) * 1000
+	return e
+}
+
+func (w *orderedWorld) send(from string, second int, text string) {
+	w.task.Deliver(w.envelope(from, second, text), w.now.UnixMilli())
+}
+
+// call answers the next call of an address, if it has one, and returns its texts.
+func (w *orderedWorld) call(to protocol.Address, e Effects) (texts []string) {
+	q := w.task.find(to)
+	if q == nil {
+		return nil
+	}
+	if c := must(w.task.Take(new(Call), q, 50, 1<<20, w.now)); c != nil {
+		for _, invocation := range c.Invocations() {
+			_, text, _ := strings.Cut(textOf(invocation), ">")
+			texts = append(texts, text)
+		}
+		w.check(c.Apply(&e, w.now))
+	}
+	return texts
+}
+
+func (w *orderedWorld) drain() (all []string) {
+	for texts := w.call(w.to, Effects{}); len(texts) > 0; texts = w.call(w.to, Effects{}) {
+		all = append(all, texts...)
+	}
+	return all
+}
+
+func TestOwnMessagesAndRepliesTakeTheirPlacesInAnyQueue(t *testing.T) {
+	for _, length := range []int{3, 2000} {
+		for commits := range 3 {
+			w := newOrderedWorld(t, 0)
+			for range length {
+				w.send("g/x", 500, "later")
+			}
+			if commits > 0 {
+				w.commit()
+				w.restart()
+			}
+			w.send("h/x", 20, "reply")
+			w.send("f/a", 30, "page")
+			if commits > 1 {
+				w.commit()
+				w.restart()
+			}
+			shown, own := w.task.Status(w.to).Messages, must(w.task.OwnMessages(w.to))
+			got := append(w.call(w.to, effectsOf(w.to, "forget")), w.drain()...)
+			if fmt.Sprint(got[:3]) != "[reply page later]" || len(got) != length+2 || shown != len(got) || own != 1 || w.late > 0 {
+				t.Errorf("%d queued, %d commits: %d messages begin with %v; %d were shown, %d own, %d late", length, commits, len(got), got[:3], shown, own, w.late)
+			}
+		}
+	}
+}
+
+// The messages come from a mailbox, of which a restart reads again what is not committed.
+func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newOrderedWorld(t, seed)
+		var mailbox []protocol.Envelope
+		var got []string
+		s, committed := NewSource("mailbox", 0, [16]byte{}, state.Progress{}), 0
+		w.task.Begin(s)
+		read := func() {
+			for offset := s.Next(); offset < int64(len(mailbox)); offset++ {
+				w.task.Arrive(s, offset, mailbox[offset:offset+1], w.now.UnixMilli())
+			}
+		}
+		for range 60 {
+			w.task.limits.besideBytes, w.task.limits.messages = 20_000<<(10*(seed%2)), 300
+			switch w.random.IntN(6) {
+			case 0:
+				w.commit()
+				committed = len(got)
+			case 1:
+				w.restart()
+				progress, _, err := Progress(w.countingDisk, "mailbox", 0)
+				w.check(err)
+				s, got = NewSource("mailbox", 0, [16]byte{}, progress), got[:committed]
+				w.task.AddSource(s)
+			case 2, 3:
+				got = append(got, w.call(w.to, Effects{})...)
+			default:
+				from, second := []string{"f/a", "g/x", "h/x"}[w.random.IntN(3)], 1+w.random.IntN(900)
+				for range []int{1, 2, 300}[w.random.IntN(3)] {
+					mailbox = append(mailbox, w.envelope(from, second, fmt.Sprintf("%s %05d", from, len(mailbox))))
+				}
+				read()
+			}
+		}
+		read()
+		got = append(got, w.drain()...)
+		w.commit()
+		slices.SortStableFunc(got, func(a, b string) int { return strings.Compare(a[:3], b[:3]) })
+		if !slices.IsSorted(got) || len(got) != len(mailbox) || len(slices.Compact(got)) != len(mailbox) {
+			t.Errorf("seed %d: %d of %d messages have come, or a sender's are out of order", seed, len(got), len(mailbox))
+		}
+		if w.task.order.beside.bytes != 0 || w.task.BacklogOf(w.to.Type) != 0 || len(w.kind(state.KindTimer))+len(w.kind(state.KindToken)) > 0 {
+			t.Errorf("seed %d: rows or counts are left", seed)
+		}
+	}
+}
+
+func TestATimerWaitsForAnEarlierMessageBehindManyWebRequests(t *testing.T) {
+	w := newOrderedWorld(t, 0)
+	for range 2 * shortQueue {
+		w.task.Deliver(newMessage(w.to, nil, ">request"), w.now.UnixMilli())
+	}
+	payment := newMessage(w.to, nil, ">payment")
+	payment.Time = 10_000
+	w.task.Deliver(payment, w.now.UnixMilli())
+	w.setTimer(w.to, -time.Minute, "", "deadline")
+	w.fireDue()
+	if got := w.drain(); fmt.Sprint(got[2*shortQueue:]) != "[payment deadline]" || w.late > 0 {
+		t.Errorf("the last messages are %v, and %d are late", got[2*shortQueue:], w.late)
+	}
+}
+
+func TestTimersBeyondTheLimitStayHeldForTheirCycle(t *testing.T) {
+	const timers = 30
+	w := newOrderedWorld(t, 0)
+	w.task.limits.parked = 8
+	now, ids := w.now.UnixMilli(), []protocol.Address{}
+	for i := range timers {
+		ids = append(ids, address(fmt.Sprint("f/", i)))
+		w.setTimer(ids[i], time.Duration(i-timers)*time.Second, "", fmt.Sprint(i))
+	}
+	for i := range timers {
+		w.task.Returned(0, now+int64(i-timers)*1000)
+		must(w.task.TakeDelayed(now, 100, &twoLanes{Open(now)}))
+		var got []string
+		for _, to := range ids {
+			got = append(got, w.call(to, Effects{})...)
+		}
+		if !slices.Equal(got, []string{fmt.Sprint(i)}) || w.overflow > 0 {
+			t.Fatalf("at timer %d, %v have fired, and %d have overflowed", i, got, w.overflow)
+		}
+	}
+}
+
+func TestAnEndlessChainOfOwnMessagesStarvesNoRecord(t *testing.T) {
+	w := newOrderedWorld(t, 0)
+	w.send("g/x", 500, "stop")
+	w.task.Settle(0, 600_000)
+	for range longChain + 1 {
+		w.send("f/a", 1, "again")
+		w.now = w.now.Add(time.Second)
+		if slices.Contains(w.call(w.to, Effects{}), "stop") && w.late == 1 {
+			return
+		}
+	}
+	t.Errorf("the record still waits, or %d messages are late", w.late)
+}
+
+func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
+	w := newOrderedWorld(t, 0)
+	holdsAfter := func(d time.Duration) bool {
+		w.now = w.now.Add(d)
+		return w.task.Earliest(0, w.now, func(protocol.TypeName) bool { return false }) == 1000
+	}
+	fail := func(id string) {
+		w.to.ID = id
+		w.send("g/x", 1, "poison")
+		w.next(w.to).Failed(w.now.Add(time.Hour))
+	}
+	fail("first")
+	got := []bool{holdsAfter(0), holdsAfter(4 * time.Second), holdsAfter(time.Second)}
+	fail("soon after")
+	got = append(got, holdsAfter(0), holdsAfter(time.Minute))
+	fail("much later")
+	if all := fmt.Sprint(got, holdsAfter(0)); all != "[true true false false false] true" {
+		t.Errorf("the watermark is held: %s", all)
+	}
+}
