@@ -16,6 +16,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/revision"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -170,7 +171,7 @@ func printValidationJSON(p *cli.Program, flags validateFlags) error {
 	var changes []revision.Change
 	var declared declarations
 	if len(problems) == 0 {
-		notes, declared = m.Notes(), declarationsOf(m, time.Now())
+		notes, declared = notesOf(m), declarationsOf(m, time.Now())
 		if len(flags.against) > 0 {
 			if changes, err = flags.compare(p, m); err != nil {
 				return err
@@ -208,12 +209,17 @@ func checkModule(p *cli.Program, flags cli.ModuleFlags, out io.Writer) (*module.
 		fmt.Fprintf(out, "%s, %s\n", cli.Count(len(problems), "problem"), cli.Count(len(warnings), "warning"))
 		return nil, errors.Join(cli.ErrReported, problems)
 	}
-	for _, note := range m.Notes() {
+	for _, note := range notesOf(m) {
 		fmt.Fprintf(out, "%s: note: %s\n", problemPosition(note), problemText(note))
 	}
 	declarationsOf(m, time.Now()).print(out)
 	fmt.Fprintln(out, summary(m, len(warnings)))
 	return m, nil
+}
+
+// notesOf returns what is worth knowing of a valid module, and fails no check.
+func notesOf(m *module.Module) []module.Problem {
+	return append(m.Notes(), horizon.DeclaredCycles(m)...)
 }
 
 // problemPosition returns file:line:column, as far as they are known.

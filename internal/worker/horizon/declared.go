@@ -1,0 +1,36 @@
+package horizon
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/module"
+)
+
+// DeclaredCycles returns a note for each function whose timers wait for a cycle in a backlog. It
+// builds a worker's graph of lanes, so that validate names exactly what a worker waits for.
+func DeclaredCycles(m *module.Module) (notes []module.Problem) {
+	if m.Application.BacklogOrder != module.BacklogOrderTime {
+		return nil
+	}
+	positions := map[string]module.Position{}
+	for _, in := range m.Ingresses {
+		for _, t := range in.Topics {
+			positions[in.SourceName(t.Topic)] = t.Position
+		}
+	}
+	g := &Gate{topics: topicsOf(m)}
+	g.makeFlows()
+	for _, f := range g.flows {
+		if len(f.returning) == 0 {
+			continue
+		}
+		notes = append(notes, module.Problem{
+			Position: positions[f.closedBy[0]],
+			Message: m.Hide(fmt.Sprintf("%s is in a cycle by reaches of topic %s: if it has timers, they wait for the messages that come back, "+
+				"which slows a backlog down", f.function, strings.Join(f.closedBy, " and "))),
+			Hint: "if nothing needs to wait for them, remove its last mention from reaches; in Python, give the sender sends_to=[…]",
+		})
+	}
+	return notes
+}
