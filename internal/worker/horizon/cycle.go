@@ -147,8 +147,8 @@ func (g *Gate) cycleNotes() (list []control.Note) {
 		list = append(list, control.Note{
 			Kind: control.NoteCycle, What: "a cycle slows the backlog of " + f.function.String(), Since: f.slowFrom,
 			Why: "its timers wait for earlier messages from " + strings.Join(append(names, "its other ids"), ", "),
-			Advice: fmt.Sprintf("If its timers need not wait for those, take %s out of reaches of the topics that lead back to it. "+
-				"statefun-kafka validate names them", f.function),
+			Advice: fmt.Sprintf("If its timers need not wait for those, remove the last mention of %s from reaches of topic %s; "+
+				"in Python, give the sender sends_to=[…]", f.function, strings.Join(f.closedBy, " and ")),
 		})
 	}
 	return list
