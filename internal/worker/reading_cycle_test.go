@@ -192,3 +192,16 @@ func TestByTimeAFunctionWaitsForTheTimerOfADeadSender(t *testing.T) {
 		s.expect(id, "1:timer", "2:record")
 	})
 }
+
+// The payment goes twice from g to h and back, before g passes it on to the order.
+func TestByTimeADeadlineWaitsForACycleBeforeItsFunction(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s, ordered := &shop{}, time.Now().Add(-time.Hour)
+		text := strings.Replace(shopModule(byTime), "topic: other,", "topic: other, reaches: [test/h, test/f, test/g],", 1)
+		s.lab = newLab(t, setting{module: text, topics: []string{"pay", "other"}}, s.serve)
+		s.putAt(ordered, "in", 0, "A", "order")
+		s.putAt(ordered, "other", 1, "till", "to h x to g till to h x to g till to f A pay")
+		s.up()
+		s.expect("A", "1:order", "2:pay", "3:due")
+	})
+}

@@ -49,7 +49,7 @@ func (s *strides) end(watermark int64, now time.Time, longest time.Duration) int
 // returned returns the time up to which the timers of a lane need not wait for its cycle.
 func (g *Gate) returned(number int) int64 {
 	f := g.flows[number]
-	if len(f.returning) == 0 {
+	if !f.timers.cycle {
 		return task.NoCycle
 	}
 	at := g.passing(f.timers, g.now.UnixMilli())
@@ -135,7 +135,7 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 // cycleNotes names the cycles that slow a backlog.
 func (g *Gate) cycleNotes() (list []control.Note) {
 	for _, f := range g.flows {
-		if f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle {
+		if len(f.returning) == 0 || f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle {
 			continue
 		}
 		var names []string
