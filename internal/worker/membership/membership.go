@@ -57,7 +57,7 @@ func (w *Worker) CheckName(ctx context.Context, identity state.Identity, folder 
 	if w.Group.Consumer {
 		session = consumerSession
 	}
-	s := suspicion{until: time.Now().Add(session + time.Second), longer: session}
+	s := suspicion{until: time.Now().Add(session + time.Second)}
 	said := false
 	for {
 		members, err := w.Group.Members(ctx)
@@ -82,20 +82,19 @@ func (w *Worker) CheckName(ctx context.Context, identity state.Identity, folder 
 
 // suspicion is what the group has said so far of a worker's name.
 type suspicion struct {
-	until  time.Time     // the session of a dead process is over then
-	longer time.Duration // how much longer a rebalance may keep back what was told before
-	told   bool          // a live member of the name was told that never ran on the folder
+	until time.Time // the session of a dead process is over then
+	told  bool      // a live member of the name was told that never ran on the folder
 }
 
-// judge says whether it is clear now, and with an error that the worker must not join. A rebalance that begins just when
-// the wait is over, as another worker's end makes one, does not clear what was told before it.
+// judge says whether it is clear now, and with an error that the worker must not join. A rebalance does not clear
+// what was told before it, however long it lasts: the members may be draining their calls.
 func (s *suspicion) judge(now time.Time, copied error) (over bool, err error) {
 	unknown := errors.Is(copied, errProcessUnknown)
 	s.told = s.told || copied != nil && !unknown
 	switch {
 	case copied == nil:
 		return true, nil
-	case now.Before(s.until), unknown && s.told && now.Before(s.until.Add(s.longer)):
+	case now.Before(s.until), unknown && s.told:
 		return false, nil
 	case unknown:
 		return true, nil // should it be a copy, one of the two is fenced by the group

@@ -25,10 +25,10 @@ func TestANameIsClearedOnlyByWhatTheGroupTells(t *testing.T) {
 		"a group that rebalances all the time":              {[]look{{0, errProcessUnknown}, {4 * time.Second, errProcessUnknown}}, true, nil},
 		"a group that rebalances when the wait is over":     {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}}, false, nil},
 		"a process that lives, told late":                   {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}, {5 * time.Second, copied}}, true, copied},
-		"a group that rebalances for longer than that":      {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}, {8 * time.Second, errProcessUnknown}}, true, nil},
+		"a group that rebalances for a whole drain":         {[]look{{0, copied}, {4 * time.Second, errProcessUnknown}, {time.Minute, errProcessUnknown}}, false, nil},
 	} {
 		began := time.Now()
-		s := suspicion{until: began.Add(session), longer: session}
+		s := suspicion{until: began.Add(session)}
 		var over bool
 		var err error
 		for _, l := range test.looks {
