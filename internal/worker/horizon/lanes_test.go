@@ -1,0 +1,18 @@
+package horizon
+
+import (
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+func TestAFunctionBehindACycleWaitsForTheHopOfTheReply(t *testing.T) {
+	order, check, bill := protocol.TypeName{Name: "order"}, protocol.TypeName{Name: "check"}, protocol.TypeName{Name: "bill"}
+	for hops, reaches := range map[int][]protocol.TypeName{2: {check, bill}, 3: {check, bill, order}} {
+		g := &Gate{wait: time.Minute, topics: []topic{{name: "payments", targets: []protocol.TypeName{order}, reaches: reaches}}}
+		if l := g.newLane(bill); l.rounds != hops || l.through.hops != hops {
+			t.Errorf("with reaches %v, %d rounds and %d hops are awaited, want %d", reaches, l.rounds, l.through.hops, hops)
+		}
+	}
+}
