@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
 
 // overflow keeps the entries that leave the memory of the row cache in a rowFile. They keep their
@@ -146,8 +144,8 @@ func (o *overflow) save(shard uint64, s *cacheShard) (saved uint64) {
 	return f.end(shard)
 }
 
-// fromFile is fromMemory for a row that has left the memory.
-func (c *rowCache) fromFile(to *slab.Slab[byte], p int32, key []byte, hash uint64) (value []byte, known bool) {
+// fromFile is get for a row that has left the memory.
+func (c *rowCache) fromFile(p int32, key []byte, hash uint64) (value []byte, known bool) {
 	shard := hash % cacheShards
 	s := &c.shards[shard]
 	s.mu.Lock()
@@ -167,7 +165,7 @@ func (c *rowCache) fromFile(to *slab.Slab[byte], p int32, key []byte, hash uint6
 			break
 		}
 		if e, whole := c.shapes.parse(data); whole && e.is(p, key) {
-			return e.copyValue(to), true
+			return e.copyValue(nil), true
 		} else if whole {
 			break
 		}

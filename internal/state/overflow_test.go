@@ -108,10 +108,9 @@ func TestStatesBeyondTheMemoryAreReadWithoutPebble(t *testing.T) {
 		rows[i] = counterRow(i, bytes.Repeat([]byte{byte(i)}, 200+i%10*100))
 	}
 	mustApply(t, s, Change{0, rows, at(1)})
-	values, done := getMany(s, rows)
 	for i, row := range rows {
-		if got, err := s.GetCached(0, row.Key); err != nil || !bytes.Equal(got, row.Value) || done[i] && !bytes.Equal(values[i], got) {
-			t.Fatalf("row %d is %.40q and %.40q, %v", i, got, values[i], err)
+		if got, err := s.GetCached(0, row.Key); err != nil || !bytes.Equal(got, row.Value) {
+			t.Fatalf("row %d is %.40q, %v", i, got, err)
 		}
 	}
 	if reads := s.traffic.reads.Load(); reads > 30 {

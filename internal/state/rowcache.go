@@ -73,7 +73,7 @@ func (c *rowCache) get(p int32, key []byte) (value []byte, known bool) {
 	if value, known := c.fromMemory(nil, p, key, hash); known || c.overflow.file.Load() == nil {
 		return value, known
 	}
-	return c.fromFile(nil, p, key, hash)
+	return c.fromFile(p, key, hash)
 }
 
 func (c *rowCache) fromMemory(to *slab.Slab[byte], p int32, key []byte, hash uint64) (value []byte, known bool) {

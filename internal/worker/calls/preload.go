@@ -25,7 +25,7 @@ const (
 // lookups keeps empty lists.
 var lookups = sync.Pool{New: func() any { return new([]state.Lookup) }}
 
-// preloadRequests loads the messages of calls, and reads their states as far as that is quick.
+// preloadRequests loads the messages of calls, and reads their states as far as that needs no disk.
 func (c *Calls) preloadRequests(b Bundle) {
 	for _, t := range b {
 		t.PreloadStates()
