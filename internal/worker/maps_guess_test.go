@@ -64,7 +64,7 @@ func TestAGuessThatAProxyRefusesOnlyCostsTime(t *testing.T) {
 
 func TestARetryGetsNoGuesses(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := newMapLab(t, false, "")
+		l := newMapLab(t, false, "maxAttempts: 1") // The attempts of one call repeat its request as it is.
 		l.tooLarge.Store(http.StatusBadRequest)
 		l.tell("put-large 10 2", "put-large 20 1")
 		l.expect(l.id, "0", "0")

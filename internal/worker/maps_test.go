@@ -65,9 +65,6 @@ func (l *mapLab) obey(ctx *statefun.Context, m statefun.Message) error {
 	switch verb {
 	case "range":
 		found, _ = labEntries.Range(ctx, statefun.Range{Start: first, Limit: count})
-	case "get-now":
-		time.Sleep(time.Millisecond)
-		_, _, _ = labEntries.Lookup(ctx, int(time.Now().UnixMilli()))
 	case "until-now":
 		time.Sleep(time.Millisecond)
 		found, _ = labEntries.Range(ctx, statefun.Range{Stop: int(time.Now().UnixMilli()), Limit: 100})
@@ -189,14 +186,19 @@ func TestRoundsAreNoFailuresUpToTheirLimit(t *testing.T) {
 		}
 		l.tell("get 0 1001")
 		l.expect(l.id, "0", "3", "3", "3")
-		l.tell("put-large 2000 5") // The map no longer fits into a request.
-		l.expect(l.id, "0", "3", "3", "3", "0")
-		l.tell("get-now 0 0")
-		if l.direct {
-			l.expect(l.id, "0", "3", "3", "3", "0", "0")
-		} else {
-			l.says("asked for entries 1000 times")
-		}
+	})
+}
+
+func TestAFunctionThatAlwaysAsksForEntriesFails(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l := newCanaryLab(t, lookingBack, func(out http.ResponseWriter, r *http.Request, call *callOf) bool {
+			if call.knows("words") {
+				call.states["words"] = []byte{}
+			}
+			return tallyWords(out, r, call)
+		}, nil)
+		l.putFor(idsOf(false, 1)[0], "a")
+		l.says("asked for entries 1000 times")
 	})
 }
 
