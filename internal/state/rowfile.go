@@ -21,7 +21,8 @@ type rowFile struct {
 	blocks uint64 // of each ring; a multiple of those in buffer
 	buffer []byte // the blocks of one write
 	// held has the positions [from, to) that can be read.
-	held [cacheShards]struct{ from, to atomic.Uint64 }
+	held    [cacheShards]struct{ from, to atomic.Uint64 }
+	written atomic.Uint64 // blocks of all rings
 }
 
 const (
@@ -57,13 +58,10 @@ func createRowFile(path string, shardBytes int) (*rowFile, error) {
 // end returns the position up to which the ring of a shard has been written.
 func (f *rowFile) end(shard uint64) uint64 { return f.held[shard].to.Load() }
 
-// size returns the bytes of the disk that are in use.
-func (f *rowFile) size() (size uint64) {
-	for i := range f.held {
-		to, from := f.held[i].to.Load(), f.held[i].from.Load()
-		size += (max(to, from) - from) / fileBlockData * fileBlockBytes
-	}
-	return size
+// size returns how many bytes of the disk are in use at most. Blocks that cannot be read any more
+// keep their space.
+func (f *rowFile) size() uint64 {
+	return min(f.written.Load(), cacheShards*f.blocks) * fileBlockBytes
 }
 
 func (f *rowFile) offset(shard, block uint64) int64 {
@@ -96,6 +94,7 @@ func (f *rowFile) write(shard uint64, ring []byte, oldest uint64) error {
 	if _, err := f.file.WriteAt(f.buffer, f.offset(shard, first)); err != nil {
 		return err
 	}
+	f.written.Add(count)
 	held.to.Store((first + count) * fileBlockData)
 	return nil
 }
