@@ -95,7 +95,11 @@ func TestAnOperatorForgetsTimersThatHaveFiredAndWait(t *testing.T) {
 			}
 			time.Sleep(65 * time.Second)
 			done := l.operator("ada", control.Change{Action: control.ActionForget, Abandon: true}).Done
-			if !strings.Contains(done, "also 1 waiting message") || strings.Contains(done, "keeps") || l.address("ada").Failure != nil {
+			want := "also 1 waiting message"
+			if paused && order == byTime { // the timer keeps its row until the address can be called
+				want = "1 delayed message"
+			}
+			if !strings.Contains(done, want) || strings.Contains(done, "keeps") || l.address("ada").Failure != nil {
 				t.Errorf("%s; the address is %+v", done, l.address("ada"))
 			}
 			l.become(echo)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -145,7 +146,7 @@ func TestByTimeRecordsBehindAFastTimestampAreNamed(t *testing.T) {
 	})
 }
 
-// The messages behind the deadline fill limits.pending, so the mailbox is not read as far as the reply.
+// Records of another worker fill limits.pending behind the deadline, so the mailbox is not read as far as the reply.
 func TestByTimeTimersLeaveACycleThatALimitHasJammed(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const fillers = 200
@@ -155,9 +156,10 @@ func TestByTimeTimersLeaveACycleThatALimitHasJammed(t *testing.T) {
 		s.putAt(at.Add(time.Second), "pay", 0, id, "pay")
 		s.up()
 		time.Sleep(time.Second)
-		e := protocol.Envelope{Target: functionAt(id), Invocation: protocol.AppendInvocation(nil, new(functionAt("B")), command(strings.Repeat("x", 10_000)))}
-		for range fillers {
-			s.put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, e)))
+		e := protocol.Envelope{Target: functionAt(id), Invocation: protocol.AppendInvocation(nil, nil, command(strings.Repeat("x", 10_000)))}
+		for i := range int64(fillers) {
+			origin := task.Origin{Topic: "in", Partition: 1, Offset: i}
+			s.put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, origin.AppendTo(e))))
 			time.Sleep(5 * time.Millisecond)
 		}
 		s.says("timers no longer wait for their cycle")

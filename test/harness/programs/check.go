@@ -123,6 +123,7 @@ func (g Group) CheckAfterRestarts(got Results) error {
 // timer overtakes an earlier record, the records of a partition keep their order, and a state does not
 // expire for a record or a timer within its lifetime.
 func (p *Program) CheckArrival(got Results, outageFrom int) error {
+	came := map[int]bool{}
 	timers, dated := map[int]bool{}, map[int]bool{} // a timer that is set in the backlog has a later date
 	for _, a := range p.Acts {
 		timers[a.Timer], dated[a.Timer] = true, a.Slot < outageFrom
@@ -131,7 +132,8 @@ func (p *Program) CheckArrival(got Results, outageFrom int) error {
 		timerAt, recordAt, keptUntil := -1, [2]int{}, -1
 		for _, result := range got[key] {
 			number, found := parse(result)
-			a, isRecord := p.Acts[number], slices.Contains(p.Records, number)
+			a, isRecord := p.Acts[number], slices.Contains(p.Records, number) && !came[number] // a further page is no record
+			came[number] = true
 			if !isRecord && !dated[number] && a.Slot >= outageFrom || a.Slot > keptUntil {
 				keptUntil = -1 // this call may have deleted the state
 			}
