@@ -104,6 +104,12 @@ func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
 				w.task.Arrive(s, offset, mailbox[offset:offset+1], w.now.UnixMilli())
 			}
 		}
+		send := func() {
+			from, second := []string{"f/a", "g/x", "h/x"}[w.random.IntN(3)], 1+w.random.IntN(900)
+			for range []int{1, 2, 300}[w.random.IntN(3)] {
+				mailbox = append(mailbox, w.envelope(from, second, fmt.Sprintf("%s %05d", from, len(mailbox))))
+			}
+		}
 		for range 60 {
 			w.task.limits.besideBytes, w.task.limits.messages = 20_000<<(10*(seed%2)), 300
 			switch w.random.IntN(6) {
@@ -119,10 +125,7 @@ func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
 			case 2, 3:
 				got = append(got, w.call(w.to, Effects{})...)
 			default:
-				from, second := []string{"f/a", "g/x", "h/x"}[w.random.IntN(3)], 1+w.random.IntN(900)
-				for range []int{1, 2, 300}[w.random.IntN(3)] {
-					mailbox = append(mailbox, w.envelope(from, second, fmt.Sprintf("%s %05d", from, len(mailbox))))
-				}
+				send()
 				read()
 			}
 		}
@@ -208,5 +211,17 @@ func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
 	fail("much later")
 	if all := fmt.Sprint(got, holdsAfter(0)); all != "[true true false false false] true" {
 		t.Errorf("the watermark is held: %s", all)
+	}
+}
+
+func TestAMessageIsLateBehindAPendingRowThatCameEarly(t *testing.T) {
+	w := newOrderedWorld(t, 0)
+	w.send("g/x", 500, "early")
+	w.commit()
+	w.drain()
+	w.send("h/x", 20, "passed")
+	w.drain()
+	if w.late != 1 {
+		t.Errorf("%d messages are late", w.late)
 	}
 }
