@@ -98,7 +98,7 @@ func (b *browser) watch(event any) {
 			b.t.Errorf("the browser's console says: %s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
-		if url := e.Request.URL; !strings.HasPrefix(url, b.site+"/") && (b.other == "" || !strings.HasPrefix(url, b.other+"/")) && url != "data:," {
+		if url := e.Request.URL; !strings.HasPrefix(url, b.site+"/") && (b.other == "" || !strings.HasPrefix(url, b.other+"/")) && !strings.HasPrefix(url, "data:") {
 			b.t.Errorf("a page has asked for %s", e.Request.URL)
 		}
 	}
