@@ -10,17 +10,51 @@ import (
 // maxGuideWords is the limit of a guide. Words are counted as wc -w counts them, with code and tables, because a reader has to read those too.
 const maxGuideWords = 1800
 
+func countWords(t *testing.T, file string) int {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return len(strings.Fields(string(text)))
+}
+
+// Each budget is a little above the size of its part. A page counts for the first part that has it.
+func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
+	counted := map[string]bool{}
+	for _, part := range []struct {
+		name, patterns string
+		budget         int
+	}{
+		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 28_200},
+		{"the other pages of the reference", "docs/reference/*.md", 51_500},
+		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_500},
+		{"the guides", "docs/*.md", 59_800},
+		{"the entries of the changelog", "CHANGELOG.md", 6_800},
+	} {
+		words := 0
+		for _, file := range tracked(t, strings.Fields(part.patterns)...) {
+			if !counted[file] {
+				words += countWords(t, file)
+			}
+			counted[file] = true
+		}
+		if words > part.budget {
+			t.Errorf("%s have %d words, and may have %d: remove repeats, or raise the budget for a new subject", part.name, words, part.budget)
+		}
+		if words < part.budget*9/10 {
+			t.Errorf("%s have shrunk to %d words: lower their budget of %d, so that they stay short", part.name, words, part.budget)
+		}
+	}
+}
+
 func TestGuidesStayWithinTheWordLimit(t *testing.T) {
 	guides := tracked(t, "docs/write/*.md")
 	if len(guides) == 0 {
 		t.Fatal("docs/write has no guides")
 	}
 	for _, file := range guides {
-		text, err := os.ReadFile(filepath.Join(root, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if words := len(strings.Fields(string(text))); words > maxGuideWords {
+		if words := countWords(t, file); words > maxGuideWords {
 			t.Errorf("%s has %d words, and a guide may have %d: divide it by task, or move its rules to docs/reference", file, words, maxGuideWords)
 		}
 	}
