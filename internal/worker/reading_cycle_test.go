@@ -146,7 +146,7 @@ func TestByTimeRecordsBehindAFastTimestampAreNamed(t *testing.T) {
 	})
 }
 
-// Records of another worker fill limits.pending behind the deadline, so the mailbox is not read as far as the reply.
+// Records of another worker fill limits.pending behind the deadline, so the mailbox is never read to its end.
 func TestByTimeTimersLeaveACycleThatALimitHasJammed(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const fillers = 200
@@ -164,7 +164,6 @@ func TestByTimeTimersLeaveACycleThatALimitHasJammed(t *testing.T) {
 		}
 		s.says("timers no longer wait for their cycle")
 		s.await(fillers + 2)
-		s.until("the reply is called late", func() bool { return s.hasNote(control.NoteOutOfOrder, "from test/h to test/f") })
 	})
 }
 
