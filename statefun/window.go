@@ -114,9 +114,8 @@ func (w Windows[M, V]) checkCode() error {
 
 // checkStorable refuses a type with a part that JSON would drop or change after each message.
 func checkStorable(t reflect.Type, seen map[reflect.Type]bool) error {
-	switch reflect.Zero(reflect.PointerTo(t)).Interface().(type) {
-	case json.Marshaler, encoding.TextMarshaler:
-		return nil
+	if encodesItself(t) {
+		return checkEmbedded(t)
 	}
 	if seen[t] {
 		return nil
@@ -129,6 +128,29 @@ func checkStorable(t reflect.Type, seen map[reflect.Type]bool) error {
 		return checkFieldsStorable(t, seen)
 	case reflect.Interface, reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128:
 		return fmt.Errorf("the value of a window is stored as JSON, from which %s does not come back as it was: use a concrete type or json.RawMessage", t)
+	}
+	return nil
+}
+
+func encodesItself(t reflect.Type) bool {
+	if t.Kind() != reflect.Pointer {
+		t = reflect.PointerTo(t)
+	}
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+// checkEmbedded refuses a struct that inherits the encoding of one of its fields, as by embedding time.Time.
+func checkEmbedded(t reflect.Type) error {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct || t.NumField() == 1 {
+		return nil
+	}
+	for f := range t.Fields() {
+		if f.Anonymous && encodesItself(f.Type) {
+			return fmt.Errorf("the value of a window is stored as JSON, which would keep only the embedded %s of %s: give that field a name", f.Type, t)
+		}
 	}
 	return nil
 }
