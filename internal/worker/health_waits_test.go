@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -119,12 +120,17 @@ func TestABacklogThatIsWorkedOffHasNoLine(t *testing.T) {
 
 func testABacklogThatIsWorkedOffHasNoLine(t *testing.T) {
 	g := newGate()
+	var begun atomic.Int64
 	text := replaced("  id: app", "  id: app\n  limits: {inFlight: 4, recordsPerSource: 50}")
-	l := newLab(t, setting{partitions: 1, module: text}, g.hanging(func(string) bool { return true }, echo))
+	l := newLab(t, setting{partitions: 1, module: text}, g.hanging(func(string) bool { return begun.Add(1) > 0 }, echo))
 	l.up()
 	l.putMany("in", 0, 200, func(i int) (string, string) { return fmt.Sprint("k", i), "x" })
 	l.until("both wait", func() bool {
 		return l.metric(endpointWaited, "reason", "in-flight") > 0 && l.metric(topicWaited, "reason", "window") > 0
+	})
+	l.until("all calls hang, and no longer read their start", func() (hang bool) {
+		l.loop(func(w *runningWorker) { hang = int(begun.Load()) >= w.dispatcher.Flight() })
+		return hang
 	})
 	var book health.Waits
 	for i := range 20 {
