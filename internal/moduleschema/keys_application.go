@@ -10,13 +10,13 @@ var applicationKeys = []row{
 			"[`rescale`](../operate/rescale.md) changes it"},
 	{"commitInterval", duration, "`0s`", "shortest time between commits, for fewer transactions and later output"},
 	{"timersWait", duration, "`1min`",
-		"how long [delayed messages wait](guarantees.md#timers-wait-for-earlier-records) for a partition of a topic that cannot be read. With " +
+		"how long [delayed messages wait](time.md#timers-wait-for-earlier-records) for a partition of a topic that cannot be read. With " +
 			"`0s` they wait for no record, and fire by the clock. State then expires by the clock too"},
 	{"timersWaitFor", oneOf("function", "application"), "`function`",
 		"`function`: they wait for the topics that feed or reach their function. `application`: for all topics, and for [the functions in " +
-			"between](guarantees.md#records-that-go-through-other-functions)"},
+			"between](time.md#records-that-go-through-other-functions)"},
 	{"backlogOrder", oneOf("arrival", "time"), "`arrival`",
-		"`time`: a backlog is processed [in the order of its timestamps](guarantees.md#a-backlog-in-the-order-of-time). It does not go with " +
+		"`time`: a backlog is processed [in the order of its timestamps](time.md#a-backlog-in-the-order-of-time). It does not go with " +
 			"`timersWait: 0s` or `timersWaitFor: application`"},
 	{"standbyReplicas", atLeast(0), "`0`", "[standbys](../start/concepts.md#standby) of each partition, up to 10"},
 	{"groupProtocol", oneOf("classic", "consumer"), "`classic`",

@@ -28,7 +28,7 @@ var ingressKeys = []row{
 	{"topics[].otherTypes", oneOf("skip", "invalid"), "they are skipped",
 		"`skip` or `invalid`: what happens to records of a type that `types` does not have"},
 	{"topics[].first", boolean, "`false`",
-		"`true`: records of other topics [wait for its earlier rows](guarantees.md#a-table-goes-first). The topic or its ingress then needs a " +
+		"`true`: records of other topics [wait for its earlier rows](time.md#a-table-goes-first). The topic or its ingress then needs a " +
 			"`startupPosition`, usually `earliest`"},
 	{"topics[].startupPosition.type", startType, "as in the ingress", "where this topic [begins](#where-reading-begins)"},
 	{"topics[].startupPosition.offsets", listOf(textMap), "none", "for `specific-offsets`"},
