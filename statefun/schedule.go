@@ -2,7 +2,7 @@ package statefun
 
 import "time"
 
-// Tick is the message that a schedule of the module sends to its function. The page docs/write/schedules.md describes schedules.
+// Tick is the message that a schedule of the module sends to its function. The page docs/write/timers.md describes schedules.
 type Tick struct {
 	// Schedule is the id of the schedule, such as shop/nightly.
 	Schedule string `json:"schedule"`

@@ -23,10 +23,12 @@ func TestGuidesRunAsWritten(t *testing.T) {
 }
 
 func TestAScheduleRunsAndIsPausedAsWritten(t *testing.T) {
-	p, r := readerOf(t, "docs/write/schedules.md")
-	r.follow(p, section(t, p, "## An example"), "statefun-kafka status")
+	p, r := readerOf(t, "docs/write/timers.md")
+	r.follow(p, section(t, p, "## Schedules: cron jobs"), "statefun-kafka status")
 	r.awaitAnswer("statefun-kafka status", `shop/nightly .*T02:30:00`)
 	r.stopLast()
+	p = find(t, "docs/reference/schedules.md")
+	r.saveAll(p)
 	r.enterAll(p, "## Settings")
 	r.awaitAnswer("statefun-kafka status", `shop/nightly .*paused`)
 }
