@@ -72,6 +72,8 @@ type Error struct {
 	// besideAnswers says that other calls of its bundle were answered at the same time. The circuit learns of such failures one after the
 	// other, but they have not come in a row.
 	besideAnswers bool
+	// withdrawn says that a smaller request replaces the one that has failed: see withdrawer.
+	withdrawn bool
 	// loginWait is how long the attempt has waited for a token, which does not count for the budget of the call.
 	loginWait time.Duration
 }

@@ -14,6 +14,15 @@ type Inquiry interface {
 	Explains(answer []byte) bool
 }
 
+// A withdrawer is an Inquiry whose owner can replace a failed request by a smaller one. Such a failure
+// ends the call at once, and is held against neither the address nor the endpoint.
+type withdrawer interface{ Withdraws(failure *Error) bool }
+
+func isWithdrawn(q Inquiry, failure *Error) bool {
+	owner, can := q.(withdrawer)
+	return can && owner.Withdraws(failure)
+}
+
 // inquiryTime is how long an inquiry may take, which needs no work of the function.
 const inquiryTime = 5 * time.Second
 

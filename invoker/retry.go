@@ -86,7 +86,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 
 // leftToWorker reports whether only the worker knows if the address of a failed attempt has to wait.
 func (c *calls) leftToWorker(address protocol.Address, failure *Error) bool {
-	return failure.Kind == KindInvalidMessage || c.final != nil && c.final(address, failure)
+	return failure.withdrawn || failure.Kind == KindInvalidMessage || c.final != nil && c.final(address, failure)
 }
 
 // tell reports a failed attempt, and when the next one begins after a pause; 0: there is none.

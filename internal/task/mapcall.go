@@ -51,7 +51,7 @@ func (c *Call) Began() time.Time {
 // attachMap is attach for a state that is a map.
 func (t *Task) attachMap(c *Call, spec *protocol.StateSpec) *calledMap {
 	if c.reads == nil {
-		c.reads = &mapReads{began: c.Started}
+		c.reads = &mapReads{Rounds: mapstate.Rounds{Cautious: c.Retry || c.after == returned}, began: c.Started}
 	}
 	if spec.Mode != protocol.ExpireNone {
 		t.expiry.note(c.Target.Type, true)
@@ -145,6 +145,12 @@ func (c *Call) Want(encoded []byte) error {
 // HasSurplus reports whether the request has entries that perhaps no message reads.
 func (c *Call) HasSurplus() bool { return c.reads != nil && c.reads.HasSurplus() }
 
+// IsSpeculative reports whether guesses or a whole map may make the request fail.
+func (c *Call) IsSpeculative() bool { return c.reads != nil && c.reads.IsSpeculative() }
+
+// ErrWithdrawn replaces the error of a speculative request. The call begins anew, and does not speculate.
+var ErrWithdrawn = errors.New("a request with entries that the function has not asked for has failed")
+
 // NeedsRound reports whether a call that has ended with err, which may be nil, is to be made once
 // more for the sake of its maps. That is no failure, and counts as no attempt.
 func (c *Call) NeedsRound(err error) bool {
@@ -154,7 +160,7 @@ func (c *Call) NeedsRound(err error) bool {
 	case err == nil:
 		return r.cutBehind > 0
 	}
-	return errors.Is(err, errExpiresWithin) || c.reads.CanShrink(err, len(c.messages))
+	return errors.Is(err, errExpiresWithin) || errors.Is(err, ErrWithdrawn) || c.reads.CanShrink(err, len(c.messages))
 }
 
 // NextRound prepares a call that NeedsRound.
@@ -163,6 +169,8 @@ func (c *Call) NextRound(err error) {
 	switch {
 	case err == nil:
 		messages = r.cutBehind
+	case errors.Is(err, ErrWithdrawn):
+		r.Rounds, r.asked = mapstate.Rounds{Cautious: true}, true // With asked, the caution outlasts a rate limit.
 	case errors.Is(err, errExpiresWithin):
 		r.Prefetched = true // what the later messages have wanted stays
 		for _, m := range r.maps {

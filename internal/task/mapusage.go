@@ -38,13 +38,9 @@ func (r *Registry) usageOf(fn protocol.TypeName, spec *protocol.StateSpec) *mapU
 	return of.maps[spec.Name]
 }
 
-// getsGuesses is false after a failure, because a server may refuse a request for its size without
-// saying so. But a message with very many keys may need guesses to stay within the limit of rounds.
-func (c *Call) getsGuesses() bool { return !c.Retry || c.reads.Round >= mapstate.ManyRounds }
-
 // withGuesses adds the entries that the messages will probably read to those that were wanted.
 func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
-	if !c.getsGuesses() {
+	if !c.reads.MaySpeculate() {
 		return wanted
 	}
 	if !c.reads.asked {
@@ -57,7 +53,7 @@ func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
 // If the next guess will serve the later messages too, it lets the batch stay whole.
 func (c *Call) learn(w *mapstate.Wanted) {
 	r, isField := c.reads, false
-	if r.direct || !c.getsGuesses() {
+	if r.direct || !r.MaySpeculate() {
 		return
 	}
 	for _, read := range w.Reads {
@@ -67,8 +63,7 @@ func (c *Call) learn(w *mapstate.Wanted) {
 	}
 	switch {
 	case w.Messages == 0:
-	case isField && r.Missed():
-		w.Messages = len(c.messages)
+	case isField && r.Missed(w, len(c.messages)):
 	case r.Round > 0 || w.Messages < len(c.messages): // Otherwise a prefetch would take the same round.
 		r.avoidable = r.find(w.Reads[0].Map)
 	}

@@ -13,6 +13,9 @@ const (
 	MaxGuessedBytes = 512 << 10
 	// MaxMisses is how often the allowance of a call can grow.
 	MaxMisses = 8
+	// lastResortRound is from when on even a Cautious call gets guesses and whole maps, because it
+	// would soon fail at MaxRounds without them.
+	lastResortRound = MaxRounds - ManyRounds
 )
 
 // guesses is what Rounds knows of the entries that it sends for keys which nobody has asked for.
@@ -22,19 +25,34 @@ type guesses struct {
 	sent   bool // in any round
 	full   bool // A larger allowance would bring no further entry.
 	off    bool // see Shrink
+	joined bool // see Missed
 }
+
+// MaySpeculate reports whether the call may get guessed entries and whole maps.
+func (r *Rounds) MaySpeculate() bool { return !r.Cautious || r.Round >= lastResortRound }
+
+// HasGuessed reports whether guesses have added entries or messages to a request of the call.
+func (r *Rounds) HasGuessed() bool { return r.guesses.sent || r.guesses.joined }
+
+// IsSpeculative reports whether a failure of the request may be due to guesses or a whole map. The
+// request may be too large for a server, or have more messages than the function can process in time.
+func (r *Rounds) IsSpeculative() bool { return !r.Cautious && (r.HasGuessed() || r.sentWhole) }
 
 // BeginRequest forgets the size of the last request.
 func (r *Rounds) BeginRequest() { r.Bytes, r.guesses.bytes = 0, 0 }
 
 // Missed notes that the function has asked for a key that a guess could have brought. It reports
-// whether the next guess will bring more, so that the batch can stay whole.
-func (r *Rounds) Missed() bool {
+// whether the next guess will bring more. Then later messages join the one that reads, up to so many
+// messages in all.
+func (r *Rounds) Missed(w *Wanted, messages int) bool {
 	g := &r.guesses
 	if g.off || g.full || g.misses == MaxMisses {
 		return false
 	}
 	g.misses++
+	if messages > w.Messages {
+		w.Messages, g.joined = messages, true
+	}
 	return true
 }
 

@@ -17,6 +17,8 @@ type Rounds struct {
 	Prefetched bool
 	// HidesWhole keeps the next View from telling the whole map.
 	HidesWhole bool
+	// Cautious says that a request with these messages has failed: see MaySpeculate.
+	Cautious bool
 
 	wanted     map[string]*wantedEntries // by the names of the maps
 	readsAhead bool
@@ -82,7 +84,7 @@ func (r *Rounds) Want(w Wanted, messages int) (int, error) {
 	room := r.spareBytes()
 	for _, read := range w.Reads {
 		room = r.add(read, room)
-		r.wanted[read.Map].wantsWhole = r.Round >= ManyRounds && !r.noWhole
+		r.wanted[read.Map].wantsWhole = r.Round >= ManyRounds && !r.noWhole && r.MaySpeculate()
 	}
 	r.Round++
 	return messages, nil
@@ -187,6 +189,7 @@ func (r *Rounds) CanShrink(err error, messages int) bool {
 // ahead, without its prefetch, and without both. So none of these can fail a message that would pass
 // without it.
 func (r *Rounds) Shrink(messages int) int {
+	cautious := r.Cautious
 	switch {
 	case messages > 1 || r.guesses.sent:
 		*r = Rounds{}
@@ -197,6 +200,6 @@ func (r *Rounds) Shrink(messages int) int {
 	default:
 		*r = Rounds{noPrefetch: true}
 	}
-	r.guesses.off = messages == 1
+	r.Cautious, r.guesses.off = cautious, messages == 1
 	return max(messages/2, 1)
 }

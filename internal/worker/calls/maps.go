@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
@@ -19,7 +20,29 @@ func (c *Call) noteRound() {
 		}
 	case c.HasSurplus() && errors.Is(c.Err, invoker.ErrTooLarge): // Unread entries must not fail a message at a proxy's limit either.
 		c.Err = mapstate.ErrTooManyBytes
+	case c.IsSpeculative() && mayBeDueToRequest(c.Err):
+		c.Err = task.ErrWithdrawn
 	}
+}
+
+// Withdraws tells the invoker that noteRound will replace a failed request by a smaller one.
+func (q *inquiry) Withdraws(failure *invoker.Error) bool {
+	return q.IsSpeculative() && mayBeDueToRequest(failure)
+}
+
+// mayBeDueToRequest leaves out only the failures with another known cause. Servers refuse a large
+// request with all kinds of statuses, or close the connection, or stop reading.
+func mayBeDueToRequest(err error) bool {
+	failure, is := errors.AsType[*invoker.Error](err)
+	if !is {
+		return false
+	}
+	switch failure.Kind {
+	case invoker.KindURL, invoker.KindConnect, invoker.KindConnectTimeout, invoker.KindTLS, invoker.KindLogin,
+		invoker.KindCancelled, invoker.KindInvalidMessage:
+		return false
+	}
+	return !failure.TooMany
 }
 
 // checkChanges parses a mutation that changes a map, and returns the bytes of its rows' keys.
