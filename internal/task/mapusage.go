@@ -11,6 +11,7 @@ import (
 // mapUsage is what a worker has seen of how one version of a function reads one of its maps.
 type mapUsage struct {
 	learner *mapguess.Learner
+	pace    *mapguess.Pace // All maps of the function share it.
 
 	// Only the loop touches these fields: see CostlyMap.
 	rounds   int
@@ -32,15 +33,26 @@ func (r *Registry) usageOf(fn protocol.TypeName, spec *protocol.StateSpec) *mapU
 		return usage
 	}
 	if of.maps == nil {
-		of.maps = map[string]*mapUsage{}
+		of.maps, of.pace = map[string]*mapUsage{}, new(mapguess.Pace)
 	}
-	of.maps[spec.Name] = &mapUsage{learner: mapguess.NewLearner(spec.Type)}
+	of.maps[spec.Name] = &mapUsage{learner: mapguess.NewLearner(spec.Type), pace: of.pace}
 	return of.maps[spec.Name]
 }
 
+// Pace returns the pace of the function, or nil if the call has neither asked for entries nor got
+// guesses. Such a call says nothing about the messages that read.
+func (c *Call) Pace() *mapguess.Pace {
+	if r := c.reads; r != nil && len(r.maps) > 0 && (r.asked || r.HasGuessed()) {
+		return r.maps[0].usage.pace
+	}
+	return nil
+}
+
 // withGuesses adds the entries that the messages will probably read to those that were wanted.
+// A batch beyond the pace gets none. It is not cut in advance, because the function may need no entry
+// or have a prefetch.
 func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
-	if !c.reads.MaySpeculate() {
+	if !c.reads.MaySpeculate() || !c.reads.HasGuessed() && len(c.messages) > m.usage.pace.Messages() {
 		return wanted
 	}
 	if !c.reads.asked {
@@ -50,7 +62,7 @@ func (c *Call) withGuesses(m *calledMap, wanted mapstate.View) mapstate.View {
 }
 
 // learn looks for the wanted keys in the message that reads, or for a prefetch in the first message.
-// If the next guess will serve the later messages too, it lets the batch stay whole.
+// If the next guess will serve the later messages too, the batch keeps as many as the pace allows.
 func (c *Call) learn(w *mapstate.Wanted) {
 	r, isField := c.reads, false
 	if r.direct || !r.MaySpeculate() {
@@ -63,7 +75,7 @@ func (c *Call) learn(w *mapstate.Wanted) {
 	}
 	switch {
 	case w.Messages == 0:
-	case isField && r.Missed(w, len(c.messages)):
+	case isField && r.Missed(w, min(len(c.messages), c.Pace().Messages())):
 	case r.Round > 0 || w.Messages < len(c.messages): // Otherwise a prefetch would take the same round.
 		r.avoidable = r.find(w.Reads[0].Map)
 	}

@@ -28,6 +28,9 @@ func (w *mapWorld) lookUp(to string, messages ...[]string) (requests, largest in
 			w.check(c.Want(wanted.Append(nil)))
 			c.NextRound(nil)
 		}
+		if pace := c.Pace(); pace != nil {
+			pace.Note(c.Messages(), 0, time.Second, w.now)
+		}
 		messages = messages[c.Messages():]
 		w.check(c.Apply(&Effects{}, w.now))
 	}
@@ -59,7 +62,7 @@ func orders(count, lines int) [][]string {
 }
 
 func TestKeysThatAreFieldsTakeFewRequests(t *testing.T) {
-	for _, c := range []struct{ orders, lines, first, later int }{{1, 1, 2, 1}, {1000, 1, 2, 1}, {1, 150, 3, 3}, {1, 3000, 5, 5}} {
+	for _, c := range []struct{ orders, lines, first, later int }{{1, 1, 2, 1}, {1000, 1, 11, 1}, {1, 150, 3, 3}, {1, 3000, 5, 5}} {
 		w := newMapWorld(t, 0)
 		w.change("f/a", puts(0, 500), false)
 		first, _ := w.lookUp("f/a", orders(c.orders, c.lines)...)
@@ -84,6 +87,8 @@ func TestGuessesOfLargeValuesAreBounded(t *testing.T) {
 
 func TestGuessedEntriesEqualThoseOfAPlainMap(t *testing.T) {
 	w := newMapWorld(t, 1)
+	w.change("g/a", puts(0, 1), false)
+	w.lookUp("g/a", orders(10, 2)...) // The function shows its pace.
 	n := w.random.IntN
 	for step := range 500 {
 		changes := puts(n(10), n(20))

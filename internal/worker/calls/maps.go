@@ -3,6 +3,7 @@ package calls
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
@@ -10,6 +11,31 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
+
+// A request with guesses should take at most a share of the endpoint's time-outs. longestWithGuesses
+// stands for the time-outs of proxies, which the worker does not know.
+const (
+	shareOfTimeout     = 4
+	longestWithGuesses = 5 * time.Second
+)
+
+// noteMapPace learns from a request that has ended how many messages guesses may keep together. A
+// request without effects may not have run all its messages, so it counts only if it was too slow.
+func (c *Call) noteMapPace() {
+	pace := c.Pace()
+	if pace == nil {
+		return
+	}
+	allowed := longestWithGuesses
+	for _, timeout := range []time.Duration{c.Spec.Transport.Call, c.Spec.Transport.Read} {
+		if timeout > 0 {
+			allowed = min(allowed, timeout/shareOfTimeout)
+		}
+	}
+	if took := c.Ended.Sub(c.Started); c.Err == nil && !c.Answer.Incomplete || took > allowed && c.IsSpeculative() {
+		pace.Note(c.Messages(), took, allowed, c.Ended)
+	}
+}
 
 // noteRound tells a call without effects what its next round has to read, if it gets one.
 func (c *Call) noteRound() {
