@@ -33,6 +33,9 @@ type mapLab struct {
 	requests atomic.Int32
 }
 
+// closeConnection takes the place of a status in mapLab.tooLarge.
+const closeConnection = -1
+
 var labEntries = statefun.MapBy[int]("entries", statefun.String, statefun.ExpireAfterWrite(time.Minute))
 
 func commandOf(m statefun.Message) (verb string, first, count int) {
@@ -91,6 +94,9 @@ func newMapLab(t *testing.T, direct bool, spec string, changes ...func(*Config))
 	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if status := l.tooLarge.Load(); status != 0 && r.ContentLength > 1<<20 {
 			_, _ = io.Copy(io.Discard, r.Body)
+			if status == closeConnection {
+				panic(http.ErrAbortHandler)
+			}
 			w.WriteHeader(int(status))
 			return
 		}
