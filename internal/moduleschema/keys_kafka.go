@@ -52,7 +52,7 @@ var recordKeys = []row{
 	{"tombstones topics[].tombstones", oneOf("invalid", "skip", "null"), "`invalid`",
 		"what happens to records without a value: `skip` ignores them. With `null`, functions get the JSON `null`"},
 	{"forwardHeaders topics[].forwardHeaders", boolean, "`false`",
-		"`true`: functions get the record's [headers](../write/functions.md#headers) and position"},
+		"`true`: functions get the record's [headers](functions.md#headers) and position"},
 	{"invalidRecordHandling topics[].invalidRecordHandling invalidRecordHandling.type topics[].invalidRecordHandling.type",
 		oneOf("fail", "skip", "dead-letter"), "`dead-letter`",
 		"what happens to [invalid records](#invalid-records)"},

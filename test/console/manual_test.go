@@ -66,7 +66,7 @@ func searchManual(b *browser) {
 	for term, section := range map[string]string{
 		"TTL": "#state-ttl", "DLQ": "#poison-pills", "poison pill": "#poison-pills", "event time": "#event-time",
 		"sliding window": "/write/windows", "repartition": "#filter-repartition", "global table": "#what-is-missing",
-		"interactive queries": "#interactive-queries", "schema evolution": "#state-ttl", "Faust": "/start/coming-from",
+		"interactive queries": "#interactive-queries", "schema evolution": "#schema-evolution", "Faust": "/start/coming-from",
 	} {
 		results := "[..." + searchDialog + ".querySelectorAll('ol a')]"
 		search(term)

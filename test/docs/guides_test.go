@@ -5,16 +5,16 @@ import "testing"
 // TestGuidesRunAsWritten follows the guides whose examples need nothing but the Python package.
 func TestGuidesRunAsWritten(t *testing.T) {
 	for name, titles := range map[string][]string{
-		"functions":      {"## An example"},
-		"json":           {"## An example"},
-		"debezium":       {"## An example"},
-		"record-formats": {"## In Python"},
-		"several-files":  {"## Run it", "## Test its web clients"},
-		"testing":        {"## A first test"},
-		"timers":         {"## Bill monthly in the customer's time zone"},
+		"reference/functions":  {"## Invalid messages"},
+		"write/json":           {"## An example"},
+		"write/debezium":       {"## An example"},
+		"write/record-formats": {"## In Python"},
+		"write/several-files":  {"## Run it", "## Test its web clients"},
+		"write/testing":        {"## A first test"},
+		"write/timers":         {"## Bill monthly in the customer's time zone"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, r := readerOf(t, "docs/write/"+name+".md")
+			p, r := readerOf(t, "docs/"+name+".md")
 			for _, title := range titles {
 				r.follow(p, section(t, p, title))
 			}
@@ -35,13 +35,27 @@ func TestAScheduleRunsAndIsPausedAsWritten(t *testing.T) {
 
 // TestAllKeysAreExportedAsWritten has no DuckDB, so it checks the stored texts on which the page's query relies.
 func TestAllKeysAreExportedAsWritten(t *testing.T) {
-	p, r := readerOf(t, "docs/write/all-keys.md")
-	r.follow(p, section(t, p, "## A table that is always current"), "kafka-topics.sh ")
+	p, r := readerOf(t, "docs/write/state.md")
+	r.follow(p, section(t, p, "### A table that is always current"), "kafka-topics.sh ")
 	r.enter("statefun-kafka module customers.py --brokers 127.0.0.1:9092 > module.yaml")
 	// The commit can reach the output topic before it reaches the changelog.
 	r.awaitAnswer("statefun-kafka state export --module module.yaml -", `"12\.30"`)
-	export := section(t, p, "## An answer now and then")[0]
+	export := section(t, p, "### An answer now and then")[0]
 	r.do(&p.commandsAt(export.line, export.text)[1])
+}
+
+func TestAStateExpiresAndIsErasedAsWritten(t *testing.T) {
+	_, r := readerOf(t, "docs/write/state.md")
+	r.enter(`python -c 'from profiles import *
+from statefun_kafka.testing import TestKit
+kit = TestKit(app)
+for id in "ada", "bob":
+    kit.produce("customers", {"name": id}, key=id)
+kit.produce("customers", None, key="bob")
+for days in 29, 2:
+    kit.advance(timedelta(days=days))
+    print([kit.state(customer, id).name for id in ("ada", "bob")])'`)
+	r.compare("['ada', '']\n['', '']")
 }
 
 func TestSlowFlatRowsOfDebeziumAreReadAsWritten(t *testing.T) {

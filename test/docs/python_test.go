@@ -223,7 +223,7 @@ func TestPythonRunsInProductionAsWritten(t *testing.T) {
 
 func TestTheOtherPythonProgramsWorkAsWritten(t *testing.T) {
 	_, r := pythonReader(t)
-	r.saveAll(find(t, "docs/write/from-official-python.md"))
+	r.saveAll(find(t, "docs/write/state.md"))
 	r.saveAll(find(t, "docs/reference/python.md"))
 	r.enter(`python -c 'import old, server
 from statefun_kafka.testing import TestKit
