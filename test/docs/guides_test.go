@@ -9,7 +9,7 @@ func TestGuidesRunAsWritten(t *testing.T) {
 		"write/json":           {"## An example"},
 		"write/debezium":       {"## An example"},
 		"write/record-formats": {"## In Python"},
-		"write/several-files":  {"## Run it", "## Test its web clients"},
+		"write/python":         {"## An application of several files"},
 		"write/testing":        {"## A first test"},
 		"write/timers":         {"## Bill monthly in the customer's time zone"},
 	} {
@@ -20,6 +20,12 @@ func TestGuidesRunAsWritten(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheShopOfSeveralFilesIsTestedAsWritten(t *testing.T) {
+	_, r := pythonReader(t)
+	p := find(t, "docs/write/testing.md")
+	r.follow(p, section(t, p, "## Web clients"))
 }
 
 func TestAScheduleRunsAndIsPausedAsWritten(t *testing.T) {
