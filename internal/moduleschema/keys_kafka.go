@@ -43,9 +43,9 @@ var ingressKeys = []row{
 var recordKeys = []row{
 	{"keyFormat topics[].keyFormat",
 		format("text", "long", "int", "hex", "base64", "uuid", "registry", "connect-json", "connect-json-decimals", "debezium", "lossy-text"), "`text`",
-		"how [the key becomes an id](../write/record-formats.md#keys)"},
+		"how [the key becomes an id](formats.md#keys)"},
 	{"valueFormat topics[].valueFormat", format("text", "json", "protobuf", "bytes", "registry", "connect-json", "debezium"), "none: unchanged bytes",
-		"how [the value becomes a message](../write/record-formats.md#values). [`debezium`](../write/debezium.md) is then also the default of " +
+		"how [the value becomes a message](formats.md#values). [`debezium`](../write/debezium.md) is then also the default of " +
 			"`keyFormat`"},
 	{"registry topics[].registry", text, "the only one",
 		"id of the [schema registry](#schema-registry-statefun-kafkav1registry) for the format `registry`"},
@@ -70,14 +70,14 @@ var egressKeys = []row{
 		"in a generated module, [the id](#the-id) of the application if nothing else gives one. Without a Kafka ingress, `--brokers` then " +
 			"replaces `address`, unless an override gives that"},
 	{"keyFormat", format("text", "long", "int", "hex", "base64", "uuid", "registry"), "`text`",
-		"`text`, `long`, `int`, `uuid`, `hex`, `base64` or `registry`: how [the key](../write/record-formats.md#keys) is written"},
+		"`text`, `long`, `int`, `uuid`, `hex`, `base64` or `registry`: how [the key](formats.md#keys) is written"},
 	{"valueFormat", format("bytes", "registry"), "`bytes`",
 		"`bytes`: as the function gives them. `registry`: the function's JSON is written [with a schema](../write/schema-registry.md#output)"},
 	{"registry", text, "the only one",
 		"id of the [schema registry](#schema-registry-statefun-kafkav1registry) for the format `registry`"},
 	{"keySubject", text, "`{topic}-key`", "subject that has the schema of keys. `{topic}` is the topic of the record"},
 	{"valueSubject", text, "`{topic}-value`", "subject that has the schema of values"},
-	{"valueMessage", text, "the schema's first", "full name of the [Protobuf message to write](../write/record-formats.md#protobuf)"},
+	{"valueMessage", text, "the schema's first", "full name of the [Protobuf message to write](schemas.md#protobuf)"},
 	{"invalidRecordHandling", oneOf("dead-letter", "refuse"), "`dead-letter`",
 		"what happens to a record that does not fit its schema. `refuse`: the answer is rejected, and `onFailure` applies"},
 	{"deliverySemantic.type", oneOf("at-least-once", "exactly-once", "none"), "`at-least-once`",
@@ -91,5 +91,5 @@ var registryKeys = []row{
 	{"url", text, required, "URL, or comma-separated URLs of one registry, which are tried in turn"},
 	{"properties", listOf(textMap), "none", "`name: value` of Confluent's clients, for authentication"},
 	{"unionNames", oneOf("needed", "always", "never"), "`needed`",
-		"which values of [Avro's unions](../write/schema-registry.md#unions) have the name of their branch: `needed`, `always` or `never`"},
+		"which values of [Avro's unions](schemas.md#unions) have the name of their branch: `needed`, `always` or `never`"},
 }

@@ -5,13 +5,13 @@ import "testing"
 // TestGuidesRunAsWritten follows the guides whose examples need nothing but the Python package.
 func TestGuidesRunAsWritten(t *testing.T) {
 	for name, titles := range map[string][]string{
-		"reference/functions":  {"## Invalid messages"},
-		"write/json":           {"## An example"},
-		"write/debezium":       {"## An example"},
-		"write/record-formats": {"## In Python"},
-		"write/python":         {"## An application of several files"},
-		"write/testing":        {"## A first test"},
-		"write/timers":         {"## Bill monthly in the customer's time zone"},
+		"reference/functions": {"## Invalid messages"},
+		"reference/json":      {"## An example"},
+		"write/debezium":      {"## An example"},
+		"reference/formats":   {"## In Python"},
+		"write/python":        {"## An application of several files"},
+		"write/testing":       {"## A first test"},
+		"write/timers":        {"## Bill monthly in the customer's time zone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, r := readerOf(t, "docs/"+name+".md")

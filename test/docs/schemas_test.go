@@ -27,7 +27,7 @@ func TestPythonUsesARegistryAsWritten(t *testing.T) {
 	r.follow(p, section(t, p, "## In Python"))
 }
 
-// TestPythonReadsAndWritesTheValuesOfSchemas holds what the section "In Python" says below its example.
+// TestPythonReadsAndWritesTheValuesOfSchemas holds what docs/reference/schemas.md#python-types says.
 func TestPythonReadsAndWritesTheValuesOfSchemas(t *testing.T) {
 	_, r := avroReader(t)
 	r.save(block{text: `# app.py

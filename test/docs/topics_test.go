@@ -4,7 +4,13 @@ import "testing"
 
 func TestTheGuideToTopicsRunsAsWritten(t *testing.T) {
 	p, r := readerOf(t, "docs/write/topics.md")
-	r.follow(p, p.blocks)
+	r.follow(p, section(t, p, "## An example"))
+	r.follow(p, section(t, p, "## Test it with raw records"))
+}
+
+func TestSlowTheGuideToReprocessingRunsAsWritten(t *testing.T) {
+	p, r := readerOf(t, "docs/write/topics.md")
+	r.follow(p, section(t, p, "## Reprocess a topic from a date"))
 }
 
 func TestTheRevenueExampleRunsAsWritten(t *testing.T) {
