@@ -64,18 +64,18 @@ var httpIngressKeys = []row{
 	{"functions[].function", typeName, required, "function that clients can send messages to, or read states of"},
 	{"functions[].valueType", text, "required, unless clients only read",
 		"type of the message if the client sends JSON. With `statefun.http/WebRequest`, the message is [the whole " +
-			"request](../write/webhooks.md#the-request)"},
+			"request](http-ingress.md#the-request)"},
 	{"functions[].read", listOf(text), "none",
 		"names of the states that `GET /shop/customer/c-7` [returns](../write/web-clients.md#read-state)"},
 	{"functions[].types", listOf(text), "none: every type, with a warning",
 		"message types that clients may send besides `valueType`. Others get 415, and PUT needs a key"},
 	{"functions[].headers functions[].query", listOf(text), "none",
-		"[headers and query parameters](../write/webhooks.md#headers-and-the-query) that reach the function"},
+		"[headers and query parameters](http-ingress.md#headers-and-the-query) that reach the function"},
 	{"functions[].anonymous", boolean, "`false`",
 		"`true`: clients need no token, because the function [checks a signature](../write/webhooks.md#senders-without-a-token). Without `types`" +
 			" they can send `valueType` only"},
 	{"functions[].handshake", boolean, "`false`",
-		"`true`: `GET` and `HEAD` [reach the function](../write/webhooks.md#handshakes) too, which has to take `statefun.http/WebRequest`"},
+		"`true`: `GET` and `HEAD` [reach the function](http-ingress.md#handshakes) too, which has to take `statefun.http/WebRequest`"},
 	{"functions[].keyHeader", text, "none",
 		"header that [takes the place of `Idempotency-Key`](../write/webhooks.md#repeated-deliveries)"},
 	{"functions[].answer", boolean, "`true`", "`false`: the client waits only until its message is committed"},
@@ -86,7 +86,7 @@ var httpIngressKeys = []row{
 	{"maxOpen", atLeast(1), "`10000`",
 		"requests that wait for an answer, per worker. Reads that wait for a change may take [a part of them](limits.md#pools)"},
 	{"origins", listOf(text), "none",
-		"origins whose [web pages](../write/web-pages.md) may be clients, each as `SCHEME://HOST` or `SCHEME://HOST:PORT`"},
+		"origins whose [web pages](../write/web-clients.md#web-pages) may be clients, each as `SCHEME://HOST` or `SCHEME://HOST:PORT`"},
 }
 
 var loginKeys = []row{

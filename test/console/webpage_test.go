@@ -34,7 +34,7 @@ spec:
 // pageOfTheGuide serves the manual's page at an origin of its own, for a worker at another address.
 func pageOfTheGuide(t *testing.T, web string) (origin string) {
 	t.Helper()
-	guide, err := os.ReadFile("../../docs/write/web-pages.md")
+	guide, err := os.ReadFile("../../docs/write/web-clients.md")
 	if err != nil {
 		t.Fatal(err)
 	}
