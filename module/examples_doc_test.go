@@ -47,7 +47,7 @@ const (
 var yamlBlock = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 
 func TestTheExamplesInTheManualLoad(t *testing.T) {
-	examples := yamlBlock.FindAllStringSubmatch(manual(t, "reference/module.md")+manual(t, "start/flink.md"), -1)
+	examples := yamlBlock.FindAllStringSubmatch(manual(t, "reference/module.md")+manual(t, "reference/flink.md"), -1)
 	if len(examples) < 10 {
 		t.Fatalf("the manual has %d examples", len(examples))
 	}

@@ -116,7 +116,7 @@ func manualSection(t *testing.T, heading string) string {
 	t.Helper()
 	page := "docs/reference/module.md"
 	if heading == olderModules {
-		page = "docs/start/flink.md"
+		page = "docs/reference/flink.md"
 	}
 	text, err := os.ReadFile("../" + page)
 	if err != nil {
@@ -208,7 +208,7 @@ func TestTheManualHasEveryKeyOfTheOlderKinds(t *testing.T) {
 	}
 	for _, key := range known {
 		if !slices.Contains(documented, lastPart(key)) {
-			t.Errorf("docs/start/flink.md: no table has the key %s of the older kinds", key)
+			t.Errorf("docs/reference/flink.md: no table has the key %s of the older kinds", key)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestEveryCaseIsThereOnce(t *testing.T) {
 // casesPage is written from the cases, with this text around them. flinkPage has the differences in the words of the manual.
 const (
 	casesPage = "README.md"
-	flinkPage = "../../docs/start/flink.md"
+	flinkPage = "../../docs/reference/flink.md"
 	template  = `# Behaviour of Apache Flink StateFun, case by case
 
 Each line is a test of the built program, on the embedded broker and on Kafka 4.1. [Coming from StateFun](../../docs/start/flink.md) has what you need to move an
@@ -114,7 +114,7 @@ func TestTheManualHasEveryDifference(t *testing.T) {
 	}
 	for _, c := range everyCase() {
 		if differs := c.Differs != ""; named[c.ID] != differs {
-			t.Errorf("case %s differs: %t, and docs/start/flink.md says: %t", c.ID, differs, named[c.ID])
+			t.Errorf("case %s differs: %t, and docs/reference/flink.md says: %t", c.ID, differs, named[c.ID])
 		}
 	}
 }
