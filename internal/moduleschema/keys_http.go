@@ -44,7 +44,7 @@ var httpEgressKeys = []row{
 		"limit for concurrent requests of one address; 1 keeps their order, [except in a `gather`](http-egress.md#order-and-limits)"},
 	{"timeout", duration, "`30s`", "time for an attempt"},
 	{"drain", duration, "none", "raises the default of the application's `drain` to this time. The longest one of all egresses counts"},
-	{"maxAttempts", atLeast(1), "`10`", "attempts for a request; [not all count](http-egress.md#repeats)"},
+	{"maxAttempts", atLeast(1), "`10`", "attempts for a request; [not all count](http-egress.md#retries)"},
 	{"giveUpAfter", duration, "`1h`", "age at which a request fails. Choose less than the time for which the service remembers keys"},
 	{"maxAnswer", size, "`256kb`", "largest body of an answer"},
 	{"maxWaiting", atLeast(1), "`100000`",
