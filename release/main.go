@@ -1,5 +1,6 @@
 // Command release builds everything that a release has into one folder: binaries in archives, deb and rpm packages, an image, a
-// list of what is inside, Python wheels, and checksums. Two builds of one commit by one version of Go and Python give the same bytes.
+// list of what is inside, Python wheels, the manual's site, and checksums.
+// Two builds of one commit by one version of Go and Python give the same bytes.
 //
 // `make release` runs it. Each kind of file is made in a file of its own here; files/ has what packages install beside the program.
 //
@@ -73,10 +74,13 @@ func build(ctx context.Context, o order) error {
 	if err != nil {
 		return err
 	}
+	if err := s.buildSite(ctx, work); err != nil {
+		return err
+	}
 	return s.assemble(ctx, o, work, binaries)
 }
 
-// assemble writes everything that is made of the binaries. Two runs write the same.
+// assemble writes everything that is made of the binaries and the site. Two runs write the same.
 func (s *source) assemble(ctx context.Context, o order, work string, binaries []binary) error {
 	if err := os.RemoveAll(o.out); err != nil {
 		return fmt.Errorf("empty the folder for the release: %w", err)
@@ -97,6 +101,9 @@ func (s *source) assemble(ctx context.Context, o order, work string, binaries []
 		return err
 	}
 	if err := s.writeImage(o.out, binaries, common); err != nil {
+		return err
+	}
+	if err := s.writeSite(o.out, work); err != nil {
 		return err
 	}
 	if err := s.writeChart(o.out); err != nil {

@@ -53,6 +53,10 @@ func TestRelease(t *testing.T) {
 	if runtime.GOOS != "linux" { // packages and images are for Linux, whatever is in them here
 		binaries = append(binaries, binary{"linux", runtime.GOARCH, binaries[0].path})
 	}
+	// The pages stand in for the site, which takes long to build and has its test in test/console.
+	if err := os.CopyFS(siteFolder(work), os.DirFS("../docs")); err != nil {
+		t.Fatal(err)
+	}
 	out, again := filepath.Join(work, "out"), filepath.Join(work, "again")
 	for _, folder := range []string{out, again} {
 		if err := s.assemble(ctx, order{out: folder}, work, binaries); err != nil {
@@ -123,6 +127,14 @@ func TestRelease(t *testing.T) {
 			if !strings.Contains(text, want) {
 				t.Errorf("the package lacks %q:\n%s", want, text)
 			}
+		}
+	})
+	t.Run("manual", func(t *testing.T) {
+		const name = "statefun-kafka_1.2.3_manual"
+		folder := t.TempDir()
+		unpack(t, gunzip(t, read(t, out, name+".tar.gz")), folder)
+		if read(t, folder, name, "write/state.md") != read(t, "../docs/write/state.md") {
+			t.Error("a page in the archive is another one")
 		}
 	})
 	t.Run("chart", func(t *testing.T) {
