@@ -61,11 +61,7 @@ func (w *world) fire(args []string) error {
 	if len(args) > 0 {
 		limit = number(args[0], limit)
 	}
-	fired, err := w.task.TakeDelayed(w.millis(), limit, nil)
-	for _, e := range fired {
-		w.printf("fires %s to %s", textOf(e.Invocation), addressText(e.Target))
-		w.task.Deliver(e, w.millis())
-	}
+	_, err := w.modeGate.fire(w.millis(), limit)
 	return err
 }
 

@@ -25,7 +25,7 @@ func init() {
 		"take":      (*world).take,       // f/a [messages=2] [bytes=100] [later]: a call
 		"request":   (*world).later,      // f/a: what the function is sent, for a call that was taken "later"
 		"missing":   (*world).missing,    // f/a count [type=t/long] [write=5s] [invoke=5s], ...: the answer asks for states
-		"answer":    (*world).answer,     // f/a set n=v; delete n; send g/b:m; delay 5s g/b:m token=t; cancel t
+		"answer":    (*world).answer,     // f/a set n=v; delete n; send g/b:m; delay 5s g/b:m token=t; date 1500 g/b:m; cancel t; forget
 		"fail":      (*world).fail,       // f/a 5s: the call failed, again after that
 		"drop":      (*world).drop,       // f/a: the call failed for good
 		"return":    (*world).giveBack,   // f/a: the call failed because the endpoint is down
@@ -47,6 +47,12 @@ func init() {
 		"unserved":  (*world).isUnserved, // f: no endpoint serves this function; without f: all are served
 		"limits":    (*world).setLimits,  // delays=4 restored=2 bytes=1000 messages=4 kept=2 addresses=9 swept=3: for the next restore
 		"show":      func(w *world, _ []string) error { w.show(); return nil },
+
+		"mode":       (*world).setMode,          // clock, arrival or time: a restore in that mode
+		"record":     (*world).stampedRecord,    // in/0@5 f/a:m1 1500: a record with its timestamp
+		"horizon":    (*world).prove,            // 1500 [lane=0]: the records up to then have arrived; f has lane 0, others lane 1
+		"watermark":  (*world).prove,            // 1500 [lane=0] [returned=1200]: the same by time
+		"forgetting": (*world).expectForgetting, // functions may forget their addresses
 	}
 }
 
@@ -216,6 +222,10 @@ func effectsOf(sender protocol.Address, text string) (e Effects) {
 			e.Delayed = append(e.Delayed, Delayed{
 				Delay: must(time.ParseDuration(args[1])), Token: values["token"], Envelope: protocol.AppendEnvelope(nil, m), To: m.Target,
 			})
+		case "date":
+			d := effectsOf(sender, "delay 0s "+args[2]).Delayed[0]
+			d.Due, d.Token = time.UnixMilli(int64(number(args[1], 0))), values["token"]
+			e.Delayed = append(e.Delayed, d)
 		case "forget":
 			e.Delayed = append(e.Delayed, Delayed{Cancel: true, Forget: true})
 		case "cancel":

@@ -15,10 +15,7 @@ func invariants(t *Task, d *disk, held int64) error {
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	cost, entries, inMemory, rows := int64(0), 0, 0, Rows{}
 	waiting, uses := map[protocol.TypeName]int{}, map[protocol.TypeName]Use{}
-	left := map[*Source]map[uint64]int32{}
-	for _, s := range t.sources {
-		left[s] = map[uint64]int32{}
-	}
+	left := countBuffered(t, waiting)
 	for q := range t.all() {
 		a := q.Address()
 		use := uses[a.Type]
@@ -34,7 +31,7 @@ func invariants(t *Task, d *disk, held int64) error {
 				left[m.source][m.number]++
 			}
 		}
-		waiting[a.Type] += q.memory() + int(q.stored)
+		waiting[a.Type] += t.Status(a).Messages
 		queue := q.whole(d)
 		for i := range queue {
 			if m := &queue[i]; m.seq != 0 {
@@ -81,6 +78,25 @@ func invariants(t *Task, d *disk, held int64) error {
 	return errors.Join(append(errs, retriesSound(t))...)
 }
 
+// countBuffered counts the messages in the reorder buffer by their records, and adds them to those
+// that wait for their functions.
+func countBuffered(t *Task, waiting map[protocol.TypeName]int) map[*Source]map[uint64]int32 {
+	left := map[*Source]map[uint64]int32{}
+	for _, s := range t.sources {
+		left[s] = map[uint64]int32{}
+	}
+	if t.order == nil {
+		return left
+	}
+	for _, s := range t.order.streams {
+		waiting[s.to] += len(s.messages)
+		for _, m := range s.messages {
+			left[m.source][m.number]++
+		}
+	}
+	return left
+}
+
 // whole is the queue with the rows that are only in the store.
 func (q *Queue) whole(d *disk) []message {
 	queue := append([]message(nil), q.head...)
@@ -119,6 +135,7 @@ func (q *Queue) sound(known bool) error {
 		return fmt.Errorf("%d messages are taken, a call is in flight: %v", q.taken(), q.flight != nil)
 	case q.turn != noTurn && (q.flight != nil || q.retryAt > 0):
 		return errors.New("is ready, and yet busy or to be retried later")
+	case q.Task.hasTimers(q): // By time, an address may wait for its first timer.
 	case q.turn == noTurn && q.flight == nil && q.retryAt == 0 && q.Waiting() > 0 && !q.paused:
 		return errors.New("has messages and nobody was told")
 	case idle && q.turn == noTurn && q.attempts == 0 && !q.paused:
@@ -131,7 +148,7 @@ func (q *Queue) sound(known bool) error {
 func (s *Source) sound(left map[uint64]int32) error {
 	open := 0
 	for i, e := range s.entries {
-		number := s.base + uint64(i)
+		number := s.numberOf(i)
 		if e.left != left[number] {
 			return fmt.Errorf("offset %d has %d messages left, in the queues are %d", e.offset, e.left, left[number])
 		}

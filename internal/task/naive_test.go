@@ -23,13 +23,16 @@ type naive struct {
 	again  []map[int64]bool // what has to be read again since the last crash
 	born   map[string]int   // messages of functions, by text
 	done   map[string]int   // finished messages, by text
+	now    func() int64
+	gated  bool // calls judge expiry by the times of their messages
 }
 
 type item struct {
-	text   string // with its caller, of no other message
-	bytes  int
-	source int // -1: born inside
-	offset int64
+	text    string // with its caller, of no other message
+	bytes   int
+	source  int // -1: born inside
+	offset  int64
+	arrived int64
 }
 
 type lasting struct {
@@ -69,7 +72,10 @@ func (n *naive) clone() *naive {
 	return &c
 }
 
-func (n *naive) push(target string, in item) { n.queues[target] = append(n.queues[target], in) }
+func (n *naive) push(target string, in item) {
+	in.arrived = n.now()
+	n.queues[target] = append(n.queues[target], in)
+}
 
 // deliver takes in a message of a function.
 func (n *naive) deliver(e protocol.Envelope) {
@@ -170,6 +176,7 @@ func (n *naive) mutate(target string, mutations []protocol.Mutation, present map
 		v, is := n.values[target+" "+s.Name]
 		switch {
 		case !is || written[s.Name] || s.Mode == protocol.ExpireNone:
+		case !present[s.Name] && n.gated && len(mutations) == 0: // a message with an earlier time must still see it
 		case !present[s.Name]: // the function was told that it has expired
 			delete(n.values, target+" "+s.Name)
 		case s.Mode == protocol.ExpireAfterInvoke:
@@ -179,8 +186,8 @@ func (n *naive) mutate(target string, mutations []protocol.Mutation, present map
 }
 
 // delay takes the delayed messages and cancellations of an answer. It reports false, and changes nothing, when a
-// token is in use.
-func (n *naive) delay(id string, list []Delayed, now int64) bool {
+// token is in use. With freesDue, a message of an earlier answer that is due gives its token up.
+func (n *naive) delay(id string, list []Delayed, now int64, freesDue bool) bool {
 	delays, order := slices.Clone(n.delays), n.order
 	for _, d := range list {
 		live := slices.IndexFunc(delays, func(t delayed) bool { return d.Token != "" && t.id == id && t.token == d.Token })
@@ -188,9 +195,12 @@ func (n *naive) delay(id string, list []Delayed, now int64) bool {
 		case d.Cancel && live >= 0:
 			delays = slices.Delete(delays, live, live+1)
 		case d.Cancel:
-		case live >= 0:
+		case live >= 0 && !(freesDue && delays[live].at <= now && delays[live].order < n.order):
 			return false
 		default:
+			if live >= 0 {
+				delays[live].token = ""
+			}
 			e := must(protocol.ParseEnvelope(d.Envelope))
 			delays = append(delays, delayed{at: now + d.Delay.Milliseconds(), order: order, id: id, token: d.Token,
 				target: addressText(e.Target), text: textOf(e.Invocation)})

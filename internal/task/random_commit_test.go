@@ -84,6 +84,9 @@ func (s *schedule) crash(t *rapid.T) {
 		t.Fatal(err)
 	}
 	s.model = s.committedModel.crash(rows)
+	if s.mode == inTimeMode { // Until the first watermark, a message of a function sees all that is still stored.
+		s.model.forgetSwept(s.disk, s.millis())
+	}
 	// What a crash before the next commit goes back to is the same.
 	s.committedModel = s.model.clone()
 	s.inFlight = map[string]*invoked{}
@@ -112,6 +115,9 @@ func (s *schedule) finish(t *rapid.T) {
 		s.committed(t)
 		s.now = s.now.Add(1e9)
 		s.task.Resume(s.millis(), math.MaxInt)
+		for lane := range s.modeGate.twoLanes {
+			s.modeGate.prove(lane, s.millis(), NoCycle, s.millis())
+		}
 		s.fireUpTo(t, 1000)
 		again := s.readRest()
 		for len(s.ready) > 0 || len(s.inFlight) > 0 {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,23 +19,23 @@ import (
 // after each step. Every committed cut is compared with what the model was at that cut: so it does not matter at
 // which of them a crash comes, and the crashes that do come show that reading on from there works.
 func TestATaskIsItsNaiveModel(t *testing.T) {
-	unlessGiven(t, "rapid.steps", "400") // the default of thirty hardly fills a queue
-	unlessGiven(t, "rapid.checks", "50") // each half; FuzzATaskIsItsNaiveModel makes many more
-	for _, half := range []string{"one half", "the other"} {
-		t.Run(half, func(t *testing.T) {
+	unlessGiven(t, "rapid.steps", "400")                                 // the default of thirty hardly fills a queue
+	unlessGiven(t, "rapid.checks", "50")                                 // in each mode; FuzzATaskIsItsNaiveModel makes many more
+	for _, mode := range append([]string{inClockMode}, testedModes...) { // By the clock the model is exact, so it runs twice.
+		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			rapid.Check(t, isItsNaiveModel)
+			rapid.Check(t, func(t *rapid.T) { isItsNaiveModel(t, mode) })
 		})
 	}
 }
 
 func FuzzATaskIsItsNaiveModel(f *testing.F) {
 	unlessGiven(f, "rapid.steps", "400")
-	f.Fuzz(rapid.MakeFuzz(isItsNaiveModel))
+	f.Fuzz(rapid.MakeFuzz(func(t *rapid.T) { isItsNaiveModel(t, rapid.SampledFrom(testedModes).Draw(t, "mode")) }))
 }
 
-func isItsNaiveModel(t *rapid.T) {
-	s := newSchedule(t)
+func isItsNaiveModel(t *rapid.T, mode string) {
+	s := newSchedule(t, mode)
 	t.Repeat(map[string]func(*rapid.T){"": s.check, "step": s.step})
 	s.finish(t)
 }
@@ -76,7 +75,8 @@ type schedule struct {
 	ends           []int64
 	inFlight       map[string]*invoked
 	texts          int
-	lasting        bool // the functions declare no expirations
+	firedAt        int64 // when the task was last asked for its due timers
+	lasting        bool  // the functions declare no expirations
 }
 
 // declared are the states that a function declares.
@@ -111,13 +111,13 @@ var (
 	}
 )
 
-func newSchedule(t *rapid.T) *schedule {
+func newSchedule(t *rapid.T, mode string) *schedule {
 	s := &schedule{world: *newWorld(), inFlight: map[string]*invoked{}}
-	s.ingress = rapid.Bool().Draw(t, "ingress")
+	s.mode, s.ingress = mode, rapid.Bool().Draw(t, "ingress")
 	// The task tells this world, not the one that it was copied from.
 	s.task = nil
 	few := rapid.IntRange(1, 4)
-	s.limits = limits{delays: few.Draw(t, "delays"), restored: few.Draw(t, "restored"), restoredBytes: 3000,
+	s.limits = limits{delays: few.Draw(t, "delays"), restored: few.Draw(t, "restored"), restoredBytes: 3000, parked: 1000,
 		messages: few.Draw(t, "messages"), kept: few.Draw(t, "kept"), addresses: few.Draw(t, "addresses"), swept: few.Draw(t, "swept")}
 	for _, name := range []string{"in/0", "in/1", "mailbox/0"} {
 		if err := s.addSource([]string{name + "@0"}); err != nil {
@@ -126,6 +126,7 @@ func newSchedule(t *rapid.T) *schedule {
 		s.log, s.ends = append(s.log, map[int64][]protocol.Envelope{}), append(s.ends, 0)
 	}
 	s.model = newNaive(len(s.sources))
+	s.model.now, s.model.gated = s.millis, mode != inClockMode
 	s.committedModel = s.model.clone()
 	return s
 }
@@ -181,7 +182,9 @@ func (s *schedule) checkNext(t *rapid.T) {
 		}
 	}
 	for _, d := range s.model.delays {
-		earlier(d.at)
+		if !s.model.gated || d.at > s.firedAt { // Otherwise a horizon or an answer wakes the task.
+			earlier(d.at)
+		}
 	}
 	for q := range s.task.all() {
 		if q.retryAt > 0 {
@@ -245,7 +248,10 @@ func (s *schedule) take(t *rapid.T) {
 	messages, bytes := rapid.IntRange(1, 4).Draw(t, "messages"), rapid.SampledFrom([]int{1, 60, 1000}).Draw(t, "bytes")
 	q := s.task.find(address(name))
 	c, err := s.task.Take(new(Call), q, messages, bytes, s.now)
-	if err == nil && c == nil && (s.model.paused[name] || len(s.model.queues[name]) == 0) { // it was paused, or skipped, while it was ready
+	if s.mode == inTimeMode {
+		s.followTimersOf(t, name)
+	}
+	if err == nil && c == nil && (s.mayWaitForTimer(name) || s.model.paused[name] || len(s.model.queues[name]) == 0) { // it was paused, or skipped, while it was ready
 		return
 	}
 	if err != nil || c == nil || s.model.paused[name] {
@@ -297,9 +303,10 @@ func (s *schedule) request(t *rapid.T) {
 	name := addressText(c.Target)
 	var wantStates, wantMessages []string
 	present := map[string]bool{}
+	judged, _ := s.timesOf(c)
 	for _, spec := range c.specs {
 		value := " absent"
-		if text, is := s.model.visible(name, &spec, s.millis()); is {
+		if text, is := s.model.visible(name, &spec, judged); is {
 			value, present[spec.Name] = "="+text, true
 		}
 		wantStates = append(wantStates, spec.Name+value)
@@ -315,8 +322,7 @@ func (s *schedule) request(t *rapid.T) {
 		if _, err := s.registry.Renew(c.Target.Type, rapid.Permutation(all).Draw(t, "order")); err != nil {
 			t.Fatal(err)
 		}
-		c.Again()
-		c.specs = s.registry.States(c.Target.Type)
+		s.callAgain(c)
 		return
 	}
 	if len(c.specs) == len(all) {
@@ -327,8 +333,16 @@ func (s *schedule) request(t *rapid.T) {
 	if _, err := s.registry.Register(c.Target.Type, all[from:]); err != nil {
 		t.Fatal(err)
 	}
+	s.callAgain(c)
+}
+
+// callAgain prepares a call anew whose function has declared states.
+func (s *schedule) callAgain(c *invoked) {
 	c.Again()
 	c.specs = s.registry.States(c.Target.Type)
+	if s.model.gated { // The batch ends where one of the states expires.
+		c.count = min(c.count, c.Messages())
+	}
 }
 
 // drawEffects draws what a function answers.
@@ -351,7 +365,8 @@ func (s *schedule) drawEffects(t *rapid.T, sender protocol.Address) (e Effects) 
 			d.Cancel = true
 		} else {
 			d.Delay = time.Duration(rapid.IntRange(0, 30).Draw(t, "delay")) * time.Millisecond
-			d.Envelope = protocol.AppendEnvelope(nil, send())
+			m := send()
+			d.Envelope, d.To = protocol.AppendEnvelope(nil, m), m.Target
 		}
 		e.Delayed = append(e.Delayed, d)
 	}
@@ -368,7 +383,7 @@ func (s *schedule) answer(t *rapid.T) {
 func (s *schedule) apply(t *rapid.T, c *invoked, e Effects) {
 	name := addressText(c.Target)
 	refusal := c.Check(&e)
-	taken := s.model.delay(c.Target.ID, e.Delayed, s.millis())
+	taken := s.model.delay(c.Target.ID, e.Delayed, s.millis(), s.model.gated && refusal == nil)
 	if (refusal == nil) != taken {
 		t.Fatalf("delayed messages %+v of %s with %+v are refused: %v", e.Delayed, name, s.model.delays, refusal)
 	}
@@ -377,11 +392,12 @@ func (s *schedule) apply(t *rapid.T, c *invoked, e Effects) {
 		c.Failed(s.now.Add(time.Millisecond))
 		return
 	}
+	_, written := s.timesOf(c)
 	if err := c.Apply(&e, s.now); err != nil {
 		t.Fatal(err)
 	}
 	s.model.finish(name, c.count)
-	s.model.mutate(name, e.Mutations, c.present, s.declared(c.Target.Type), s.millis())
+	s.model.mutate(name, e.Mutations, c.present, s.declared(c.Target.Type), written)
 	for _, m := range e.Messages {
 		s.task.Deliver(m, s.millis())
 		s.model.deliver(m)
@@ -429,27 +445,6 @@ func (s *schedule) clock(t *rapid.T) {
 		if q.retryAt > 0 && q.retryAt <= s.millis() {
 			t.Fatalf("%s stays retried at %d at %d", addressText(q.Address()), q.retryAt, s.millis())
 		}
-	}
-}
-
-func (s *schedule) fire(t *rapid.T) { s.fireUpTo(t, rapid.IntRange(1, 4).Draw(t, "limit")) }
-
-func (s *schedule) fireUpTo(t *rapid.T, limit int) {
-	fired, err := s.task.TakeDelayed(s.millis(), limit, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var has, want []string
-	for _, e := range fired {
-		has = append(has, textOf(e.Invocation)+" to "+addressText(e.Target))
-		s.task.Deliver(e, s.millis())
-		s.model.deliver(e)
-	}
-	for _, d := range s.model.fire(s.millis(), limit) {
-		want = append(want, d.text+" to "+d.target)
-	}
-	if !slices.Equal(has, want) {
-		t.Fatalf("fired are\n%s\nshould be\n%s", strings.Join(has, "\n"), strings.Join(want, "\n"))
 	}
 }
 

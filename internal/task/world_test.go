@@ -19,6 +19,8 @@ type world struct {
 	disk     *disk
 	registry *Registry
 	task     *Task
+	mode     string
+	modeGate *testGate
 	limits   limits
 	now      time.Time
 	held     int64
@@ -34,7 +36,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{disk: newDisk(), registry: NewRegistry(), limits: defaultLimits, now: time.UnixMilli(1000)}
+	w := &world{disk: newDisk(), registry: NewRegistry(), mode: inClockMode, limits: defaultLimits, now: time.UnixMilli(1000)}
 	if err := w.start(); err != nil {
 		panic(err)
 	}
@@ -69,7 +71,8 @@ func (w *world) start() error {
 		w.task.AddSource(source)
 		w.printf("%s goes on at %s", name, progressText(p))
 	}
-	return nil
+	w.modeGate = &testGate{mode: w.mode, task: w.task, printf: w.printf}
+	return w.modeGate.attach()
 }
 
 func (w *world) onReady(q *Queue) {
