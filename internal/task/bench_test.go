@@ -53,6 +53,20 @@ func newBench(b *testing.B) *bench {
 	return s
 }
 
+// benchModes runs a benchmark by the clock, and in the default mode.
+func benchModes(b *testing.B, run func(*testing.B, *bench)) {
+	for _, mode := range []string{inClockMode, inArrivalMode} {
+		b.Run(mode, func(b *testing.B) {
+			s := newBench(b)
+			gate := &testGate{mode: mode, task: s.Task, printf: b.Logf}
+			if err := gate.attach(); err != nil {
+				b.Fatal(err)
+			}
+			run(b, s)
+		})
+	}
+}
+
 // record lets the next record arrive, for one address after the other.
 func (s *bench) record() {
 	target := s.targets[int(s.offset)%benchAddresses]
@@ -91,8 +105,9 @@ func (s *bench) report(b *testing.B) {
 }
 
 // BenchmarkRecord is one record through the loop: it arrives, is called, and its answer writes a state.
-func BenchmarkRecord(b *testing.B) {
-	s := newBench(b)
+func BenchmarkRecord(b *testing.B) { benchModes(b, benchRecord) }
+
+func benchRecord(b *testing.B, s *bench) {
 	answer := func(c *Call) Effects {
 		return Effects{Mutations: []protocol.Mutation{{Name: "seen", Type: "t/long", Value: s.value}}}
 	}
@@ -108,8 +123,9 @@ func BenchmarkRecord(b *testing.B) {
 }
 
 // BenchmarkChain is a record whose function sends one message to another function, which is called before the cut.
-func BenchmarkChain(b *testing.B) {
-	s := newBench(b)
+func BenchmarkChain(b *testing.B) { benchModes(b, benchChain) }
+
+func benchChain(b *testing.B, s *bench) {
 	next := protocol.TypeName{Namespace: "t", Name: "g"}
 	send := func(c *Call) Effects {
 		to := protocol.Address{Type: next, ID: c.Target.ID}
@@ -129,8 +145,9 @@ func BenchmarkChain(b *testing.B) {
 }
 
 // BenchmarkBacklog is a record that waits behind 50,000 others: with a wide window the cuts' progress rows weigh.
-func BenchmarkBacklog(b *testing.B) {
-	s := newBench(b)
+func BenchmarkBacklog(b *testing.B) { benchModes(b, benchBacklog) }
+
+func benchBacklog(b *testing.B, s *bench) {
 	answer := func(c *Call) Effects {
 		return Effects{Mutations: []protocol.Mutation{{Name: "seen", Type: "t/long", Value: s.value}}}
 	}
@@ -153,8 +170,9 @@ func BenchmarkBacklog(b *testing.B) {
 }
 
 // BenchmarkPending is a message that becomes a row at one cut and is done at the next.
-func BenchmarkPending(b *testing.B) {
-	s := newBench(b)
+func BenchmarkPending(b *testing.B) { benchModes(b, benchPending) }
+
+func benchPending(b *testing.B, s *bench) {
 	nothing := func(*Call) Effects { return Effects{} }
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
