@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata print into them")
+var rewrite = flag.Bool("rewrite", false, "write what the scripts in testdata print into them, and the digests of the traces")
 
 // TestScripts runs testdata/*.txt. A script is prose, and commands: a line that begins with "> ". What a command
 // prints follows it up to an empty line or the next command. Each script begins with a task of its own, without
