@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 )
 
 const (
@@ -137,31 +138,33 @@ func (s *Sender) Drop(partition int32) { delete(s.receivers, partition) }
 // Send lets a message of one partition travel, and reports whether it goes through the topic. Within one partition it
 // goes straight into the task, except as Sort says.
 func (s *Sender) Send(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
-	return s.send(sent{from: from, Envelope: e}, now)
+	byTopic, _ = s.send(sent{from: from, Envelope: e}, now)
+	return byTopic
 }
 
-// SendDelayed is Send for a delayed message whose time has come. See IsDelayed.
-func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (byTopic bool) {
+// SendDelayed is Send for a delayed message whose time has come. See IsDelayed. Displaced is the
+// result of Task.Deliver, if the message has gone straight into its task.
+func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (byTopic, displaced bool) {
 	return s.send(sent{from: from, Envelope: e, delayed: true}, now)
 }
 
-func (s *Sender) send(e sent, now time.Time) (byTopic bool) {
+func (s *Sender) send(e sent, now time.Time) (byTopic, displaced bool) {
 	to := Partition(e.Target.ID, s.Partitions)
-	e.at, e.timed = now, e.Time != 0 && now.UnixMilli()-e.Time > task.Precision
+	e.at, e.timed = now, e.Time != 0 && now.UnixMilli()-e.Time > eventtime.Precision
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
 	if s.sorted != nil && (e.delayed && to != e.from || !e.delayed && s.sorted(e.Envelope)) {
 		r, e.timed = nil, e.Time != 0
 	}
 	switch {
 	case r != nil && (r.way == direct || to == e.from && (s.sortable == nil || e.delayed || !s.sortable(e.Envelope))):
-		r.task.Deliver(e.Envelope, now.UnixMilli())
+		displaced = r.task.Deliver(e.Envelope, now.UnixMilli())
 	case r != nil && r.way == switching:
 		r.held = append(r.held, e)
 	default:
 		s.write(to, e)
-		return true
+		return true, false
 	}
-	return false
+	return false, displaced
 }
 
 func (s *Sender) write(to int32, e sent) {

@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // empty is the store of a partition without rows.
@@ -35,7 +36,7 @@ func testAMessageWaitsForThoseInTheTopic(t *testing.T, sender int32) {
 		Ends:    func(context.Context, string, []int32) (map[int32]int64, error) { return map[int32]int64{0: 1}, nil },
 		Written: prometheus.NewCounter(prometheus.CounterOpts{}), Left: prometheus.NewCounter(prometheus.CounterOpts{}),
 	})
-	receiver := task.New(task.Config{Store: empty{}, Registry: task.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
+	receiver := task.New(task.Config{Store: empty{}, Registry: states.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
 	source := task.NewSource("mailbox", 0, [16]byte{}, state.Progress{})
 	s.Open(0, receiver, source)
 	if sender == 0 {
@@ -48,15 +49,15 @@ func testAMessageWaitsForThoseInTheTopic(t *testing.T, sender int32) {
 		t.Error("the first message does not go through the topic")
 	}
 	s.LearnEnds(t.Context(), s.Cut(time.Now()))
-	if send("second") || receiver.Addresses() != 0 || !s.Holds(time.Now()) {
+	if send("second") || receiver.Queues.Addresses() != 0 || !s.Holds(time.Now()) {
 		t.Error("the second message is not held")
 	}
 	source.Pass(1)
 	s.Read(0)
-	if !s.Direct(0) || receiver.Addresses() != 1 {
+	if !s.Direct(0) || receiver.Queues.Addresses() != 1 {
 		t.Error("the second message does not come when the first is read")
 	}
-	if send("third") || receiver.Addresses() != 2 || written != 1 {
+	if send("third") || receiver.Queues.Addresses() != 2 || written != 1 {
 		t.Error("the third message does not go straight into the task")
 	}
 }

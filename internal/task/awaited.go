@@ -31,10 +31,10 @@ func NewAwaited() *Awaited {
 // Add awaits the messages that a task has now for some functions, or with nil for all. No earlier
 // message of the task may be awaited. Add visits all addresses of those functions.
 func (a *Awaited) Add(t *Task, functions []protocol.TypeName) {
-	if !slices.Contains(t.awaited, a) {
-		t.awaited = append(t.awaited, a)
+	if !slices.Contains(t.Queues.awaited, a) {
+		t.Queues.awaited = append(t.Queues.awaited, a)
 	}
-	for fn, f := range t.functions {
+	for fn, f := range t.Queues.functions {
 		if a.silent[fn] || functions != nil && !slices.Contains(functions, fn) {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 const (
@@ -37,7 +38,7 @@ type bench struct {
 
 func newBench(b *testing.B) *bench {
 	s := &bench{store: memory{}, now: time.UnixMilli(1000), value: make([]byte, 100)}
-	r := NewRegistry()
+	r := states.NewRegistry()
 	for i := range benchAddresses {
 		s.targets = append(s.targets, address(fmt.Sprintf("f/%08d", i)))
 	}
@@ -220,17 +221,17 @@ func BenchmarkSearches(b *testing.B) {
 	}
 	b.Run("oldest message, an address", func(b *testing.B) {
 		for n := b.N; n > 0; n -= 5000 {
-			s.LookForOldest(min(n, 5000))
+			s.Queues.LookForOldest(min(n, 5000))
 		}
 	})
 	b.Run("messages that are too old", func(b *testing.B) {
 		for b.Loop() {
-			s.Unblock(s.source, 0, 1000, 500)
+			s.Queues.Unblock(s.source, 0, 1000, 500)
 		}
 	})
 	b.Run("all messages are too old", func(b *testing.B) {
 		for b.Loop() {
-			s.Unblock(s.source, 0, 1000, 2000)
+			s.Queues.Unblock(s.source, 0, 1000, 2000)
 		}
 	})
 }

@@ -1,32 +1,19 @@
 package task
 
-import "slices"
+import "github.com/statefun-kafka/statefun-kafka/internal/task/states"
 
 // Another version of a function, its canary, declares its states in a registry of its own. So the old version is never sent
 // a state that only the canary has, and each version keeps its own expirations. Both read and write the same rows.
 
 // UseRegistry gives a call that was just taken the states of another registry than the task's. Its answer is checked and applied by
 // that registry too.
-func (c *Call) UseRegistry(r *Registry) {
-	c.registry = r
-	c.Task.attach(c)
-}
-
-// registryOf is the registry of the version that a call goes to.
-func (t *Task) registryOf(c *Call) *Registry {
-	if c.registry != nil {
-		return c.registry
-	}
-	return t.Registry
+func (c *Call) UseRegistry(r *states.Registry) {
+	c.Registry = r
+	c.attach()
 }
 
 // Undo gives the messages of a call back as if it had not been made.
-func (c *Call) Undo() { c.Task.giveBack(c.Queue) }
-
-// HasStateOf reports whether the function has declared a state of a type.
-func (c *Call) HasStateOf(typename string) bool {
-	return slices.ContainsFunc(c.states, func(k known) bool { return k.spec.Type == typename })
-}
+func (c *Call) Undo() { c.Task.Queues.giveBack(c.Queue) }
 
 // MarkMisfit notes that the old version does not fit the address of a call, so that its next call goes to the canary. The call has yet to be ended.
 func (c *Call) MarkMisfit() { c.Queue.last = misfit }

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 func (w *world) fail(args []string) error {
@@ -26,9 +28,9 @@ func (w *world) giveBack(args []string) error {
 }
 
 func (w *world) hold(args []string) error {
-	for q := range w.task.all() {
+	for q := range w.task.Queues.all() {
 		if addressText(q.Address()) == args[0] {
-			w.printf("%d messages", w.task.Hold(q))
+			w.printf("%d messages", w.task.Queues.Hold(q))
 		}
 	}
 	return nil
@@ -36,8 +38,8 @@ func (w *world) hold(args []string) error {
 
 func (w *world) again(args []string) error {
 	a := w.call(args[0]).Target
-	w.task.Narrow(a)
-	w.task.AbandonCall(a)
+	w.task.Queues.Narrow(a)
+	w.task.Queues.AbandonCall(a)
 	return nil
 }
 
@@ -54,7 +56,7 @@ func (w *world) clock(args []string) error {
 	return nil
 }
 
-func (w *world) resume([]string) error { w.task.Resume(w.millis(), math.MaxInt); return nil }
+func (w *world) resume([]string) error { w.task.Queues.Resume(w.millis(), math.MaxInt); return nil }
 
 func (w *world) fire(args []string) error {
 	limit := 100
@@ -84,7 +86,7 @@ func (w *world) cut([]string) error {
 	for _, r := range rows {
 		w.printf("%s", r)
 	}
-	if w.task.Touched() {
+	if w.task.Rows.Touched() {
 		return errors.New("is touched after its cut")
 	}
 	return nil
@@ -117,14 +119,14 @@ func (w *world) commit([]string) error {
 
 func (w *world) restore(args []string) error {
 	if slices.Contains(args, "fresh") {
-		w.registry = NewRegistry()
+		w.registry = states.NewRegistry()
 	}
 	return w.start()
 }
 
 func (w *world) spill(args []string) error {
 	before := w.held
-	found := w.task.SpillOldest(int64(number(args[0], 0)), nil)
+	found := w.task.Queues.SpillOldest(int64(number(args[0], 0)), nil)
 	if w.held != before {
 		return errors.New("memory is given back before the commit")
 	}
@@ -138,12 +140,12 @@ func (w *world) unblock(args []string) error {
 	if values["age"] != "" {
 		before = w.now.Add(-must(time.ParseDuration(values["age"]))).UnixMilli()
 	}
-	w.printf("%d addresses", w.task.Unblock(w.source(plain[0]), number(values["records"], 0), number(values["most"], 1<<30), before))
+	w.printf("%d addresses", w.task.Queues.Unblock(w.source(plain[0]), number(values["records"], 0), number(values["most"], 1<<30), before))
 	return nil
 }
 
 func (w *world) sweep([]string) error {
-	end, err := w.task.Sweep(w.now)
+	end, err := w.task.States.Sweep(w.now)
 	w.printf("at the end: %v", end)
 	return err
 }
@@ -160,7 +162,7 @@ func (w *world) setLimits(args []string) error {
 	_, values := named(args)
 	l := &w.limits
 	for name, field := range map[string]*int{
-		"delays": &l.delays, "restored": &l.restored, "messages": &l.messages, "kept": &l.kept, "addresses": &l.addresses, "swept": &l.swept,
+		"delays": &l.timers.InMemory, "restored": &l.restored, "messages": &l.messages, "kept": &l.kept, "addresses": &l.addresses, "swept": &l.states.Swept,
 	} {
 		*field = number(values[name], *field)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // commands are what scripts may say. Addresses are type/id, sources topic/partition, offsets follow an @; a
@@ -151,7 +152,7 @@ func (w *world) take(args []string) error {
 		return fmt.Errorf("%s is not ready", name)
 	}
 	w.ready = slices.Delete(w.ready, i, i+1)
-	q := w.task.find(address(name))
+	q := w.task.Queues.find(address(name))
 	c, err := w.task.Take(new(Call), q, number(values["messages"], 100), number(values["bytes"], 1<<20), w.now)
 	if err != nil || c == nil {
 		return errors.Join(err, errors.New("nothing waits"))
@@ -219,7 +220,7 @@ func effectsOf(sender protocol.Address, text string) (e Effects) {
 		case "delay":
 			m := inputOf(args[2])
 			m.Invocation = newMessage(m.Target, &sender, textOf(m.Invocation)).Invocation
-			e.Delayed = append(e.Delayed, Delayed{
+			e.Delayed = append(e.Delayed, timers.Delayed{
 				Delay: must(time.ParseDuration(args[1])), Token: values["token"], Envelope: protocol.AppendEnvelope(nil, m), To: m.Target,
 			})
 		case "date":
@@ -227,9 +228,9 @@ func effectsOf(sender protocol.Address, text string) (e Effects) {
 			d.Due, d.Token = time.UnixMilli(int64(number(args[1], 0))), values["token"]
 			e.Delayed = append(e.Delayed, d)
 		case "forget":
-			e.Delayed = append(e.Delayed, Delayed{Cancel: true, Forget: true})
+			e.Delayed = append(e.Delayed, timers.Delayed{Cancel: true, Forget: true})
 		case "cancel":
-			e.Delayed = append(e.Delayed, Delayed{Cancel: true, Token: args[1]})
+			e.Delayed = append(e.Delayed, timers.Delayed{Cancel: true, Token: args[1]})
 		default:
 			panic("no effect " + args[0])
 		}

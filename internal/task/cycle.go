@@ -3,6 +3,8 @@ package task
 import (
 	"container/heap"
 	"math"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // If messages can come back to a function, its timers wait at their addresses until the earlier ones
@@ -42,11 +44,11 @@ func (h *waiterHeap) Pop() any {
 
 // holds reports whether the first timer of an address has to wait. The address never waits for a time
 // that one of its own messages holds back, which would be for ever.
-func (c *cycle) holds(q *Queue, first timer) bool {
-	if first.time <= c.returned {
+func (c *cycle) holds(q *Queue, first timers.Parked) bool {
+	if first.Time <= c.returned {
 		return false
 	}
-	at := q.firstTime()
+	at := min(q.firstTime(), first.Time)
 	if at > c.returned && c.waiting[q] != at {
 		c.waiting[q] = at
 		heap.Push(&c.next, waiter{q, at})
@@ -55,26 +57,16 @@ func (c *cycle) holds(q *Queue, first timer) bool {
 }
 
 // Returned lets the timers of a lane up to a time fire.
-func (t *Task) Returned(lane int, millis int64) {
-	c := &t.order.lanes[lane].cycle
+func (o *TimeOrder) Returned(lane int, millis int64) {
+	c := &o.lanes[lane].cycle
 	for c.returned = millis; len(c.next) > 0 && c.next[0].time <= millis; {
 		w := heap.Pop(&c.next).(waiter)
 		if c.waiting[w.queue] == w.time {
 			delete(c.waiting, w.queue)
-			t.ready(w.queue)
+			o.queues.ready(w.queue)
 		}
 	}
 }
 
 // WaitsForCycle reports whether timers of a lane wait for Returned.
-func (t *Task) WaitsForCycle(lane int) bool { return len(t.order.lanes[lane].cycle.waiting) > 0 }
-
-// parkableUpTo returns the date up to which the timers of a lane may leave the gate. Timers that would
-// wait for a cycle get half of the room, and the others stay held on disk. The second half is for the
-// timers that the records in the queues have yet to set.
-func (t *Task) parkableUpTo(lane int) int64 {
-	if t.order == nil || len(t.order.parkedAt) < t.limits.parked/2 {
-		return math.MaxInt64
-	}
-	return t.order.lanes[lane].cycle.returned
-}
+func (o *TimeOrder) WaitsForCycle(lane int) bool { return len(o.lanes[lane].cycle.waiting) > 0 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // This file has the driver's calls, and plays the functions.
@@ -112,7 +114,7 @@ func (d *driver) effects(c *Call) *Effects {
 		e.Messages = append(e.Messages, d.message(c.Target, d.anyAddress(), "message"))
 	}
 	for _, invocation := range c.Invocations() {
-		if client := WebCaller(c.Target, invocation); client != nil && !d.oneIn(4) {
+		if client := web.Caller(c.Target, invocation); client != nil && !d.oneIn(4) {
 			e.Messages = append(e.Messages, newMessage(*client, &c.Target, d.text("answer")))
 		}
 	}
@@ -129,18 +131,18 @@ func (d *driver) useMap(c *Call, e *Effects) {
 	e.Mutations, e.Changes = []protocol.Mutation{{Name: drivenMap, Type: mapstate.ChangesTypeOf(textMap)}}, map[int]*mapstate.Changes{0: changes}
 }
 
-func (d *driver) anyTimer(c *Call) Delayed {
+func (d *driver) anyTimer(c *Call) timers.Delayed {
 	switch {
 	case d.seed%2 == 0 && d.oneIn(15):
-		return Delayed{Cancel: true, Forget: true}
+		return timers.Delayed{Cancel: true, Forget: true}
 	case d.oneIn(6):
-		return Delayed{Cancel: true, Token: d.anyToken()}
+		return timers.Delayed{Cancel: true, Token: d.anyToken()}
 	}
 	m := newMessage(c.Target, &c.Target, d.text("timer"))
 	if d.oneIn(4) {
 		m = d.message(c.Target, d.anyAddress(), "timer")
 	}
-	one := Delayed{Delay: time.Duration(d.below(1200)) * time.Millisecond, To: m.Target, Envelope: protocol.AppendEnvelope(nil, m)}
+	one := timers.Delayed{Delay: time.Duration(d.below(1200)) * time.Millisecond, To: m.Target, Envelope: protocol.AppendEnvelope(nil, m)}
 	if _, latest := c.Times(); !d.oneIn(3) {
 		one.Due = time.UnixMilli(latest - 100).Add(one.Delay)
 	}
@@ -185,7 +187,7 @@ func (d *driver) fail(c *Call) {
 		d.ready = append(d.ready, c.Queue)
 	case 4:
 		c.SetAside()
-		d.task.Recall(c.Target)
+		d.task.Queues.Recall(c.Target)
 	default:
 		c.CountFailure(time.UnixMilli(0), d.clock())
 		c.Failed(time.UnixMilli(d.now + int64(d.below(400))))
@@ -197,8 +199,8 @@ func (d *driver) giveUp(dropped []Dropped) {
 	for _, m := range dropped {
 		d.note("dropped", textOf(m.Invocation), m.Origin)
 		d.done = append(d.done, textOf(m.Invocation))
-		d.task.GiveUpWeb(&m.Envelope, d.clock())
-		if WebCaller(m.Target, m.Invocation) != nil && d.oneIn(2) {
+		d.task.Web.GiveUp(&m.Envelope, d.clock())
+		if web.Caller(m.Target, m.Invocation) != nil && d.oneIn(2) {
 			d.task.Deliver(m.Envelope, d.now)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // In this file the driver plays web clients and operators.
@@ -13,23 +14,23 @@ import (
 func (d *driver) askAsWebClient() {
 	to := d.anyAddress()
 	a := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: d.anyToken()}, ID: to.ID}
-	stored := Stored{}
+	stored := web.Stored{}
 	if d.oneIn(2) {
-		stored = Stored{Row: must(d.store.Get(WebRow(a))), Read: true}
+		stored = web.Stored{Row: must(d.store.Get(web.Key(a))), Read: true}
 	}
 	switch d.below(6) {
 	case 0:
-		d.note("refuse", a, d.task.RefuseWeb(a, "invalid", d.clock()))
+		d.note("refuse", a, d.task.Web.Refuse(a, "invalid", d.clock()))
 	case 1:
-		d.noteWeb(d.task.Web(a, stored, d.clock()))
-		d.note("committed", d.task.IsWebCommitted(a))
+		d.noteWeb(d.task.Web.Get(a, stored, d.clock()))
+		d.note("committed", d.task.Web.IsCommitted(a))
 	default:
-		r := &WebRequest{Address: a, Status: WebOpen, Until: d.clock().Add(5 * time.Second), Keep: time.Second}
+		r := &web.Request{Address: a, Status: web.Open, Until: d.clock().Add(5 * time.Second), Keep: time.Second}
 		d.noteWeb(d.task.BeginWeb(r, newMessage(to, &a, d.text("request")), stored, d.clock()))
 	}
 }
 
-func (d *driver) noteWeb(r *WebRequest, err error) {
+func (d *driver) noteWeb(r *web.Request, err error) {
 	d.check(err)
 	if r != nil {
 		d.printf("web %s %d %d %q", r.Address, r.Status, r.Until.UnixMilli(), r.Value)
@@ -41,31 +42,31 @@ func (d *driver) operate() {
 	d.note("operate", a, what)
 	switch what {
 	case 0:
-		d.note(d.task.Pause(a, "ann"))
+		d.note(d.task.Queues.Pause(a, "ann"))
 	case 1, 2, 3:
 		for _, paused := range drivenAddresses {
-			d.note(d.task.Unpause(paused))
+			d.note(d.task.Queues.Unpause(paused))
 		}
 	case 4:
-		d.note(d.task.Retry(a), d.task.RetryAll(d.anyAddress().Type))
+		d.note(d.task.Queues.Retry(a), d.task.Queues.RetryAll(d.anyAddress().Type))
 	case 5:
-		d.task.Single(a)
+		d.task.Queues.Single(a)
 	case 6:
-		d.note(d.task.SetFunctionPaused(a.ID, a.Type, d.oneIn(2), "ann"))
+		d.note(d.task.FunctionPauses.Set(a.ID, a.Type, d.oneIn(2), "ann"))
 	case 7:
-		d.check(d.task.SetSchedule(a.ID, SchedulePosition{Rule: "hourly", Next: d.clock()}))
+		d.check(d.task.Schedules.Set(a.ID, SchedulePosition{Rule: "hourly", Next: d.clock()}))
 	case 8:
-		d.task.DeleteSchedule(a.ID)
+		d.task.Schedules.Delete(a.ID)
 	case 9:
 		token := d.anyToken()
-		e, found, err := d.task.DelayedOf(a.ID, token)
+		e, found, err := d.task.Timers.Find(a.ID, token)
 		d.printf("%q %t %v", e.Invocation, found, err)
-		d.check(d.task.CancelDelayed(a.ID, token))
+		d.check(d.task.Timers.Cancel(a.ID, token))
 	case 10, 11:
 		d.await()
 	default:
-		d.task.Narrow(a)
-		d.task.AbandonCall(a)
+		d.task.Queues.Narrow(a)
+		d.task.Queues.AbandonCall(a)
 		d.edit(a)
 	}
 }
@@ -89,17 +90,17 @@ func (d *driver) edit(a protocol.Address) {
 		d.note("skip", err == nil)
 		d.giveUp(dropped)
 	case 1:
-		d.task.SetValue(a, "s", state.Value{Type: "t/long", Bytes: []byte(d.text("value"))}, d.clock())
+		d.task.States.SetValue(a, "s", state.Value{Type: "t/long", Bytes: []byte(d.text("value"))}, d.clock())
 	case 2:
-		d.task.ImportValue(a, "undeclared", state.Value{Type: "t/long"}, d.clock())
+		d.task.States.ImportValue(a, "undeclared", state.Value{Type: "t/long"}, d.clock())
 	case 3:
-		d.task.DeleteValue(a, []string{"s", drivenMap}[d.below(2)])
+		d.task.States.DeleteValue(a, []string{"s", drivenMap}[d.below(2)])
 	case 4:
-		d.check(d.task.SetEntry(a, drivenMap, textMap, d.anyKey(), []byte(d.text("entry")), d.clock()))
-		d.check(d.task.DeleteEntry(a, drivenMap, d.anyKey(), d.clock()))
+		d.check(d.task.States.SetEntry(a, drivenMap, textMap, d.anyKey(), []byte(d.text("entry")), d.clock()))
+		d.check(d.task.States.DeleteEntry(a, drivenMap, d.anyKey(), d.clock()))
 	default:
 		r, own := must(d.task.Remembered(a)), must(d.task.OwnMessages(a))
-		d.note("forget", r.States, r.Timers(), own, d.task.Unsearched(a))
+		d.note("forget", r.States, r.Timers(), own, d.task.Queues.Unsearched(a))
 		d.check(d.task.Forget(r))
 		if own > 0 {
 			d.check(d.task.DropOwnMessages(a))
@@ -110,20 +111,20 @@ func (d *driver) edit(a protocol.Address) {
 // inspect prints what metrics, the admin API and the gate ask of a task.
 func (d *driver) inspect() {
 	k := d.task
-	k.LookForOldest(1000)
-	expiring, pending := map[string]bool{}, k.Rows()
-	k.Expiring(func(fn protocol.TypeName) { expiring[fn.Name] = true })
-	d.note("rows", pending.Pending, pending.Stored, pending.Bytes, maps.Collect(k.Copied()), k.Copies(), "expiring", expiring)
-	d.note("addresses", k.Addresses(), k.FailingAddresses(), k.Shelved(), "awaited", d.awaited.Left())
+	k.Queues.LookForOldest(1000)
+	expiring, pending := map[string]bool{}, k.Queues.Pending.Count()
+	k.States.Expiring(func(fn protocol.TypeName) { expiring[fn.Name] = true })
+	d.note("rows", pending.Pending, pending.Stored, pending.Bytes, maps.Collect(k.Queues.Pending.Copied()), k.Queues.Copies(), "expiring", expiring)
+	d.note("addresses", k.Queues.Addresses(), k.Queues.FailingAddresses(), k.Queues.Shelved(), "awaited", d.awaited.Left())
 	d.note(d.awaited.GivenUp())
-	d.note("timers", k.HoldsDelayed(), must(k.OldestDue(d.now)))
-	d.note(k.Upcoming(d.now + 500))
-	d.note("schedules", maps.Collect(k.Schedules()), must(k.CommittedSchedules()))
+	d.note("timers", k.Timers.Holds(), must(k.Timers.OldestDue(d.now)))
+	d.note(k.Timers.Upcoming(d.now + 500))
+	d.note("schedules", maps.Collect(k.Schedules.All()), must(k.Schedules.Committed()))
 	for _, a := range drivenAddresses {
-		s, use := k.Status(a), k.Use(a.Type)
-		d.note("status", a, s.Messages, s.CallBegan.UnixMilli(), s.Attempts, s.RetryAt.UnixMilli(), s.Paused, s.Held, k.Busy(a), k.Suspect(a))
-		d.note("function", use, k.BacklogOf(a.Type), k.Oldest(a.Type), k.IsMostlyPaused(a.Type))
-		d.note("judged", must(k.JudgedAt(a, "s", d.clock())).UnixMilli(), k.IsDelayedAhead(a, d.gate.Lane(a.Type), d.now))
+		s, use := k.Status(a), k.Queues.Use(a.Type)
+		d.note("status", a, s.Messages, s.CallBegan.UnixMilli(), s.Attempts, s.RetryAt.UnixMilli(), s.Paused, s.Held, k.Queues.Busy(a), k.Queues.Suspect(a))
+		d.note("function", use, k.Queues.BacklogOf(a.Type), k.Ordering.Oldest(a.Type), k.Queues.IsMostlyPaused(a.Type))
+		d.note("judged", must(k.Ordering.JudgedAt(a, "s", d.clock())).UnixMilli(), k.Timers.IsAhead(a, d.gate.Lane(a.Type), d.now))
 		for _, m := range must(k.Messages(a, 5)) {
 			d.note("waits", textOf(m.Invocation), m.Arrived.UnixMilli(), m.InCall, m.Origin)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // A driver plays the worker of one task with small limits, and prints all that the task tells it. The
@@ -31,7 +33,7 @@ type driver struct {
 	doneAtCut int
 	doneKept  int // so many of done are committed
 
-	registry *Registry
+	registry *states.Registry
 	lasting  bool // the functions declare no expiration
 	unserved bool // no endpoint serves loneAddress
 
@@ -89,7 +91,7 @@ func (d *driver) run() {
 	}
 	for range 600 {
 		steps[d.below(len(steps))]()
-		d.note("next", d.task.NextMillis(), "held", d.held, "touched", d.task.Touched())
+		d.note("next", d.task.NextMillis(), "held", d.held, "touched", d.task.Rows.Touched())
 	}
 	d.finish()
 }
@@ -100,7 +102,7 @@ func (d *driver) restore() {
 		d.task.Release()
 	}
 	if d.registry == nil || d.oneIn(2) {
-		d.registry, d.lasting = NewRegistry(), d.oneIn(8)
+		d.registry, d.lasting = states.NewRegistry(), d.oneIn(8)
 	}
 	if d.seed%4 == 0 {
 		d.registry.ExpectForgetting()
@@ -108,8 +110,11 @@ func (d *driver) restore() {
 	d.note("restore", d.held)
 	d.sources, d.ready, d.calls, d.commit, d.search, d.done, d.awaited = nil, nil, nil, nil, nil, d.done[:d.doneKept], NewAwaited()
 	small := limits{
-		delays: 2, parked: 2 + int(d.seed%25), besideBytes: 800, searchedForOwn: 3, restored: 2, restoredBytes: 1000,
-		messages: 3, kept: 1, addresses: 1, swept: 3, sweptEntries: 2, sent: 2 + int(d.seed%11),
+		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3},
+		states: states.Limits{Swept: 3, SweptEntries: 2},
+
+		besideBytes: 800, searchedForOwn: 3, restored: 2, restoredBytes: 1000,
+		messages: 3, kept: 1, addresses: 1,
 	}
 	d.task = New(Config{
 		Store: d.store, Registry: d.registry, Ready: d.onReady, Held: func(n int64) { d.held += n }, WebChanged: d.noteWeb,
@@ -132,7 +137,7 @@ func (d *driver) restore() {
 func (d *driver) onReady(q *Queue) {
 	d.note("ready", q.Address(), q.Waiting(), q.Fresh(), q.Suspect())
 	if d.unserved && q.Address() == loneAddress {
-		d.task.Shelve(q)
+		d.task.Queues.Shelve(q)
 	} else {
 		d.ready = append(d.ready, q)
 	}
@@ -141,7 +146,7 @@ func (d *driver) onReady(q *Queue) {
 // reroute gives loneAddress another endpoint, or none.
 func (d *driver) reroute(unserved bool) {
 	d.unserved, d.ready = unserved, slices.DeleteFunc(d.ready, func(q *Queue) bool { return q.Address() == loneAddress })
-	d.task.Reroute(func(fn protocol.TypeName) bool { return fn == loneAddress.Type })
+	d.task.Queues.Reroute(func(fn protocol.TypeName) bool { return fn == loneAddress.Type })
 }
 
 func (d *driver) disturb() {
@@ -165,12 +170,12 @@ func (d *driver) disturb() {
 // overflows first.
 func (d *driver) reload() {
 	for d.buffered() > 1 {
-		d.task.Overflow(d.now)
+		d.task.Ordering.ByTime.Overflow(d.now)
 	}
 	d.awaited = NewAwaited()
 	d.check(d.gate.attach())
 	if d.gate.mode == inTimeMode {
-		d.task.ReleaseUnsorted(func(protocol.Envelope) bool { return false }, d.now)
+		d.task.Ordering.ByTime.ReleaseUnsorted(func(protocol.Envelope) bool { return false }, d.now)
 	}
 }
 
@@ -178,7 +183,7 @@ func (d *driver) buffered() int {
 	if d.gate.mode != inTimeMode {
 		return 0
 	}
-	messages, size := d.task.Buffered()
+	messages, size := d.task.Ordering.ByTime.Buffered()
 	d.note("buffered", messages, size)
 	return messages
 }
@@ -186,7 +191,7 @@ func (d *driver) buffered() int {
 func (d *driver) wait() {
 	d.now += int64(d.below(500))
 	d.note("it is", d.now)
-	d.task.Resume(d.now, 1+d.below(3))
+	d.task.Queues.Resume(d.now, 1+d.below(3))
 }
 
 func (d *driver) fire() { must(d.gate.fire(d.now, 1+d.below(6))) }
@@ -196,13 +201,13 @@ func (d *driver) prove() {
 	if d.gate.mode == inTimeMode && !d.ending {
 		upTo = min(d.stamps[0], d.stamps[1])
 		// Addresses in trouble use up the patience in any order, so only one gets any.
-		earliest := d.task.Earliest(lane, d.clock(), func(fn protocol.TypeName) bool { return fn != loneAddress.Type })
+		earliest := d.task.Ordering.ByTime.Earliest(lane, d.clock(), func(fn protocol.TypeName) bool { return fn != loneAddress.Type })
 		if d.seed%5 < 2 {
 			returned = min(upTo-300, earliest)
 		}
-		d.note("earliest", earliest, d.task.Released(lane), d.task.WaitsForCycle(lane))
+		d.note("earliest", earliest, d.task.Ordering.ByTime.Released(lane), d.task.Ordering.ByTime.WaitsForCycle(lane))
 	}
-	d.note("prove", lane, upTo, returned, d.task.HoldsLane(lane))
+	d.note("prove", lane, upTo, returned, d.task.Timers.HoldsLane(lane))
 	d.gate.prove(lane, upTo, returned, d.now)
 }
 
@@ -262,7 +267,7 @@ func (d *driver) stepCommit() {
 		return
 	}
 	collected, size := d.task.Collected()
-	waiting, spared := d.task.Fresh()
+	waiting, spared := d.task.Queues.Fresh()
 	d.note("cut", collected, size, waiting, spared)
 	var cut []state.Row
 	for _, r := range d.task.Cut("w/1", d.clock()).Rows {
@@ -292,13 +297,13 @@ func (d *driver) commitAll() {
 }
 
 func (d *driver) sweep() {
-	d.note("sweep", must(d.task.Sweep(d.clock())))
-	d.note(d.task.NextExpiry())
+	d.note("sweep", must(d.task.States.Sweep(d.clock())))
+	d.note(d.task.States.NextExpiry())
 	if nextStep(&d.search) {
 		return
 	}
-	if s := d.task.SearchMaps(d.clock(), d.below(4)); s != nil {
-		d.search = []func(){s.Run, func() { d.note("swept entries", must(d.task.SweepMaps(s, d.clock()))) }}
+	if s := d.task.States.SearchMaps(d.clock(), d.below(4)); s != nil {
+		d.search = []func(){s.Run, func() { d.note("swept entries", must(d.task.States.SweepMaps(s, d.clock()))) }}
 	}
 }
 
@@ -306,17 +311,17 @@ func (d *driver) sweep() {
 func (d *driver) relieve() {
 	switch n := d.below(7); {
 	case n == 0:
-		d.task.LimitCopies([]int{1, 3, 1000}[d.below(3)], 1<<20, time.Duration(d.below(2))*time.Second)
+		d.task.Queues.LimitCopies([]int{1, 3, 1000}[d.below(3)], 1<<20, time.Duration(d.below(2))*time.Second)
 	case n == 1:
-		d.note("unblock", d.task.Unblock(d.sources[d.below(3)], d.below(3), 5, d.now-1000))
+		d.note("unblock", d.task.Queues.Unblock(d.sources[d.below(3)], d.below(3), 5, d.now-1000))
 	case n == 2 && len(d.ready) > 0:
-		d.note("hold", d.task.Hold(d.ready[len(d.ready)-1]))
+		d.note("hold", d.task.Queues.Hold(d.ready[len(d.ready)-1]))
 	case n == 3 && len(d.ready) > 0:
-		d.task.Keep(d.ready[0])
+		d.task.Queues.Keep(d.ready[0])
 	case n == 4 && d.buffered() > 0:
-		d.task.Overflow(d.now)
+		d.task.Ordering.ByTime.Overflow(d.now)
 	default:
-		d.note("spill", d.task.SpillOldest(500, nil))
+		d.note("spill", d.task.Queues.SpillOldest(500, nil))
 	}
 }
 
@@ -325,7 +330,7 @@ func (d *driver) finish() {
 	d.ending = true
 	d.reroute(false)
 	for _, a := range drivenAddresses {
-		d.task.Unpause(a)
+		d.task.Queues.Unpause(a)
 	}
 	for round := 0; round < 3 || !d.isEmpty(); round++ {
 		if round == 200 {
@@ -349,7 +354,7 @@ func (d *driver) finish() {
 }
 
 func (d *driver) isEmpty() bool {
-	left := d.task.Addresses()
+	left := d.task.Queues.Addresses()
 	for i, s := range d.sources {
 		left += s.Open() + len(d.topics[i]) - int(s.Next())
 	}

@@ -15,33 +15,37 @@ const scannedPerMilli = 1000
 
 // Earliest returns a time before which a lane has no unfinished message, so that it will send none
 // with an earlier time. Addresses in trouble count only for a while, unless their whole function is down.
-func (t *Task) Earliest(lane int, now time.Time, down func(protocol.TypeName) bool) int64 {
-	earliest := t.order.lanes[lane].streams.next()
-	for _, f := range t.functions {
+func (o *TimeOrder) Earliest(lane int, now time.Time, down func(protocol.TypeName) bool) int64 {
+	earliest := o.lanes[lane].streams.next()
+	for _, f := range o.queues.functions {
 		if f.lane != lane || f.queues.len() == 0 {
 			continue
 		}
 		if !now.Before(f.scanAt) {
-			f.findEarliest(now, down(f.Type))
+			o.findEarliest(f, now, down(f.Type))
 		}
 		earliest = min(earliest, f.earliest)
 	}
 	return earliest
 }
 
-func (f *function) findEarliest(now time.Time, down bool) {
-	o, scanned := f.Task.order, 0
+func (o *TimeOrder) findEarliest(f *function, now time.Time, down bool) {
+	scanned := 0
 	f.earliest = math.MaxInt64
 	for q := range f.queues.all {
 		scanned += 1 + len(q.head)/8
-		if at := q.firstTime(); down || !q.inTrouble(now) || o.stillHolds(q, at, now.UnixMilli()) {
+		at := q.firstTime()
+		if q.hasTimers {
+			at = min(at, o.parkedAt(q)[0].Time)
+		}
+		if down || !q.inTrouble(now) || o.stillHolds(q, at, now.UnixMilli()) {
 			f.earliest = min(f.earliest, at)
 		}
 	}
 	f.scanAt = now.Add(time.Duration(scanned/scannedPerMilli) * time.Millisecond)
 }
 
-// firstTime returns the earliest time of an address's unfinished messages and parked timers.
+// firstTime returns the earliest time of an address's unfinished messages.
 func (q *Queue) firstTime() int64 {
 	at := int64(math.MaxInt64)
 	for i := range q.head {
@@ -49,9 +53,6 @@ func (q *Queue) firstTime() int64 {
 	}
 	if q.stored > 0 {
 		at = min(at, q.storedSince)
-	}
-	if timers := q.Task.order.timers[q]; len(timers) > 0 {
-		at = min(at, timers[0].time)
 	}
 	return at
 }
@@ -72,7 +73,7 @@ type hold struct {
 	since, until int64
 }
 
-func (o *order) stillHolds(q *Queue, first, nowMillis int64) bool {
+func (o *TimeOrder) stillHolds(q *Queue, first, nowMillis int64) bool {
 	h := o.holds[q]
 	if h.first != first {
 		h = hold{first, nowMillis, nowMillis}

@@ -34,12 +34,6 @@ func Transaction(p state.Progress) string {
 	return id
 }
 
-// TransactionOf is the id of the transaction that has written a progress row.
-func TransactionOf(p state.Progress) string {
-	id, _, _ := strings.Cut(p.Transaction, epochMark)
-	return id
-}
-
 // Epoch is the newest leader epoch that a source had been read in when the row was written.
 func Epoch(p state.Progress) int32 {
 	_, digits, is := strings.Cut(p.Transaction, epochMark)

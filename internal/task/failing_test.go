@@ -16,7 +16,7 @@ func parkMany(tb testing.TB, count int) (*world, [2]protocol.TypeName) {
 	for i := range count {
 		a := protocol.Address{Type: functions[i%2], ID: strconv.Itoa(i)}
 		w.task.Deliver(protocol.Envelope{Target: a, Invocation: protocol.AppendIngressInvocation(nil, "t/v", []byte("x"))}, 1000)
-		c, err := w.task.Take(new(Call), w.task.find(a), 1, 1000, w.now)
+		c, err := w.task.Take(new(Call), w.task.Queues.find(a), 1, 1000, w.now)
 		if err != nil || c == nil {
 			tb.Fatal(c, err)
 		}
@@ -29,7 +29,7 @@ func parkMany(tb testing.TB, count int) (*world, [2]protocol.TypeName) {
 // The loop has no time to look at all addresses that fail at once: a retry of all makes them ready in the steps that it asks for.
 func TestARetryOfAllGoesStepByStep(t *testing.T) {
 	w, functions := parkMany(t, 1000)
-	if n := w.task.RetryAll(functions[0]); n != 500 || len(w.ready) > 0 {
+	if n := w.task.Queues.RetryAll(functions[0]); n != 500 || len(w.ready) > 0 {
 		t.Fatalf("%d addresses are to be tried again, %d are ready at once", n, len(w.ready))
 	}
 	for steps := 1; steps <= 10; steps++ {
@@ -37,12 +37,12 @@ func TestARetryOfAllGoesStepByStep(t *testing.T) {
 			t.Fatalf("after %d steps the next is at %d", steps-1, next)
 		}
 		before := len(w.ready)
-		if w.task.Resume(w.millis(), 100); len(w.ready)-before > 100 {
+		if w.task.Queues.Resume(w.millis(), 100); len(w.ready)-before > 100 {
 			t.Fatalf("a step of 100 made %d ready", len(w.ready)-before)
 		}
 	}
-	if w.task.FailingAddressesOf(functions[0]) != 0 || w.task.FailingAddressesOf(functions[1]) != 500 || len(w.ready) != 500 || w.task.NextMillis() == 1 {
-		t.Errorf("%d are ready, %d and %d wait to be retried", len(w.ready), w.task.FailingAddressesOf(functions[0]), w.task.FailingAddressesOf(functions[1]))
+	if w.task.Queues.FailingAddressesOf(functions[0]) != 0 || w.task.Queues.FailingAddressesOf(functions[1]) != 500 || len(w.ready) != 500 || w.task.NextMillis() == 1 {
+		t.Errorf("%d are ready, %d and %d wait to be retried", len(w.ready), w.task.Queues.FailingAddressesOf(functions[0]), w.task.Queues.FailingAddressesOf(functions[1]))
 	}
 }
 
@@ -55,9 +55,9 @@ func BenchmarkRetryOfAHundredThousand(b *testing.B) {
 		longest = max(longest, time.Since(began))
 	}
 	for b.Loop() {
-		step(func() { w.task.RetryAll(functions[0]) })
+		step(func() { w.task.Queues.RetryAll(functions[0]) })
 		for w.task.NextMillis() == 1 {
-			step(func() { w.task.Resume(w.millis(), 2000) })
+			step(func() { w.task.Queues.Resume(w.millis(), 2000) })
 		}
 	}
 	b.ReportMetric(float64(longest.Microseconds())/1000, "ms/longest-step")

@@ -11,13 +11,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // answer calls an address once, with effects as the scripts write them.
 func (d *countingDisk) answer(to, effects string) error {
 	a, now := address(to), time.Unix(1, 0)
 	d.task.Deliver(newMessage(a, nil, "m"), now.UnixMilli())
-	c, e := must(d.task.Take(new(Call), d.task.find(a), 1, 1<<20, now)), effectsOf(a, effects)
+	c, e := must(d.task.Take(new(Call), d.task.Queues.find(a), 1, 1<<20, now)), effectsOf(a, effects)
 	if err := c.Complete(d.Get, now); err != nil {
 		return err
 	}
@@ -57,13 +58,13 @@ func TestForgettingDeletesTheRowsOfOneAddressWhereverTheyAre(t *testing.T) {
 		d.mustAnswer(t, "g/a", "set plain=1; delay 1h g/a:stays; delay 1h f/a:stays")
 		d.mustAnswer(t, "f/ab", "set plain=1; delay 1h f/a:stays")
 		d.mustAnswer(t, "f/a", "set plain=1; set called=1; delay 1h f/a:goes; delay 2h f/a:goes token=t; delay 1h g/a:stays token=u")
-		d.task.ImportValue(address("f/a"), "undeclared", state.Value{Type: "t/long"}, time.Unix(99, 0))
+		d.task.States.ImportValue(address("f/a"), "undeclared", state.Value{Type: "t/long"}, time.Unix(99, 0))
 		var cut Cut
 		switch place {
 		case "in the transaction":
 			cut = d.task.Cut("w/1", time.Unix(0, 0))
 		case "among too many":
-			d.task.limits.sent = 2
+			d.task.limits.timers.Indexed = 2
 			d.commit()
 		case "stored":
 			d.commit()
@@ -79,7 +80,7 @@ func TestForgettingDeletesTheRowsOfOneAddressWhereverTheyAre(t *testing.T) {
 		if got := d.counts(); got != [4]int{2, 0, 4, 1} {
 			t.Errorf("%s: the rows left are %v", place, got)
 		}
-		for _, e := range must(d.task.TakeDelayed(1<<40, 100, nil)) {
+		for _, e := range must(d.task.Timers.TakeDue(1<<40, 100)) {
 			if !strings.HasSuffix(textOf(e.Invocation), "stays") {
 				t.Errorf("%s: %s fires", place, textOf(e.Invocation))
 			}
@@ -115,8 +116,8 @@ func TestForgettingScansTheDelayedMessagesOnlyOnce(t *testing.T) {
 		d.commit()
 		d.mustAnswer(t, fmt.Sprint("f/", id), "forget")
 	}
-	if got, x := d.counts(), &d.task.sent; got != [4]int{} || d.read != 2*n || len(x.refs)+len(x.senders) > 0 {
-		t.Errorf("%d rows were read, %v are left, and the index is %v", d.read, got, x)
+	if got := d.counts(); got != [4]int{} || d.read != 2*n {
+		t.Errorf("%d rows were read, and %v are left", d.read, got)
 	}
 }
 
@@ -133,9 +134,9 @@ func TestAnUndeclaredStateIsNamedAndSweptADayAfterItsDate(t *testing.T) {
 	const day = 24 * 60 * 60
 	d := diskWithStates()
 	var named []string
-	d.task.Undeclared = func(_ protocol.TypeName, name string) { named = append(named, name) }
+	d.task.States.Undeclared = func(_ protocol.TypeName, name string) { named = append(named, name) }
 	for name, expires := range map[string]int64{"sum_day1": 5, "sum_day2": 500, "plain": 5} {
-		d.task.ImportValue(address("f/a"), name, state.Value{Type: "t/long"}, time.Unix(expires, 0))
+		d.task.States.ImportValue(address("f/a"), name, state.Value{Type: "t/long"}, time.Unix(expires, 0))
 	}
 	d.mustAnswer(t, "g/a", "")
 	d.sweepEachSecond(0, 10)
@@ -173,11 +174,11 @@ func benchmarkForget(b *testing.B, live int) {
 	const perCommit = 100
 	store := must(state.Open(state.Options{Dir: b.TempDir(), ApplicationID: "app", Logger: slog.New(slog.DiscardHandler)}))
 	defer store.Close()
-	t, n := New(Config{Store: store.Partition(0), Registry: NewRegistry()}), 0
+	t, n := New(Config{Store: store.Partition(0), Registry: states.NewRegistry()}), 0
 	add := func() {
 		a := address(fmt.Sprint("f/", n))
-		t.SetValue(a, "s", state.Value{Type: "t/long"}, time.Time{})
-		t.addDelayed(int64(n), state.Timer{Sender: a.ID, Envelope: protocol.AppendEnvelope(nil, newMessage(a, &a, "m"))})
+		t.States.SetValue(a, "s", state.Value{Type: "t/long"}, time.Time{})
+		t.Timers.Add(int64(n), state.Timer{Sender: a.ID, Envelope: protocol.AppendEnvelope(nil, newMessage(a, &a, "m"))})
 		n++
 		if n%perCommit > 0 {
 			return

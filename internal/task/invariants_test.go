@@ -16,11 +16,11 @@ func invariants(t *Task, d *disk, held int64) error {
 	cost, entries, inMemory, rows := int64(0), 0, 0, Rows{}
 	waiting, uses := map[protocol.TypeName]int{}, map[protocol.TypeName]Use{}
 	left := countBuffered(t, waiting)
-	for q := range t.all() {
+	for q := range t.Queues.all() {
 		a := q.Address()
 		use := uses[a.Type]
 		entries, inMemory, cost = entries+1, inMemory+min(q.memory(), 1), cost+idBytes(a.ID)
-		if err := q.sound(t.find(a) == q && q.Task == t); err != nil {
+		if err := q.sound(t.Queues.find(a) == q && q.Task == t); err != nil {
 			fault("queue %s: %w", addressText(a), err)
 		}
 		for i := range q.memory() {
@@ -46,19 +46,19 @@ func invariants(t *Task, d *disk, held int64) error {
 		rows.Stored += int(q.stored)
 		uses[a.Type] = use
 	}
-	t.Uses(func(fn protocol.TypeName, u Use) {
+	t.Queues.Uses(func(fn protocol.TypeName, u Use) {
 		if want := uses[fn]; u.Heap != want.Heap || u.Rows != want.Rows {
 			fault("messages of %s take %+v, the task says %+v", fn, want, u)
 		}
 	})
-	if entries != t.Addresses() {
-		fault("%d addresses have a queue, the task says %d", entries, t.Addresses())
+	if entries != t.Queues.Addresses() {
+		fault("%d addresses have a queue, the task says %d", entries, t.Queues.Addresses())
 	}
 	cost += EntryCost * int64(inMemory+max(entries-inMemory-t.limits.addresses, 0))
 	if cost != held {
 		fault("messages in memory and entries take %d bytes, the task said %d", cost, held)
 	}
-	t.Backlog(func(fn protocol.TypeName, messages int) {
+	t.Queues.Backlog(func(fn protocol.TypeName, messages int) {
 		if messages != waiting[fn] {
 			fault("%d messages of %s are not done, the task says %d", waiting[fn], fn, messages)
 		}
@@ -67,8 +67,8 @@ func invariants(t *Task, d *disk, held int64) error {
 	if len(waiting) > 0 {
 		fault("the task knows nothing of the messages that are not done: %v", waiting)
 	}
-	if rows != t.rows {
-		fault("rows are %+v, the task says %+v", rows, t.rows)
+	if rows != t.Queues.Pending.count {
+		fault("rows are %+v, the task says %+v", rows, t.Queues.Pending.count)
 	}
 	for _, s := range t.sources {
 		if err := s.sound(left[s]); err != nil {
@@ -85,10 +85,10 @@ func countBuffered(t *Task, waiting map[protocol.TypeName]int) map[*Source]map[u
 	for _, s := range t.sources {
 		left[s] = map[uint64]int32{}
 	}
-	if t.order == nil {
+	if t.Ordering.ByTime == nil {
 		return left
 	}
-	for _, s := range t.order.streams {
+	for _, s := range t.Ordering.ByTime.streams {
 		waiting[s.to] += len(s.messages)
 		for _, m := range s.messages {
 			left[m.source][m.number]++
@@ -135,7 +135,9 @@ func (q *Queue) sound(known bool) error {
 		return fmt.Errorf("%d messages are taken, a call is in flight: %v", q.taken(), q.flight != nil)
 	case q.turn != noTurn && (q.flight != nil || q.retryAt > 0):
 		return errors.New("is ready, and yet busy or to be retried later")
-	case q.Task.hasTimers(q): // By time, an address may wait for its first timer.
+	case q.hasTimers != (len(q.Task.Timers.ParkedAt(q.Address())) > 0):
+		return errors.New("is wrong about its parked timers")
+	case q.hasTimers: // By time, an address may wait for its first timer.
 	case q.turn == noTurn && q.flight == nil && q.retryAt == 0 && q.Waiting() > 0 && !q.paused:
 		return errors.New("has messages and nobody was told")
 	case idle && q.turn == noTurn && q.attempts == 0 && !q.paused:
@@ -173,16 +175,16 @@ func (s *Source) sound(left map[uint64]int32) error {
 
 func retriesSound(t *Task) error {
 	listed, counted := map[*Queue]int{}, 0
-	for _, q := range slices.Concat(t.retries, t.retryNow.waiting) {
+	for _, q := range slices.Concat(t.Queues.retries, t.Queues.retryNow.waiting) {
 		if q != nil {
 			listed[q]++
 		}
 	}
-	for _, f := range t.functions {
+	for _, f := range t.Queues.functions {
 		counted += f.retries
 	}
 	waiting := 0
-	for q := range t.all() {
+	for q := range t.Queues.all() {
 		if q.retryAt > 0 && q.retryAt != never {
 			waiting++
 			if listed[q] != 1 {

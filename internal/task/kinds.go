@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/httprequest"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // RowKind is what a row means to the user of an application, by its name in reports. There are more of them than kinds of keys in package
@@ -112,8 +113,8 @@ func isHTTPPart(value []byte) bool {
 }
 
 func isWebOpen(value []byte) bool {
-	r, err := parseWeb(protocol.Address{}, value)
-	return err == nil && r.Status == WebOpen
+	r, err := web.Parse(protocol.Address{}, value)
+	return err == nil && r.Status == web.Open
 }
 
 func isDelayedAnswer(value []byte) bool {
@@ -122,5 +123,5 @@ func isDelayedAnswer(value []byte) bool {
 		return false
 	}
 	e, err := protocol.ParseEnvelope(t.Envelope)
-	return err == nil && IsWebRequest(&e.Target)
+	return err == nil && web.IsRequest(&e.Target)
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 func TestEachKindOfKeyIsAKindOfRow(t *testing.T) {
@@ -23,14 +24,15 @@ func TestEachKindOfKeyIsAKindOfRow(t *testing.T) {
 // A row of a new kind can hide under a key that exists, such as that of a state value. But it needs code that writes it.
 func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 	writers := map[string][]RowKind{ // one kind for each place in the file
-		"task/answer.go":             {RowState},
-		"task/delayed.go":            {RowTimer, RowTimer},
-		"task/keys.go":               {RowPending},
-		"task/map.go":                {RowState, RowEntry, RowMapMark},
-		"task/operator.go":           {RowState, RowState},
+		"task/states/answer.go":      {RowState},
+		"task/timers/cancel.go":      {RowTimer},
+		"task/timers/timers.go":      {RowTimer},
+		"task/pending.go":            {RowPending},
+		"task/states/map.go":         {RowState, RowEntry, RowMapMark},
+		"task/states/states.go":      {RowState, RowState},
 		"task/pause.go":              {RowAddressPause, RowFunctionPause},
 		"task/schedule.go":           {RowSchedule},
-		"task/web.go":                {RowWebOpen},
+		"task/web/requests.go":       {RowWebOpen},
 		"worker/deadletter/treat.go": {RowLetterMark},
 		"worker/operate/change.go":   {RowState},
 		"worker/operate/import.go":   {RowState},
@@ -70,13 +72,13 @@ func TestAnAnswerInAPendingRowEndsItsWebRequest(t *testing.T) {
 	}
 	for range 3 { // the first transaction is aborted
 		w.restart()
-		w.is("r", WebAnswered, "first")
+		w.is("r", web.Answered, "first")
 		w.is("expired", 0, "")
 		w.restart()
 		w.commit()
 	}
 	for _, row := range rows {
-		if left, err := w.task.Store.Get(row.Key); err != nil || left != nil {
+		if left, err := w.task.Rows.Store.Get(row.Key); err != nil || left != nil {
 			t.Errorf("the row %q is left: %v", row.Key, err)
 		}
 	}

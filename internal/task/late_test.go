@@ -8,9 +8,9 @@ import (
 func TestLatenessIsCountedThoughTooManyAddressesAreAhead(t *testing.T) {
 	w := newOrderedWorld(t, 0)
 	var unsure []bool
-	w.task.order.Late = func(l Late) { unsure = append(unsure, l.Unsure) }
+	w.task.Ordering.ByTime.Late = func(l Late) { unsure = append(unsure, l.Unsure) }
 	w.send("g/x", 500, "first")
-	times := &w.task.find(w.to).timing
+	times := &w.task.Queues.find(w.to).timing
 	for hash := range uint64(mostAhead) {
 		times.note(hash, ahead{millis: 900_000}, 0)
 	}

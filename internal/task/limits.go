@@ -1,13 +1,15 @@
 package task
 
+import (
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
+)
+
 // limits bound what a task keeps in memory and does at once. They are the same for every task; tests lower them to
 // see what lies behind.
 type limits struct {
-	// delays is how many delayed messages have their time kept in memory; up to twice as many may be there. Those
-	// that fire later are found in the store when the near ones are used up.
-	delays int
-	// parked is how many delayed messages may wait for the earlier messages of their addresses. Further ones fire, and cannot be cancelled any more.
-	parked int
+	timers timers.Limits
+	states states.Limits
 	// besideBytes bounds the messages that wait beside their queues, with MessageCost for each.
 	besideBytes int64
 	// searchedForOwn bounds the messages on disk that an operator's forget reads, because the loop waits meanwhile.
@@ -26,15 +28,11 @@ type limits struct {
 	// EntryCost. The first ones do not: an entry without a message in memory has nothing to spill, and those of one
 	// endpoint that is down would soon keep everybody's ingresses from being read.
 	addresses int
-	// swept is how many expiry rows one sweep looks at.
-	swept int
-	// sweptEntries is how many rows of maps the sweep deletes in a transaction that puts none.
-	sweptEntries int
-	// sent is how many delayed messages a sentIndex may have.
-	sent int
 }
 
 var defaultLimits = limits{
-	delays: 8192, parked: 100_000, restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, swept: 256, sent: 50_000,
-	sweptEntries: 2048, besideBytes: 4 << 20, searchedForOwn: 100_000,
+	timers: timers.Limits{InMemory: 8192, Parked: 100_000, Indexed: 50_000, Skipped: 256},
+	states: states.Limits{Swept: 256, SweptEntries: 2048},
+
+	restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, besideBytes: 4 << 20, searchedForOwn: 100_000,
 }

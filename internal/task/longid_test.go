@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // An id may be as large as a record, and a function may have many states.
 func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
-	const calls, states, size = 4, 16, 480_000
+	const calls, count, size = 4, 16, 480_000
 	var held int64
 	var ready []*Queue
-	registry := NewRegistry()
+	registry := states.NewRegistry()
 	w := New(Config{Store: memory{}, Registry: registry, Ready: func(q *Queue) { ready = append(ready, q) }, Held: func(n int64) { held += n }})
 	var specs []protocol.StateSpec
-	for i := range states {
+	for i := range count {
 		specs = append(specs, protocol.StateSpec{Name: fmt.Sprint("state-", i), Type: "t/long", Mode: protocol.ExpireAfterWrite, ExpireAfter: time.Hour})
 	}
 	if _, err := registry.Register(address("f/").Type, specs); err != nil {
@@ -36,7 +36,7 @@ func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
 	for _, q := range ready {
 		c, err := w.Take(new(Call), q, 10, 1000, time.UnixMilli(1000))
 		if err == nil {
-			err = c.Complete(w.Store.Get, time.UnixMilli(1000))
+			err = c.Complete(w.Rows.Store.Get, time.UnixMilli(1000))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if held != 0 || w.Use(address("f/").Type).Entries != 0 {
+	if held != 0 || w.Queues.Use(address("f/").Type).Entries != 0 {
 		t.Errorf("%d bytes are held when everything is done", held)
 	}
 }
@@ -59,9 +59,9 @@ func TestALongIDIsInMemoryOnceAndCounts(t *testing.T) {
 // Very many addresses may wait on disk for a function that is down. Their ids stay in memory, and must not use up what others need to be read.
 func TestIDsOfUsualLengthDoNotCountOnDisk(t *testing.T) {
 	var held int64
-	w := New(Config{Store: memory{}, Registry: NewRegistry(), Ready: func(*Queue) {}, Held: func(n int64) { held += n }})
+	w := New(Config{Store: memory{}, Registry: states.NewRegistry(), Ready: func(*Queue) {}, Held: func(n int64) { held += n }})
 	for i := range 1000 {
-		w.queue(address(fmt.Sprint("f/https://example.com/", i, strings.Repeat("x", 500)))) // without a message in memory
+		w.Queues.queue(address(fmt.Sprint("f/https://example.com/", i, strings.Repeat("x", 500)))) // without a message in memory
 	}
 	if held != 0 {
 		t.Errorf("1000 addresses on disk take %d bytes of the read budget", held)
@@ -73,33 +73,4 @@ func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
-}
-
-func TestALongIDHasItsStoredStates(t *testing.T) {
-	for _, size := range []int{keptID, keptID + 1} {
-		a := address("f/" + strings.Repeat("x", size))
-		store := memory{
-			string(valueKey(a, "kept")):     state.AppendValue(nil, state.Value{Type: "t/long", Bytes: []byte("1")}),
-			string(valueKey(a, "expired")):  state.AppendValue(nil, state.Value{Type: "t/long", Bytes: []byte("2")}),
-			string(expiryKey(a, "expired")): state.AppendExpiry(nil, state.Expiry{At: time.UnixMilli(999)}),
-		}
-		var ready *Queue
-		w := New(Config{Store: store, Registry: NewRegistry(), Ready: func(q *Queue) { ready = q }, Held: func(int64) {}})
-		if _, err := w.Registry.Register(a.Type, []protocol.StateSpec{
-			{Name: "kept", Type: "t/long"}, {Name: "expired", Type: "t/long", Mode: protocol.ExpireAfterWrite, ExpireAfter: time.Hour},
-		}); err != nil {
-			t.Fatal(err)
-		}
-		w.Deliver(newMessage(a, nil, "m"), 1000)
-		c, err := w.Take(new(Call), ready, 10, 1000, time.UnixMilli(1000))
-		if err == nil {
-			err = c.Complete(store.Get, time.UnixMilli(1000))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if kept, expired := &c.states[0], &c.states[1]; !kept.present || string(kept.value.Bytes) != "1" || !expired.expired {
-			t.Errorf("an id of %d bytes: its state is present: %t, the other has expired: %t", size, kept.present, expired.expired)
-		}
-	}
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 var textMap = mapstate.Type("text", "t/text")
@@ -30,12 +33,13 @@ type mapWorld struct {
 	t      *testing.T
 	random *rand.Rand
 	now    time.Time
+	gate   twoLanes
 
 	plain, cutPlain, storedPlain plainMaps
 	calls                        map[string]*Call
 	cut                          *Cut
 	isStored, hasSearched        bool
-	search                       *MapSearch
+	search                       *states.MapSearch
 }
 
 func newMapWorld(t *testing.T, seed uint64) *mapWorld {
@@ -52,8 +56,8 @@ func (w *mapWorld) check(err error) {
 }
 
 func (w *mapWorld) crash() {
-	w.task = New(Config{Store: w.countingDisk, Registry: NewRegistry(), Ready: func(*Queue) {}, Held: func(int64) {}})
-	w.task.limits.sweptEntries = 2
+	w.task = New(Config{Store: w.countingDisk, Registry: states.NewRegistry(), Ready: func(*Queue) {}, Held: func(int64) {}})
+	w.task.limits.states.SweptEntries = 2
 	w.task.Registry.Declare(address("f/a").Type, []protocol.StateSpec{{Name: "m", Type: textMap}})
 	w.task.Registry.Declare(address("g/a").Type, []protocol.StateSpec{{Name: "m", Type: textMap, Mode: protocol.ExpireAfterWrite, ExpireAfter: entryLife}})
 	w.check(w.task.Restore(w.end))
@@ -76,12 +80,12 @@ func (w *mapWorld) stepTransaction() {
 func (w *mapWorld) stepSweep() {
 	switch {
 	case w.search == nil:
-		w.search, w.hasSearched = w.task.SearchMaps(w.now, 100), false
+		w.search, w.hasSearched = w.task.States.SearchMaps(w.now, 100), false
 	case !w.hasSearched:
 		w.search.Run()
 		w.hasSearched = true
 	default:
-		must(w.task.SweepMaps(w.search, w.now))
+		must(w.task.States.SweepMaps(w.search, w.now))
 		w.search = nil
 	}
 }
@@ -100,7 +104,7 @@ func (w *mapWorld) idle(seconds int) {
 func (w *mapWorld) call(to string) *Call {
 	if w.calls[to] == nil {
 		w.task.Deliver(newMessage(address(to), nil, "m"), w.now.UnixMilli())
-		w.calls[to] = must(w.task.Take(new(Call), w.task.find(address(to)), 100, 1<<20, w.now))
+		w.calls[to] = must(w.task.Take(new(Call), w.task.Queues.find(address(to)), 100, 1<<20, w.now))
 	}
 	return w.calls[to]
 }
@@ -108,7 +112,7 @@ func (w *mapWorld) call(to string) *Call {
 // view reads as a function in process does.
 func (w *mapWorld) view(to string, read mapstate.Read) mapstate.View {
 	c := w.call(to)
-	c.reads.Rounds = mapstate.Rounds{Reader: c.reads.Reader}
+	c.Reads.Rounds = mapstate.Rounds{Reader: c.Reads.Reader}
 	w.check(c.Complete(w.Get, w.now))
 	read.Map = "m"
 	v, ok := c.ReadMap(read)
@@ -122,7 +126,7 @@ func (w *mapWorld) change(to string, changes mapstate.Changes, forget bool) {
 	c := w.call(to)
 	e := Effects{Mutations: []protocol.Mutation{{Name: "m", Type: mapstate.ChangesTypeOf(textMap)}}, Changes: map[int]*mapstate.Changes{0: &changes}}
 	if forget {
-		e.Delayed = []Delayed{{Cancel: true, Forget: true}}
+		e.Delayed = []timers.Delayed{{Cancel: true, Forget: true}}
 	}
 	w.check(c.Check(&e))
 	w.check(c.Apply(&e, w.now))
@@ -130,8 +134,12 @@ func (w *mapWorld) change(to string, changes mapstate.Changes, forget bool) {
 	if changes.Clear || forget {
 		maps.DeleteFunc(w.plain, func(key [2]string, _ state.Entry) bool { return key[0] == to })
 	}
+	var expires time.Time
+	if spec := w.task.Registry.Find(c.Target.Type, "m"); spec.Mode != protocol.ExpireNone {
+		expires = w.now.Add(spec.ExpireAfter)
+	}
 	for _, one := range changes.Entries {
-		w.plain[[2]string{to, one.Key}] = state.Entry{Expires: expiresAt(w.task.Registry.find(c.Target.Type, "m"), w.now), Bytes: one.Value}
+		w.plain[[2]string{to, one.Key}] = state.Entry{Expires: expires, Bytes: one.Value}
 	}
 }
 
@@ -167,7 +175,7 @@ func (w *mapWorld) stepCall(keys []string) {
 	to, bounds := modelAddresses[n(3)], append(slices.Clone(modelKeys), "", "", mapstate.End, mapstate.End, mapstate.End, mapstate.After(modelKeys[7]))
 	switch n(4) {
 	case 0:
-		w.call(to).reads.Round = n(mapstate.WideFromRound + 1)
+		w.call(to).Reads.Round = n(mapstate.WideFromRound + 1)
 	case 1:
 		span := mapstate.Span{Start: bounds[n(len(bounds))], Stop: bounds[n(len(bounds))]}
 		w.compare(to, keys[n(len(keys))], mapstate.Range{Span: span, Limit: 1 + n(4), Reverse: n(2) == 0})
@@ -229,7 +237,7 @@ func TestATakeoverFindsEntriesWhoseHeadAnOlderWorkerHasDeleted(t *testing.T) {
 	w.change("f/a", puts(0, 9), false)
 	w.change("f/b", puts(0, 2), false)
 	w.idle(1)
-	w.put(valueKey(address("f/a"), "m"), nil)
+	w.put(rows.ValueKey(address("f/a"), "m"), nil)
 	w.crash()
 	w.idle(10)
 	if rows := w.kind(state.KindValue); len(rows) != 3 {
@@ -259,43 +267,6 @@ func TestTheSweepKeepsUpWithABusyExpiringMap(t *testing.T) {
 	}
 }
 
-func TestTheScanOfAQueueBeginsBehindItsDeletedEntries(t *testing.T) {
-	for reverse, want := range map[bool]mapstate.Span{false: {Start: "n000029", Stop: mapstate.End}, true: {Stop: mapstate.After("n000020")}} {
-		w := newMapWorld(t, 0)
-		w.change("f/a", puts(0, 50), false)
-		for range 30 {
-			first := w.view("f/a", mapstate.Read{Ranges: []mapstate.Range{{Span: mapstate.All, Limit: 1, Reverse: reverse}}}).Entries[0]
-			w.change("f/a", mapstate.Changes{Entries: []mapstate.Entry{{Key: first.Key}}}, false)
-			w.commit()
-		}
-		if got := w.call("f/a").reads.maps[0].source.gaps.skip(mapstate.All); got != want {
-			t.Errorf("in reverse: %v: the next scan reads %q, want %q", reverse, got, want)
-		}
-	}
-}
-
-// The sweep leaves expired entries while their address has a backlog, whose times can go back.
-func TestScansSkipExpiredEntriesOnlyForLaterMessages(t *testing.T) {
-	w := newMapWorld(t, 0)
-	began := w.now
-	w.change("g/a", puts(0, 50), false)
-	w.now = began.Add(entryLife / 2)
-	w.change("g/a", puts(50, 60), false)
-	w.commit()
-	for i, step := range []struct {
-		after    time.Duration
-		first    string
-		mostRows int
-	}{{entryLife + longExpired, "n000050", 52}, {entryLife + longExpired, "n000050", 2}, {entryLife, "n000050", 2}, {entryLife - time.Second, "n000000", 2}} {
-		w.now, w.read = began.Add(step.after), 0
-		first := w.view("g/a", mapstate.Read{Ranges: []mapstate.Range{{Span: mapstate.All, Limit: 1}}}).Entries[0].Key
-		if first != step.first || w.read > step.mostRows {
-			t.Errorf("step %d finds %s in %d rows, want %+v", i, first, w.read, step)
-		}
-		w.change("g/a", mapstate.Changes{}, false)
-	}
-}
-
 func TestWhatACallMayNotDoWithAMap(t *testing.T) {
 	c := newMapWorld(t, 0).call("f/a")
 	for _, typename := range []string{textMap, "t/text", mapstate.ChangesTypeOf(mapstate.Type("int", "t/text"))} {
@@ -314,7 +285,7 @@ func TestWhatACallMayNotDoWithAMap(t *testing.T) {
 			t.Errorf("got %v, want a failure with %q", err, want)
 		}
 	}
-	if _, err := NewRegistry().Register(c.Target.Type, []protocol.StateSpec{{Name: "m", Type: textMap, Mode: protocol.ExpireAfterInvoke}}); err == nil {
+	if _, err := states.NewRegistry().Register(c.Target.Type, []protocol.StateSpec{{Name: "m", Type: textMap, Mode: protocol.ExpireAfterInvoke}}); err == nil {
 		t.Error("a map can expire after a call")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // lookUp plays a remote function. Each message is a list of keys, which the function reads one by one.
@@ -17,10 +18,10 @@ func (w *mapWorld) lookUp(to string, messages ...[]string) (requests, largest in
 		w.task.Deliver(newMessage(address(to), nil, `{"keys":["`+strings.Join(keys, `","`)+`"]}`), w.now.UnixMilli())
 	}
 	for len(messages) > 0 {
-		c := must(w.task.Take(new(Call), w.task.find(address(to)), 1000, 1<<20, w.now))
+		c := must(w.task.Take(new(Call), w.task.Queues.find(address(to)), 1000, 1<<20, w.now))
 		for {
 			w.check(c.Complete(w.Get, w.now))
-			requests, largest = requests+1, max(largest, c.reads.Bytes)
+			requests, largest = requests+1, max(largest, c.Reads.Bytes)
 			wanted := w.firstUnknown(to, must(mapstate.ParseView(c.AppendStates(nil)[0].Value)), messages[:c.Messages()])
 			if wanted == nil {
 				break
@@ -107,13 +108,13 @@ func TestGuessedEntriesEqualThoseOfAPlainMap(t *testing.T) {
 }
 
 func TestACanaryGetsNoGuessesOfTheOldVersion(t *testing.T) {
-	w, canary := newMapWorld(t, 0), NewRegistry()
+	w, canary := newMapWorld(t, 0), states.NewRegistry()
 	w.change("f/a", puts(0, 1), false)
 	w.lookUp("f/a", []string{"a"})
 	w.task.Deliver(newMessage(address("f/a"), nil, `{"keys":["b"]}`), w.now.UnixMilli())
 	c := w.call("f/a")
 	canary.Declare(c.Target.Type, w.task.Registry.States(c.Target.Type))
-	for _, registry := range []*Registry{canary, w.task.Registry} {
+	for _, registry := range []*states.Registry{canary, w.task.Registry} {
 		c.UseRegistry(registry)
 		w.check(c.Complete(w.Get, w.now))
 		if c.HasSurplus() == (registry == canary) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // The modes of an application, as scripts and the names of tests have them.
@@ -32,10 +33,10 @@ func (g *testGate) attach() error {
 	if g.mode == inClockMode {
 		return nil
 	}
-	if err := g.task.UseGate(g, len(g.twoLanes)); err != nil || g.mode == inArrivalMode {
+	if err := g.task.Ordering.UseGate(g, len(g.twoLanes)); err != nil || g.mode == inArrivalMode {
 		return err
 	}
-	return g.task.OrderByTime(Ordering{
+	return g.task.Ordering.OrderByTime(TimeConfig{
 		Overflowed: func() { g.printf("overflowed") },
 		Late:       func(l Late) { g.printf("a message of %d to %s is late by %d", l.Time, addressText(l.To), l.By) },
 		Has:        func(string) bool { return true },
@@ -50,26 +51,24 @@ func (g *testGate) prove(lane int, upTo, returned, now int64) {
 	case inClockMode:
 		return
 	case inArrivalMode:
-		g.twoLanes[lane] = Horizon{Millis: upTo, Seq: g.task.Seq()}
+		g.twoLanes[lane] = timers.Horizon{Millis: upTo, Seq: g.task.Rows.Seq()}
 	case inTimeMode:
-		g.twoLanes[lane] = Open(upTo)
-		g.task.Advance(lane, upTo, now)
-		g.task.Returned(lane, returned)
+		g.twoLanes[lane] = timers.Open(upTo)
+		g.task.Ordering.ByTime.Advance(lane, upTo, now)
+		g.task.Ordering.ByTime.Returned(lane, returned)
 	}
-	g.task.Settle(lane, min(upTo, returned))
+	g.task.Ordering.Settle(lane, min(upTo, returned))
 }
 
 // fire delivers the timers that the task lets fire, and returns them.
 func (g *testGate) fire(now int64, limit int) ([]protocol.Envelope, error) {
-	var gate Gate
-	if g.mode != inClockMode {
-		gate = g
-	}
-	fired, err := g.task.TakeDelayed(now, limit, gate)
+	fired, err := g.task.Timers.TakeDue(now, limit)
 	for _, e := range fired {
 		g.printf("fires %s to %s", textOf(e.Invocation), addressText(e.Target))
-		g.task.Deliver(e, now)
-		if q := g.task.Hasten(e.Target, e.Time); q != nil && g.mode != inClockMode {
+		if displaced := g.task.Deliver(e, now); displaced {
+			continue
+		}
+		if q := g.task.Queues.Hasten(e.Target, e.Time); q != nil && g.mode != inClockMode {
 			g.Hurry(q)
 		}
 	}
@@ -79,7 +78,7 @@ func (g *testGate) fire(now int64, limit int) ([]protocol.Envelope, error) {
 // arrive hands in a record. By time, a record with one message waits for the watermark.
 func (g *testGate) arrive(s *Source, offset int64, envelopes []protocol.Envelope, now int64) {
 	if g.mode == inTimeMode && len(envelopes) == 1 {
-		g.task.Buffer(s, offset, &envelopes[0], "", now)
+		g.task.Ordering.ByTime.Buffer(s, offset, &envelopes[0], "", now)
 	} else {
 		g.task.Arrive(s, offset, envelopes, now)
 	}
@@ -112,3 +111,16 @@ func (w *world) stampedRecord(args []string) error {
 	w.modeGate.arrive(w.source(name), offset, []protocol.Envelope{e}, w.millis())
 	return nil
 }
+
+// twoLanes is a gate with one lane for function f, and one for all others.
+type twoLanes [2]timers.Horizon
+
+func (*twoLanes) Lane(fn protocol.TypeName) int {
+	if fn.Name == "f" {
+		return 0
+	}
+	return 1
+}
+
+func (g *twoLanes) Horizon(lane int, _ int32, _ int64) timers.Horizon { return g[lane] }
+func (*twoLanes) Hurry(*Queue)                                        {}

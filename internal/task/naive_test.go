@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // naive is what a partition is for its functions, without rows, overlays or limits: for each address a queue, its
@@ -187,7 +188,7 @@ func (n *naive) mutate(target string, mutations []protocol.Mutation, present map
 
 // delay takes the delayed messages and cancellations of an answer. It reports false, and changes nothing, when a
 // token is in use. With freesDue, a message of an earlier answer that is due gives its token up.
-func (n *naive) delay(id string, list []Delayed, now int64, freesDue bool) bool {
+func (n *naive) delay(id string, list []timers.Delayed, now int64, freesDue bool) bool {
 	delays, order := slices.Clone(n.delays), n.order
 	for _, d := range list {
 		live := slices.IndexFunc(delays, func(t delayed) bool { return d.Token != "" && t.id == id && t.token == d.Token })

@@ -2,12 +2,10 @@ package task
 
 import (
 	"cmp"
-	"errors"
 	"iter"
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
 // oldest looks for the message of each function that waits for the longest time. There may be a million addresses, and the order in
@@ -29,24 +27,25 @@ const (
 	restFor  = 8
 )
 
-// LookForOldest looks at the next addresses, about so many. What Oldest says is level with the end of the last round.
-func (t *Task) LookForOldest(addresses int) {
-	o := &t.oldest
-	if o.rests > 0 && t.addresses >= restFrom {
+// LookForOldest looks at the next addresses, about so many. Oldest returns the result of the last
+// complete round over the addresses, so it can be one round behind.
+func (qs *Queues) LookForOldest(addresses int) {
+	o := &qs.oldest
+	if o.rests > 0 && qs.heap.addresses >= restFrom {
 		o.rests--
 		return
 	}
 	if o.next == nil {
-		o.next, o.stop = iter.Pull(t.portions(min(addresses, atOnce)))
+		o.next, o.stop = iter.Pull(qs.portions(min(addresses, atOnce)))
 	}
 	for looked := 0; looked < addresses; {
 		portion, is := o.next()
 		if !is {
-			for _, f := range t.functions {
+			for _, f := range qs.functions {
 				f.oldest, f.found = f.found, 0
 			}
 			long := o.looked >= restFrom
-			t.endLook()
+			o.end()
 			if long {
 				o.rests = restFor
 			}
@@ -60,10 +59,10 @@ func (t *Task) LookForOldest(addresses int) {
 }
 
 // portions visits the queues, several at a time.
-func (t *Task) portions(size int) iter.Seq[[]*Queue] {
+func (qs *Queues) portions(size int) iter.Seq[[]*Queue] {
 	return func(yield func([]*Queue) bool) {
 		portion := make([]*Queue, 0, size)
-		for q := range t.all() {
+		for q := range qs.all() {
 			portion = append(portion, q)
 			if len(portion) < size {
 				continue
@@ -80,11 +79,11 @@ func (t *Task) portions(size int) iter.Seq[[]*Queue] {
 	}
 }
 
-func (t *Task) endLook() {
-	if t.oldest.stop != nil {
-		t.oldest.stop()
+func (o *oldest) end() {
+	if o.stop != nil {
+		o.stop()
 	}
-	t.oldest = oldest{}
+	*o = oldest{}
 }
 
 // since is from when on the first message waits that is not done, in milliseconds; 0: there is none.
@@ -99,13 +98,13 @@ func (q *Queue) since() int64 {
 }
 
 // Oldest is from when on the message of a function waits that waits for the longest time, in milliseconds; 0: none waits.
-func (t *Task) Oldest(fn protocol.TypeName) (since int64) {
-	f := t.functions[fn]
+func (o *Ordering) Oldest(fn protocol.TypeName) (since int64) {
+	f := o.queues.functions[fn]
 	if f != nil && f.queues.len() > 0 {
 		since = f.oldest
 	}
 	if f != nil && f.buffered > 0 {
-		streams := t.order.lanes[f.lane].streams
+		streams := o.ByTime.lanes[f.lane].streams
 		first := streams[slices.IndexFunc(streams, func(s *stream) bool { return s.function == f })]
 		since = earlierKnown(since, first.messages[0].since())
 	}
@@ -114,56 +113,3 @@ func (t *Task) Oldest(fn protocol.TypeName) (since int64) {
 
 // earlierKnown returns the earlier of two times, of which each is 0 if it is unknown.
 func earlierKnown(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
-
-// errFoundDue ends the scan of OldestDue.
-var errFoundDue = errors.New("found a due message")
-
-// OldestDue returns the date of the oldest committed delayed message that is due and has not fired, or 0.
-func (t *Task) OldestDue(nowMillis int64) (millis int64, err error) {
-	from, end := t.firstUnfired(), delayRef{fireAt: nowMillis + 1}
-	if !from.before(end) {
-		return 0, nil
-	}
-	err = t.Store.Scan(from.key(), end.key(), 0, func(key, _ []byte) error {
-		if row, changed := t.overlay.get(key); changed && row == nil {
-			return nil
-		}
-		fireAt, _, fault := state.ParseTimerKey(key)
-		millis = max(fireAt, UnknownTime)
-		return cmp.Or(fault, errFoundDue)
-	})
-	if errors.Is(err, errFoundDue) {
-		return millis, nil
-	}
-	return 0, err
-}
-
-// firstUnfired returns a place before which all delayed messages have fired. A scan from the very
-// beginning would go over the deleted rows of those.
-func (t *Task) firstUnfired() delayRef {
-	first := t.delays.first()
-	for _, l := range t.held {
-		first = firstOf(first, l.first)
-		if l.pass != nil {
-			first = firstOf(first, l.pass.first())
-		}
-	}
-	for ref := range t.parked.all {
-		first = firstOf(first, ref)
-	}
-	if t.order != nil {
-		for ref := range t.order.parkedAt {
-			if ref.fireAt != besideDate {
-				first = firstOf(first, ref)
-			}
-		}
-	}
-	return first
-}
-
-func (ts *delays) first() delayRef {
-	if len(ts.near) > 0 {
-		return firstOf(ts.near[0], ts.unread)
-	}
-	return ts.unread
-}

@@ -116,17 +116,3 @@ func parseOrigin(b []byte) *Origin {
 	}
 	return &o
 }
-
-// countCopied counts a pending row that stays on disk for the topic that it came from.
-func (t *Task) countCopied(envelope []byte) error {
-	e, err := protocol.ParseEnvelope(envelope)
-	if err != nil {
-		return err
-	}
-	if content, _ := findOrigin(e.Invocation); content != nil {
-		if o := parseOrigin(content); o != nil {
-			t.copied[o.Topic]++
-		}
-	}
-	return nil
-}

@@ -31,7 +31,7 @@ func TestTheOriginOfAnInputOutlivesItsSource(t *testing.T) {
 		}
 	}
 	check("in its source")
-	w.task.spill(w.task.find(target))
+	w.task.Queues.spill(w.task.Queues.find(target))
 	w.disk.apply(w.task.Cut("worker/nonce/1", w.now).Rows)
 	check("as a row")
 	w.task.Committed()
@@ -49,9 +49,9 @@ func TestTheOriginOfAnInputOutlivesItsSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("after a restart")
-	c := must(w.task.Take(new(Call), w.task.find(target), 1, 1000, w.now))
-	if !bytes.Equal(c.messages[0], sent.Invocation) {
-		t.Errorf("the function is sent %x, want %x", c.messages[0], sent.Invocation)
+	c := must(w.task.Take(new(Call), w.task.Queues.find(target), 1, 1000, w.now))
+	if !bytes.Equal(c.Inputs[0], sent.Invocation) {
+		t.Errorf("the function is sent %x, want %x", c.Inputs[0], sent.Invocation)
 	}
 	if dropped := c.Drop(); len(dropped) != 1 || *dropped[0].Origin != want || !reflect.DeepEqual(dropped[0].Envelope, sent) {
 		t.Errorf("%+v", dropped)
@@ -79,7 +79,7 @@ func TestTheOriginCrossesToAnotherPartition(t *testing.T) {
 		if !bytes.Equal(queue[0].Invocation, sent.Invocation) || !bytes.Equal(queue[1].Invocation, sent.Invocation) {
 			t.Errorf("%s: the invocation is not what was sent: %+v", when, queue)
 		}
-		w.task.spill(w.task.find(sent.Target))
+		w.task.Queues.spill(w.task.Queues.find(sent.Target))
 		w.disk.apply(w.task.Cut("worker/nonce/1", time.UnixMilli(1000)).Rows)
 		w.task.Committed()
 	}

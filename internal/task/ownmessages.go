@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // An operator's forget has no place in the queue, where timers of a paused or failing address wait
@@ -12,34 +13,32 @@ import (
 
 // OwnMessages counts the messages that DropOwnMessages would delete.
 func (t *Task) OwnMessages(a protocol.Address) (n int, err error) {
-	q := t.find(a)
+	q := t.Queues.find(a)
 	if q == nil {
 		return 0, nil
 	}
 	for i := range q.memory() {
-		if isFrom(a, q.at(i).invocation) {
+		if timers.IsFrom(a, q.at(i).invocation) {
 			n++
 		}
 	}
-	if t.order != nil {
-		n += int(t.order.beside.senders[q][hashOf(&a)].beside)
-	}
-	err = t.visitStoredOwn(q, func(*message) { n++ })
+	n += t.Ordering.ByTime.countBeside(q, &a)
+	err = t.Queues.visitStoredOwn(q, func(*message) { n++ })
 	return n, err
 }
 
 // Unsearched counts the waiting messages of an address at which OwnMessages does not look.
-func (t *Task) Unsearched(a protocol.Address) int {
-	if q := t.find(a); q != nil {
-		return max(int(q.stored)-t.limits.searchedForOwn, 0)
+func (qs *Queues) Unsearched(a protocol.Address) int {
+	if q := qs.find(a); q != nil {
+		return max(int(q.stored)-qs.limits.searchedForOwn, 0)
 	}
 	return 0
 }
 
-func (t *Task) visitStoredOwn(q *Queue, visit func(*message)) error {
-	return t.scanStored(q, t.limits.searchedForOwn, func(key, value []byte) error {
+func (qs *Queues) visitStoredOwn(q *Queue, visit func(*message)) error {
+	return qs.Pending.scanStored(q, qs.limits.searchedForOwn, func(key, value []byte) error {
 		m, err := decodePending(key, value)
-		if err == nil && isFrom(q.Address(), m.invocation) {
+		if err == nil && timers.IsFrom(q.Address(), m.invocation) {
 			visit(&m)
 		}
 		return err
@@ -49,26 +48,30 @@ func (t *Task) visitStoredOwn(q *Queue, visit func(*message)) error {
 // DropOwnMessages deletes the waiting messages that an address has sent to itself, and lets a failing
 // address begin anew. The address must have messages, and must not be busy.
 func (t *Task) DropOwnMessages(a protocol.Address) error {
-	q := t.find(a)
-	for _, one := range t.besideOf(q) {
-		if one.message.sender != hashOf(&a) {
+	q := t.Queues.find(a)
+	for _, one := range t.Ordering.ByTime.besideOf(q) {
+		if one.Message.Sender != hashOf(&a) {
 			continue
 		}
-		if _, err := t.takeBeside(q, one); err != nil {
+		if _, err := t.Ordering.ByTime.takeBeside(q, one); err != nil {
 			return err
 		}
 	}
-	had := q.memory() > 0
-	err := t.visitStoredOwn(q, func(m *message) {
-		t.finish(q, m)
+	return t.Queues.dropOwn(q)
+}
+
+func (qs *Queues) dropOwn(q *Queue) error {
+	before, cost := q.memory(), int64(0)
+	err := qs.visitStoredOwn(q, func(m *message) {
+		qs.finish(q, m)
 		q.stored--
-		t.rows.Stored--
+		qs.Pending.count.Stored--
 	})
 	drop := func(m message) bool {
-		own := isFrom(a, m.invocation)
+		own := timers.IsFrom(q.Address(), m.invocation)
 		if own {
-			t.finish(q, &m)
-			q.hold(-m.cost())
+			qs.finish(q, &m)
+			cost += m.cost()
 		}
 		return own
 	}
@@ -77,11 +80,11 @@ func (t *Task) DropOwnMessages(a protocol.Address) error {
 	if q.stored == 0 {
 		q.head, q.tail = append(q.head, q.behind()...), nil
 	}
-	t.weigh(q, had)
+	qs.heap.moved(q, q.memory()-before, -cost)
 	if q.retryAt == never {
-		t.unshelve(q)
+		qs.unshelve(q)
 	}
-	t.forgetRetry(q)
-	t.goOn(q)
+	qs.forgetRetry(q)
+	qs.goOn(q)
 	return err
 }

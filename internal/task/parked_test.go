@@ -9,26 +9,29 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // fireDue plays the loop behind an open gate.
 func (w *mapWorld) fireDue() {
 	now := w.now.UnixMilli()
+	w.gate = twoLanes{timers.Open(now), timers.Open(now)}
 	for w.task.NextMillis() > 0 && w.task.NextMillis() <= now {
-		for _, e := range must(w.task.TakeDelayed(now, 10, &twoLanes{Open(now), Open(now)})) {
-			w.task.Deliver(e, now)
-			w.task.Hasten(e.Target, e.Time)
+		for _, e := range must(w.task.Timers.TakeDue(now, 10)) {
+			if displaced := w.task.Deliver(e, now); !displaced {
+				w.task.Queues.Hasten(e.Target, e.Time)
+			}
 		}
 	}
 }
 
 func (w *mapWorld) setTimer(to protocol.Address, after time.Duration, token, text string) {
-	w.task.addDelayed(w.now.Add(after).UnixMilli(), state.Timer{Sender: to.ID, Token: token, Envelope: protocol.AppendEnvelope(nil, newMessage(to, &to, text))})
+	w.task.Timers.Add(w.now.Add(after).UnixMilli(), state.Timer{Sender: to.ID, Token: token, Envelope: protocol.AppendEnvelope(nil, newMessage(to, &to, text))})
 }
 
 // next takes the next call of an address, and reads its states.
 func (w *mapWorld) next(to protocol.Address) *Call {
-	c := must(w.task.Take(new(Call), w.task.find(to), 100, 1<<20, w.now))
+	c := must(w.task.Take(new(Call), w.task.Queues.find(to), 100, 1<<20, w.now))
 	w.check(c.Complete(w.Get, w.now))
 	return c
 }
@@ -36,26 +39,26 @@ func (w *mapWorld) next(to protocol.Address) *Call {
 func TestAParkedTimerSeesWhatHadNotExpiredAtItsDate(t *testing.T) {
 	for _, recordAfter := range []time.Duration{time.Second, 2 * entryLife} {
 		w, to := newMapWorld(t, 0), address("g/a")
-		w.check(w.task.UseGate(&twoLanes{}, 2))
+		w.check(w.task.Ordering.UseGate(&w.gate, 2))
 		must(w.task.Registry.Register(to.Type, []protocol.StateSpec{{Name: "cart", Type: "t/long", Mode: protocol.ExpireAfterWrite, ExpireAfter: entryLife}}))
 		w.change("g/a", puts(0, 1), false)
-		w.task.SetValue(to, "cart", state.Value{Type: "t/long"}, w.now)
+		w.task.States.SetValue(to, "cart", state.Value{Type: "t/long"}, w.now)
 		w.setTimer(to, entryLife/2, "remind", "reminder")
 		w.commit()
 		w.task.Deliver(newMessage(to, nil, "record"), w.now.Add(recordAfter).UnixMilli())
 		w.now = w.now.Add(time.Hour)
 		w.fireDue()
-		w.task.Settle(1, w.now.UnixMilli())
+		w.task.Ordering.Settle(1, w.now.UnixMilli())
 		answerAndSweep := func(c *Call) {
 			w.check(c.Apply(&Effects{}, w.now))
-			must(w.task.Sweep(w.now))
+			must(w.task.States.Sweep(w.now))
 			w.idle(10)
 		}
 		answerAndSweep(w.next(to))
 		w.fireDue()
 		c := w.next(to)
-		if v, _ := c.ReadMap(mapstate.Read{Map: "m", Keys: []string{"n000000"}}); !c.states[1].present || len(v.Entries) != 1 {
-			t.Errorf("behind a record at %v, the timer sees the state: %t, and %d entries", recordAfter, c.states[1].present, len(v.Entries))
+		if v, _ := c.ReadMap(mapstate.Read{Map: "m", Keys: []string{"n000000"}}); !c.AppendStates(nil)[1].Present || len(v.Entries) != 1 {
+			t.Errorf("behind a record at %v, the timer sees the state: %t, and %d entries", recordAfter, c.AppendStates(nil)[1].Present, len(v.Entries))
 		}
 		answerAndSweep(c)
 		if rows := w.kind(state.KindValue); len(rows) > 0 {
@@ -66,7 +69,7 @@ func TestAParkedTimerSeesWhatHadNotExpiredAtItsDate(t *testing.T) {
 
 // answerAll answers the calls of an address, and returns the texts of each. The text "end" forgets.
 func (w *mapWorld) answerAll(to protocol.Address) (calls []string) {
-	for w.fireDue(); w.task.unfinishedOf(to) > 0; w.fireDue() {
+	for w.fireDue(); w.task.Ordering.Unfinished(to) > 0; w.fireDue() {
 		c, e, texts := w.next(to), Effects{}, []string{}
 		for _, invocation := range c.Invocations() {
 			texts = append(texts, strings.TrimPrefix(textOf(invocation), addressText(to)+">"))
@@ -85,9 +88,10 @@ func TestATimerThatForgetsCancelsTheLaterTimersOfAnOutage(t *testing.T) {
 		{"", "end bill", "end"},
 		{"", "first second end bill bill", "first second end"},
 		{"record", "first end bill", "record first end"},
-		{"record", "first end " + strings.Repeat("bill ", 3*mostApart), "record first end"},
+		{"record", "first end " + strings.Repeat("bill ", 48), "record first end"},
 	} {
 		w, to := newMapWorld(t, 0), address("f/a")
+		w.check(w.task.Ordering.UseGate(&w.gate, 2))
 		w.task.Registry.ExpectForgetting()
 		for i, text := range strings.Fields(c.timers) {
 			w.setTimer(to, time.Duration(i)*time.Second, "", text)
@@ -96,8 +100,8 @@ func TestATimerThatForgetsCancelsTheLaterTimersOfAnOutage(t *testing.T) {
 			w.task.Deliver(newMessage(to, nil, c.record), w.now.UnixMilli())
 		}
 		w.now = w.now.Add(time.Hour)
-		if got := strings.Join(w.answerAll(to), " "); got != c.want || len(w.task.parked.all) > 0 {
-			t.Errorf("the calls are %q, want %q; %d timers stay parked", got, c.want, len(w.task.parked.all))
+		if got := strings.Join(w.answerAll(to), " "); got != c.want || w.task.Timers.CountsMessages() {
+			t.Errorf("the calls are %q, want %q; timers stay parked: %t", got, c.want, w.task.Timers.CountsMessages())
 		}
 	}
 }
@@ -105,8 +109,8 @@ func TestATimerThatForgetsCancelsTheLaterTimersOfAnOutage(t *testing.T) {
 func TestOwnMessagesAreDroppedFromMemoryAndFromDisk(t *testing.T) {
 	for stored := range 6 {
 		w, to := newMapWorld(t, 0), address("f/a")
-		w.task.seq = 1
-		w.task.Pause(to, "ann")
+		w.task.Rows.StartAt(1)
+		w.task.Queues.Pause(to, "ann")
 		for i, from := range []*protocol.Address{&to, nil, &to, nil, &to} {
 			w.task.Deliver(newMessage(to, from, "abcde"[i:i+1]), w.now.UnixMilli())
 			if i < stored {
@@ -115,11 +119,11 @@ func TestOwnMessagesAreDroppedFromMemoryAndFromDisk(t *testing.T) {
 		}
 		own := must(w.task.OwnMessages(to))
 		w.check(w.task.DropOwnMessages(to))
-		w.task.Unpause(to)
+		w.task.Queues.Unpause(to)
 		got := strings.Join(w.answerAll(to), "+")
 		w.commit()
-		if own != 3 || got != "b+d" || w.task.Rows() != (Rows{}) || w.task.heap != 0 || w.task.Addresses() > 0 || len(w.kind(state.KindPending)) > 0 {
-			t.Errorf("with %d on disk, %d are own and %q are called; %+v and %d bytes are left", stored, own, got, w.task.Rows(), w.task.heap)
+		if own != 3 || got != "b+d" || w.task.Queues.Pending.Count() != (Rows{}) || w.task.Queues.heap.messages != 0 || w.task.Queues.Addresses() > 0 || len(w.kind(state.KindPending)) > 0 {
+			t.Errorf("with %d on disk, %d are own and %q are called; %+v and %d bytes are left", stored, own, got, w.task.Queues.Pending.Count(), w.task.Queues.heap.messages)
 		}
 	}
 }
@@ -127,7 +131,11 @@ func TestOwnMessagesAreDroppedFromMemoryAndFromDisk(t *testing.T) {
 func TestAForgetThatComesTooLateForATimerIsTold(t *testing.T) {
 	for _, expected := range []bool{false, true} {
 		w, to, told := newMapWorld(t, 0), address("f/a"), false
-		w.task.Registry.forgetting, w.task.FiredBeforeForget = expected, func(protocol.Address) { told = true }
+		w.check(w.task.Ordering.UseGate(&w.gate, 2))
+		if expected {
+			w.task.Registry.ExpectForgetting()
+		}
+		w.task.firedBeforeForget = func(protocol.Address) { told = true }
 		w.setTimer(to, 0, "", "end")
 		w.setTimer(to, time.Second, "", "bill")
 		w.now = w.now.Add(time.Hour)
@@ -139,13 +147,14 @@ func TestAForgetThatComesTooLateForATimerIsTold(t *testing.T) {
 
 func TestTheMessagesBeyondTheSearchForOwnOnesAreCounted(t *testing.T) {
 	w, to := newMapWorld(t, 0), address("f/a")
-	w.task.seq, w.task.limits.searchedForOwn = 1, 3
-	w.task.Pause(to, "ann")
+	w.task.Rows.StartAt(1)
+	w.task.limits.searchedForOwn = 3
+	w.task.Queues.Pause(to, "ann")
 	for range 5 {
 		w.task.Deliver(newMessage(to, &to, "bill"), w.now.UnixMilli())
 	}
 	w.commit()
-	if own, left := must(w.task.OwnMessages(to)), w.task.Unsearched(to); own != 3 || left != 2 {
+	if own, left := must(w.task.OwnMessages(to)), w.task.Queues.Unsearched(to); own != 3 || left != 2 {
 		t.Errorf("%d are found, and %d are not searched", own, left)
 	}
 }

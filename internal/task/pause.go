@@ -1,12 +1,12 @@
 package task
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
 )
 
 // A pause is a state value under the id of the paused address: so it lies in the same partition, also after a rescale, and versions
@@ -24,38 +24,38 @@ func pausesOf(fn protocol.TypeName) protocol.TypeName {
 }
 
 func pauseKey(a protocol.Address) []byte {
-	return valueKey(protocol.Address{Type: pausesOf(a.Type), ID: a.ID}, pauseState)
+	return rows.ValueKey(protocol.Address{Type: pausesOf(a.Type), ID: a.ID}, pauseState)
 }
 
 // Pause keeps the messages of an address without calling its function until Unpause, also by later owners of the partition. A call
 // in flight goes on. It reports false when the address is paused already.
-func (t *Task) Pause(a protocol.Address, by string) bool {
-	q := t.queue(a)
+func (qs *Queues) Pause(a protocol.Address, by string) bool {
+	q := qs.queue(a)
 	if q.paused {
 		return false
 	}
 	q.paused = true
-	t.put(pauseKey(a), state.AppendValue(nil, state.Value{Type: pauseType, Bytes: []byte(by)}))
-	t.ready(q)
+	qs.rows.Put(pauseKey(a), state.AppendValue(nil, state.Value{Type: pauseType, Bytes: []byte(by)}))
+	qs.ready(q)
 	return true
 }
 
 // Unpause ends a pause. It reports false when there is none.
-func (t *Task) Unpause(a protocol.Address) bool {
-	q := t.find(a)
+func (qs *Queues) Unpause(a protocol.Address) bool {
+	q := qs.find(a)
 	if q == nil || !q.paused {
 		return false
 	}
 	q.paused = false
-	t.put(pauseKey(a), nil)
-	t.ready(q)
-	t.release(q)
+	qs.rows.Put(pauseKey(a), nil)
+	qs.ready(q)
+	qs.release(q)
 	return true
 }
 
 // IsMostlyPaused reports whether most messages of a function are for paused addresses. It visits each address that has messages.
-func (t *Task) IsMostlyPaused(fn protocol.TypeName) bool {
-	f, paused := t.functions[fn], 0
+func (qs *Queues) IsMostlyPaused(fn protocol.TypeName) bool {
+	f, paused := qs.functions[fn], 0
 	if f == nil {
 		return false
 	}
@@ -124,22 +124,15 @@ func compareFunctions(a, b protocol.TypeName) int {
 }
 
 // restorePauses finds the addresses that are paused, before their messages become ready.
-func (t *Task) restorePauses() error {
+func (qs *Queues) restorePauses() error {
 	from, to := state.PrefixRange(state.NamespacePrefix(state.KindValue, pauseNamespace))
-	err := t.Store.Scan(from, to, 0, func(key, _ []byte) error {
+	return qs.rows.Store.Scan(from, to, 0, func(key, _ []byte) error {
 		a, _, err := state.ParseValueKey(key)
 		if err == nil {
-			t.queue(protocol.Address{Type: parsePausedName(a.Type.Name), ID: a.ID}).paused = true
+			qs.queue(protocol.Address{Type: parsePausedName(a.Type.Name), ID: a.ID}).paused = true
 		}
 		return err
 	})
-	if err == nil {
-		err = t.restoreFunctionPauses()
-	}
-	if err != nil {
-		return fmt.Errorf("partition %d: restore pauses: %w", t.Partition, err)
-	}
-	return nil
 }
 
 // functionPauses is the reserved function whose states are the functions that are paused. Each partition has them, under an id
@@ -150,7 +143,7 @@ var functionPauses = protocol.TypeName{Namespace: operatorNamespace, Name: "paus
 // moves rows to another number of partitions refuses those that lie in the wrong one.
 func FunctionPause(id string, fn protocol.TypeName, by string) state.Row {
 	return state.Row{
-		Key:   valueKey(protocol.Address{Type: functionPauses, ID: id}, pausedName(fn)),
+		Key:   rows.ValueKey(protocol.Address{Type: functionPauses, ID: id}, pausedName(fn)),
 		Value: state.AppendValue(nil, state.Value{Type: pauseType, Bytes: []byte(by)}),
 	}
 }
@@ -163,47 +156,48 @@ func ParseFunctionPause(a protocol.Address, name string) (fn protocol.TypeName, 
 	return parsePausedName(name), true
 }
 
-// SetFunctionPaused notes for later owners of the partition whether a function is paused; id is one that belongs to the partition.
+// FunctionPauses has the functions that are paused in one partition.
+type FunctionPauses struct {
+	rows *rows.Overlay
+	// ids has the ids of each function's rows. There are several, or others than one would choose
+	// today, after a rescale by a version that took the row for a state like any other.
+	ids map[protocol.TypeName][]string
+}
+
+// Set notes for later owners of the partition whether a function is paused; id is one that belongs to the partition.
 // The task does not heed it: who calls functions does. It reports false when nothing changes.
-func (t *Task) SetFunctionPaused(id string, fn protocol.TypeName, paused bool, by string) bool {
-	if t.isFunctionPaused(fn) == paused {
+func (p *FunctionPauses) Set(id string, fn protocol.TypeName, paused bool, by string) bool {
+	if p.has(fn) == paused {
 		return false
 	}
 	if paused {
-		t.notePaused(fn, id)
+		p.ids[fn] = []string{id}
 		row := FunctionPause(id, fn, by)
-		t.put(row.Key, row.Value)
+		p.rows.Put(row.Key, row.Value)
 		return true
 	}
-	for _, id := range t.pausedFunctions[fn] {
-		t.put(FunctionPause(id, fn, "").Key, nil)
+	for _, id := range p.ids[fn] {
+		p.rows.Put(FunctionPause(id, fn, "").Key, nil)
 	}
-	delete(t.pausedFunctions, fn)
+	delete(p.ids, fn)
 	return true
 }
 
-func (t *Task) isFunctionPaused(fn protocol.TypeName) bool { return len(t.pausedFunctions[fn]) > 0 }
+func (p *FunctionPauses) has(fn protocol.TypeName) bool { return len(p.ids[fn]) > 0 }
 
-func (t *Task) notePaused(fn protocol.TypeName, id string) {
-	if t.pausedFunctions == nil {
-		t.pausedFunctions = map[protocol.TypeName][]string{}
-	}
-	t.pausedFunctions[fn] = append(t.pausedFunctions[fn], id)
-}
-
-// PausedFunctions visits the functions that are paused in the partition.
-func (t *Task) PausedFunctions(visit func(protocol.TypeName)) {
-	for fn := range t.pausedFunctions {
+// Visit visits the functions that are paused in the partition.
+func (p *FunctionPauses) Visit(visit func(protocol.TypeName)) {
+	for fn := range p.ids {
 		visit(fn)
 	}
 }
 
-func (t *Task) restoreFunctionPauses() error {
+func (p *FunctionPauses) restore() error {
 	from, to := state.PrefixRange(state.FunctionPrefix(state.KindValue, functionPauses))
-	return t.Store.Scan(from, to, 0, func(key, _ []byte) error {
+	return p.rows.Store.Scan(from, to, 0, func(key, _ []byte) error {
 		a, name, err := state.ParseValueKey(key)
 		if fn, is := ParseFunctionPause(a, name); is {
-			t.notePaused(fn, a.ID)
+			p.ids[fn] = append(p.ids[fn], a.ID)
 		}
 		return err
 	})

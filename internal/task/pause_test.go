@@ -24,10 +24,10 @@ func TestAResumedFunctionHasNoPauseLeftAfterAnOldRescale(t *testing.T) {
 		if err := w.start(); err != nil {
 			t.Fatal(err)
 		}
-		w.task.PausedFunctions(func(protocol.TypeName) { found = true })
+		w.task.FunctionPauses.Visit(func(protocol.TypeName) { found = true })
 		return found
 	}
-	if !paused() || !w.task.SetFunctionPaused("0", fn, false, "ann") {
+	if !paused() || !w.task.FunctionPauses.Set("0", fn, false, "ann") {
 		t.Fatal("the function was not paused")
 	}
 	if err := w.disk.apply(w.task.Cut("w/2", time.UnixMilli(2000)).Rows); err != nil {
@@ -44,8 +44,8 @@ func TestAnAddressOfAnyFunctionCanBePaused(t *testing.T) {
 	for _, fn := range []protocol.TypeName{{Namespace: "shop", Name: "cart"}, {Namespace: "a/b", Name: "c"}, {Namespace: "a", Name: "b/c"}, {Namespace: "a"}, {Name: "c"}, {}, {Namespace: "%", Name: "\xff"}} {
 		w := newWorld()
 		a := protocol.Address{Type: fn, ID: "K"}
-		w.task.Pause(a, "ann")
-		w.task.SetFunctionPaused("0", fn, true, "ann")
+		w.task.Queues.Pause(a, "ann")
+		w.task.FunctionPauses.Set("0", fn, true, "ann")
 		if err := w.disk.apply(w.task.Cut("w/2", time.UnixMilli(2000)).Rows); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestPausedAddressesAreListedInTheirOrder(t *testing.T) {
 	for _, fn := range []protocol.TypeName{{Namespace: "shop", Name: "cart"}, {Namespace: "b", Name: "wallet"}, {Namespace: "a/b", Name: "c"}} {
 		for i := range 500 {
 			a := protocol.Address{Type: fn, ID: strconv.Itoa(i)}
-			w.task.Pause(a, "ann")
+			w.task.Queues.Pause(a, "ann")
 			all = append(all, a)
 		}
 	}
@@ -112,11 +112,11 @@ func TestTheInputsOfAPausedAddressBecomeRowsAfterARefusal(t *testing.T) {
 	w.task.Begin(s)
 	a := protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "cart"}, ID: "K"}
 	w.task.Arrive(s, 0, []protocol.Envelope{{Target: a, Invocation: protocol.AppendIngressInvocation(nil, "t/v", []byte("x"))}}, 1000)
-	c, err := w.task.Take(new(Call), w.task.find(a), 1, 1000, w.now)
+	c, err := w.task.Take(new(Call), w.task.Queues.find(a), 1, 1000, w.now)
 	if err != nil || c == nil {
 		t.Fatal(c, err)
 	}
-	w.task.Pause(a, "ann")
+	w.task.Queues.Pause(a, "ann")
 	c.Rest()
 	isPending := func(r state.Row) bool { return r.Key[0] == state.KindPending }
 	if rows := w.task.Cut("w/1", time.UnixMilli(2000)).Rows; !slices.ContainsFunc(rows, isPending) {

@@ -2,9 +2,11 @@ package task
 
 import (
 	"hash/maphash"
-	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // With backlogOrder: time, no watermark can sort a reply or a message that an address sends to itself,
@@ -34,7 +36,7 @@ func senderOf(m *message) *protocol.Address {
 		return nil
 	}
 	caller, _, _ := protocol.ParseInvocation(m.invocation) // what cannot be read has no caller
-	if caller == nil || IsWebRequest(caller) {
+	if caller == nil || web.IsRequest(caller) {
 		return nil
 	}
 	return caller
@@ -42,24 +44,26 @@ func senderOf(m *message) *protocol.Address {
 
 func (m *message) isRecord() bool { return m.origin != nil || m.source != nil && m.source.Ingress }
 
-func (m *message) isFrom(a protocol.Address) bool { return !m.isRecord() && isFrom(a, m.invocation) }
+func (m *message) isFrom(a protocol.Address) bool {
+	return !m.isRecord() && timers.IsFrom(a, m.invocation)
+}
 
 func hashOf(a *protocol.Address) uint64 { return maphash.Comparable(keySeed, *a) }
 
 // join takes in a message that has not been in the reorder buffer. SentAt is its time before the floor
 // of its lane, or 0.
-func (t *Task) join(q *Queue, m *message, sentAt int64) {
+func (o *TimeOrder) join(q *Queue, m *message, sentAt int64) (displaced bool) {
 	from := senderOf(m)
-	if from != nil && *from == q.Address() && sentAt != 0 && !q.timing.byClock && t.order.extendChain(q, m.arrived) {
-		m.time = min(m.time, max(sentAt, UnknownTime)) // the floor says nothing of what an address has yet to send to itself
+	if from != nil && *from == q.Address() && sentAt != 0 && !q.timing.byClock && o.extendChain(q, m.arrived) {
+		m.time = min(m.time, max(sentAt, eventtime.Unknown)) // the floor says nothing of what an address has yet to send to itself
 	} else {
-		t.noteArrival(q, m, sentAt)
+		o.noteArrival(q, m, sentAt)
 	}
-	t.place(q, m, from, true)
+	return o.place(q, m, from, true)
 }
 
 // extendChain reports whether the message that an address has just sent to itself keeps its time.
-func (o *order) extendChain(q *Queue, nowMillis int64) bool {
+func (o *TimeOrder) extendChain(q *Queue, nowMillis int64) bool {
 	c, begun := o.chains[q]
 	if !begun {
 		c.since = nowMillis
@@ -70,50 +74,31 @@ func (o *order) extendChain(q *Queue, nowMillis int64) bool {
 }
 
 // place puts a message into its queue, or beside it. Unless mayPass is set, the message passes no other.
-func (t *Task) place(q *Queue, m *message, from *protocol.Address, mayPass bool) {
-	o := t.order
+// It reports false if the message has simply joined the back.
+func (o *TimeOrder) place(q *Queue, m *message, from *protocol.Address, mayPass bool) (displaced bool) {
 	switch {
 	case from == nil:
-		o.displaced = false
-	case o.beside.has(q, from):
-		o.displaced = t.putBeside(q, m, from)
-	case !mayPass || q.timing.byClock || t.lastTime(q) <= m.time+Precision:
-		o.displaced = false
+	case o.countBeside(q, from) > 0:
+		displaced = o.putBeside(q, m, from)
+	case !mayPass || q.timing.byClock || o.lastTime(q) <= m.time+eventtime.Precision:
 	default:
 		// Operators look for the messages of a failing address in its queue.
-		waitsLong := (q.attempts > 0 || q.paused || q.turn == onDisk) && *from != q.Address() && !t.hasTimers(q)
-		o.displaced = t.insert(q, m, *from) || !waitsLong && t.putBeside(q, m, from)
+		waitsLong := (q.attempts > 0 || q.paused || q.turn == onDisk) && *from != q.Address() && !q.hasTimers
+		displaced = o.queues.insert(q, m, *from) || !waitsLong && o.putBeside(q, m, from)
 	}
-	if !o.displaced {
-		t.enqueue(q, m)
+	if !displaced {
+		o.queues.enqueue(q, m)
 	}
+	return displaced
 }
 
 // lastTime returns the time of the last message of a queue, or an estimate if that is only on disk.
-func (t *Task) lastTime(q *Queue) int64 {
+func (o *TimeOrder) lastTime(q *Queue) int64 {
 	switch {
 	case q.stored > 0 && q.tail == nil:
-		return max(q.timing.last, t.restoredUpTo)
+		return max(q.timing.last, o.queues.restoredUpTo)
 	case q.Waiting() == 0:
-		return NoTime
+		return eventtime.None
 	}
 	return q.at(q.memory() - 1).time
-}
-
-// insert puts a message in front of the later ones of other senders. It reports false if it would
-// have to pass a pending row, or to move many messages.
-func (t *Task) insert(q *Queue, m *message, from protocol.Address) bool {
-	if q.stored > 0 || q.attempts > 0 || len(q.head) > shortQueue {
-		return false
-	}
-	at := len(q.head)
-	for at > q.taken() && q.head[at-1].time > m.time && !q.head[at-1].isFrom(from) {
-		at--
-	}
-	if at < int(q.rows) {
-		return false
-	}
-	t.enqueue(q, m)
-	q.head = slices.Insert(q.head[:len(q.head)-1], at, *m)
-	return true
 }

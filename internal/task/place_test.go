@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // orderedWorld is a task that goes by time, and the address f/a in it. Its present is at 1,000 s.
@@ -27,9 +28,9 @@ func newOrderedWorld(t *testing.T, seed uint64) *orderedWorld {
 
 func (w *orderedWorld) restart() {
 	w.crash()
-	w.check(w.task.UseGate(&twoLanes{}, 2))
-	w.check(w.task.OrderByTime(Ordering{Overflowed: func() { w.overflow++ }, Late: func(Late) { w.late++ }, Patience: &Patience{}}))
-	w.task.Returned(0, NoCycle)
+	w.check(w.task.Ordering.UseGate(&w.gate, 2))
+	w.check(w.task.Ordering.OrderByTime(TimeConfig{Overflowed: func() { w.overflow++ }, Late: func(Late) { w.late++ }, Patience: &Patience{}}))
+	w.task.Ordering.ByTime.Returned(0, NoCycle)
 }
 
 func (w *orderedWorld) envelope(from string, second int, text string) protocol.Envelope {
@@ -44,7 +45,7 @@ func (w *orderedWorld) send(from string, second int, text string) {
 
 // call answers the next call of an address, if it has one, and returns its texts.
 func (w *orderedWorld) call(to protocol.Address, e Effects) (texts []string) {
-	q := w.task.find(to)
+	q := w.task.Queues.find(to)
 	if q == nil {
 		return nil
 	}
@@ -136,7 +137,7 @@ func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
 		if !slices.IsSorted(got) || len(got) != len(mailbox) || len(slices.Compact(got)) != len(mailbox) {
 			t.Errorf("seed %d: %d of %d messages have come, or a sender's are out of order", seed, len(got), len(mailbox))
 		}
-		if w.task.order.beside.bytes != 0 || w.task.BacklogOf(w.to.Type) != 0 || len(w.kind(state.KindTimer))+len(w.kind(state.KindToken)) > 0 {
+		if w.task.Ordering.ByTime.besideBytes != 0 || w.task.Queues.BacklogOf(w.to.Type) != 0 || len(w.kind(state.KindTimer))+len(w.kind(state.KindToken)) > 0 {
 			t.Errorf("seed %d: rows or counts are left", seed)
 		}
 	}
@@ -158,17 +159,18 @@ func TestATimerWaitsForAnEarlierMessageBehindManyWebRequests(t *testing.T) {
 }
 
 func TestTimersBeyondTheLimitStayHeldForTheirCycle(t *testing.T) {
-	const timers = 30
+	const count = 30
 	w := newOrderedWorld(t, 0)
-	w.task.limits.parked = 8
+	w.task.limits.timers.Parked = 8
 	now, ids := w.now.UnixMilli(), []protocol.Address{}
-	for i := range timers {
+	for i := range count {
 		ids = append(ids, address(fmt.Sprint("f/", i)))
-		w.setTimer(ids[i], time.Duration(i-timers)*time.Second, "", fmt.Sprint(i))
+		w.setTimer(ids[i], time.Duration(i-count)*time.Second, "", fmt.Sprint(i))
 	}
-	for i := range timers {
-		w.task.Returned(0, now+int64(i-timers)*1000)
-		must(w.task.TakeDelayed(now, 100, &twoLanes{Open(now)}))
+	for i := range count {
+		w.task.Ordering.ByTime.Returned(0, now+int64(i-count)*1000)
+		w.gate[0] = timers.Open(now)
+		must(w.task.Timers.TakeDue(now, 100))
 		var got []string
 		for _, to := range ids {
 			got = append(got, w.call(to, Effects{})...)
@@ -182,7 +184,7 @@ func TestTimersBeyondTheLimitStayHeldForTheirCycle(t *testing.T) {
 func TestAnEndlessChainOfOwnMessagesStarvesNoRecord(t *testing.T) {
 	w := newOrderedWorld(t, 0)
 	w.send("g/x", 500, "stop")
-	w.task.Settle(0, 600_000)
+	w.task.Ordering.Settle(0, 600_000)
 	for range longChain + 1 {
 		w.send("f/a", 1, "again")
 		w.now = w.now.Add(time.Second)
@@ -197,7 +199,7 @@ func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
 	w := newOrderedWorld(t, 0)
 	holdsAfter := func(d time.Duration) bool {
 		w.now = w.now.Add(d)
-		return w.task.Earliest(0, w.now, func(protocol.TypeName) bool { return false }) == 1000
+		return w.task.Ordering.ByTime.Earliest(0, w.now, func(protocol.TypeName) bool { return false }) == 1000
 	}
 	fail := func(id string) {
 		w.to.ID = id

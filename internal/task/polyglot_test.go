@@ -9,13 +9,15 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // polyglotWorld is a task with a function of 2.x that has the states a, which expires when it is not used, and b.
 func polyglotWorld(t *testing.T) (*Task, *disk, protocol.Address) {
 	t.Helper()
 	at := address("f/x")
-	registry := NewRegistry()
+	registry := states.NewRegistry()
 	registry.Declare(at.Type, []protocol.StateSpec{
 		{Name: "a", Mode: protocol.ExpireAfterInvoke, ExpireAfter: time.Second}, {Name: "b"},
 	})
@@ -27,7 +29,7 @@ func polyglotWorld(t *testing.T) (*Task, *disk, protocol.Address) {
 func sent(t *testing.T, k *Task, d *disk, at protocol.Address, now time.Time) (*Call, []byte) {
 	t.Helper()
 	k.Deliver(protocol.Envelope{Target: at, Invocation: protocol.AppendIngressInvocation(nil, "x/y", []byte("in"))}, now.UnixMilli())
-	c, err := k.Take(new(Call), k.find(at), 10, 1<<20, now)
+	c, err := k.Take(new(Call), k.Queues.find(at), 10, 1<<20, now)
 	if err != nil || c == nil {
 		t.Fatalf("%v, %v", c, err)
 	}
@@ -78,7 +80,7 @@ func TestA2xFunctionHasTheStatesOfItsModuleAndNoOthers(t *testing.T) {
 	if _, request = sent(t, k, d, at, now.Add(time.Second-1)); !bytes.Contains(request, want(packed, []byte("plain"))) {
 		t.Errorf("request %x has not %x", request, want(packed, []byte("plain")))
 	}
-	row, _ := k.overlay.get(valueKey(at, "a"))
+	row, _ := k.Rows.Uncommitted(rows.ValueKey(at, "a"))
 	if v, err := state.ParseValue(row); err != nil || v.Type != "type.googleapis.com/p.M" || string(v.Bytes) != "m" {
 		t.Errorf("stored %+v, %v", v, err)
 	}
@@ -100,10 +102,10 @@ func TestTheStateOfA2xFunctionExpiresAsDeclared(t *testing.T) {
 
 func TestAStateOf3xThatIsNoProtobufMessageIsNotGivenToA2xFunction(t *testing.T) {
 	k, d, at := polyglotWorld(t)
-	d.rows[string(valueKey(at, "b"))] = state.AppendValue(nil, state.Value{Type: "io.statefun.types/int", Bytes: []byte{1}})
+	d.rows[string(rows.ValueKey(at, "b"))] = state.AppendValue(nil, state.Value{Type: "io.statefun.types/int", Bytes: []byte{1}})
 	now := time.UnixMilli(1_000_000)
 	k.Deliver(protocol.Envelope{Target: at, Invocation: protocol.AppendIngressInvocation(nil, "x/y", nil)}, now.UnixMilli())
-	c, err := k.Take(new(Call), k.find(at), 1, 1<<20, now)
+	c, err := k.Take(new(Call), k.Queues.find(at), 1, 1<<20, now)
 	if err != nil {
 		t.Fatal(err)
 	}

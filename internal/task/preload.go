@@ -1,10 +1,6 @@
 package task
 
-import (
-	"runtime"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
-)
+import "runtime"
 
 // With many addresses, a queue has left the processor's cache each time it is needed again. The
 // functions of this file read the memory of many queues in short loops, where the loads overlap.
@@ -34,32 +30,11 @@ func PreloadRelease(queues []*Queue) {
 	}
 }
 
-// PreloadStates reads what the call has of its first state.
-func (c *Call) PreloadStates() {
-	if len(c.states) == 0 {
-		return
-	}
-	if k := &c.states[0]; len(k.key) > 0 {
-		runtime.KeepAlive(len(k.spec.Name) + int(k.key[0]) + len(k.expiryRow) + len(k.value.Bytes))
-	}
-}
-
 // PreloadMessages reads the messages of a small call. Those of a large one overlap among themselves,
 // and Plain reads them when they are needed.
 func (c *Call) PreloadMessages() {
 	const few = 8
-	if len(c.messages) <= few {
+	if len(c.Inputs) <= few {
 		c.preload()
 	}
-}
-
-// AppendLookups appends the values that Complete would read, except those of a long id. Complete
-// does not read a value again whose lookup is done.
-func (c *Call) AppendLookups(rows []state.Lookup) []state.Lookup {
-	for i := range c.states {
-		if k := &c.states[i]; !k.rowKnown && k.key != nil {
-			rows = append(rows, state.Lookup{Partition: c.Task.Partition, Key: k.key, Value: &k.row, Done: &k.rowKnown})
-		}
-	}
-	return rows
 }

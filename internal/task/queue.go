@@ -1,6 +1,10 @@
 package task
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
+)
 
 // MessageCost is what a message holds of the heap besides its payload: its place in a queue, the id's string and a
 // share of its queue. Limits count it, because a hundred thousand small messages weigh more than their bytes.
@@ -13,11 +17,30 @@ type message struct {
 	number     uint64  // of its record in source
 	seq        uint64  // of its pending row, 0: none
 	arrived    int64   // in this worker, in milliseconds; of a pending row: since
-	time       int64   // see time.go
+	time       int64   // see ordering.go
 	origin     *Origin // of a message that has left its source; nil: it was no ingress record, or an older version took it in
 }
 
 func (m *message) cost() int64 { return int64(MessageCost + len(m.invocation)) }
+
+func costOf(messages []message) (bytes int64) {
+	for i := range messages {
+		bytes += messages[i].cost()
+	}
+	return bytes
+}
+
+// wasDelayed is a bit in the number of a message that was delayed, whose other bits are its date. It
+// came with no record, whose number would stand there.
+const wasDelayed = 1 << 63
+
+func (m *message) wasDelayed() bool { return m.source == nil && m.number >= wasDelayed }
+
+func (m *message) date() int64 { return int64(m.number - wasDelayed) }
+
+func (m *message) isLateTimer() bool {
+	return m.wasDelayed() && m.arrived-m.date() > eventtime.Precision
+}
 
 // fresh reports whether the message was born inside this worker and has no row yet.
 func (m *message) fresh() bool { return m.source == nil && m.seq == 0 }
@@ -63,7 +86,7 @@ type Queue struct {
 	turn        turn
 	last        outcome
 	failed      failureNotes
-	single      bool // its messages are called one by one until one fails and is skipped, or none waits
+	hasTimers   bool // timers are parked by time at its address, so it may be called without messages
 	born        bool // has messages that were born inside and have no row, maybe
 	spill       bool // its messages become rows at the next cuts and leave memory after that
 	paused      bool // by an operator: its messages wait on disk, and it is not called
@@ -76,6 +99,7 @@ type failureNotes uint8
 const (
 	failedAlone failureNotes = 1 << iota // the last call that failed had one message
 	excused                              // see Excuse
+	oneByOne                             // see Single; only this note outlasts an answer
 )
 
 // outcome is what became of the last call of an address, if that decides where its next call goes.
@@ -110,7 +134,7 @@ func (q *Queue) taken() int {
 	if q.flight == nil {
 		return 0
 	}
-	return len(q.flight.messages)
+	return len(q.flight.Inputs)
 }
 
 // behind is the part of the queue that came after the stored rows.
@@ -216,9 +240,7 @@ func (q *Queue) evict(keep int) (freed int64) {
 			return 0
 		}
 		q.storedSeq, q.storedSince = q.head[keep].seq, q.head[keep].arrived
-		for i := keep; i < rows; i++ {
-			freed += q.head[i].cost()
-		}
+		freed = costOf(q.head[keep:rows])
 		q.stored = int32(rows - keep)
 		q.setBehind(append([]message(nil), q.head[rows:]...))
 		q.head = append([]message(nil), q.head[:keep]...)
@@ -226,9 +248,7 @@ func (q *Queue) evict(keep int) (freed int64) {
 	}
 	if len(q.head) > keep { // what was loaded for a call that failed; rows that are only in the store stand behind committed rows alone
 		q.storedSeq, q.storedSince = q.head[keep].seq, q.head[keep].arrived
-		for i := keep; i < len(q.head); i++ {
-			freed += q.head[i].cost()
-		}
+		freed = costOf(q.head[keep:])
 		q.stored += int32(len(q.head) - keep)
 		q.head = append([]message(nil), q.head[:keep]...)
 	}

@@ -13,6 +13,13 @@ type queueTable struct {
 	index []slot   // a hash table with linear probing: a power of two of slots, at least a quarter free
 }
 
+// A slot points to a row. Rows count from 1, so that the zero slot is free.
+type slot struct{ hash, row uint32 }
+
+const fewestSlots = 16
+
+var keySeed = maphash.MakeSeed()
+
 // emptyKept bounds the addresses for which a table keeps its memory when the last one goes.
 const emptyKept = 4096
 

@@ -13,7 +13,7 @@ import (
 
 // cut begins a transaction, when something was decided.
 func (s *schedule) cut(t *rapid.T) {
-	if s.cutting || !s.task.Touched() {
+	if s.cutting || !s.task.Rows.Touched() {
 		return
 	}
 	if err := s.world.cut(nil); err != nil {
@@ -23,7 +23,7 @@ func (s *schedule) cut(t *rapid.T) {
 		t.Fatal("a cut without any row")
 	}
 	s.cutModel = s.model.clone()
-	for q := range s.task.all() {
+	for q := range s.task.Queues.all() {
 		a := q.Address()
 		if q.attempts > 0 && q.flight == nil && !q.spill && int(q.rows) != len(s.model.queues[addressText(a)]) {
 			t.Fatalf("%s is failing, and of %d messages %d are rows", addressText(a), len(s.model.queues[addressText(a)]), q.rows)
@@ -100,7 +100,7 @@ func (s *schedule) crash(t *rapid.T) {
 	if err := s.restore(args); err != nil {
 		t.Fatal(err)
 	}
-	for q := range s.task.all() {
+	for q := range s.task.Queues.all() {
 		a := q.Address()
 		if q.memory() > s.limits.restored {
 			t.Fatalf("a restore reads %d messages of %s, may read %d", q.memory(), addressText(a), s.limits.restored)
@@ -114,7 +114,7 @@ func (s *schedule) finish(t *rapid.T) {
 	for rounds := 0; ; rounds++ {
 		s.committed(t)
 		s.now = s.now.Add(1e9)
-		s.task.Resume(s.millis(), math.MaxInt)
+		s.task.Queues.Resume(s.millis(), math.MaxInt)
 		for lane := range s.modeGate.twoLanes {
 			s.modeGate.prove(lane, s.millis(), NoCycle, s.millis())
 		}
@@ -133,7 +133,7 @@ func (s *schedule) finish(t *rapid.T) {
 		s.cut(t)
 		s.committed(t)
 		s.check(t)
-		if !again && len(s.model.queues) == 0 && len(s.model.delays) == 0 && !s.task.Touched() {
+		if !again && len(s.model.queues) == 0 && len(s.model.delays) == 0 && !s.task.Rows.Touched() {
 			break
 		}
 		if rounds > 100 {
@@ -162,8 +162,8 @@ func (s *schedule) readRest() (found bool) {
 }
 
 func (s *schedule) checkEnd(t *rapid.T) {
-	if s.held != 0 || s.task.Addresses() > 0 || s.task.Rows() != (Rows{}) {
-		t.Fatalf("left are %d bytes, %d queues, rows %+v", s.held, s.task.Addresses(), s.task.Rows())
+	if s.held != 0 || s.task.Queues.Addresses() > 0 || s.task.Queues.Pending.Count() != (Rows{}) {
+		t.Fatalf("left are %d bytes, %d queues, rows %+v", s.held, s.task.Queues.Addresses(), s.task.Queues.Pending.Count())
 	}
 	for _, kind := range []byte{state.KindPending, state.KindTimer, state.KindToken} {
 		for _, r := range s.disk.kind(kind) {

@@ -96,7 +96,7 @@ func (s *schedule) timesOf(c *invoked) (judged, written int64) {
 	case inArrivalMode:
 		return first, s.millis()
 	case inTimeMode:
-		return c.judgedAt(nil, s.now).UnixMilli(), latest
+		return c.Expiry.Of(nil, s.now).UnixMilli(), latest
 	}
 	return s.millis(), s.millis()
 }

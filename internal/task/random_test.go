@@ -12,6 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
 
@@ -117,8 +119,8 @@ func newSchedule(t *rapid.T, mode string) *schedule {
 	// The task tells this world, not the one that it was copied from.
 	s.task = nil
 	few := rapid.IntRange(1, 4)
-	s.limits = limits{delays: few.Draw(t, "delays"), restored: few.Draw(t, "restored"), restoredBytes: 3000, parked: 1000,
-		messages: few.Draw(t, "messages"), kept: few.Draw(t, "kept"), addresses: few.Draw(t, "addresses"), swept: few.Draw(t, "swept")}
+	s.limits = limits{timers: timers.Limits{InMemory: few.Draw(t, "delays"), Parked: 1000}, restored: few.Draw(t, "restored"), restoredBytes: 3000,
+		messages: few.Draw(t, "messages"), kept: few.Draw(t, "kept"), addresses: few.Draw(t, "addresses"), states: states.Limits{Swept: few.Draw(t, "swept")}}
 	for _, name := range []string{"in/0", "in/1", "mailbox/0"} {
 		if err := s.addSource([]string{name + "@0"}); err != nil {
 			t.Fatal(err)
@@ -143,11 +145,11 @@ func (s *schedule) check(t *rapid.T) {
 		t.Fatal(err)
 	}
 	for _, a := range slices.Sorted(maps.Keys(s.model.queues)) {
-		if s.task.find(address(a)) == nil {
+		if s.task.Queues.find(address(a)) == nil {
 			t.Fatalf("%s is forgotten with %v", a, s.model.queues[a])
 		}
 	}
-	for q := range s.task.all() {
+	for q := range s.task.Queues.all() {
 		a := q.Address()
 		var has, want []string
 		for _, m := range q.whole(s.disk) {
@@ -161,7 +163,7 @@ func (s *schedule) check(t *rapid.T) {
 		}
 	}
 	queued := []string{}
-	for q := range s.task.all() {
+	for q := range s.task.Queues.all() {
 		a := q.Address()
 		if q.turn != noTurn {
 			queued = append(queued, addressText(a))
@@ -186,7 +188,7 @@ func (s *schedule) checkNext(t *rapid.T) {
 			earlier(d.at)
 		}
 	}
-	for q := range s.task.all() {
+	for q := range s.task.Queues.all() {
 		if q.retryAt > 0 {
 			earlier(q.retryAt)
 		}
@@ -246,7 +248,7 @@ func (s *schedule) take(t *rapid.T) {
 	name := rapid.SampledFrom(s.ready).Draw(t, "address")
 	s.ready = slices.DeleteFunc(s.ready, func(r string) bool { return r == name })
 	messages, bytes := rapid.IntRange(1, 4).Draw(t, "messages"), rapid.SampledFrom([]int{1, 60, 1000}).Draw(t, "bytes")
-	q := s.task.find(address(name))
+	q := s.task.Queues.find(address(name))
 	c, err := s.task.Take(new(Call), q, messages, bytes, s.now)
 	if s.mode == inTimeMode {
 		s.followTimersOf(t, name)
@@ -360,7 +362,7 @@ func (s *schedule) drawEffects(t *rapid.T, sender protocol.Address) (e Effects) 
 		e.Messages = append(e.Messages, send())
 	}
 	for range rapid.SampledFrom([]int{0, 1, 0, 3}).Draw(t, "delayed") {
-		d := Delayed{Token: rapid.SampledFrom([]string{"", "t", "u"}).Draw(t, "token")}
+		d := timers.Delayed{Token: rapid.SampledFrom([]string{"", "t", "u"}).Draw(t, "token")}
 		if d.Token != "" && rapid.Bool().Draw(t, "cancel") {
 			d.Cancel = true
 		} else {
@@ -440,8 +442,8 @@ func (s *schedule) fail(t *rapid.T) {
 
 func (s *schedule) clock(t *rapid.T) {
 	s.now = s.now.Add(time.Duration(rapid.IntRange(0, 15).Draw(t, "later")) * time.Millisecond)
-	s.task.Resume(s.millis(), math.MaxInt)
-	for q := range s.task.all() {
+	s.task.Queues.Resume(s.millis(), math.MaxInt)
+	for q := range s.task.Queues.all() {
 		if q.retryAt > 0 && q.retryAt <= s.millis() {
 			t.Fatalf("%s stays retried at %d at %d", addressText(q.Address()), q.retryAt, s.millis())
 		}
@@ -456,22 +458,22 @@ func (s *schedule) spill(t *rapid.T) {
 			return
 		}
 		name := rapid.SampledFrom(names).Draw(t, "held")
-		for q := range s.task.all() {
+		for q := range s.task.Queues.all() {
 			if addressText(q.Address()) == name {
-				s.task.Hold(q)
+				s.task.Queues.Hold(q)
 			}
 		}
 	case "spill":
-		s.task.SpillOldest(int64(rapid.IntRange(1, 800).Draw(t, "bytes")), nil)
+		s.task.Queues.SpillOldest(int64(rapid.IntRange(1, 800).Draw(t, "bytes")), nil)
 	case "copies":
-		s.task.LimitCopies(rapid.SampledFrom([]int{0, 1, 3, 1000}).Draw(t, "copies"), 1<<30, rapid.SampledFrom([]time.Duration{0, 20 * time.Millisecond}).Draw(t, "within"))
+		s.task.Queues.LimitCopies(rapid.SampledFrom([]int{0, 1, 3, 1000}).Draw(t, "copies"), 1<<30, rapid.SampledFrom([]time.Duration{0, 20 * time.Millisecond}).Draw(t, "within"))
 	case "records":
-		s.task.Unblock(rapid.SampledFrom(s.task.sources).Draw(t, "source"), rapid.IntRange(1, 3).Draw(t, "records"), rapid.IntRange(1, 5).Draw(t, "most"), 0)
+		s.task.Queues.Unblock(rapid.SampledFrom(s.task.sources).Draw(t, "source"), rapid.IntRange(1, 3).Draw(t, "records"), rapid.IntRange(1, 5).Draw(t, "most"), 0)
 	case "age":
 		age := int64(rapid.IntRange(0, 30).Draw(t, "age"))
-		s.task.Unblock(rapid.SampledFrom(s.task.sources).Draw(t, "source"), 0, rapid.IntRange(1, 5).Draw(t, "most"), s.millis()-age)
+		s.task.Queues.Unblock(rapid.SampledFrom(s.task.sources).Draw(t, "source"), 0, rapid.IntRange(1, 5).Draw(t, "most"), s.millis()-age)
 	case "sweep":
-		if _, err := s.task.Sweep(s.now); err != nil {
+		if _, err := s.task.States.Sweep(s.now); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // The time of a message excuses only its wait for the worker and for the function's server. While
@@ -25,50 +27,54 @@ type retryClock struct {
 	stored  int64 // the value of total when the row was written; 0: there is no row
 }
 
-const (
-	// retryClockNamespace has an expiry row without a value for each stored clock. All versions keep
-	// such a row and move it in a rescale, and none exports it. The names are those of pausedName.
-	retryClockNamespace = "statefun-kafka/retried"
-	// storeClockEvery is how far a clock moves between two writes of its row. A restart loses the rest.
-	storeClockEvery = time.Minute
-)
+// retryClocks has the clocks of the queues that exist. A stored clock is an expiry row without a value.
+// All versions keep such a row and move it in a rescale, and none exports it.
+type retryClocks struct {
+	rows *rows.Overlay
+	of   map[*Queue]*retryClock
+}
+
+// storeClockEvery is how far a clock moves between two writes of its row. A restart loses the rest.
+const storeClockEvery = time.Minute
 
 func retryClockKey(a protocol.Address) []byte {
-	return expiryKey(protocol.Address{Type: protocol.TypeName{Namespace: retryClockNamespace, Name: pausedName(a.Type)}, ID: a.ID}, "clock")
+	return rows.ExpiryKey(protocol.Address{Type: protocol.TypeName{Namespace: states.RetryClockNamespace, Name: pausedName(a.Type)}, ID: a.ID}, "clock")
 }
 
 // CountFailure notes that the function's own code has failed a call, or was busy. That counts the
 // time of the call, and the time since the call before if the code has failed that one too. No time
 // counts before notBefore. The call has yet to be ended.
 func (c *Call) CountFailure(notBefore, now time.Time) {
-	t, q := c.Task, c.Queue
-	if !c.gated || !t.hasStamps(q.Type) {
-		return
+	if !c.Expiry.ByClock && c.Task.States.HasExpiryRows(c.Target.Type) {
+		c.Task.Queues.clocks.count(c, notBefore, now)
 	}
-	r := t.retryClocks[q]
+}
+
+func (cs *retryClocks) count(c *Call, notBefore, now time.Time) {
+	r := cs.of[c.Queue]
 	if r == nil {
 		r = &retryClock{}
-		t.retryClocks[q] = r
+		cs.of[c.Queue] = r
 	}
-	r.reached, r.retryAt = c.expiry.millis, 0
+	r.reached, r.retryAt = c.Expiry.Millis, 0
 	r.counted = max(cmp.Or(r.counted, c.Began().UnixMilli()), notBefore.UnixMilli())
 	r.countUpTo(now.UnixMilli())
 	if r.total-r.stored >= storeClockEvery.Milliseconds() {
 		r.stored = r.total
-		t.put(retryClockKey(c.Target), state.AppendExpiry(nil, state.Expiry{At: time.UnixMilli(r.reached)}))
+		cs.rows.Put(retryClockKey(c.Target), state.AppendExpiry(nil, state.Expiry{At: time.UnixMilli(r.reached)}))
 	}
 }
 
 // CountBackoff lets the wait for a retry count, if the failure of the call has counted.
 func (c *Call) CountBackoff(retryAt time.Time) {
-	if r := c.Task.retryClocks[c.Queue]; r != nil && r.counted > 0 {
+	if r := c.Task.Queues.clocks.of[c.Queue]; r != nil && r.counted > 0 {
 		r.retryAt = retryAt.UnixMilli()
 	}
 }
 
 // StopCounting notes that a call has failed for another cause than the function's code.
 func (c *Call) StopCounting() {
-	if r := c.Task.retryClocks[c.Queue]; r != nil {
+	if r := c.Task.Queues.clocks.of[c.Queue]; r != nil {
 		r.counted, r.retryAt = 0, 0
 	}
 }
@@ -80,49 +86,49 @@ func (r *retryClock) countUpTo(millis int64) {
 
 // afterFailures moves the time of a message by the failures of its address. No message moves by more
 // than they have lasted, so a web request that fails once ends no state for the backlog behind it.
-func (t *Task) afterFailures(q *Queue, millis int64, now time.Time) expiryTime {
-	r := t.retryClocks[q]
+func (cs *retryClocks) afterFailures(q *Queue, millis int64, now time.Time) states.ExpiryTime {
+	r := cs.of[q]
 	if r == nil {
-		return expiryTime{millis: millis}
+		return states.ExpiryTime{Millis: millis}
 	}
 	if upTo := min(r.retryAt, now.UnixMilli()); q.flight == nil && upTo > r.counted {
 		r.countUpTo(upTo)
 	}
-	return expiryTime{millis: max(millis, min(r.reached, millis+r.total, now.UnixMilli())), failedFor: r.inARow}
+	return states.ExpiryTime{Millis: max(millis, min(r.reached, millis+r.total, now.UnixMilli())), FailedFor: r.inARow}
 }
 
 // endFailures is called when the first messages of an address are done.
-func (t *Task) endFailures(q *Queue) {
-	if r := t.retryClocks[q]; r != nil {
+func (cs *retryClocks) endFailures(q *Queue) {
+	if r := cs.of[q]; r != nil {
 		r.inARow, r.counted, r.retryAt = 0, 0, 0
 	}
 }
 
-func (t *Task) removeRetryClock(q *Queue) {
-	r := t.retryClocks[q]
+func (cs *retryClocks) remove(q *Queue) {
+	r := cs.of[q]
 	if r == nil {
 		return
 	}
-	delete(t.retryClocks, q)
+	delete(cs.of, q)
 	if r.stored > 0 {
-		t.put(retryClockKey(q.Address()), nil)
+		cs.rows.Put(retryClockKey(q.Address()), nil)
 	}
 }
 
-// restoreRetryClocks must follow the restore of the queues. It deletes the clocks whose messages are
+// restore must follow the restore of the queues. It deletes the clocks whose messages are
 // done, which an older worker leaves behind.
-func (t *Task) restoreRetryClocks() error {
-	from, to := state.PrefixRange(state.NamespacePrefix(state.KindExpiry, retryClockNamespace))
-	err := t.Store.Scan(from, to, 0, func(key, row []byte) error {
+func (cs *retryClocks) restore(find func(protocol.Address) *Queue) error {
+	from, to := state.PrefixRange(state.NamespacePrefix(state.KindExpiry, states.RetryClockNamespace))
+	err := cs.rows.Store.Scan(from, to, 0, func(key, row []byte) error {
 		a, _, err := state.ParseExpiryKey(key)
 		e, damage := state.ParseExpiry(row)
 		if err := cmp.Or(err, damage); err != nil {
 			return err
 		}
 		a.Type = parsePausedName(a.Type.Name)
-		q := t.find(a)
+		q := find(a)
 		if q == nil || q.unfinished() == 0 {
-			t.put(retryClockKey(a), nil)
+			cs.rows.Put(retryClockKey(a), nil)
 			return nil
 		}
 		first := q.storedSince
@@ -130,11 +136,11 @@ func (t *Task) restoreRetryClocks() error {
 			first = q.head[0].time
 		}
 		total := max(e.At.UnixMilli()-first, 1)
-		t.retryClocks[q] = &retryClock{reached: e.At.UnixMilli(), total: total, stored: total}
+		cs.of[q] = &retryClock{reached: e.At.UnixMilli(), total: total, stored: total}
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("partition %d: restore how long addresses have failed: %w", t.Partition, err)
+		return fmt.Errorf("partition %d: restore how long addresses have failed: %w", cs.rows.Partition, err)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
 )
 
 // The position of a schedule is a state value under the schedule's id, of a function that no module can have. So a rescale moves the row to
@@ -32,47 +33,50 @@ type SchedulePosition struct {
 	Missed int64 `json:"missed,omitempty"`
 }
 
-func scheduleKey(id string) []byte {
-	return valueKey(protocol.Address{Type: schedules, ID: id}, scheduleState)
+// Schedules has the positions of the schedules in one partition.
+type Schedules struct {
+	rows *rows.Overlay
+	byID map[string]SchedulePosition // equals the rows, with those that are not committed
 }
 
-// Schedule returns the position of a schedule, with what is not committed yet. It is zero if the schedule has not begun.
-func (t *Task) Schedule(id string) SchedulePosition { return t.schedules[id] }
+func scheduleKey(id string) []byte {
+	return rows.ValueKey(protocol.Address{Type: schedules, ID: id}, scheduleState)
+}
 
-// Schedules yields the id and the position of each schedule that has begun in this partition.
-func (t *Task) Schedules() iter.Seq2[string, SchedulePosition] { return maps.All(t.schedules) }
+// Position returns the position of a schedule, with what is not committed yet. It is zero if the schedule has not begun.
+func (s *Schedules) Position(id string) SchedulePosition { return s.byID[id] }
 
-// SetSchedule writes the position of a schedule. The caller must send the ticks that the position has passed before the next cut, so that
+// All yields the id and the position of each schedule that has begun in this partition.
+func (s *Schedules) All() iter.Seq2[string, SchedulePosition] { return maps.All(s.byID) }
+
+// Set writes the position of a schedule. The caller must send the ticks that the position has passed before the next cut, so that
 // both are in one transaction.
-func (t *Task) SetSchedule(id string, at SchedulePosition) error {
+func (s *Schedules) Set(id string, at SchedulePosition) error {
 	text, err := json.Marshal(at)
 	if err != nil {
 		return fmt.Errorf("write the position of schedule %s: %w", id, err)
 	}
-	if t.schedules == nil {
-		t.schedules = map[string]SchedulePosition{}
-	}
-	t.schedules[id] = at
-	t.put(scheduleKey(id), state.AppendValue(nil, state.Value{Type: scheduleType, Bytes: text}))
+	s.byID[id] = at
+	s.rows.Put(scheduleKey(id), state.AppendValue(nil, state.Value{Type: scheduleType, Bytes: text}))
 	return nil
 }
 
-// DeleteSchedule deletes the position of a schedule.
-func (t *Task) DeleteSchedule(id string) {
-	delete(t.schedules, id)
-	t.put(scheduleKey(id), nil)
+// Delete deletes the position of a schedule.
+func (s *Schedules) Delete(id string) {
+	delete(s.byID, id)
+	s.rows.Put(scheduleKey(id), nil)
 }
 
-func (t *Task) restoreSchedules() (err error) {
-	t.schedules, err = t.CommittedSchedules()
+func (s *Schedules) restore() (err error) {
+	s.byID, err = s.Committed()
 	return err
 }
 
-// CommittedSchedules reads the positions that the store has, by the ids of their schedules.
-func (t *Task) CommittedSchedules() (map[string]SchedulePosition, error) {
+// Committed reads the positions that the store has, by the ids of their schedules.
+func (s *Schedules) Committed() (map[string]SchedulePosition, error) {
 	all := map[string]SchedulePosition{}
 	from, to := state.PrefixRange(state.FunctionPrefix(state.KindValue, schedules))
-	err := t.Store.Scan(from, to, 0, func(key, row []byte) error {
+	err := s.rows.Store.Scan(from, to, 0, func(key, row []byte) error {
 		a, name, err := state.ParseValueKey(key)
 		if err != nil || name != scheduleState {
 			return err
@@ -89,7 +93,7 @@ func (t *Task) CommittedSchedules() (map[string]SchedulePosition, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("partition %d: read the positions of schedules: %w", t.Partition, err)
+		return nil, fmt.Errorf("partition %d: read the positions of schedules: %w", s.rows.Partition, err)
 	}
 	return all, nil
 }

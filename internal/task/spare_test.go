@@ -11,8 +11,8 @@ func TestAQueueThatIsGoneSharesNoMemoryWithItsSuccessor(t *testing.T) {
 	if err := must(k.Take(new(Call), gone, 1, 100, time.UnixMilli(1000))).Apply(&Effects{}, time.UnixMilli(1000)); err != nil {
 		t.Fatal(err)
 	}
-	next := k.queue(gone.Address())
-	k.push(next, message{number: 7})
+	next := k.Queues.queue(gone.Address())
+	k.Queues.push(next, message{number: 7})
 	if &next.head[0] != memory {
 		t.Error("the memory is not used again")
 	}
@@ -53,5 +53,32 @@ func TestTheEndOfALongQueueIsNotKeptAsSpareMemory(t *testing.T) {
 	var s spareHeads
 	if s.keep(q.head); s.room != 0 {
 		t.Errorf("memory for %d messages is kept, and holds that of 1,024", s.room)
+	}
+}
+
+func TestAQueueMovesToTheFrontOfItsMemory(t *testing.T) {
+	q := &Queue{}
+	next, done := uint64(1), uint64(0)
+	for round := range 1000 {
+		for range round%7 + 1 {
+			q.push(message{number: next})
+			next++
+		}
+		n := len(q.head)
+		if round%3 == 0 {
+			n = min(n, 2) // most of it stays
+		}
+		for i := range n {
+			if done++; q.head[i].number != done {
+				t.Fatalf("round %d: %d comes, want %d", round, q.head[i].number, done)
+			}
+		}
+		q.drop(n)
+		if rest := q.head[len(q.head):cap(q.head)]; len(rest) > 0 && rest[0].number != 0 {
+			t.Fatalf("round %d: a message that is done stays in memory", round)
+		}
+	}
+	if cap(q.head) > headKept {
+		t.Errorf("the memory has grown to %d messages", cap(q.head))
 	}
 }

@@ -22,26 +22,26 @@ func TestAQueueIsCopiedInPortions(t *testing.T) {
 	for i := range messages {
 		w.task.Arrive(w.task.sources[0], int64(i), []protocol.Envelope{newMessage(address("f/a"), nil, fmt.Sprint("m", i))}, w.millis())
 	}
-	if found := w.task.SpillOldest(1, nil); found != w.held {
+	if found := w.task.Queues.SpillOldest(1, nil); found != w.held {
 		t.Errorf("%d bytes were found, %d are held", found, w.held)
 	}
 	for copied := 0; copied < messages; {
 		before := w.held
-		w.task.LimitCopies(portion, 1<<20, 0)
-		if !w.task.Touched() {
+		w.task.Queues.LimitCopies(portion, 1<<20, 0)
+		if !w.task.Rows.Touched() {
 			t.Fatalf("no cut is asked for with %d of %d messages copied", copied, messages)
 		}
 		if err := w.commit(nil); err != nil {
 			t.Fatal(err)
 		}
-		now := w.task.Rows().Pending
+		now := w.task.Queues.Pending.Count().Pending
 		if now-copied > portion || now == copied || w.held >= before {
 			t.Fatalf("%d messages more were copied, %d may be; %d bytes are held after %d", now-copied, portion, w.held, before)
 		}
 		copied = now
 	}
-	if w.held != 0 || w.task.Copies() {
-		t.Errorf("%d bytes are held, more is to be copied: %v", w.held, w.task.Copies())
+	if w.held != 0 || w.task.Queues.Copies() {
+		t.Errorf("%d bytes are held, more is to be copied: %v", w.held, w.task.Queues.Copies())
 	}
 	if err := invariants(w.task, w.disk, w.held); err != nil {
 		t.Error(err)
@@ -58,18 +58,18 @@ func TestCopiesAreSpreadOverTheCuts(t *testing.T) {
 	for i := range messages {
 		w.task.Arrive(w.task.sources[0], int64(i), []protocol.Envelope{newMessage(address("f/a"), nil, fmt.Sprint("m", i))}, w.millis())
 	}
-	w.task.SpillOldest(1, nil)
-	w.task.LimitCopies(0, 0, within)
+	w.task.Queues.SpillOldest(1, nil)
+	w.task.Queues.LimitCopies(0, 0, within)
 	if err := w.commit(nil); err != nil { // from here on the time between cuts is known
 		t.Fatal(err)
 	}
-	w.task.LimitCopies(messages, 1<<20, within)
+	w.task.Queues.LimitCopies(messages, 1<<20, within)
 	for cut := 1; cut <= 5; cut++ {
 		w.now = w.now.Add(within / 10)
 		if err := w.commit(nil); err != nil {
 			t.Fatal(err)
 		}
-		if copied, most := w.task.Rows().Pending, cut*(messages/10+1); copied > most || copied < most-cut {
+		if copied, most := w.task.Queues.Pending.Count().Pending, cut*(messages/10+1); copied > most || copied < most-cut {
 			t.Errorf("%d messages are copied after %d cuts, want about %d", copied, cut, most)
 		}
 	}
@@ -77,7 +77,7 @@ func TestCopiesAreSpreadOverTheCuts(t *testing.T) {
 	if err := w.commit(nil); err != nil {
 		t.Fatal(err)
 	}
-	if copied := w.task.Rows().Pending; copied != messages {
+	if copied := w.task.Queues.Pending.Count().Pending; copied != messages {
 		t.Errorf("%d of %d messages are copied after the whole time", copied, messages)
 	}
 }
@@ -100,7 +100,7 @@ func TestInputsThatAreTooOldAreFound(t *testing.T) {
 				if !rapid.Bool().Draw(t, "done") {
 					continue
 				}
-				if err := must(w.task.Take(new(Call), w.task.find(address(done)), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
+				if err := must(w.task.Take(new(Call), w.task.Queues.find(address(done)), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
 					t.Fatal(err)
 				}
 				delete(arrived, done)
@@ -118,7 +118,7 @@ func TestInputsThatAreTooOldAreFound(t *testing.T) {
 				want++
 			}
 		}
-		if got := w.task.Unblock(s, 0, 1000, before); got != want {
+		if got := w.task.Queues.Unblock(s, 0, 1000, before); got != want {
 			t.Errorf("%d addresses have a message that is too old, %d were found", want, got)
 		}
 	})
@@ -131,11 +131,11 @@ func TestAnInputIsTooOldAlsoAfterTheClockWasSetBack(t *testing.T) {
 	}
 	s := w.task.sources[0]
 	w.task.Arrive(s, 0, []protocol.Envelope{newMessage(address("f/a"), nil, "m")}, 3_600_000)
-	if err := must(w.task.Take(new(Call), w.task.find(address("f/a")), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
+	if err := must(w.task.Take(new(Call), w.task.Queues.find(address("f/a")), 1, 100, w.now)).Apply(&Effects{}, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.task.Arrive(s, 1, []protocol.Envelope{newMessage(address("f/b"), nil, "m")}, 60_000)
-	if found := w.task.Unblock(s, 0, 1000, 120_000); found != 1 {
+	if found := w.task.Queues.Unblock(s, 0, 1000, 120_000); found != 1 {
 		t.Errorf("%d messages are too old, want 1", found)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
 
 // AddressStatus is what a task knows of an address at one moment.
@@ -19,13 +20,13 @@ type AddressStatus struct {
 
 // Status returns the status of an address, also of one that has no messages.
 func (t *Task) Status(a protocol.Address) (s AddressStatus) {
-	q := t.find(a)
+	q := t.Queues.find(a)
 	if q == nil {
-		return AddressStatus{Held: t.isFunctionPaused(a.Type)}
+		return AddressStatus{Held: t.FunctionPauses.has(a.Type)}
 	}
 	s = AddressStatus{
-		Messages: q.unfinished() + len(t.besideOf(q)), Attempts: q.Attempts(),
-		Paused: q.paused, Held: t.isFunctionPaused(a.Type),
+		Messages: q.unfinished() + len(t.Ordering.ByTime.besideOf(q)), Attempts: q.Attempts(),
+		Paused: q.paused, Held: t.FunctionPauses.has(a.Type),
 	}
 	if q.flight != nil {
 		s.CallBegan = q.flight.Began()
@@ -37,9 +38,9 @@ func (t *Task) Status(a protocol.Address) (s AddressStatus) {
 }
 
 // InMemory visits the addresses that have a message in memory: it waits, or is in a call. The zero function is all functions.
-func (t *Task) InMemory(fn protocol.TypeName) iter.Seq[protocol.Address] {
+func (qs *Queues) InMemory(fn protocol.TypeName) iter.Seq[protocol.Address] {
 	return func(yield func(protocol.Address) bool) {
-		for _, f := range t.functions {
+		for _, f := range qs.functions {
 			if f.inMemory == 0 || fn != (protocol.TypeName{}) && fn != f.Type {
 				continue
 			}
@@ -62,14 +63,14 @@ type Waiting struct {
 
 // Messages returns the first messages of an address that are not done, at most limit. It reads those that are only on disk.
 func (t *Task) Messages(a protocol.Address, limit int) (list []Waiting, err error) {
-	q := t.find(a)
+	q := t.Queues.find(a)
 	if q == nil {
 		return nil, nil
 	}
 	for i := range min(len(q.head), limit) {
 		list = append(list, q.waiting(&q.head[i], i < q.taken()))
 	}
-	err = t.scanStored(q, limit-len(list), func(key, value []byte) error {
+	err = t.Queues.Pending.scanStored(q, limit-len(list), func(key, value []byte) error {
 		m, err := decodePending(key, value)
 		list = append(list, q.waiting(&m, false))
 		return err
@@ -78,11 +79,11 @@ func (t *Task) Messages(a protocol.Address, limit int) (list []Waiting, err erro
 	for i := range min(len(tail), max(limit-len(list), 0)) {
 		list = append(list, q.waiting(&tail[i], false))
 	}
-	beside := t.besideOf(q)
+	beside := t.Ordering.ByTime.besideOf(q)
 	for i := 0; i < len(beside) && len(list) < limit && err == nil; i++ {
-		var m delayedMessage
-		m, _, err = t.readDelayed(beside[i].delayRef)
-		list = append(list, Waiting{Invocation: m.message.Invocation, Arrived: time.UnixMilli(beside[i].message.time)})
+		var m timers.Timer
+		m, _, err = t.Timers.Read(beside[i].Ref)
+		list = append(list, Waiting{Invocation: m.Message.Invocation, Arrived: time.UnixMilli(beside[i].Message.Time)})
 	}
 	return list, err
 }

@@ -6,7 +6,10 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
+
+const undeclaredGrace = 24 * time.Hour
 
 // afterRestart returns a world with five expired entries, whose function has not been called yet.
 func afterRestart(t *testing.T) *mapWorld {
@@ -14,7 +17,7 @@ func afterRestart(t *testing.T) *mapWorld {
 	w.change("g/a", puts(0, 5), false)
 	w.idle(1)
 	w.crash()
-	w.task.Registry = NewRegistry()
+	*w.task.Registry = *states.NewRegistry()
 	w.idle(2 * int(entryLife.Seconds()))
 	return w
 }
@@ -23,7 +26,7 @@ func (w *mapWorld) hasEntries(want, wantDates int) {
 	w.t.Helper()
 	entries, dates := 0, 0
 	for _, put := range puts(0, 5).Entries {
-		e, exists, err := w.task.Entry(address("g/a"), "m", put.Key)
+		e, exists, err := w.task.States.Entry(address("g/a"), "m", put.Key)
 		w.check(err)
 		if exists && string(e.Bytes) == "v" {
 			entries++
@@ -54,7 +57,7 @@ func TestEntriesStayWhoseExpirationWasRemoved(t *testing.T) {
 
 func TestTheEntriesOfAnUndeclaredMapAreSweptADayAfterTheirDates(t *testing.T) {
 	w, named := afterRestart(t), ""
-	w.task.Undeclared = func(_ protocol.TypeName, name string) { named += name }
+	w.task.States.Undeclared = func(_ protocol.TypeName, name string) { named += name }
 	w.check(w.call("g/b").Apply(&Effects{}, w.now))
 	w.now = w.now.Add(undeclaredGrace - time.Minute)
 	w.idle(10)

@@ -20,13 +20,13 @@ func TestTheTraceOfAnInputOutlivesARestart(t *testing.T) {
 	trace, _ := protocol.ParseTrace("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "a=1")
 	traced := protocol.Envelope{Target: target, Invocation: append(trace.AppendTo(nil), sent.Invocation...)}
 	w.task.Arrive(source, 41, []protocol.Envelope{traced}, 1000)
-	w.task.spill(w.task.find(target))
+	w.task.Queues.spill(w.task.Queues.find(target))
 	w.disk.apply(w.task.Cut("worker/nonce/1", w.now).Rows)
 	w.task.Committed()
 	if err := w.start(); err != nil {
 		t.Fatal(err)
 	}
-	c := must(w.task.Take(new(Call), w.task.find(target), 1, 1000, w.now))
+	c := must(w.task.Take(new(Call), w.task.Queues.find(target), 1, 1000, w.now))
 	if got, ok := protocol.TraceOf(c.Invocations()[0]); !ok || got != trace {
 		t.Errorf("the call has %+v, %v; want %+v", got, ok, trace)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // waitingAddresses gives a task for which that many addresses wait, each with one message of 100 bytes that is a row.
@@ -16,7 +17,7 @@ import (
 func waitingAddresses(n int, onDisk bool) (*Task, []*Queue) {
 	const portion = 1000
 	ready := make([]*Queue, 0, n)
-	t := New(Config{Store: memory{}, Registry: NewRegistry(), Ready: func(q *Queue) { ready = append(ready, q) }, Held: func(int64) {}})
+	t := New(Config{Store: memory{}, Registry: states.NewRegistry(), Ready: func(q *Queue) { ready = append(ready, q) }, Held: func(int64) {}})
 	if err := t.Restore(1); err != nil {
 		panic(err)
 	}
@@ -33,7 +34,7 @@ func waitingAddresses(n int, onDisk bool) (*Task, []*Queue) {
 		e.Invocation = make([]byte, 100)
 		t.Deliver(e, 1000)
 		if onDisk {
-			t.Hold(ready[i])
+			t.Queues.Hold(ready[i])
 		}
 		if i%portion == portion-1 {
 			commit()
@@ -83,7 +84,7 @@ func (s rowsOnly) Scan(from, _ []byte, _ int, visit func(key, value []byte) erro
 // restoredAddresses gives a task that was restored with that many addresses.
 func restoredAddresses(n int) (*Task, []*Queue) {
 	ready := make([]*Queue, 0, n)
-	t := New(Config{Store: rowsOnly{n: n}, Registry: NewRegistry(), Ready: func(q *Queue) { ready = append(ready, q) }, Held: func(int64) {}})
+	t := New(Config{Store: rowsOnly{n: n}, Registry: states.NewRegistry(), Ready: func(q *Queue) { ready = append(ready, q) }, Held: func(int64) {}})
 	t.limits.restoredBytes = 0
 	if err := t.Restore(int64(n + 1)); err != nil {
 		panic(err)
@@ -143,8 +144,8 @@ func TestAStormThatIsOverLeavesNoMemory(t *testing.T) {
 	runtime.GC()
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	if k.Addresses() != 0 {
-		t.Fatalf("%d addresses are left", k.Addresses())
+	if k.Queues.Addresses() != 0 {
+		t.Fatalf("%d addresses are left", k.Queues.Addresses())
 	}
 	// The overlay keeps the memory of its largest transaction: rows and their index.
 	if left := int64(after.HeapAlloc) - int64(before.HeapAlloc); left > 4<<20 {
@@ -158,13 +159,13 @@ func TestFunctionsThatAreNamedOnceLeaveNoMemory(t *testing.T) {
 	for i := range 4 * typesKept {
 		to := protocol.Address{Type: protocol.TypeName{Namespace: "ns", Name: fmt.Sprint("f", i)}, ID: "a"}
 		w.task.Deliver(newMessage(to, nil, "m"), w.millis())
-		c := must(w.task.Take(new(Call), w.task.find(to), 1, 100, w.now))
+		c := must(w.task.Take(new(Call), w.task.Queues.find(to), 1, 100, w.now))
 		if err := c.Apply(&Effects{}, w.now); err != nil {
 			t.Fatal(err)
 		}
 	}
 	types := 0
-	w.task.Backlog(func(fn protocol.TypeName, messages int) {
+	w.task.Queues.Backlog(func(fn protocol.TypeName, messages int) {
 		if types++; messages != 0 {
 			t.Errorf("%d messages of %s are left", messages, fn)
 		}
@@ -189,8 +190,8 @@ func waitingFor(t *testing.T, names ...string) *world {
 
 // toDisk lets all messages leave memory.
 func (w *world) toDisk(t *testing.T) {
-	for q := range w.task.all() {
-		w.task.Hold(q)
+	for q := range w.task.Queues.all() {
+		w.task.Queues.Hold(q)
 	}
 	if err := w.commit(nil); err != nil {
 		t.Fatal(err)
@@ -200,8 +201,8 @@ func (w *world) toDisk(t *testing.T) {
 func TestAddressesBeyondTheirLimitWeighInTheReadBudgetThoughTheirInputsAreOnDisk(t *testing.T) {
 	w := waitingFor(t, "f/a", "f/b", "g/c", "f/d", "f/d")
 	w.toDisk(t)
-	if w.task.Addresses() != 4 || w.held != 2*EntryCost {
-		t.Fatalf("%d addresses wait with all messages on disk, %d bytes are held; two weigh %d", w.task.Addresses(), w.held, 2*EntryCost)
+	if w.task.Queues.Addresses() != 4 || w.held != 2*EntryCost {
+		t.Fatalf("%d addresses wait with all messages on disk, %d bytes are held; two weigh %d", w.task.Queues.Addresses(), w.held, 2*EntryCost)
 	}
 	if err := w.start(); err != nil { // which also looks whether the old task gave all of it back
 		t.Fatal(err)
@@ -212,7 +213,7 @@ func TestAddressesBeyondTheirLimitWeighInTheReadBudgetThoughTheirInputsAreOnDisk
 	}
 	for i, want := range []int64{EntryCost, 0, 0, 0} {
 		name := []string{"f/a", "g/c", "f/d", "f/b"}[i]
-		c := must(w.task.Take(new(Call), w.task.find(address(name)), 10, 1000, w.now))
+		c := must(w.task.Take(new(Call), w.task.Queues.find(address(name)), 10, 1000, w.now))
 		if err := c.Apply(&Effects{}, w.now); err != nil {
 			t.Fatal(err)
 		}
@@ -226,10 +227,10 @@ func TestSpillingDoesNotLookForInputsAmongEntries(t *testing.T) {
 	w := waitingFor(t, "f/a", "f/b", "f/c")
 	w.toDisk(t)
 	w.task.Deliver(newMessage(address("f/d"), nil, "m"), w.millis())
-	if found := w.task.SpillOldest(100*EntryCost, nil); found != 0 {
+	if found := w.task.Queues.SpillOldest(100*EntryCost, nil); found != 0 {
 		t.Errorf("for %d bytes of entries all addresses were looked at, to free %d", 100*EntryCost, found)
 	}
-	if found := w.task.SpillOldest(EntryCost, nil); found == 0 {
+	if found := w.task.Queues.SpillOldest(EntryCost, nil); found == 0 {
 		t.Error("a message that is worth it was not found")
 	}
 }
@@ -253,17 +254,17 @@ func TestASecondTurnLeavesTheNextQueueAlone(t *testing.T) {
 	w, to := newWorld(), address("f/a")
 	w.task.Deliver(newMessage(to, nil, "1"), w.millis())
 	w.task.Deliver(newMessage(to, nil, "delayed"), w.millis())
-	first := w.task.Hasten(to, 1)
+	first := w.task.Queues.Hasten(to, 1)
 	if err := must(w.task.Take(new(Call), first, 10, 1000, w.now)).Apply(&Effects{}, w.now); err != nil {
 		t.Fatal(err)
 	}
 	w.task.Deliver(newMessage(to, nil, "2"), w.millis())
-	next := w.task.find(to)
+	next := w.task.Queues.find(to)
 	if c, err := w.task.Take(new(Call), first, 10, 1000, w.now); c != nil || err != nil {
 		t.Errorf("the second turn has the call %v, %v", c, err)
 	}
 	w.task.Deliver(newMessage(to, nil, "3"), w.millis())
-	if w.task.find(to) != next || next == first || w.task.Addresses() != 1 {
+	if w.task.Queues.find(to) != next || next == first || w.task.Queues.Addresses() != 1 {
 		t.Errorf("%s has another queue now: two calls of it could be in flight", addressText(to))
 	}
 }

@@ -2,38 +2,38 @@ package task
 
 import (
 	"errors"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
-// web is a task with what it has told of requests of web clients.
-type web struct {
+// webWorld is a task with what it has told of requests of web clients.
+type webWorld struct {
 	*world
 	t    *testing.T
-	told []*WebRequest
+	told []*web.Request
 	errs []error
 }
 
 var account = protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: "account"}, ID: "c-7"}
 
-func newWeb(t *testing.T) *web {
+func newWeb(t *testing.T) *webWorld {
 	t.Helper()
-	w := &web{world: newWorld(), t: t}
+	w := &webWorld{world: newWorld(), t: t}
 	w.restart()
 	return w
 }
 
 // restart gives the partition a new task, as after an abort or a take-over.
-func (w *web) restart() {
+func (w *webWorld) restart() {
 	w.t.Helper()
 	if err := w.start(); err != nil {
 		w.t.Fatal(err)
 	}
-	w.task.WebChanged = func(r *WebRequest, err error) {
+	w.task.Web.Changed = func(r *web.Request, err error) {
 		if err != nil {
 			w.errs = append(w.errs, err)
 			return
@@ -42,7 +42,7 @@ func (w *web) restart() {
 	}
 }
 
-func (w *web) commit() {
+func (w *webWorld) commit() {
 	w.t.Helper()
 	if err := w.disk.apply(w.task.Cut("w/2", w.now).Rows); err != nil {
 		w.t.Fatal(err)
@@ -55,12 +55,12 @@ func request(name string) protocol.Address {
 }
 
 // begin takes a request in, and gives the one that is there already.
-func (w *web) begin(name string) *WebRequest {
+func (w *webWorld) begin(name string) *web.Request {
 	w.t.Helper()
 	a := request(name)
-	r := &WebRequest{Address: a, Status: WebOpen, Until: w.now.Add(time.Hour), Keep: time.Minute, Sender: [16]byte{1}, Content: [32]byte{2}}
+	r := &web.Request{Address: a, Status: web.Open, Until: w.now.Add(time.Hour), Keep: time.Minute, Sender: [16]byte{1}, Content: [32]byte{2}}
 	message := protocol.Envelope{Target: account, Invocation: protocol.AppendInvocation(nil, &a, protocol.AppendTypedValue(nil, "shop/Pay", []byte("5")))}
-	before, err := w.task.BeginWeb(r, message, Stored{}, w.now)
+	before, err := w.task.BeginWeb(r, message, web.Stored{}, w.now)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -72,9 +72,9 @@ func answerTo(name, value string) protocol.Envelope {
 }
 
 // is checks how a request stands, and that it has no queue.
-func (w *web) is(name string, status WebStatus, value string) {
+func (w *webWorld) is(name string, status web.Status, value string) {
 	w.t.Helper()
-	r, err := w.task.Web(request(name), Stored{}, w.now)
+	r, err := w.task.Web.Get(request(name), web.Stored{}, w.now)
 	switch {
 	case err != nil:
 		w.t.Fatal(err)
@@ -96,29 +96,29 @@ func TestTheFirstAnswerOfAWebRequestCounts(t *testing.T) {
 	if w.begin("r") != nil || w.task.Status(account).Messages != 1 {
 		t.Fatal("the message of a new request did not arrive")
 	}
-	w.is("r", WebOpen, "")
-	if w.task.IsWebCommitted(request("r")) {
+	w.is("r", web.Open, "")
+	if w.task.Web.IsCommitted(request("r")) {
 		t.Error("it counts as committed before the commit")
 	}
 	w.commit()
-	if !w.task.IsWebCommitted(request("r")) {
+	if !w.task.Web.IsCommitted(request("r")) {
 		t.Error("it does not count as committed after the commit")
 	}
-	if before := w.begin("r"); before == nil || before.Status != WebOpen || w.task.Status(account).Messages != 1 {
+	if before := w.begin("r"); before == nil || before.Status != web.Open || w.task.Status(account).Messages != 1 {
 		t.Errorf("the same request again: %+v", before)
 	}
 	w.restart() // what is open has to be known then too
 	w.task.Deliver(answerTo("r", "first"), w.now.UnixMilli())
 	w.task.Deliver(answerTo("r", "second"), w.now.UnixMilli())
-	w.is("r", WebAnswered, "first")
+	w.is("r", web.Answered, "first")
 	w.commit()
 	w.restart()
 	w.task.Deliver(answerTo("r", "third"), w.now.UnixMilli())
-	w.is("r", WebAnswered, "first")
+	w.is("r", web.Answered, "first")
 	if before := w.begin("r"); before == nil || before.Type != "shop/Paid" {
 		t.Errorf("the same request after its answer: %+v", before)
 	}
-	if len(w.told) != 2 || w.told[0].Status != WebOpen || w.told[1].Status != WebAnswered || len(w.errs) > 0 {
+	if len(w.told) != 2 || w.told[0].Status != web.Open || w.told[1].Status != web.Answered || len(w.errs) > 0 {
 		t.Errorf("told of %+v, %v", w.told, w.errs)
 	}
 }
@@ -131,7 +131,7 @@ func TestAnAnswerOfAnotherPartitionEndsItsRecord(t *testing.T) {
 	w.begin("r")
 	w.task.Arrive(s, 0, []protocol.Envelope{answerTo("r", "yes")}, w.now.UnixMilli())
 	w.task.Arrive(s, 1, []protocol.Envelope{answerTo("gone", "yes")}, w.now.UnixMilli())
-	w.is("r", WebAnswered, "yes")
+	w.is("r", web.Answered, "yes")
 	w.is("gone", 0, "")
 	w.commit()
 	if s.Written() != 2 {
@@ -146,12 +146,12 @@ func TestAWebRequestWhoseMessageIsGivenUpEnds(t *testing.T) {
 	if err != nil || len(skipped) != 1 {
 		t.Fatal(skipped, err)
 	}
-	w.task.GiveUpWeb(&skipped[0].Envelope, w.now)
-	w.is("r", WebGivenUp, "")
+	w.task.Web.GiveUp(&skipped[0].Envelope, w.now)
+	w.is("r", web.GivenUp, "")
 	other := protocol.Envelope{Target: account, Invocation: protocol.AppendIngressInvocation(nil, "shop/Pay", nil)}
-	w.task.GiveUpWeb(&other, w.now)
+	w.task.Web.GiveUp(&other, w.now)
 	w.task.Deliver(answerTo("r", "late"), w.now.UnixMilli())
-	w.is("r", WebGivenUp, "")
+	w.is("r", web.GivenUp, "")
 }
 
 func TestAReplayedMessageOpensItsWebRequestAgain(t *testing.T) {
@@ -162,7 +162,7 @@ func TestAReplayedMessageOpensItsWebRequestAgain(t *testing.T) {
 		if err != nil || len(skipped) != 1 {
 			t.Fatal(skipped, err)
 		}
-		w.task.RefuseWeb(request("r"), "cents is missing", w.now)
+		w.task.Web.Refuse(request("r"), "cents is missing", w.now)
 		w.commit()
 		w.restart()
 		if way == "inside the worker" {
@@ -173,10 +173,10 @@ func TestAReplayedMessageOpensItsWebRequestAgain(t *testing.T) {
 			w.task.Arrive(s, 0, []protocol.Envelope{skipped[0].Envelope}, w.now.UnixMilli())
 		}
 		w.now = w.now.Add(time.Hour) // longer than an answer is kept
-		w.is("r", WebOpen, "")
+		w.is("r", web.Open, "")
 		w.task.Deliver(answerTo("r", "paid"), w.now.UnixMilli())
 		w.task.Deliver(skipped[0].Envelope, w.now.UnixMilli())
-		w.is("r", WebAnswered, "paid")
+		w.is("r", web.Answered, "paid")
 	}
 }
 
@@ -189,17 +189,17 @@ func TestAReplayedMessageInAPendingRowOpensItsWebRequestAgain(t *testing.T) {
 		if err != nil || len(skipped) != 1 {
 			t.Fatal(skipped, err)
 		}
-		w.task.GiveUpWeb(&skipped[0].Envelope, w.now)
+		w.task.Web.GiveUp(&skipped[0].Envelope, w.now)
 		w.commit()
 		w.disk.put(pendingKey(account, 0), pendingRow(account, skipped[0].Invocation, nil, w.now.UnixMilli()))
 		w.limits.restored = restored
 		w.restart()
-		if call, err := w.task.Take(new(Call), w.task.queue(account), 1, 1<<20, w.now); call == nil || err != nil {
+		if call, err := w.task.Take(new(Call), w.task.Queues.queue(account), 1, 1<<20, w.now); call == nil || err != nil {
 			t.Fatal(call, err)
 		}
-		w.is("r", WebOpen, "")
+		w.is("r", web.Open, "")
 		w.task.Deliver(answerTo("r", "paid"), w.now.UnixMilli())
-		w.is("r", WebAnswered, "paid")
+		w.is("r", web.Answered, "paid")
 	}
 }
 
@@ -214,7 +214,7 @@ func TestWebRequestsExpire(t *testing.T) {
 	sweep := func(after time.Duration, left int) {
 		t.Helper()
 		w.now = w.now.Add(after)
-		if end, err := w.task.Sweep(w.now); !end || err != nil {
+		if end, err := w.task.States.Sweep(w.now); !end || err != nil {
 			t.Fatal(end, err)
 		}
 		w.commit()
@@ -223,11 +223,11 @@ func TestWebRequestsExpire(t *testing.T) {
 		}
 	}
 	sweep(time.Minute-time.Millisecond, 0)
-	w.is("answered", WebAnswered, "yes")
+	w.is("answered", web.Answered, "yes")
 	w.now = w.now.Add(time.Millisecond)
 	w.is("answered", 0, "") // also while its row is there
 	sweep(0, 2)
-	w.is("open", WebOpen, "")
+	w.is("open", web.Open, "")
 	sweep(time.Hour, 4)
 	w.is("open", 0, "")
 	if w.begin("open") != nil {
@@ -239,16 +239,16 @@ func TestWhatIsReadBesideTheLoopIsNotReadAgain(t *testing.T) {
 	w := newWeb(t)
 	w.begin("r")
 	w.commit()
-	row := w.disk.rows[string(WebRow(request("r")))]
+	row := w.disk.rows[string(web.Key(request("r")))]
 	w.restart()
-	w.task.Store = blind{w.disk}
-	if r, err := w.task.Web(request("r"), Stored{Row: row, Read: true}, w.now); err != nil || r == nil || r.Status != WebOpen {
+	w.task.Rows.Store = blind{w.disk}
+	if r, err := w.task.Web.Get(request("r"), web.Stored{Row: row, Read: true}, w.now); err != nil || r == nil || r.Status != web.Open {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if r, err := w.task.Web(request("s"), Stored{Read: true}, w.now); err != nil || r != nil {
+	if r, err := w.task.Web.Get(request("s"), web.Stored{Read: true}, w.now); err != nil || r != nil {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err := w.task.Web(request("s"), Stored{}, w.now); err == nil {
+	if _, err := w.task.Web.Get(request("s"), web.Stored{}, w.now); err == nil {
 		t.Error("nobody has read the row")
 	}
 }
@@ -262,7 +262,7 @@ func TestAWorkerStopsAtAWebRequestOfANewerVersion(t *testing.T) {
 	w := newWeb(t)
 	w.begin("r")
 	w.commit()
-	key := WebRow(request("r"))
+	key := web.Key(request("r"))
 	v, err := state.ParseValue(w.disk.rows[string(key)])
 	if err != nil {
 		t.Fatal(err)
@@ -274,23 +274,4 @@ func TestAWorkerStopsAtAWebRequestOfANewerVersion(t *testing.T) {
 	if len(w.errs) != 1 || !errors.Is(w.errs[0], protocol.ErrNewer) || len(w.told) != 1 {
 		t.Errorf("errors %v, told of %d", w.errs, len(w.told))
 	}
-	for _, cut := range [][]byte{{}, {webVersion}, v.Bytes[:webSizes]} {
-		if _, err := parseWeb(request("r"), state.AppendValue(nil, state.Value{Bytes: append([]byte{}, cut...)})); err == nil {
-			t.Errorf("a row of %d bytes is read", len(cut))
-		}
-	}
-}
-
-// A number may come again when its time is over, before the row is swept.
-func TestARequestThatBeginsAgainIsTheNewOne(t *testing.T) {
-	w := newWeb(t)
-	for i := range openInMemory {
-		w.begin(strconv.Itoa(i))
-	}
-	w.commit()
-	w.now = w.now.Add(2 * time.Hour)
-	if w.begin("0") != nil {
-		t.Error("the old one is still there")
-	}
-	w.is("0", WebOpen, "")
 }

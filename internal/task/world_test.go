@@ -12,12 +12,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // world is what a script acts on: one task with its committed rows, and the part of the worker that the script plays.
 type world struct {
 	disk     *disk
-	registry *Registry
+	registry *states.Registry
 	task     *Task
 	mode     string
 	modeGate *testGate
@@ -36,7 +38,7 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{disk: newDisk(), registry: NewRegistry(), mode: inClockMode, limits: defaultLimits, now: time.UnixMilli(1000)}
+	w := &world{disk: newDisk(), registry: states.NewRegistry(), mode: inClockMode, limits: defaultLimits, now: time.UnixMilli(1000)}
 	if err := w.start(); err != nil {
 		panic(err)
 	}
@@ -55,7 +57,7 @@ func (w *world) start() error {
 	}
 	w.calls, w.ready, w.running, w.cutting = map[string]*Call{}, nil, nil, false
 	w.task = New(Config{Partition: 0, Store: w.disk, Registry: w.registry, Ready: w.onReady, Held: func(n int64) { w.held += n }})
-	w.task.WebChanged = func(*WebRequest, error) {}
+	w.task.Web.Changed = func(*web.Request, error) {}
 	w.task.limits = w.limits
 	if err := w.task.Restore(w.disk.end); err != nil {
 		return err
@@ -77,7 +79,7 @@ func (w *world) start() error {
 
 func (w *world) onReady(q *Queue) {
 	if q.Target.Type.Name == w.unserved {
-		q.Task.Shelve(q)
+		q.Task.Queues.Shelve(q)
 		w.printf("shelved %s", addressText(q.Address()))
 		return
 	}
@@ -112,7 +114,7 @@ func (w *world) call(name string) *Call {
 
 // show prints the task: queues, sources, counts.
 func (w *world) show() {
-	queues := slices.SortedFunc(w.task.all(), func(a, b *Queue) int {
+	queues := slices.SortedFunc(w.task.Queues.all(), func(a, b *Queue) int {
 		return cmp.Compare(addressText(a.Address()), addressText(b.Address()))
 	})
 	for _, q := range queues {
@@ -121,7 +123,7 @@ func (w *world) show() {
 	for _, s := range w.task.sources {
 		w.printf("%s/%d at %d, next %d, window %d, open %d", s.Topic, s.Partition, s.position, s.next, s.Window(), s.Open())
 	}
-	r := w.task.Rows()
+	r := w.task.Queues.Pending.Count()
 	w.printf("pending %d, only in the store %d, %d bytes", r.Pending, r.Stored, r.Bytes)
 }
 

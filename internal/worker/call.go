@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
@@ -80,8 +81,8 @@ func (w *Worker) openCaller(e *module.Endpoint) (caller dispatch.Caller, separat
 }
 
 // declaredStates returns the states that the module declares for endpoints of protocol generation 2, whose answers cannot declare states.
-func declaredStates(d *dispatch.Dispatcher) *task.Registry {
-	registry := task.NewRegistry()
+func declaredStates(d *dispatch.Dispatcher) *states.Registry {
+	registry := states.NewRegistry()
 	for _, e := range d.Endpoints() {
 		if spec := e.Spec(); spec.Generation == protocol.Generation2 {
 			registry.Declare(protocol.TypeName(spec.Functions), spec.States)
@@ -337,7 +338,7 @@ func (w *runningWorker) hasBecomeMap(c *calls.Call) bool {
 		return false
 	}
 	err := w.states.Contradicts(c.Target.Type, c.Answer.Missing)
-	return err != nil && calls.Doubt(c, &task.Retyped{Err: err})
+	return err != nil && calls.Doubt(c, &states.Retyped{Err: err})
 }
 
 // traceApplied ends the span of an applied call, and keeps it for the transaction's span to link to.

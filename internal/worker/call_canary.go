@@ -9,7 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/canary"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
@@ -215,7 +215,7 @@ func (w *runningWorker) canaryAsks(c *calls.Call, trial *canary.Trial) error {
 // checkCanary returns an error if the task would refuse the answer, or if one of its records would become a dead letter.
 func (w *runningWorker) checkCanary(c *calls.Call, trial *canary.Trial) error {
 	err := c.Check(&c.Effects)
-	if retyped := (*task.Retyped)(nil); errors.As(err, &retyped) {
+	if retyped := (*states.Retyped)(nil); errors.As(err, &retyped) {
 		trial.Retyped(err, w.now)
 	}
 	if err == nil && len(c.Mismatches) > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/schedule"
@@ -140,7 +140,7 @@ func (a failuresAdapter) Undeclared(c *calls.Call) (topic string, found bool) {
 		if isTick && !slices.ContainsFunc(m.Schedules, func(s module.Schedule) bool { return s.Function == fn }) {
 			return "", true
 		}
-		if task.WebCaller(c.Target, invocation) != nil && !declaresWebMessage(m, valueType, fn) {
+		if web.Caller(c.Target, invocation) != nil && !declaresWebMessage(m, valueType, fn) {
 			return "", true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
@@ -96,12 +97,12 @@ func (w *runningWorker) invalidMessage(c *calls.Call, err *invoker.Error) {
 		return
 	}
 	policy := failures.Policy(c)
-	if request := task.WebCaller(c.Target, c.Invocations()[0]); request != nil {
+	if request := web.Caller(c.Target, c.Invocations()[0]); request != nil {
 		policy = c.Spec.OnFailure
 		if policy == module.FailureRetry {
 			policy = module.FailureDeadLetter
 		}
-		if c.Task.RefuseWeb(*request, err.Reason, w.now) {
+		if c.Task.Web.Refuse(*request, err.Reason, w.now) {
 			if w.web.HoldForRefusal(*request) { // Only a client that still waits learns the reason. One that got 202 may never ask again, so it needs a dead letter.
 				policy = module.FailureSkip
 			}

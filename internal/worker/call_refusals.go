@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -23,7 +24,7 @@ const refusedKey = "statefun.workflow/refused"
 func (w *runningWorker) keepUnheardRefusals(c *calls.Call) {
 	for i := range c.Effects.Messages {
 		answer := &c.Effects.Messages[i]
-		if !task.IsWebRequest(&answer.Target) {
+		if !web.IsRequest(&answer.Target) {
 			continue
 		}
 		reason := refusalIn(answer.Invocation)
@@ -35,7 +36,7 @@ func (w *runningWorker) keepUnheardRefusals(c *calls.Call) {
 
 func (w *runningWorker) keepRefused(c *calls.Call, request protocol.Address, why error) {
 	at := slices.IndexFunc(c.Invocations(), func(invocation []byte) bool {
-		caller := task.WebCaller(c.Target, invocation)
+		caller := web.Caller(c.Target, invocation)
 		return caller != nil && *caller == request
 	})
 	if at < 0 {

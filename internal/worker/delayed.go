@@ -57,7 +57,7 @@ func (w *runningWorker) wakeTasks() (again time.Time) {
 		if p.stage != running || w.shutdown.stopping() || w.shutdown.failure != nil {
 			continue
 		}
-		if next := p.task.NextMillis(); next > 0 && next <= now || p.task.HoldsDelayed() {
+		if next := p.task.NextMillis(); next > 0 && next <= now || p.task.Timers.Holds() {
 			if err := w.wakeTask(p, full); err != nil {
 				w.shutdown.fail(err)
 				return again
@@ -82,17 +82,17 @@ func (w *runningWorker) wakeTasks() (again time.Time) {
 // due.
 func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	now := w.now.UnixMilli()
-	p.task.Resume(now, max(resumedAtOnce/len(w.partitions), 1))
+	p.task.Queues.Resume(now, max(resumedAtOnce/len(w.partitions), 1))
 	if full {
 		return nil
 	}
-	due, err := p.task.TakeDelayed(now, timersAtOnce, w.gate.ForTasks())
+	due, err := p.task.Timers.TakeDue(now, timersAtOnce)
 	for _, e := range due {
-		if w.messages.SendDelayed(p.id, e, w.now) {
-			continue // the message went through the mailbox topic
+		if byTopic, displaced := w.messages.SendDelayed(p.id, e, w.now); byTopic || displaced {
+			continue // the message is not at the back of a queue
 		}
 		if to := w.partitions[router.Partition(e.Target.ID, w.plan.Partitions)]; to.task != nil {
-			if m := to.task.Hasten(e.Target, e.Time); m != nil {
+			if m := to.task.Queues.Hasten(e.Target, e.Time); m != nil {
 				w.dispatcher.Hurry(m)
 			}
 		}

@@ -227,7 +227,7 @@ func (w *runningWorker) countCalls(d *drain) {
 		}
 		if failing, is := w.book.Of(c.Target); is && !failing.Last.At.Before(c.Started) && failing.Last.Next.After(time.Now()) {
 			c.Abandon()
-			c.Task.AbandonCall(c.Target)
+			c.Task.Queues.AbandonCall(c.Target)
 			continue
 		}
 		d.calls[c.Target.Type]++

@@ -131,7 +131,7 @@ func (l *lab) jump(ahead time.Duration) {
 			if err := w.wakeTask(p, w.next.fullForDue()); err != nil {
 				l.t.Error(err)
 			}
-			w.now, passed = now, !p.task.HoldsDelayed() || w.next.fullForDue()
+			w.now, passed = now, !p.task.Timers.Holds() || w.next.fullForDue()
 		})
 		return passed
 	})

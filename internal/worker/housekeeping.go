@@ -101,7 +101,7 @@ func (h *housekeeping) run(now time.Time, transaction *cutTransaction) error {
 	h.lookForOldest()
 	for p := range h.partitions.running() {
 		if now.Sub(p.cutAt) > h.touchAfter {
-			p.task.Touch()
+			p.task.Rows.Touch()
 		}
 		if slow {
 			p.task.CatchUp()
@@ -134,7 +134,7 @@ func (w *runningWorker) forgetLetters() {
 // lookForOldest continues the search for the oldest messages. The partitions share addressesLooked, because the loop waits for all of them.
 func (h *housekeeping) lookForOldest() {
 	for p := range h.partitions.running() {
-		p.task.LookForOldest(max(addressesLooked/len(h.partitions), 1))
+		p.task.Queues.LookForOldest(max(addressesLooked/len(h.partitions), 1))
 	}
 }
 
@@ -154,7 +154,7 @@ func (h *housekeeping) wakeAt(now time.Time) time.Time {
 // sweep deletes expired state of a partition, up to a bound.
 func sweep(p *partition, now time.Time) error {
 	for range sweepsAtOnce {
-		if end, err := p.task.Sweep(now); end || err != nil {
+		if end, err := p.task.States.Sweep(now); end || err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -71,7 +72,7 @@ func TestAllPartitionsTogetherAreSearchedForTheOldestInputBitByBit(t *testing.T)
 	const count, addresses = 10, 3 * addressesLooked / 10
 	h := housekeeping{partitions: partitions{}}
 	for id := range int32(count) {
-		of := task.New(task.Config{Partition: id, Store: noRows{}, Registry: task.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
+		of := task.New(task.Config{Partition: id, Store: noRows{}, Registry: states.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
 		for i := range addresses {
 			of.Deliver(protocol.Envelope{Target: functionAt(fmt.Sprint(i))}, 1000)
 		}
@@ -81,7 +82,7 @@ func TestAllPartitionsTogetherAreSearchedForTheOldestInputBitByBit(t *testing.T)
 	for look := 1; look <= 3; look++ { // the third one finds the end
 		h.lookForOldest()
 		for id, p := range h.partitions {
-			if found := p.task.Oldest(functionAt("").Type) == 1000; found != (look == 3) {
+			if found := p.task.Ordering.Oldest(functionAt("").Type) == 1000; found != (look == 3) {
 				t.Errorf("partition %d knows its oldest input after %d looks: %v", id, look, found)
 			}
 		}

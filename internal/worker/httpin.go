@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpin"
 )
 
@@ -87,7 +88,7 @@ func (a webAdapter) Sent(to protocol.TypeName) { a.w.metrics.flows.add(webClient
 func (a webAdapter) Fail(err error) { a.running().shutdown.fail(err) }
 
 // webChanged adds a changed web request to the next transaction, so that its client is told only after the commit.
-func (w *runningWorker) webChanged(r *task.WebRequest, err error) {
+func (w *runningWorker) webChanged(r *web.Request, err error) {
 	if err != nil {
 		w.shutdown.fail(err)
 		return

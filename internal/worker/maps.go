@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 )
 
@@ -35,14 +36,14 @@ func (w *runningWorker) sweepMaps() (again time.Time) {
 		if s.searching || len(w.drains) > 0 { // A drain waits until nothing is left to commit.
 			break
 		}
-		if search := p.task.SearchMaps(w.now, w.next.spareForSweeps()); search != nil {
+		if search := p.task.States.SearchMaps(w.now, w.next.spareForSweeps()); search != nil {
 			w.searchMaps(p.task, search)
 		}
 	}
 	return w.now.Add(idle)
 }
 
-func (w *runningWorker) searchMaps(t *task.Task, search *task.MapSearch) {
+func (w *runningWorker) searchMaps(t *task.Task, search *states.MapSearch) {
 	s := &w.mapSweeper
 	s.searching = true
 	w.background.run(func() {
@@ -54,7 +55,7 @@ func (w *runningWorker) searchMaps(t *task.Task, search *task.MapSearch) {
 			if !w.partitions.runs(t) || w.shutdown.stopping() {
 				return
 			}
-			rows, err := t.SweepMaps(search, w.now)
+			rows, err := t.States.SweepMaps(search, w.now)
 			if err != nil {
 				w.shutdown.fail(err)
 			}

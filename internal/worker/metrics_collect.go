@@ -72,7 +72,7 @@ func (l *lagGauges) measure(partitions partitions) {
 				now[s.Topic] = topicLag{of.unread + max(end-s.Next(), 0), of.open + int64(s.Open())}
 			}
 		}
-		for topic, copied := range t.Copied() {
+		for topic, copied := range t.Queues.Pending.Copied() {
 			if of, known := now[topic]; known {
 				now[topic] = topicLag{of.unread, of.open + int64(copied)}
 			}

@@ -146,7 +146,7 @@ func (o adminAdapter) Commit(r *operate.Request) {
 func (w *runningWorker) heedPauses() {
 	paused := map[protocol.TypeName]bool{}
 	for p := range w.partitions.running() {
-		p.task.PausedFunctions(func(fn protocol.TypeName) { paused[fn] = true })
+		p.task.FunctionPauses.Visit(func(fn protocol.TypeName) { paused[fn] = true })
 	}
 	for fn := range w.paused {
 		if !paused[fn] {

@@ -123,7 +123,7 @@ func (l *lab) mark(letter control.DeadLetter, text string) {
 	l.t.Helper()
 	at := control.LetterAddress(letter.Partition)
 	l.loop(func(w *runningWorker) {
-		w.partitions[router.Partition(at.ID, 2)].task.SetValue(at, fmt.Sprint(letter.Offset), state.Value{Type: "statefun-kafka.v1/treated", Bytes: []byte(text)}, w.now)
+		w.partitions[router.Partition(at.ID, 2)].task.States.SetValue(at, fmt.Sprint(letter.Offset), state.Value{Type: "statefun-kafka.v1/treated", Bytes: []byte(text)}, w.now)
 	})
 	l.settled()
 }

@@ -152,7 +152,7 @@ func (w *runningWorker) releaseRuns() {
 				delete(held.waiting, q)
 				held.released[q] = line
 				line.expected++
-				q.Task.Recall(q.Address())
+				q.Task.Queues.Recall(q.Address())
 			}
 		}
 		if len(line.runs) == 0 {

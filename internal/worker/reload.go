@@ -245,8 +245,8 @@ func (v *moduleVersion) reroute() {
 	}
 	functions := map[protocol.TypeName]bool{}
 	for p := range w.partitions.running() {
-		p.task.Uses(func(fn protocol.TypeName, _ task.Use) { functions[fn] = true })
-		p.task.Reroute(moved)
+		p.task.Queues.Uses(func(fn protocol.TypeName, _ task.Use) { functions[fn] = true })
+		p.task.Queues.Reroute(moved)
 	}
 	for fn := range functions {
 		if moved(fn) {
@@ -297,7 +297,7 @@ func (w *runningWorker) leaveSource(p *partition, s *task.Source, unblock bool) 
 		return true
 	}
 	if unblock {
-		p.task.Unblock(s, 0, w.module.get().Application.Limits.TransactionEffects/4, w.now.Add(-time.Second).UnixMilli())
+		p.task.Queues.Unblock(s, 0, w.module.get().Application.Limits.TransactionEffects/4, w.now.Add(-time.Second).UnixMilli())
 	}
 	return false
 }

@@ -261,10 +261,10 @@ func (s *scheduled) move(by time.Duration, ids ...string) {
 	s.loop(func(w *runningWorker) {
 		for _, id := range ids {
 			t := w.partitions[router.Partition(id, w.plan.Partitions)].task
-			at := t.Schedule(id)
+			at := t.Schedules.Position(id)
 			at.Next = at.Next.Add(by)
 			at.Last = at.Next.Add(-time.Minute)
-			if err := t.SetSchedule(id, at); err != nil {
+			if err := t.Schedules.Set(id, at); err != nil {
 				s.t.Error(err)
 			}
 		}

@@ -55,7 +55,7 @@ func mayCommitLater(c *calls.Call) bool {
 func (n *nextTransaction) hasOnlyBacklog() bool {
 	b := &n.backlog
 	return !b.urgent && b.messages > 0 && len(n.records) == b.records && len(n.web)+n.replies+n.swept == 0 &&
-		n.chains() == (chains{}) && !slices.ContainsFunc(n.tasks, (*task.Task).Copies)
+		n.chains() == (chains{}) && !slices.ContainsFunc(n.tasks, func(t *task.Task) bool { return t.Queues.Copies() })
 }
 
 // waitForBacklogUntil returns until when the cut waits for more calls of a backlog, or zero.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -23,7 +23,7 @@ func TestACutWaitsForABacklogOnlyIfNothingElseWaitsForTheCommit(t *testing.T) {
 		"a short backlog":        {func(w *runningWorker) { w.next.backlog.leastWaited = 200 * time.Millisecond }, 20 * time.Millisecond},
 		"another call":           {func(w *runningWorker) { w.next.backlog.urgent = true }, 0},
 		"a mailbox record":       {func(w *runningWorker) { w.next.addRecord(&kgo.Record{}) }, 0},
-		"a web client":           {func(w *runningWorker) { w.webChanged(&task.WebRequest{}, nil) }, 0},
+		"a web client":           {func(w *runningWorker) { w.webChanged(&web.Request{}, nil) }, 0},
 		"an answer of a service": {func(w *runningWorker) { w.next.replies++ }, 0},
 		"a sweep":                {func(w *runningWorker) { w.next.swept++ }, 0},
 		"a chain":                {(*runningWorker).beginChain, 0},

@@ -121,7 +121,7 @@ func (w *runningWorker) cut() {
 	}
 	tx.switches = w.messages.Cut(w.now) // must precede the cut of the partitions, because it may give them rows
 	for _, p := range w.partitions {
-		if p.task != nil && p.task.Touched() {
+		if p.task != nil && p.task.Rows.Touched() {
 			tx.addPartition(p, w.gate)
 		}
 	}

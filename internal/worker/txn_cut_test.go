@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -37,14 +38,14 @@ func clock(t *testing.T, lines ...string) (w *runningWorker, at func(time.Durati
 // fly adds a call that began at a moment.
 func (w *runningWorker) fly(at time.Time) {
 	var ready *task.Queue
-	of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+	of := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
 	of.Deliver(protocol.Envelope{Target: functionAt("ada"), Invocation: []byte("m")}, 1)
 	_, _ = w.dispatcher.Begin(context.Background(), new(dispatch.Call), w.dispatcher.Endpoints()[0], ready, at) // no message is on disk
 }
 
 // taskWithMessage returns a task that has a message of another function, and the queue of that message.
 func taskWithMessage() (k *task.Task, q *task.Queue) {
-	k = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(ready *task.Queue) { q = ready }, Held: func(int64) {}})
+	k = task.New(task.Config{Registry: states.NewRegistry(), Ready: func(ready *task.Queue) { q = ready }, Held: func(int64) {}})
 	k.Deliver(protocol.Envelope{Target: functionAt("a")}, 0)
 	return k, q
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/operate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
@@ -48,7 +49,7 @@ type nextTransaction struct {
 // waits for a commit adds a field here, and handles both outcomes in txn_end.go.
 type waiters struct {
 	requests  []*operate.Request // operators are answered after either outcome
-	web       []*task.WebRequest // web clients are answered only after a commit
+	web       []*web.Request     // web clients are answered only after a commit
 	latencies []latency          // one for each applied call; the commit's goroutine observes them
 	traced    traces.Calls       // the applied calls that are traced
 	ends      runs.Batch         // the ends of runs are logged and counted only after a commit
@@ -125,7 +126,7 @@ func (n *nextTransaction) spareForSweeps() int {
 
 // any reports whether there is something to commit.
 func (n *nextTransaction) any() bool {
-	return len(n.records) > 0 || len(n.barriers) > 0 || slices.ContainsFunc(n.tasks, (*task.Task).Touched)
+	return len(n.records) > 0 || len(n.barriers) > 0 || slices.ContainsFunc(n.tasks, func(t *task.Task) bool { return t.Rows.Touched() })
 }
 
 // drop discards the records and recorded calls, and tells waiting operators that their changes were not written.
@@ -202,7 +203,7 @@ type chains struct{ waiting, done int }
 
 func (n *nextTransaction) chains() (c chains) {
 	for _, t := range n.tasks {
-		waiting, done := t.Fresh()
+		waiting, done := t.Queues.Fresh()
 		c.waiting, c.done = c.waiting+waiting, c.done+done
 	}
 	return c

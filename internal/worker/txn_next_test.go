@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -119,7 +120,7 @@ func testAnAddressWithWhatIsDueDoesNotWaitForAllOthers(t *testing.T) {
 // chained is a transaction in which chains have begun: so many of their messages wait, and so many are done.
 func chained(t *testing.T, begun, waiting, done int) *nextTransaction {
 	var ready *task.Queue
-	of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+	of := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
 	for range waiting + done {
 		of.Deliver(protocol.Envelope{Target: functionAt("a"), Invocation: protocol.AppendIngressInvocation(nil, "test/v", nil)}, 1)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -201,7 +201,7 @@ func unreadRow(r *kgo.Record, target protocol.Address) state.Row {
 		return state.Row{Key: state.TimerKey(0, seq), Value: state.AppendTimer(nil, state.Timer{Sender: target.ID, Envelope: r.Value})}
 	}
 	at := r.Timestamp
-	if millis := router.TimeOf(r); millis > task.UnknownTime { // expiry is judged at that time
+	if millis := router.TimeOf(r); millis > eventtime.Unknown { // expiry is judged at that time
 		at = time.UnixMilli(millis)
 	}
 	return state.Row{Key: state.PendingKey(target, seq), Value: state.AppendPending(nil, state.Pending{Arrived: at, Envelope: r.Value})}

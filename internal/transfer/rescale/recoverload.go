@@ -225,7 +225,7 @@ func (r *recovery) judge(store *state.Store, c *Copy, offsets []kadm.OffsetRespo
 				"These records are processed again, which repeats their output and their messages", c.Partition, c.From, o.Topic, o.Partition, done.Position, o.At)
 		}
 		m, _, _ := transaction.ParseMetadata(o.Metadata) // WorkerOffsets has parsed it
-		written[task.TransactionOf(done)], named = true, append(named, m.Transaction)
+		written[task.Transaction(done)], named = true, append(named, m.Transaction)
 	}
 	current := len(named) > 0
 	for _, id := range named {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	_ "github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
@@ -182,7 +182,7 @@ func TestRequestsOfWebClientsGoWithTheirAddress(t *testing.T) {
 		for i := range rapid.IntRange(1, 20).Draw(t, "requests") {
 			of := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: fmt.Sprint("r", i)}, ID: fmt.Sprintf("id-%d", i%5)}
 			p := router.Partition(of.ID, old)
-			must(t, from.put(p, state.Row{Key: task.WebRow(of), Value: state.AppendValue(nil, state.Value{Type: "t", Bytes: fmt.Append(nil, i)})}))
+			must(t, from.put(p, state.Row{Key: web.Key(of), Value: state.AppendValue(nil, state.Value{Type: "t", Bytes: fmt.Append(nil, i)})}))
 			must(t, from.put(p, state.Row{Key: state.ExpiryKey(of, "request"), Value: state.AppendExpiry(nil, state.Expiry{At: time.UnixMilli(int64(i))})}))
 			want += 2
 		}

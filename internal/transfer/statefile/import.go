@@ -20,6 +20,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -229,7 +230,7 @@ func (i *importer) readLines(ctx context.Context, from io.Reader, take func(cont
 				return fmt.Errorf("%w: states in the lines before it may be imported; repair the file, and import it again", p.err)
 			case p.err != nil:
 				return p.err
-			case task.IsWebState(&p.value.Address, p.value.State):
+			case web.IsState(&p.value.Address, p.value.State):
 				i.report.WebRequests++
 				continue
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -91,7 +92,7 @@ func newBench(t *testing.T, m *module.Module, caller dispatch.Caller) *bench {
 	b := &bench{Calls: newCalls(m, t.Context().Done()), t: t}
 	b.dispatcher = dispatch.New(dispatch.Config{Limits: module.Limits{InFlight: 1024, BatchBytes: 1 << 20, ReadBudgetBytes: 1 << 30}, Serves: b.Serves})
 	b.dispatcher.Add(&m.Endpoints[0], caller, nil)
-	b.task = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { b.ready = q }, Held: func(int64) {}})
+	b.task = task.New(task.Config{Registry: states.NewRegistry(), Ready: func(q *task.Queue) { b.ready = q }, Held: func(int64) {}})
 	t.Cleanup(func() {
 		caller.Close()
 		b.Wait(time.Now().Add(time.Minute))

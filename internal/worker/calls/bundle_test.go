@@ -269,7 +269,7 @@ func TestTheRetryOfAFailedCallSharesNoRequest(t *testing.T) {
 		s.call(failed)
 		s.next().Failed(time.Now())
 		s.requested(1, 0)
-		s.task.Retry(failed.Target)
+		s.task.Queues.Retry(failed.Target)
 		s.call(s.begin("failed"), s.begin("b"), s.begin("c"))
 		s.parts(3)
 		s.requested(1, 1)

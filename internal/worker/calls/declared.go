@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // A function may be deployed again with another type of a state, while the worker goes on sending what the function declared before.
@@ -20,7 +20,7 @@ func mayDeclareAnew(call *Call) bool {
 // Doubt reports whether a call whose answer was refused has to be sent again, because the function may have been deployed anew with
 // other states. If it was not, the call fails with the error.
 func Doubt(call *Call, err error) bool {
-	var retyped *task.Retyped
+	var retyped *states.Retyped
 	return errors.As(err, &retyped) && mayDeclareAnew(call) && call.Doubt(err)
 }
 

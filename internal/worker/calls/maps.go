@@ -8,7 +8,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
@@ -47,7 +47,7 @@ func (c *Call) noteRound() {
 	case c.HasSurplus() && errors.Is(c.Err, invoker.ErrTooLarge): // Unread entries must not fail a message at a proxy's limit either.
 		c.Err = mapstate.ErrTooManyBytes
 	case c.IsSpeculative() && mayBeDueToRequest(c.Err):
-		c.Err = task.ErrWithdrawn
+		c.Err = states.ErrWithdrawn
 	}
 }
 

@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 )
 
 // timeOfSent returns the time of the message at which a function has sent another. Our SDKs state
 // it. For other SDKs, and where it makes no difference, it is the time of the call's first message.
 func (c *Call) timeOfSent(argument []byte) int64 {
 	first, latest := c.Times()
-	if latest-first <= task.Precision && (latest == first || !c.ByTime()) {
+	if latest-first <= eventtime.Precision && (latest == first || !c.ByTime()) {
 		return first
 	}
 	stated, _ := protocol.StatedTime(argument)
@@ -34,7 +34,7 @@ func (c *Call) timeOfOutput() time.Time {
 	first, _ := c.Times()
 	messages := c.Invocations()
 	told := timeOf(messages[0])
-	if told.IsZero() || told.After(c.Ended) || len(messages) > 1 && timeOf(messages[len(messages)-1]).Sub(told).Abs().Milliseconds() > task.Precision {
+	if told.IsZero() || told.After(c.Ended) || len(messages) > 1 && timeOf(messages[len(messages)-1]).Sub(told).Abs().Milliseconds() > eventtime.Precision {
 		return time.UnixMilli(first)
 	}
 	return told

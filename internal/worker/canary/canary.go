@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -24,7 +24,7 @@ const mostFunctions = 64
 // A Trial is the canary of one endpoint, from when the worker takes its module until it ends. It is safe for concurrent use, except for States.
 type Trial struct {
 	// States are those that the canary has declared. Only the worker's loop touches them.
-	States *task.Registry
+	States *states.Registry
 
 	share module.Share
 	end   atomic.Pointer[End]
@@ -44,7 +44,7 @@ type End struct {
 
 // New begins a trial.
 func New(share module.Share) *Trial {
-	return &Trial{States: task.NewRegistry(), share: share, functions: map[protocol.TypeName]*comparison{}}
+	return &Trial{States: states.NewRegistry(), share: share, functions: map[protocol.TypeName]*comparison{}}
 }
 
 // Selects reports whether the calls of an id go to the canary. After the end none do.

@@ -136,7 +136,7 @@ func (l *Letters) forgetDeleted(ctx context.Context, partition int32) error {
 		}
 		for _, offset := range marks {
 			if offset < first {
-				l.Loop.Task(home).DeleteValue(control.LetterAddress(partition), markName(offset))
+				l.Loop.Task(home).States.DeleteValue(control.LetterAddress(partition), markName(offset))
 			}
 		}
 	})

@@ -84,7 +84,7 @@ func (t *treatment) free() bool {
 	if _, err := t.Loop.Owned(t.home); err != nil {
 		return true
 	}
-	now, exists, err := t.Loop.Task(t.home).Value(control.LetterAddress(t.at.Partition), markName(t.at.Offset))
+	now, exists, err := t.Loop.Task(t.home).States.Value(control.LetterAddress(t.at.Partition), markName(t.at.Offset))
 	if err != nil || !exists {
 		return true
 	}
@@ -102,7 +102,7 @@ func (t *treatment) make(now time.Time) (done string, err error) {
 		return "", err
 	}
 	in, marks := t.Loop.Task(t.home), control.LetterAddress(t.at.Partition)
-	before, exists, err := in.Value(marks, markName(t.at.Offset))
+	before, exists, err := in.States.Value(marks, markName(t.at.Offset))
 	if err != nil {
 		return "", err
 	}
@@ -127,7 +127,7 @@ func (t *treatment) make(now time.Time) (done string, err error) {
 	if err != nil {
 		return "", err
 	}
-	in.SetValue(marks, markName(t.at.Offset), value, now)
+	in.States.SetValue(marks, markName(t.at.Offset), value, now)
 	for _, e := range t.messages {
 		t.Loop.Send(t.home, e)
 	}

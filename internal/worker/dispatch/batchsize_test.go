@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
 
 // sized is an address whose calls have room for some messages.
@@ -20,7 +21,7 @@ type sized struct {
 
 func newSized(t *throttle, id string, room int) *sized {
 	s := &sized{throttle: t, room: room, now: time.Unix(1000, 0)}
-	s.task = task.New(task.Config{Registry: task.NewRegistry(), Ready: func(m *task.Queue) { s.queue = m }, Held: func(int64) {}})
+	s.task = task.New(task.Config{Registry: states.NewRegistry(), Ready: func(m *task.Queue) { s.queue = m }, Held: func(int64) {}})
 	for range 10_000 {
 		s.task.Deliver(protocol.Envelope{Target: functionAt(id), Invocation: []byte("i")}, 1)
 	}
@@ -119,7 +120,7 @@ func TestAFewAddressesWithLargeAnswersDoNotMakeAllBatchesSmall(t *testing.T) {
 func callWith(t *testing.T, id string, messages int, now time.Time) *Call {
 	t.Helper()
 	var m *task.Queue
-	k := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(r *task.Queue) { m = r }, Held: func(int64) {}})
+	k := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(r *task.Queue) { m = r }, Held: func(int64) {}})
 	for range messages {
 		k.Deliver(protocol.Envelope{Target: functionAt(id)}, 0)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/canary"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -32,7 +33,7 @@ func TestAnAddressDoesNotGoBackAndForthBetweenTheVersionsAfterAReload(t *testing
 	for i := range mostFunctions {
 		d.Endpoint(protocol.TypeName{Namespace: "shop", Name: fmt.Sprint("f", i)})
 	}
-	registry := task.NewRegistry()
+	registry := states.NewRegistry()
 	registry.Heard(late)
 	of := task.New(task.Config{Registry: registry, Ready: func(m *task.Queue) { d.Ready(m) }, Held: func(int64) {}})
 	of.Deliver(protocol.Envelope{Target: protocol.Address{Type: late, ID: "a"}, Invocation: []byte("i")}, 1)

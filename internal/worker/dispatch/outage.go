@@ -92,7 +92,7 @@ func (d *Dispatcher) HoldOutages(now time.Time, mayFind func(protocol.TypeName) 
 			m := o.waiting[0]
 			o.waiting = o.waiting[1:]
 			if d.Runs(m.Task) {
-				messages += m.Task.Hold(m)
+				messages += m.Task.Queues.Hold(m)
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func (e *Endpoint) holdRefused(now time.Time, mayFind func(protocol.TypeName) bo
 		t.held, t.judged = true, now
 	default:
 		for _, r := range t.waiting {
-			r.queue.Task.Keep(r.queue)
+			r.queue.Task.Queues.Keep(r.queue)
 		}
 		o.waiting, t.held, t.judged = nil, false, now
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -300,7 +301,7 @@ func functionAt(id string) protocol.Address {
 func queueOf(t *testing.T, id string) *task.Queue {
 	t.Helper()
 	var m *task.Queue
-	k := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(r *task.Queue) { m = r }, Held: func(int64) {}})
+	k := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(r *task.Queue) { m = r }, Held: func(int64) {}})
 	k.Deliver(protocol.Envelope{Target: functionAt(id)}, 0)
 	return m
 }
@@ -400,20 +401,20 @@ func TestInputsOfARefusedAddressStayInMemoryWhereNobodyIsFoundBehindThem(t *test
 	others := true
 	mayFind := func(protocol.TypeName) bool { return others }
 	d.HoldOutages(now, mayFind)
-	if !m.Task.Copies() || m.Task.Hold(m) != 0 {
+	if !m.Task.Queues.Copies() || m.Task.Queues.Hold(m) != 0 {
 		t.Error("its inputs do not go to disk")
 	}
 	others = false
 	now = now.Add(judgedFor)
 	d.HoldOutages(now, mayFind)
-	if m.Task.Hold(m) == 0 {
+	if m.Task.Queues.Hold(m) == 0 {
 		t.Error("what comes for it still goes to disk")
 	}
-	m.Task.Keep(m)
+	m.Task.Queues.Keep(m)
 	others = true
 	now = now.Add(judgedFor)
 	d.HoldOutages(now, mayFind)
-	if m.Task.Hold(m) != 0 {
+	if m.Task.Queues.Hold(m) != 0 {
 		t.Error("its inputs do not go to disk again, although others may be found now")
 	}
 }
@@ -456,7 +457,7 @@ func TestInputsOfAllRefusedAddressesGoToDiskInAnOutage(t *testing.T) {
 	c.Rest()
 	d.Postpone(call, now, 0)
 	d.HoldOutages(now.Add(time.Minute), func(protocol.TypeName) bool { return true })
-	if !e.Down() || m.Task.Hold(m) != 0 {
+	if !e.Down() || m.Task.Queues.Hold(m) != 0 {
 		t.Errorf("down %v: its inputs stay in memory", e.Down())
 	}
 }

@@ -128,7 +128,7 @@ func (h *Handler) timedOutTooOften(c *calls.Call, err error) bool {
 // park makes the address of a failed call wait for a retry, with a backoff.
 func (h *Handler) park(c *calls.Call, err error, now time.Time) {
 	attempts := c.Queue.Attempts() + 1
-	wait := backoff.Jitter(backoffFor(attempts, c.Task.FailingAddresses(), err), 1, 1.25)
+	wait := backoff.Jitter(backoffFor(attempts, c.Task.Queues.FailingAddresses(), err), 1, 1.25)
 	var call *invoker.Error
 	if errors.As(err, &call) { // The invoker has reported the attempts to the book already.
 		h.Book.Postponed(c.Target, now.Add(wait))
@@ -256,17 +256,17 @@ func (h *Handler) RetryFunction(fn protocol.TypeName, dryRun bool, now time.Time
 	addresses = len(waiting)
 	if dryRun {
 		for t := range h.Tasks {
-			addresses += t.FailingAddressesOf(fn)
+			addresses += t.Queues.FailingAddressesOf(fn)
 		}
 		return addresses
 	}
 	for _, call := range waiting {
 		call.Narrow() // An abandoned call does not count as failed, so an impatient operator would otherwise always retry the same batch.
 		h.Abandon(call, now)
-		call.Task.AbandonCall(call.Target)
+		call.Task.Queues.AbandonCall(call.Target)
 	}
 	for t := range h.Tasks {
-		addresses += t.RetryAll(fn)
+		addresses += t.Queues.RetryAll(fn)
 	}
 	return addresses
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/traces"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -26,7 +26,7 @@ var ErrDropped = errors.New("the answer came after the partition had moved, or a
 // Reason classifies a failure for the header of a dead letter. docs/reference/guarantees.md lists the values.
 func Reason(err error) string {
 	var call *invoker.Error
-	var retyped *task.Retyped
+	var retyped *states.Retyped
 	switch {
 	case errors.Is(err, calls.ErrRefused), mapstate.LimitOf(err) != "":
 		return "refused"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
@@ -16,7 +16,7 @@ func TestTheReasonOfADeadLetter(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
 		"refused":           fmt.Errorf("%w: for a test", calls.ErrRefused),
-		"state-type":        fmt.Errorf("state: %w", &task.Retyped{Err: errors.New("for a test")}),
+		"state-type":        fmt.Errorf("state: %w", &states.Retyped{Err: errors.New("for a test")}),
 		"overflow":          ErrOverflow,
 		"request-too-large": &invoker.Error{Kind: invoker.KindRequestTooLarge, Err: invoker.ErrTooLarge},
 		"closed":            &invoker.Error{Kind: invoker.KindClosed},

@@ -16,7 +16,7 @@ import (
 
 // Policy returns the onFailure that holds for the address of a call.
 func Policy(c *calls.Call) string {
-	if c.Spec.OnFailure != module.FailureRetry && c.Task.HasRun(c.Target) {
+	if c.Spec.OnFailure != module.FailureRetry && c.Task.States.HasRun(c.Target) {
 		return module.FailureRetry
 	}
 	return c.Spec.OnFailure
@@ -29,7 +29,7 @@ func (h *Handler) YieldToCancel(c *calls.Call, err error, now time.Time) bool {
 		return false
 	}
 	ahead := c.Task.ForcedCancel(c.Target)
-	if ahead < 0 || !c.Task.HasRun(c.Target) {
+	if ahead < 0 || !c.Task.States.HasRun(c.Target) {
 		return false
 	}
 	if c.Halve() {
@@ -43,16 +43,16 @@ func (h *Handler) YieldToCancel(c *calls.Call, err error, now time.Time) bool {
 
 // dropped tells those who wait for a dropped message, or for its reply: web clients and runs.
 func (h *Handler) dropped(t *task.Task, d *task.Dropped, deadLetter bool, now time.Time) {
-	t.GiveUpWeb(&d.Envelope, now)
+	t.Web.GiveUp(&d.Envelope, now)
 	fate := "was skipped"
 	if deadLetter {
 		fate = "is a dead letter"
 	}
 	h.Loop.Send(t.Partition, notice.ForCaller(d.Envelope, fate, now))
-	if d.Origin != nil || !t.HasRun(d.Target) { // A record is a start or a signal.
+	if d.Origin != nil || !t.States.HasRun(d.Target) { // A record is a start or a signal.
 		return
 	}
-	journal, err := t.Journal(d.Target)
+	journal, err := t.States.Journal(d.Target)
 	if err != nil {
 		h.Loop.Fail(err)
 	}

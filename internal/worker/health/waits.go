@@ -364,7 +364,7 @@ func (ws *Waits) explain(text waitText, f *reading.Feed) waitText {
 	if fn, err := protocol.ParseTypeName(name); err == nil && f.Waits() == reading.DiskFull {
 		t := ws.Readers.FullTask(f)
 		text.why += fmt.Sprintf(" for %s in partition %d", fn, t.Partition)
-		if t.Use(fn).Addresses <= mostVisited && t.IsMostlyPaused(fn) {
+		if t.Queues.Use(fn).Addresses <= mostVisited && t.Queues.IsMostlyPaused(fn) {
 			text.why += ", most of them for paused addresses"
 			text.help = "resume them (statefun-kafka addresses --status paused lists them), or raise limits.pending"
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 )
 
 // The timers of a function in a cycle wait for the messages that may come back to it. A timer can send
@@ -41,7 +42,7 @@ func (s *strides) end(watermark int64, now time.Time, longest time.Duration) int
 			needed = 0
 		}
 		s.from, s.began = max(watermark, 0), now
-		s.length = max(min(needed, 2*s.length, now.UnixMilli()-s.from, longest.Milliseconds()), task.Precision)
+		s.length = max(min(needed, 2*s.length, now.UnixMilli()-s.from, longest.Milliseconds()), eventtime.Precision)
 	}
 	return watermark + s.length
 }
@@ -53,7 +54,7 @@ func (g *Gate) returned(number int) int64 {
 		return task.NoCycle
 	}
 	at := g.passing(f.timers, g.now.UnixMilli())
-	if slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return t.WaitsForCycle(number) }) {
+	if slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return t.Ordering.ByTime.WaitsForCycle(number) }) {
 		f.waitedAt, at = g.now, max(at, g.returnedWithinWorker(number))
 	}
 	switch {
@@ -75,11 +76,11 @@ func (g *Gate) timersWait(f *flow) bool { return g.now.Sub(f.waitedAt) < time.Se
 // worker has them all. The messages then go straight into their queues.
 func (g *Gate) returnedWithinWorker(number int) int64 {
 	if !g.flows[number].ownIDsOnly || !g.hasAllDirectly() {
-		return task.NoTime
+		return eventtime.None
 	}
 	at := g.now.UnixMilli()
 	for _, t := range g.tasks {
-		at = min(at, t.Released(number), t.Earliest(number, g.now, g.Readers.IsDown))
+		at = min(at, t.Ordering.ByTime.Released(number), t.Ordering.ByTime.Earliest(number, g.now, g.Readers.IsDown))
 	}
 	return at
 }
@@ -119,7 +120,7 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 	for i := range messages {
 		e := &messages[i]
 		own, returns := e.Target == c.Target, g.closesCycle(c.Target.Type, e.Target.Type)
-		wasLive := now-took-e.Time <= task.Precision
+		wasLive := now-took-e.Time <= eventtime.Precision
 		switch {
 		case wasLive && (own || !returns && !g.isSortedWay(c.Target.Type, e.Target.Type)): // however long the call has taken
 			e.Time = now
@@ -127,7 +128,7 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 		case own:
 			e.Time = min(e.Time+2*c.UsualDuration().Milliseconds()+1, now)
 		case returns:
-			e.Time = min(e.Time+task.Precision+took, now)
+			e.Time = min(e.Time+eventtime.Precision+took, now)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 func (g *Gate) watchExpiry(latest time.Time) (again time.Time) {
 	now, expired := g.now.UnixMilli(), false
 	for _, t := range g.tasks {
-		switch at, is := t.NextExpiry(); {
+		switch at, is := t.States.NextExpiry(); {
 		case is && at <= now:
 			expired = true
 		case is:
@@ -26,11 +26,11 @@ func (g *Gate) watchExpiry(latest time.Time) (again time.Time) {
 		l.expires = false
 		g.complete(l)
 		for i := 0; i < len(g.tasks) && l.proven != nil; i++ {
-			g.tasks[i].Settle(number, g.millisOf(l.proven, now))
+			g.tasks[i].Ordering.Settle(number, g.millisOf(l.proven, now))
 		}
 	}
 	for i := 0; i < len(g.tasks) && expired; i++ {
-		g.tasks[i].Expiring(func(fn protocol.TypeName) { g.lanes[g.Lane(fn)].expires = true })
+		g.tasks[i].States.Expiring(func(fn protocol.TypeName) { g.lanes[g.Lane(fn)].expires = true })
 	}
 	g.settledAt, g.expired = g.now, expired
 	return latest

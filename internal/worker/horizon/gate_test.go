@@ -14,6 +14,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -77,7 +79,7 @@ func newPair(t *testing.T, of *module.Module) *pair {
 
 func (p *pair) join(partition int32, of *module.Module) *member {
 	m := &member{group: p, throttled: map[*task.Source]bool{}}
-	m.task = task.New(task.Config{Partition: partition, Store: m, Registry: task.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
+	m.task = task.New(task.Config{Partition: partition, Store: m, Registry: states.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
 	for _, topic := range []string{"mailbox", "orders", "payments", "prices"} {
 		s := task.NewSource(topic, partition, [16]byte{}, state.Progress{})
 		s.Ingress, p.ends[module.TopicPartition{Topic: topic, Partition: partition}] = topic != "mailbox", 0
@@ -242,9 +244,9 @@ func TestAWatermarkWaitsForTheSendersOfAnotherWorker(t *testing.T) {
 }
 
 func TestAPartitionWithoutTimestampsThatIsAlwaysBehindMovesWithTheLooks(t *testing.T) {
-	r := reached{millis: task.NoTime}
+	r := reached{millis: eventtime.None}
 	for look := int64(1); look <= 5; look++ {
-		r.update(10*(look-1), task.UnknownTime, 10*look, 1000*look)
+		r.update(10*(look-1), eventtime.Unknown, 10*look, 1000*look)
 	}
 	if r.millis != 4000 {
 		t.Errorf("it has reached the time %d", r.millis)

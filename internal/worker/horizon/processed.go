@@ -102,7 +102,7 @@ func (g *Gate) follow(p *processed) {
 // tells that all is processed, and no further commit has to.
 func (g *Gate) followIdle(p *processed) {
 	hasWork := func(t *task.Task) bool {
-		return slices.ContainsFunc(p.functions, func(fn protocol.TypeName) bool { return t.BacklogOf(fn) > 0 })
+		return slices.ContainsFunc(p.functions, func(fn protocol.TypeName) bool { return t.Queues.BacklogOf(fn) > 0 })
 	}
 	if p.unsettled && p.functions != nil && !slices.ContainsFunc(g.tasks, hasWork) {
 		p.unsettled = false

@@ -104,7 +104,7 @@ func (g *Gate) proceedLoads(latest time.Time) time.Time {
 	if (len(ts.topics) > 0 || g.byTime()) && now.Sub(ts.touchedAt) >= recommitEvery {
 		ts.touchedAt = now
 		for _, t := range g.tasks {
-			t.Touch()
+			t.Rows.Touch()
 		}
 	}
 	if g.byTime() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // Loop is the part of the worker that only the loop's goroutine may use.
@@ -33,12 +34,12 @@ type Loop interface {
 // A ticket takes a request through the loop, and brings the outcome back to the request's handler. A request that is repeated gets a new ticket.
 type ticket struct {
 	partition int32
-	request   *task.WebRequest   // as it begins; nobody writes to it afterwards
+	request   *web.Request       // as it begins; nobody writes to it afterwards
 	message   *protocol.Envelope // nil: only look what has become of the request
 	fresh     bool               // its number was never used, so there is no row
 	anonymous bool               // the function checks who has sent it
 	leaves    time.Time          // when the handler gives up, even if the ticket is held
-	stored    task.Stored
+	stored    web.Stored
 	turn      uint64 // the value of admissionQueue.turn when stored was read
 
 	settled  atomic.Bool   // the loop has begun with it, or nobody waits for it any more: whoever sets it decides
@@ -62,8 +63,8 @@ func (t *ticket) part(how int32) bool {
 
 // outcome is how a ticket ends.
 type outcome struct {
-	request *task.WebRequest // as it is committed; nil: there is none
-	err     error            // nothing is known, because the partition is not here any more, or an abort has undone the request
+	request *web.Request // as it is committed; nil: there is none
+	err     error        // nothing is known, because the partition is not here any more, or an abort has undone the request
 }
 
 // An admissionQueue passes tickets from the HTTP handlers to the loop, and keeps each ticket until a commit decides its request.
@@ -152,19 +153,19 @@ func (q *admissionQueue) begin(t *ticket) {
 		return
 	}
 	if t.turn != q.turn.Load() {
-		t.stored = task.Stored{Read: t.fresh}
+		t.stored = web.Stored{Read: t.fresh}
 	}
-	var before *task.WebRequest
+	var before *web.Request
 	full := t.message != nil && q.loop.IsFull(of, t.message.Target.Type) // a request that is there already needs no room
 	if t.message != nil && !full {
 		before, err = of.BeginWeb(t.request, *t.message, t.stored, q.loop.Now())
 		// A delivery that had a wrong signature, or met a wrong secret, must not use up its key.
-		if before != nil && t.anonymous && deniesSender(before) && of.IsWebCommitted(t.request.Address) {
+		if before != nil && t.anonymous && deniesSender(before) && of.Web.IsCommitted(t.request.Address) {
 			of.ReplaceWeb(t.request, *t.message, q.loop.Now())
 			before = nil
 		}
 	} else {
-		before, err = of.Web(t.request.Address, t.stored, q.loop.Now())
+		before, err = of.Web.Get(t.request.Address, t.stored, q.loop.Now())
 	}
 	switch {
 	case err != nil:
@@ -181,7 +182,7 @@ func (q *admissionQueue) begin(t *ticket) {
 	if before == nil {
 		q.loop.Sent(t.message.Target.Type)
 	}
-	if before != nil && of.IsWebCommitted(t.request.Address) && t.tell(before) {
+	if before != nil && of.Web.IsCommitted(t.request.Address) && t.tell(before) {
 		return
 	}
 	t.task = of
@@ -189,7 +190,7 @@ func (q *admissionQueue) begin(t *ticket) {
 }
 
 // committed informs the tickets of the requests that a committed transaction has changed.
-func (q *admissionQueue) committed(changed []*task.WebRequest) {
+func (q *admissionQueue) committed(changed []*web.Request) {
 	if len(changed) == 0 {
 		return
 	}
@@ -211,7 +212,7 @@ func (q *admissionQueue) committed(changed []*task.WebRequest) {
 func (q *admissionQueue) hold(request protocol.Address) (held bool) {
 	soon := q.loop.Now().Add(time.Second)
 	for _, t := range q.waiting[request] {
-		if t.request.Status != task.WebTaken && t.leaves.After(soon) && t.part(ticketHeld) {
+		if t.request.Status != web.Taken && t.leaves.After(soon) && t.part(ticketHeld) {
 			held = true
 		}
 	}
@@ -251,8 +252,8 @@ func (q *admissionQueue) moved() {
 }
 
 // tell informs a ticket of the committed state of its request, and reports whether the ticket has ended.
-func (t *ticket) tell(r *task.WebRequest) (over bool) {
-	if r.Status != task.WebOpen || !t.sameAs(r) {
+func (t *ticket) tell(r *web.Request) (over bool) {
+	if r.Status != web.Open || !t.sameAs(r) {
 		t.end(outcome{request: r})
 		return true
 	}
@@ -265,7 +266,7 @@ func (t *ticket) tell(r *task.WebRequest) (over bool) {
 }
 
 // sameAs reports whether a stored request is the request that the client has sent again, or asks for.
-func (t *ticket) sameAs(r *task.WebRequest) bool {
+func (t *ticket) sameAs(r *web.Request) bool {
 	return r.Sender == t.request.Sender && (t.message == nil || r.Content == t.request.Content)
 }
 

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
 )
 
@@ -64,17 +64,17 @@ func (r *reply) write(w http.ResponseWriter) {
 }
 
 // answerOf is what the client gets for a request that is committed.
-func (e *exchange) answerOf(r *task.WebRequest) *reply {
+func (e *exchange) answerOf(r *web.Request) *reply {
 	switch r.Status {
-	case task.WebTaken:
+	case web.Taken:
 		return &reply{outcome: outcomeTaken, status: http.StatusNoContent}
-	case task.WebGivenUp:
+	case web.GivenUp:
 		if len(r.Value) > 0 {
 			return invalidMessage(e.to.Type.String(), string(r.Value))
 		}
 		return fault(outcomeGivenUp, http.StatusBadGateway,
 			fmt.Sprintf("function %s could not process the message, which is not retried unless an operator replays it", e.to.Type))
-	case task.WebAnswered:
+	case web.Answered:
 	default:
 		return fault(outcomeInvalidAnswer, http.StatusBadGateway, "the answer was written by a newer version of the worker: ask a worker of that version")
 	}
@@ -91,7 +91,7 @@ func (e *exchange) answerOf(r *task.WebRequest) *reply {
 }
 
 // deniesSender reports whether a function has answered a request with 401 or 403.
-func deniesSender(r *task.WebRequest) bool {
+func deniesSender(r *web.Request) bool {
 	var a struct{ Status int }
 	return r.Type == httpout.AnswerType && json.Unmarshal(r.Value, &a) == nil && (a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden)
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 // This file has what a typed client, such as that of the Python package, needs beyond plain HTTP.
@@ -51,7 +51,7 @@ func appendPurpose(metadata []protocol.KafkaHeader, h http.Header) []protocol.Ka
 }
 
 // typedAnswerOf is answerOf, with typeHeader if the client is typed and the function has answered.
-func (e *exchange) typedAnswerOf(r *task.WebRequest) *reply {
+func (e *exchange) typedAnswerOf(r *web.Request) *reply {
 	answer := e.answerOf(r)
 	if answer.outcome == outcomeAnswered && e.http.Header.Get(clientHeader) != "" && !hasControl(r.Type) {
 		answer.header.Set(typeHeader, r.Type)

@@ -1,6 +1,6 @@
 // Package httpin takes requests of web clients for functions, and answers them with what the function says after its commit.
 //
-// A request goes to the worker that owns the address it is for. There its message and a row (task.WebRequest) are in one transaction. The
+// A request goes to the worker that owns the address it is for. There its message and a row (web.Request) are in one transaction. The
 // function answers by sending a message to the request, which ends in that row, in one transaction with everything else that the function
 // did. Only then is the client told. So no client hears of what is aborted later, and any owner of the partition can give the answer again.
 //

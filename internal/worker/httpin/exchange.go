@@ -11,7 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -43,7 +43,7 @@ type exchange struct {
 	message *protocol.Envelope // nil: only an answer is fetched, or states are read
 	states  []string           // the names of the states that a read asks for
 	watches bool               // the read waits for a change
-	status  task.WebStatus     // of the request once its message is committed
+	status  web.Status         // of the request once its message is committed
 	keep    time.Duration
 	sender  [sha256.Size]byte
 	content [sha256.Size]byte
@@ -200,9 +200,9 @@ func (e *exchange) ticket(partition int32) (*ticket, error) {
 	now := time.Now()
 	t := &ticket{partition: partition, message: e.message, accepted: make(chan struct{}), ended: make(chan outcome, 1), turn: s.admission.turn.Load()}
 	t.leaves, t.anonymous = e.began.Add(max(e.wait, commitTime)), e.server.functions[e.to.Type].Anonymous
-	t.request = &task.WebRequest{Address: e.address(), Status: e.status, Keep: e.keep, Until: now.Add(e.keep)}
-	if e.status == task.WebOpen {
-		t.request.Until = now.Add(max(e.keep, e.server.KeepAnswers, task.WebOpenFor))
+	t.request = &web.Request{Address: e.address(), Status: e.status, Keep: e.keep, Until: now.Add(e.keep)}
+	if e.status == web.Open {
+		t.request.Until = now.Add(max(e.keep, e.server.KeepAnswers, web.OpenFor))
 	}
 	copy(t.request.Sender[:], e.sender[:])
 	copy(t.request.Content[:], e.content[:])
@@ -210,7 +210,7 @@ func (e *exchange) ticket(partition int32) (*ticket, error) {
 	t.stored.Read, t.fresh = true, !e.repeated && !e.forwarded.is()
 	if !t.fresh {
 		var err error
-		if t.stored.Row, err = s.app.Load().Store.Get(partition, task.WebRow(t.request.Address)); err != nil {
+		if t.stored.Row, err = s.app.Load().Store.Get(partition, web.Key(t.request.Address)); err != nil {
 			return nil, fmt.Errorf("the worker's disk cannot be read: %w", err)
 		}
 	}
@@ -220,7 +220,7 @@ func (e *exchange) ticket(partition int32) (*ticket, error) {
 // settle answers by what the loop has said.
 func (e *exchange) settle(out outcome) (*reply, error) {
 	r := out.request
-	var sender [len(task.WebRequest{}.Sender)]byte
+	var sender [len(web.Request{}.Sender)]byte
 	copy(sender[:], e.sender[:])
 	switch {
 	case errors.Is(out.err, errPending):

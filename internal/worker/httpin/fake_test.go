@@ -22,6 +22,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -40,17 +42,17 @@ func newApplication(t *testing.T) *application {
 	return &application{t: t, rows: map[string][]byte{}, workers: map[string]*fake{}}
 }
 
-// Get is task.Store's.
+// Get is rows.Store's.
 func (a *application) Get(key []byte) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.rows[string(key)], nil
 }
 
-// ScanBack is task.Store's. Only maps need it, and there are none here.
+// ScanBack is rows.Store's. Only maps need it, and there are none here.
 func (*application) ScanBack(_, _ []byte, _ int, _ func(key, value []byte) error) error { return nil }
 
-// Scan is task.Store's. Nothing waits on disk here, but requests expire.
+// Scan is rows.Store's. Nothing waits on disk here, but requests expire.
 func (a *application) Scan(from, to []byte, limit int, visit func(key, value []byte) error) error {
 	if from[0] != state.KindExpiry {
 		return nil
@@ -86,7 +88,7 @@ type fake struct {
 	// The loop's.
 	task      *task.Task
 	ready     []*task.Queue
-	changed   []*task.WebRequest
+	changed   []*web.Request
 	held      bool // transactions do not end by themselves
 	full      bool
 	filled    protocol.TypeName // of which too much waits
@@ -215,7 +217,7 @@ func (w *fake) step() {
 
 // commit ends a transaction. Only the loop may call it.
 func (w *fake) commit() {
-	if w.task == nil || !w.task.Touched() {
+	if w.task == nil || !w.task.Rows.Touched() {
 		return
 	}
 	rows := w.task.Cut("tx", w.Now()).Rows
@@ -242,8 +244,8 @@ func (a *application) own(w *fake) {
 		w.do(func() {
 			w.changed, w.ready = nil, nil
 			w.task = task.New(task.Config{
-				Store: a, Registry: task.NewRegistry(), Held: func(int64) {}, Ready: func(q *task.Queue) { w.ready = append(w.ready, q) },
-				WebChanged: func(r *task.WebRequest, err error) {
+				Store: a, Registry: states.NewRegistry(), Held: func(int64) {}, Ready: func(q *task.Queue) { w.ready = append(w.ready, q) },
+				WebChanged: func(r *web.Request, err error) {
 					if err != nil {
 						w.Fail(err)
 						return

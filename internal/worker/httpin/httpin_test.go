@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
 const pay = "/shop/account/c-7"
@@ -85,7 +85,7 @@ func TestALookAtTheDiskThatIsTooOldDoesNotCount(t *testing.T) {
 		w.request("POST", pay, `1`).gets(200, "1") // another transaction
 		w.admission.submit(before)
 		synctest.Wait()
-		if out := <-before.ended; out.request == nil || out.request.Status != task.WebAnswered {
+		if out := <-before.ended; out.request == nil || out.request.Status != web.Answered {
 			t.Errorf("the request was not found: %+v", out)
 		}
 	})
@@ -191,7 +191,7 @@ func TestAMessageThatIsGivenUpEndsItsRequest(t *testing.T) {
 		c.waits()
 		w.do(func() {
 			skipped, _ := w.task.Skip(protocol.Address{Type: account, ID: "c-7"}, w.Now())
-			w.task.GiveUpWeb(&skipped[0].Envelope, w.Now())
+			w.task.Web.GiveUp(&skipped[0].Envelope, w.Now())
 		})
 		c.gets(502, "not retried")
 	})
@@ -209,7 +209,7 @@ func TestAFullTransactionKeepsRequestsWaiting(t *testing.T) {
 		time.Sleep(w.servers[0].Wait)
 		c.gets(503, "nothing was accepted")
 		w.do(func() { w.full = false })
-		if addresses := w.task.Addresses(); addresses != 0 {
+		if addresses := w.task.Queues.Addresses(); addresses != 0 {
 			t.Error("it was accepted after all")
 		}
 	})
@@ -251,7 +251,7 @@ func TestARequestOutlivesTheTimeThatItsClientWaits(t *testing.T) {
 		w.function = func(_ *fake, m message) { caller = *m.caller }
 		c := w.request("POST", pay, `1`, "Idempotency-Key", "17")
 		time.Sleep(20 * time.Second)
-		w.do(func() { _, _ = w.task.Sweep(time.Now()) })
+		w.do(func() { _, _ = w.task.States.Sweep(time.Now()) })
 		w.do(func() { w.send(caller, "shop/Paid", "2") })
 		c.gets(200, "2")
 		time.Sleep(4 * time.Second)

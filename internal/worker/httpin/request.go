@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -130,9 +130,9 @@ func (s *server) readMessage(w http.ResponseWriter, e *exchange, caller string, 
 	if err := s.service.app.Load().Sizes.CheckEnvelopes([]protocol.Envelope{*e.message}); err != nil {
 		return fault(outcomeTooLarge, http.StatusRequestEntityTooLarge, err.Error())
 	}
-	e.status = task.WebTaken
+	e.status = web.Taken
 	if function.Answer {
-		e.status = task.WebOpen
+		e.status = web.Open
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func TestPathsAndHeadersThatAreWrong(t *testing.T) {
 		} {
 			w.request(c.method, c.path, `1`, c.name, c.value).gets(c.status, c.says)
 		}
-		if addresses := w.task.Addresses(); addresses > 0 {
+		if addresses := w.task.Queues.Addresses(); addresses > 0 {
 			t.Errorf("%d addresses got a message", addresses)
 		}
 	})

@@ -56,7 +56,7 @@ func (c *Control) isFree(partition int32, a protocol.Address, o *control.Change)
 		return true
 	}
 	_, failing := c.book.Of(a)
-	return failing || !c.task(partition).Busy(a)
+	return failing || !c.task(partition).Queues.Busy(a)
 }
 
 func needsIdle(a control.Action) bool {
@@ -96,7 +96,7 @@ func (c *Control) change(partition int32, a protocol.Address, o *control.Change)
 }
 
 func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
-	before, exists, err := t.Value(a, o.State)
+	before, exists, err := t.States.Value(a, o.State)
 	switch {
 	case err != nil:
 		return "", err
@@ -119,7 +119,7 @@ func (c *Control) editState(t *task.Task, a protocol.Address, o *control.Change)
 	if err := mapstate.CheckPlainWrite(before.Type, after.Type); err != nil {
 		return "", invalidState(o.State, err)
 	}
-	if err := t.CheckValue(a, o.State, after.Type); err != nil {
+	if err := t.States.CheckValue(a, o.State, after.Type); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	err = c.editOne(t, a, o, protocol.Mutation{Name: o.State, Type: after.Type, Value: after.Bytes})
@@ -143,9 +143,9 @@ func (c *Control) mutate(t *task.Task, a protocol.Address, note string, changes 
 	c.recordChange(t, a, note, changes...)
 	for _, m := range changes {
 		if m.Delete {
-			t.DeleteValue(a, m.Name)
+			t.States.DeleteValue(a, m.Name)
 		} else {
-			t.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, c.loop.Now())
+			t.States.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, c.loop.Now())
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (c *Control) abandonCall(t *task.Task, a protocol.Address) {
 			c.parts.Failures.Abandon(call, c.loop.Now())
 		}
 	}
-	t.AbandonCall(a)
+	t.Queues.AbandonCall(a)
 }
 
 // recordChange adds an operator's change to the recorded calls, if the address is being recorded. Call it BEFORE the states are written or deleted.
@@ -188,8 +188,8 @@ func (c *Control) sendTo(t *task.Task, a protocol.Address, o *control.Change) (d
 	}
 	if !o.DryRun {
 		t.Deliver(e, c.loop.Now().UnixMilli())
-		if notice.EndsByForce(e.Invocation) && !t.Retry(a) { // The run must wait neither for its next attempt nor for room at an egress.
-			t.Recall(a)
+		if notice.EndsByForce(e.Invocation) && !t.Queues.Retry(a) { // The run must wait neither for its next attempt nor for room at an egress.
+			t.Queues.Recall(a)
 		}
 	}
 	return fmt.Sprintf("sent a message of type %s (%d bytes) to %s", o.Type, len(o.Value), a), nil
@@ -197,7 +197,7 @@ func (c *Control) sendTo(t *task.Task, a protocol.Address, o *control.Change) (d
 
 func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
 	done = "moved the first message of " + a.String() + " to the dead-letter topic"
-	if t.HasRun(a) {
+	if t.States.HasRun(a) {
 		done += "; if the run of its workflow waits for that message, the run is told"
 	}
 	first, err := t.Messages(a, 1)
@@ -208,21 +208,21 @@ func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (don
 		return "", fmt.Errorf("%w: no message waits for %s", control.ErrNotFound, a)
 	case o.Match != "" && o.Match != "*" && o.Match != view.MessageTag(&first[0]):
 		return "", fmt.Errorf("%w: the first message of %s is another one by now", control.ErrConflict, a)
-	case !t.Suspect(a) && c.isFailing(a):
+	case !t.Queues.Suspect(a) && c.isFailing(a):
 		several := fmt.Sprintf("the failing call of %s has several messages, and it is not known which one it fails over", a)
 		if o.DryRun {
 			return "", fmt.Errorf("%w: %s. A skip would let them be called one by one", control.ErrConflict, several)
 		}
-		t.Single(a)
+		t.Queues.Single(a)
 		c.abandonCall(t, a)
-		t.Retry(a)
+		t.Queues.Retry(a)
 		return "", fmt.Errorf("%w: %s. They are called one by one now: skip again once one fails", control.ErrConflict, several)
 	case o.DryRun:
 		return done, nil
 	}
 	c.abandonCall(t, a)
 	if !c.isFailing(a) {
-		t.Recall(a) // The next message of a run may need no room at an egress.
+		t.Queues.Recall(a) // The next message of a run may need no room at an egress.
 	}
 	return done, c.parts.Failures.Skip(t, a, c.loop.Now())
 }
@@ -245,10 +245,10 @@ func (c *Control) retry(t *task.Task, a protocol.Address, o *control.Change) (do
 		return "", fmt.Errorf("%w: %s does not fail", control.ErrNotFound, a)
 	}
 	if !o.DryRun {
-		t.Narrow(a) // a call that is given up does not count as failed, so an impatient caller would always get the same batch
+		t.Queues.Narrow(a) // a call that is given up does not count as failed, so an impatient caller would always get the same batch
 		c.abandonCall(t, a)
-		t.Retry(a)
-		t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
+		t.Queues.Retry(a)
+		t.Rows.Touch() // only an offset of the group proves a commit whose end was not acknowledged
 	}
 	return fmt.Sprintf("called %s again, with %s", a, wording.Count(s.Messages, "message", "messages")), nil
 }
@@ -264,12 +264,12 @@ func pause(t *task.Task, a protocol.Address, o *control.Change) (done string, er
 		return "", fmt.Errorf("%w: %s is not paused", control.ErrConflict, a)
 	case wanted:
 		if !o.DryRun {
-			t.Pause(a, o.Caller)
+			t.Queues.Pause(a, o.Caller)
 		}
 		return "paused " + a.String() + ", its messages are kept", nil
 	}
 	if !o.DryRun {
-		t.Unpause(a)
+		t.Queues.Unpause(a)
 	}
 	if s.Held {
 		return fmt.Sprintf("resumed %s, but its function %s is paused", a, a.Type), nil
@@ -278,7 +278,7 @@ func pause(t *task.Task, a protocol.Address, o *control.Change) (done string, er
 }
 
 func (c *Control) cancelTimer(t *task.Task, a protocol.Address, o *control.Change) (done string, err error) {
-	message, found, err := t.DelayedOf(a.ID, o.Token)
+	message, found, err := t.Timers.Find(a.ID, o.Token)
 	if err == nil && !found {
 		err = fmt.Errorf("%w: %s has no delayed message with the token %q", control.ErrNotFound, a, o.Token)
 	}
@@ -293,7 +293,7 @@ func (c *Control) cancelTimer(t *task.Task, a protocol.Address, o *control.Chang
 	if o.DryRun {
 		return done, nil
 	}
-	if err := t.CancelDelayed(a.ID, o.Token); err != nil {
+	if err := t.Timers.Cancel(a.ID, o.Token); err != nil {
 		return "", err
 	}
 	c.notify(t, notices)

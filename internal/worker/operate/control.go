@@ -329,7 +329,7 @@ func (c *Control) Backlog(ctx context.Context) (all control.Waiting, err error) 
 	err = c.ask(ctx, func() {
 		all = control.Waiting{Egresses: c.parts.Outbox.Backlog(), Clients: c.parts.Web.WaitingClients(), Tables: c.parts.Tables()}
 		for t := range c.running() {
-			due, fault := t.OldestDue(c.loop.Now().UnixMilli())
+			due, fault := t.Timers.OldestDue(c.loop.Now().UnixMilli())
 			all.DueTimer, unread = earlierMillis(all.DueTimer, due), cmp.Or(unread, fault)
 		}
 	})
@@ -431,12 +431,12 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 		}
 	}
 	for t := range c.parts.Tasks {
-		t.Backlog(func(fn protocol.TypeName, messages int) {
+		t.Queues.Backlog(func(fn protocol.TypeName, messages int) {
 			if messages > 0 {
 				f := of(fn)
 				f.WaitingInputs += messages
-				f.WaitingAddresses += t.Use(fn).Addresses
-				f.OldestInput = earlierMillis(f.OldestInput, t.Oldest(fn))
+				f.WaitingAddresses += t.Queues.Use(fn).Addresses
+				f.OldestInput = earlierMillis(f.OldestInput, t.Ordering.Oldest(fn))
 			}
 		})
 	}
@@ -444,7 +444,7 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 		of(call.Target.Type).CallsInFlight++
 	}
 	for t := range c.running() {
-		t.PausedFunctions(func(fn protocol.TypeName) { of(fn).Paused = true })
+		t.FunctionPauses.Visit(func(fn protocol.TypeName) { of(fn).Paused = true })
 	}
 }
 

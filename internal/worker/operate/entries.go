@@ -40,7 +40,7 @@ func (c *Control) mapsOf(ctx context.Context, a protocol.Address, name string) (
 		t, epoch, err = c.loop.Owned(c.partitionOf(a))
 		if err == nil {
 			maps = view.Maps{Store: c.app.Store, Partition: t.Partition, Address: a, Declared: slices.Clone(t.Registry.States(a.Type)), Now: time.Now()}
-			maps.JudgedAt, err = t.JudgedAt(a, name, maps.Now)
+			maps.JudgedAt, err = t.Ordering.JudgedAt(a, name, maps.Now)
 		}
 	})
 	return maps, epoch, cmp.Or(asked, err)
@@ -57,7 +57,7 @@ func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change)
 	if masked {
 		what = fmt.Sprintf("the entry of the masked map %q of %s", o.State, a)
 	}
-	before, exists, err := t.Entry(a, o.State, o.Key)
+	before, exists, err := t.States.Entry(a, o.State, o.Key)
 	switch {
 	case err != nil:
 		return "", err
@@ -77,7 +77,7 @@ func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change)
 
 // checkMap refuses a change of an entry that does not fit the stored map.
 func checkMap(t *task.Task, a protocol.Address, o *control.Change) error {
-	head, _, err := t.Value(a, o.State)
+	head, _, err := t.States.Value(a, o.State)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func invalidState(name string, why error) error {
 }
 
 func (c *Control) setEntry(t *task.Task, a protocol.Address, o *control.Change, what string) (done string, err error) {
-	if err := t.CheckValue(a, o.State, o.Type); err != nil {
+	if err := t.States.CheckValue(a, o.State, o.Type); err != nil {
 		return "", fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	_, entryType := mapstate.SplitType(o.Type)
@@ -111,10 +111,10 @@ func (c *Control) writeEntry(t *task.Task, a protocol.Address, o *control.Change
 	c.abandonCall(t, a)
 	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), entryMutation(o.State, o.Type, o.Key, value))
 	if value != nil {
-		return t.SetEntry(a, o.State, o.Type, o.Key, value, c.loop.Now())
+		return t.States.SetEntry(a, o.State, o.Type, o.Key, value, c.loop.Now())
 	}
-	t.Touch() // A masked map may lack the entry, and only an offset of the group proves the commit.
-	return t.DeleteEntry(a, o.State, o.Key, c.loop.Now())
+	t.Rows.Touch() // A masked map may lack the entry, and only an offset of the group proves the commit.
+	return t.States.DeleteEntry(a, o.State, o.Key, c.loop.Now())
 }
 
 // entryMutation is the change of one entry as the recorded calls have it. A nil value is a deletion.

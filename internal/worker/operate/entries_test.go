@@ -102,7 +102,7 @@ func TestTheChangeOfAnEntryWaitsForACallOrAbandonsIt(t *testing.T) {
 	for _, dry := range []bool{true, false} {
 		change.DryRun, change.Abandon = dry, true
 		_, err := c.Change(t.Context(), ada, change)
-		if _, exists, _ := s.task.Entry(ada, "orders", "k"); err != nil || exists == dry || call.Current() != dry {
+		if _, exists, _ := s.task.States.Entry(ada, "orders", "k"); err != nil || exists == dry || call.Current() != dry {
 			t.Errorf("dry run %t: the entry exists: %t, the call counts: %t, %v", dry, exists, call.Current(), err)
 		}
 	}

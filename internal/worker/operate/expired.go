@@ -20,7 +20,7 @@ func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired [
 		t, _, err = c.loop.Owned(c.partitionOf(a))
 		for i := 0; i < len(expired) && err == nil; i++ {
 			var at time.Time
-			at, err = t.JudgedAt(a, expired[i].Name, time.Now())
+			at, err = t.Ordering.JudgedAt(a, expired[i].Name, time.Now())
 			if at.Before(*expired[i].Expires) {
 				list = append(list, expired[i])
 			}

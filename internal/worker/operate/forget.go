@@ -21,7 +21,7 @@ func (c *Control) forget(t *task.Task, a protocol.Address, o *control.Change) (d
 	switch {
 	case err != nil:
 		return "", err
-	case t.HasRun(a): // Its caller would wait for ever, and its steps would not be undone.
+	case t.States.HasRun(a): // Its caller would wait for ever, and its steps would not be undone.
 		return "", fmt.Errorf("%w: %s has a run of a workflow that has not ended: end it first, with workflows cancel", control.ErrConflict, a)
 	case len(r.States) == 0 && r.Timers() == 0 && own == 0: // A mistyped id must not look like an erased one.
 		return "", fmt.Errorf("%w: %s has no state and no delayed message to itself%s", control.ErrNotFound, a, aboutQueue(t, a, own))
@@ -29,7 +29,7 @@ func (c *Control) forget(t *task.Task, a protocol.Address, o *control.Change) (d
 	done = fmt.Sprintf("deleted %s of %s, and %s to itself%s",
 		wording.Count(len(r.States), "state", "states"), a, wording.Count(r.Timers(), "delayed message", "delayed messages"), aboutQueue(t, a, own))
 	if slices.ContainsFunc(r.States, func(name string) bool {
-		v, _, _ := t.Value(a, name) // A value that cannot be read is forgotten too.
+		v, _, _ := t.States.Value(a, name) // A value that cannot be read is forgotten too.
 		return mapstate.IsType(v.Type)
 	}) {
 		done += "; the entries of its maps " + sweptLater
@@ -59,7 +59,7 @@ func aboutQueue(t *task.Task, a protocol.Address, own int) (text string) {
 	if s.Messages > own {
 		text += "; it keeps " + wording.Count(s.Messages-own, "waiting message", "waiting messages") + ", which can give it a state again"
 	}
-	if n := t.Unsearched(a); n > 0 {
+	if n := t.Queues.Unsearched(a); n > 0 {
 		text += fmt.Sprintf("; the queue is too long to search, so %d of them may be timers or messages of its own: forget it again when they are processed", n)
 	}
 	if s.Paused {

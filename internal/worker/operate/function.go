@@ -35,7 +35,7 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 	}
 	if !o.DryRun {
 		for t := range c.parts.Tasks {
-			t.Touch() // as for a retry of one address: there may be no row to write
+			t.Rows.Touch() // as for a retry of one address: there may be no row to write
 		}
 	}
 	switch o.Action {
@@ -57,7 +57,7 @@ func (c *Control) pauseFunction(fn protocol.TypeName, o *control.FunctionChange)
 	}
 	ids := router.IDs(c.app.Partitions)
 	for t := range c.parts.Tasks {
-		t.SetFunctionPaused(ids[t.Partition], fn, paused, o.Caller)
+		t.FunctionPauses.Set(ids[t.Partition], fn, paused, o.Caller)
 	}
 	c.loop.HeedPauses()
 	return fmt.Sprintf(done, fn), nil

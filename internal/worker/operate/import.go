@@ -105,7 +105,7 @@ func (i *importing) free() bool {
 // isBusy reports whether a call of an address is in flight that a change of its state has to wait for, as isFree does for one change.
 func (c *Control) isBusy(a protocol.Address) bool {
 	partition := c.partitionOf(a)
-	return c.ownedNow(partition) == nil && c.task(partition).Busy(a) && !c.isFailing(a)
+	return c.ownedNow(partition) == nil && c.task(partition).Queues.Busy(a) && !c.isFailing(a)
 }
 
 // apply writes all values that can be written.
@@ -149,12 +149,12 @@ func (i *importing) apply() (done string, err error) {
 // write records and writes a value that takes has accepted.
 func (i *importing) write(v *control.NewState, note string) error {
 	t := i.c.task(i.c.partitionOf(v.Address))
-	if t.Busy(v.Address) { // with a call that fails
+	if t.Queues.Busy(v.Address) { // with a call that fails
 		i.c.abandonCall(t, v.Address)
 	}
 	if v.Key == nil {
 		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
-		t.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
+		t.States.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
 		return nil
 	}
 	key, err := importedKey(v)
@@ -162,7 +162,7 @@ func (i *importing) write(v *control.NewState, note string) error {
 		return err
 	}
 	i.c.recordChange(t, v.Address, note, entryMutation(v.Name, v.Type, key, append([]byte{}, v.Value...)))
-	return t.ImportEntry(v.Address, v.Name, v.Type, key, state.Entry{Expires: v.Expires, Bytes: v.Value})
+	return t.States.ImportEntry(v.Address, v.Name, v.Type, key, state.Entry{Expires: v.Expires, Bytes: v.Value})
 }
 
 // importedKey returns the key of an entry as it is stored.
@@ -204,7 +204,7 @@ func (i *importing) takes(v *control.NewState) error {
 		return control.ErrBusy
 	}
 	t := c.task(partition)
-	if err := cmp.Or(t.CheckValue(v.Address, v.Name, v.Type), i.checkStored(t, v)); err != nil {
+	if err := cmp.Or(t.States.CheckValue(v.Address, v.Name, v.Type), i.checkStored(t, v)); err != nil {
 		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return nil
@@ -212,7 +212,7 @@ func (i *importing) takes(v *control.NewState) error {
 
 // checkStored refuses an entry for any state but its map, and a plain value for a map.
 func (i *importing) checkStored(t *task.Task, v *control.NewState) error {
-	stored, _, err := t.Value(v.Address, v.Name)
+	stored, _, err := t.States.Value(v.Address, v.Name)
 	has := cmp.Or(i.types[importedState{v.Address, v.Name}], stored.Type)
 	if v.Key == nil { // a value that cannot be read may still be replaced
 		return mapstate.CheckPlainWrite(has, v.Type)

@@ -29,7 +29,7 @@ func TestAnImportThatWouldDamageAMapIsRefused(t *testing.T) {
 		in.Values[i].Address = ada
 	}
 	done, err := c.Import(t.Context(), in)
-	if _, exists, _ := s.task.Entry(ada, "books", ""); err != nil || done.Written != 1 || !exists {
+	if _, exists, _ := s.task.States.Entry(ada, "books", ""); err != nil || done.Written != 1 || !exists {
 		t.Fatalf("%+v, %v; the empty entry exists: %t", done, err, exists)
 	}
 	for _, left := range done.Left {

@@ -18,7 +18,7 @@ func planJournal(t *task.Task, a protocol.Address, mutations ...protocol.Mutatio
 	written := map[string][]byte{}
 	for _, m := range mutations {
 		if m.Delete {
-			was, _, err := t.Value(a, m.Name)
+			was, _, err := t.States.Value(a, m.Name)
 			if err != nil {
 				return change, err
 			}
@@ -31,7 +31,7 @@ func planJournal(t *task.Task, a protocol.Address, mutations ...protocol.Mutatio
 	if len(written) == 0 {
 		return change, nil
 	}
-	before, err := t.Journal(a)
+	before, err := t.States.Journal(a)
 	if err != nil {
 		return change, err
 	}
@@ -39,7 +39,7 @@ func planJournal(t *task.Task, a protocol.Address, mutations ...protocol.Mutatio
 		if value, is := written[name]; is {
 			return value, nil
 		}
-		v, _, err := t.Value(a, name)
+		v, _, err := t.States.Value(a, name)
 		return v.Bytes, err
 	})
 	return journalChange{notice.ForChange(a, before, after), after.Damage}, err

@@ -17,6 +17,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
@@ -67,7 +68,7 @@ func operated(t *testing.T) (*Control, *still) {
 	t.Cleanup(func() { store.Close() })
 	s := &still{ended: make(chan struct{})}
 	s.task = task.New(task.Config{
-		Store: store.Partition(0), Registry: task.NewRegistry(), Ready: func(q *task.Queue) { s.ready = q }, Held: func(int64) {},
+		Store: store.Partition(0), Registry: states.NewRegistry(), Ready: func(q *task.Queue) { s.ready = q }, Held: func(int64) {},
 	})
 	m := &module.Module{Endpoints: []module.Endpoint{{Functions: module.Pattern{Namespace: "test", Name: "*"}}}}
 	c := New(failures.NewBook(0), events.New(), nil)
@@ -122,7 +123,7 @@ func TestNobodyIsAnsweredBeforeTheLoopBegins(t *testing.T) {
 
 func TestAChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	c, s := operated(t)
-	s.task.SetValue(ada, "count", state.Value{Type: "test/int", Bytes: []byte("1")}, time.Now())
+	s.task.States.SetValue(ada, "count", state.Value{Type: "test/int", Bytes: []byte("1")}, time.Now())
 	grace := addressOf("test", "grace")
 	for name, test := range map[string]struct {
 		address protocol.Address
@@ -151,7 +152,7 @@ func TestAChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	if len(s.writes) > 0 {
 		t.Errorf("%d of them are written", len(s.writes))
 	}
-	if v, _, _ := s.task.Value(ada, "count"); string(v.Bytes) != "1" {
+	if v, _, _ := s.task.States.Value(ada, "count"); string(v.Bytes) != "1" {
 		t.Errorf("the state is %q", v.Bytes)
 	}
 }
@@ -165,7 +166,7 @@ func TestADryRunChangesNothing(t *testing.T) {
 		if err != nil || !strings.HasPrefix(done.Done, `set state "count" of test/f/ada`) {
 			t.Errorf("%+v, %v", done, err)
 		}
-		if _, is, _ := s.task.Value(ada, "count"); is == dry || len(s.writes) == 0 != dry {
+		if _, is, _ := s.task.States.Value(ada, "count"); is == dry || len(s.writes) == 0 != dry {
 			t.Errorf("dry run %v: the state is there: %v, and %d changes are written", dry, is, len(s.writes))
 		}
 	}
@@ -202,10 +203,10 @@ func testAChangeWaitsForTheCallInFlight(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if _, is, _ := s.task.Value(ada, "other"); !is {
+	if _, is, _ := s.task.States.Value(ada, "other"); !is {
 		t.Error("the change is not made")
 	}
-	if _, is, _ := s.task.Value(ada, "count"); is {
+	if _, is, _ := s.task.States.Value(ada, "count"); is {
 		t.Error("a change is made for which nobody waits any more")
 	}
 }

@@ -33,8 +33,8 @@ func (c *Control) partitionsNow(next map[module.TopicPartition]int64) []control.
 			one.ChangelogOffset = at.Offset
 		}
 		if p.Task != nil {
-			p.Task.Backlog(func(_ protocol.TypeName, messages int) { one.WaitingInputs += messages })
-			one.FailingAddresses = p.Task.FailingAddresses()
+			p.Task.Queues.Backlog(func(_ protocol.TypeName, messages int) { one.WaitingInputs += messages })
+			one.FailingAddresses = p.Task.Queues.FailingAddresses()
 			for _, s := range p.Task.Sources() {
 				one.Sources = append(one.Sources, control.Source{Topic: s.Topic, Partition: s.Partition, Position: s.Written()})
 				next[module.TopicPartition{Topic: s.Topic, Partition: s.Partition}] = s.Next()

@@ -169,7 +169,7 @@ func (c *Control) RetryRequest(ctx context.Context, id string, by control.Change
 	for {
 		done, err = c.commit(ctx, entryOf(found, &by), &Request{free: func() bool { return true }, apply: func() (string, error) {
 			if t := c.task(found.Partition); t != nil && !by.DryRun {
-				t.Touch() // as for a retry of an address
+				t.Rows.Touch() // as for a retry of an address
 			}
 			return fmt.Sprintf("tried the request %s of %s to %s again", id, found.Sender, s.Egress.ID), nil
 		}})

@@ -138,7 +138,7 @@ func (r *reverting) apply() (done string, err error) {
 		return r.sentence(changes), err
 	}
 	r.c.abandonCall(t, a)
-	t.Touch() // only an offset of the group proves a commit whose end was not acknowledged
+	t.Rows.Touch() // only an offset of the group proves a commit whose end was not acknowledged
 	if len(changes) == 0 {
 		return r.sentence(changes), nil
 	}
@@ -156,7 +156,7 @@ func (r *reverting) undo(t *task.Task, changes []protocol.Mutation) string {
 		return "the address is not recorded now, so no revert can undo this"
 	}
 	for _, change := range changes {
-		now, exists, _ := t.Value(r.address, change.Name) // it was read a moment ago
+		now, exists, _ := t.States.Value(r.address, change.Name) // it was read a moment ago
 		if exists && (setting.Masks(change.Name) || setting.Masks(now.Type)) {
 			return fmt.Sprintf("%q is masked, so no revert can undo this", change.Name)
 		}
@@ -177,7 +177,7 @@ func (r *reverting) changes(t *task.Task) (changes []protocol.Mutation, err erro
 		}
 	}
 	for _, s := range wanted {
-		now, exists, err := t.Value(r.address, s.Name)
+		now, exists, err := t.States.Value(r.address, s.Name)
 		switch {
 		case err != nil:
 			return nil, err
@@ -210,7 +210,7 @@ func (r *reverting) check(t *task.Task, s *control.PastState, stored string) err
 	if !declared && stored != "" && stored != v.Type {
 		return fmt.Errorf("it had type %s, and has type %s now", v.Type, stored)
 	}
-	return t.CheckValue(a, s.Name, v.Type)
+	return t.States.CheckValue(a, s.Name, v.Type)
 }
 
 // sentence says what is done, and what is not certain about it.

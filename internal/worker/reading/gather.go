@@ -54,7 +54,7 @@ func (rs *Readers) Gathering(now time.Time) iter.Seq2[protocol.TypeName, time.Ti
 // unfinished counts the messages of a function that are not done.
 func (rs *Readers) unfinished(fn protocol.TypeName) (messages int) {
 	for t := range rs.Tasks {
-		messages += t.BacklogOf(fn)
+		messages += t.Queues.BacklogOf(fn)
 	}
 	return messages
 }

@@ -240,7 +240,7 @@ func (rs *Readers) Culprit(f *Feed) (function string, bytes int64) {
 	}
 	switch f.waits {
 	case DiskFull:
-		rs.FullTask(f).Uses(func(fn protocol.TypeName, u task.Use) { take(fn, u.Rows) })
+		rs.FullTask(f).Queues.Uses(func(fn protocol.TypeName, u task.Use) { take(fn, u.Rows) })
 	case FunctionDown:
 		for _, fn := range f.targets {
 			take(fn, rs.shares.Of(fn).Rows)
@@ -250,7 +250,7 @@ func (rs *Readers) Culprit(f *Feed) (function string, bytes int64) {
 			take(fn, d.Heap+d.Entries)
 		}
 	case WindowFull:
-		f.Task.Uses(func(fn protocol.TypeName, u task.Use) {
+		f.Task.Queues.Uses(func(fn protocol.TypeName, u task.Use) {
 			if len(f.targets) == 0 || slices.Contains(f.targets, fn) {
 				take(fn, u.Heap+u.Rows)
 			}

@@ -30,7 +30,7 @@ func (rs *Readers) fullTasks(policy string) (full map[int32]*task.Task) {
 		return nil
 	}
 	for t := range rs.Tasks {
-		if t.Rows().Bytes < limits.PendingBytes || !rs.Runs(t) {
+		if t.Queues.Pending.Count().Bytes < limits.PendingBytes || !rs.Runs(t) {
 			continue
 		}
 		if full == nil {
@@ -132,7 +132,7 @@ func (rs *Readers) IsFull(t *task.Task, fn protocol.TypeName) bool {
 		return true
 	}
 	pending := rs.Module.Application.Limits.PendingBytes
-	if t.Rows().Bytes >= pending/2 && rs.shares.crowdsTopics(fn, slices.Values([]*task.Task{t}), pending, func(u task.Use) int64 { return u.Rows }) {
+	if t.Queues.Pending.Count().Bytes >= pending/2 && rs.shares.crowdsTopics(fn, slices.Values([]*task.Task{t}), pending, func(u task.Use) int64 { return u.Rows }) {
 		return true
 	}
 	return rs.Budget.UsedTo(0.5) && rs.shares.crowdsTopics(fn, rs.Tasks, rs.Budget.Limit(), func(u task.Use) int64 { return u.Heap + u.Entries })
@@ -152,17 +152,17 @@ func (rs *Readers) waitsForDisk(t *task.Task) bool {
 // more there than the others, or may do so.
 func (rs *Readers) fillsDisk(t *task.Task, targets []protocol.TypeName, part float64) bool {
 	most := part * float64(rs.Module.Application.Limits.PendingBytes)
-	if float64(t.Rows().Bytes) < most {
+	if float64(t.Queues.Pending.Count().Bytes) < most {
 		return false
 	}
 	functions := 0
-	t.Uses(func(_ protocol.TypeName, u task.Use) {
+	t.Queues.Uses(func(_ protocol.TypeName, u task.Use) {
 		if u.Rows > 0 {
 			functions++
 		}
 	})
 	fills := len(targets) == 0
-	t.Uses(func(fn protocol.TypeName, u task.Use) {
+	t.Queues.Uses(func(fn protocol.TypeName, u task.Use) {
 		if float64(u.Rows) >= most/float64(functions) {
 			fills = fills || slices.Contains(targets, fn) || !rs.shares.Of(fn).Fed
 		}

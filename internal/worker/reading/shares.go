@@ -80,7 +80,7 @@ func (s *Shares) Count(tasks iter.Seq[*task.Task], fed iter.Seq[protocol.TypeNam
 		return d
 	}
 	for t := range tasks {
-		t.Uses(func(fn protocol.TypeName, u task.Use) { of(fn).Add(u) })
+		t.Queues.Uses(func(fn protocol.TypeName, u task.Use) { of(fn).Add(u) })
 	}
 	for fn := range fed {
 		of(fn).Fed = true
@@ -115,7 +115,7 @@ func (s *Shares) Recount(fn protocol.TypeName, tasks iter.Seq[*task.Task]) {
 	}
 	d.Use = task.Use{}
 	for t := range tasks {
-		d.Add(t.Use(fn))
+		d.Add(t.Queues.Use(fn))
 	}
 }
 
@@ -183,8 +183,8 @@ func (s *Shares) crowdsTopics(fn protocol.TypeName, tasks iter.Seq[*task.Task], 
 	}
 	var all, own int64
 	for t := range tasks {
-		own += bytes(t.Use(fn))
-		t.Uses(func(other protocol.TypeName, u task.Use) {
+		own += bytes(t.Queues.Use(fn))
+		t.Queues.Uses(func(other protocol.TypeName, u task.Use) {
 			if !s.Of(other).Fed {
 				all += bytes(u)
 			}

@@ -92,7 +92,7 @@ func (rs *Readers) running() (tasks []*task.Task) {
 func (rs *Readers) toDisk(bytes int64, of func(fn protocol.TypeName) bool) {
 	for _, t := range rs.running() {
 		if bytes > 0 {
-			bytes -= t.SpillOldest(bytes, of)
+			bytes -= t.Queues.SpillOldest(bytes, of)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func (rs *Readers) limitCopies(o SpillOptions) {
 	}
 	for t := range rs.Tasks {
 		if rs.Runs(t) {
-			t.LimitCopies(max(o.Effects/share, 1), max(o.Bytes/int64(share), 1), o.Every)
+			t.Queues.LimitCopies(max(o.Effects/share, 1), max(o.Bytes/int64(share), 1), o.Every)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (rs *Readers) nearlyWaits(s *task.Source) bool {
 // copying counts the partitions that have messages to copy.
 func (rs *Readers) copying() (n int) {
 	for t := range rs.Tasks {
-		if rs.Runs(t) && t.Copies() {
+		if rs.Runs(t) && t.Queues.Copies() {
 			n++
 		}
 	}
@@ -192,9 +192,9 @@ func (rs *Readers) unblock(o SpillOptions) {
 		t, s := f.Task, f.Source
 		switch {
 		case rs.nearlyWaits(s) && (s.Open() <= s.Window()/4 || rs.lacksMessages(f)): // a few hold up many that are done, or calls lack messages
-			t.Unblock(s, unblockedAtOnce, portion, 0)
+			t.Queues.Unblock(s, unblockedAtOnce, portion, 0)
 		case o.Aged && s.Window() > 0:
-			t.Unblock(s, 0, portion, o.Now.Add(-rs.Patience(s.Topic)).UnixMilli())
+			t.Queues.Unblock(s, 0, portion, o.Now.Add(-rs.Patience(s.Topic)).UnixMilli())
 		}
 	}
 }

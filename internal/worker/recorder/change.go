@@ -14,7 +14,7 @@ import (
 func (r *Recorder) AddChange(t *task.Task, a protocol.Address, note string, changes []protocol.Mutation, now time.Time) {
 	c := recording.Call{Head: recording.Head{Outcome: recording.Changed, Time: now, Note: note}, Target: a, Answer: protocol.Answer{Mutations: changes}}
 	for _, m := range changes {
-		before, exists, err := t.Value(a, m.Name)
+		before, exists, err := t.States.Value(a, m.Name)
 		if err != nil { // a value that cannot be read may still be replaced
 			c.Omitted, exists, before.Type = true, true, recording.HiddenType
 		}
@@ -29,12 +29,12 @@ func (r *Recorder) AddChange(t *task.Task, a protocol.Address, note string, chan
 
 // entriesBefore returns the view of the entries that a mutation changes. It does not tell of an entry that cannot be read.
 func entriesBefore(t *task.Task, a protocol.Address, m protocol.Mutation, now time.Time) (v mapstate.View) {
-	judgedAt, err := t.JudgedAt(a, m.Name, now)
+	judgedAt, err := t.Ordering.JudgedAt(a, m.Name, now)
 	if err != nil {
 		return v
 	}
 	for key := range recording.MapOf(m.Name, nil, &protocol.Answer{Mutations: []protocol.Mutation{m}}).Changed {
-		switch e, exists, err := t.Entry(a, m.Name, key); {
+		switch e, exists, err := t.States.Entry(a, m.Name, key); {
 		case err != nil:
 		case exists && !e.HasExpired(judgedAt):
 			v.Entries = append(v.Entries, mapstate.Entry{Key: key, Value: e.Bytes})

@@ -72,7 +72,7 @@ func (r *Recorder) masksSome(c *task.Call, g protocol.Generation, answer []byte)
 
 // collect adds an entry to the pages of its partition.
 func (r *Recorder) collect(t *task.Task, e recording.Entry) {
-	t.Touch() // a failure may change nothing else, and the run is named beside the partition's offsets
+	t.Rows.Touch() // a failure may change nothing else, and the run is named beside the partition's offsets
 	entry := r.fit(&e)
 	pages := r.collected[t.Partition]
 	n := len(pages) - 1

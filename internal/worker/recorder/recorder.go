@@ -151,8 +151,8 @@ func (r *Recorder) Reach(tasks []*task.Task) {
 		return
 	}
 	for _, t := range tasks {
-		if !t.Touched() && r.last[t.Partition].Run != r.run.name {
-			t.Touch()
+		if !t.Rows.Touched() && r.last[t.Partition].Run != r.run.name {
+			t.Rows.Touch()
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -65,7 +66,7 @@ func stored(t *testing.T, r *Recorder, batchBytes int) (calls []recording.Call) 
 
 func TestACallLosesNoMoreThanItMustToFit(t *testing.T) {
 	const batchBytes = 16 << 10
-	r, in := running(batchBytes, 1<<30), &task.Task{}
+	r, in := running(batchBytes, 1<<30), task.New(task.Config{})
 	var many, countless []protocol.StateValue
 	for i := range 2000 {
 		countless = append(countless, state(fmt.Sprint("s", i), 1000))
@@ -94,7 +95,7 @@ func TestACallLosesNoMoreThanItMustToFit(t *testing.T) {
 
 func TestAMaskTakesValuesAndErrors(t *testing.T) {
 	r := running(1<<20, 1<<30, "card*")
-	r.collect(&task.Task{}, callWith("a", state("cardNumber", 16), state("total", 2)))
+	r.collect(task.New(task.Config{}), callWith("a", state("cardNumber", 16), state("total", 2)))
 	c := stored(t, r, 1<<20)[0]
 	if got := fmt.Sprintf("%v %q %s %s", c.Masked, c.Note, c.States[0].Value, c.States[1].Value); got != `true "" shop/t xx` {
 		t.Errorf("stored is %s", got)
@@ -107,7 +108,7 @@ func TestAMaskThatHidesNothingIsReportedOnce(t *testing.T) {
 	said := func(calls int) string {
 		log.Reset()
 		for range calls {
-			r.collect(&task.Task{}, callWith("a", state("cardNumber", 16)))
+			r.collect(task.New(task.Config{}), callWith("a", state("cardNumber", 16)))
 		}
 		return log.String()
 	}
@@ -120,7 +121,7 @@ func TestAMaskThatHidesNothingIsReportedOnce(t *testing.T) {
 	batch := recording.Call{Head: recording.Head{Outcome: recording.Failed}, Target: protocol.Address{Type: cart, ID: "a"},
 		States: []protocol.StateValue{state("cardNumber", 16)},
 		Inputs: slices.Repeat([]recording.Input{{Argument: protocol.AppendTypedValue(nil, "shop/Order", nil)}}, maskPatience)}
-	r.collect(&task.Task{}, batch.Entry())
+	r.collect(task.New(task.Config{}), batch.Entry())
 	if got := log.String(); !strings.Contains(got, "masks=[pin] ") {
 		t.Errorf("after a reload the log has %q", got)
 	}
@@ -132,7 +133,7 @@ func TestTheRateLowersTheShareForAMinuteAtLeast(t *testing.T) {
 	second := func(ids int) (recorded int) {
 		for i := range ids {
 			if id := fmt.Sprint("id", i); r.Wants(protocol.Address{Type: cart, ID: id}, recording.Answered) {
-				r.collect(&task.Task{}, callWith(id, state("a", 950)))
+				r.collect(task.New(task.Config{}), callWith(id, state("a", 950)))
 				recorded++
 			}
 		}
@@ -179,7 +180,7 @@ func TestEachRefusalDoublesThePause(t *testing.T) {
 func TestAMaskHoldsForAsLongAsTheSelectionThatItCameWith(t *testing.T) {
 	r := running(1<<20, 1<<30, "card*")
 	r.Set(&module.Recording{Functions: []module.Pattern{{Namespace: "shop", Name: "stock"}}, Share: module.AllIDs, Rate: 1 << 30, Mask: []string{"pin"}})
-	r.collect(&task.Task{}, callWith("a", state("cardNumber", 16), state("pin", 4)))
+	r.collect(task.New(task.Config{}), callWith("a", state("cardNumber", 16), state("pin", 4)))
 	if c := stored(t, r, 1<<20)[0]; c.States[0].Type != recording.HiddenType || c.States[1].Type != recording.HiddenType {
 		t.Errorf("before the cut %+v is stored", c.States)
 	}
@@ -189,7 +190,7 @@ func TestAMaskHoldsForAsLongAsTheSelectionThatItCameWith(t *testing.T) {
 	unmasked.Mask = nil
 	r.Set(&unmasked)
 	r.Settle(start)
-	r.collect(&task.Task{}, callWith("a", state("cardNumber", 16)))
+	r.collect(task.New(task.Config{}), callWith("a", state("cardNumber", 16)))
 	if c := stored(t, r, 1<<20)[0]; c.Masked {
 		t.Errorf("after the cut %+v is stored", c.States)
 	}
@@ -200,7 +201,7 @@ func TestTheErrorOfACallWithoutStatesIsMaskedByItsMessages(t *testing.T) {
 	for mask, want := range map[string]string{"shop/Payment": maskedStateError, "other": "card 4111"} {
 		r := running(1<<20, 1<<30, mask)
 		var ready *task.Queue
-		of := task.New(task.Config{Registry: task.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
+		of := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(q *task.Queue) { ready = q }, Held: func(int64) {}})
 		of.Deliver(protocol.Envelope{Target: protocol.Address{Type: cart, ID: "a"}, Invocation: protocol.AppendIngressInvocation(nil, "shop/Payment", []byte("4111"))}, 1)
 		c, err := of.Take(new(task.Call), ready, 1, 1<<20, start)
 		if err != nil {

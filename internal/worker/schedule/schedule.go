@@ -183,7 +183,7 @@ func (c *Scheduler) Run(m *module.Module, now time.Time) error {
 			c.metrics.overdue.DeleteLabelValues(s.id)
 			continue
 		}
-		next, overdue := t.Schedule(s.id).Next, 0.0
+		next, overdue := t.Schedules.Position(s.id).Next, 0.0
 		if isDue(next, now) {
 			overdue = now.Sub(next).Seconds()
 		}
@@ -200,7 +200,7 @@ func (c *Scheduler) Run(m *module.Module, now time.Time) error {
 // behind neither blocks the loop nor delays the other schedules. Only missed times wait for room in the transaction: the others are few, and a
 // flood of delayed messages must not make them late.
 func (c *Scheduler) advance(s *schedule, t *task.Task, now time.Time, catchUp *int) error {
-	before := t.Schedule(s.id)
+	before := t.Schedules.Position(s.id)
 	if s.Paused && before.Next.IsZero() { // it begins when it is resumed
 		return nil
 	}
@@ -227,7 +227,7 @@ func (c *Scheduler) advance(s *schedule, t *task.Task, now time.Time, catchUp *i
 	if at.Rule == before.Rule && at.Next.Equal(before.Next) {
 		return nil
 	}
-	return t.SetSchedule(s.id, at)
+	return t.Schedules.Set(s.id, at)
 }
 
 func (c *Scheduler) send(s *schedule, planned time.Time, missed int64, now time.Time) error {
@@ -247,9 +247,9 @@ func (c *Scheduler) send(s *schedule, planned time.Time, missed int64, now time.
 // times that such a schedule has sent are long past, so none of them can be sent twice.
 func (c *Scheduler) forgetRemoved(now time.Time) {
 	for t := range c.Tasks {
-		for id, at := range t.Schedules() {
+		for id, at := range t.Schedules.All() {
 			if c.byID[id] == nil && now.Sub(at.Next) > forgetScheduleAfter {
-				t.DeleteSchedule(id)
+				t.Schedules.Delete(id)
 			}
 		}
 	}
@@ -260,7 +260,7 @@ func (c *Scheduler) Describe(m *module.Module, t *task.Task, now time.Time) (lis
 	if len(m.Schedules) == 0 {
 		return nil
 	}
-	positions, err := t.CommittedSchedules()
+	positions, err := t.Schedules.Committed()
 	if err == nil {
 		err = c.follow(m)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -47,7 +48,7 @@ func newLab(t *testing.T, now time.Time, schedules ...module.Schedule) *lab {
 	}
 	t.Cleanup(func() { store.Close() })
 	l := &lab{t: t, module: &module.Module{Schedules: schedules}, now: now, ticks: map[string][]string{}}
-	l.task = task.New(task.Config{Store: store.Partition(0), Registry: task.NewRegistry(), Held: func(int64) {}})
+	l.task = task.New(task.Config{Store: store.Partition(0), Registry: states.NewRegistry(), Held: func(int64) {}})
 	l.Scheduler = New(Config{
 		Partitions: 1, Task: func(int32) *task.Task { return l.task }, Tasks: slices.Values([]*task.Task{l.task}), Full: func() bool { return l.full },
 		Messages:   router.NewSender(router.SenderConfig{Partitions: 1, Collect: l.collect, Written: prometheus.NewCounter(prometheus.CounterOpts{})}),
@@ -173,7 +174,7 @@ func TestThePositionOfAnOlderWorkerGivesNoTickOnAWrongDayAndLosesNone(t *testing
 	l := newLab(t, midnight, spec("s", "0 3 */1 * mon", "UTC", module.MissedAll)) // a Saturday
 	older := func(nextDay int) {
 		next := time.Date(2000, 1, nextDay, 3, 0, 0, 0, time.UTC)
-		if err := l.task.SetSchedule("test/s", task.SchedulePosition{Rule: "0 3 */1 * mon UTC", Last: next.Add(-day), Next: next}); err != nil {
+		if err := l.task.Schedules.Set("test/s", task.SchedulePosition{Rule: "0 3 */1 * mon UTC", Last: next.Add(-day), Next: next}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -41,7 +42,7 @@ func newPartitions(t *testing.T, count int) *partitions {
 	p := &partitions{t: t, store: newStore(t)}
 	for id := range count {
 		p.tasks = append(p.tasks, task.New(task.Config{
-			Partition: int32(id), Store: p.store.Partition(int32(id)), Registry: task.NewRegistry(),
+			Partition: int32(id), Store: p.store.Partition(int32(id)), Registry: states.NewRegistry(),
 			Ready: func(q *task.Queue) { p.ready = q }, Held: func(int64) {},
 		}))
 	}
@@ -76,7 +77,7 @@ func (p *partitions) of(id string) *task.Task {
 }
 
 func (p *partitions) set(id string) {
-	p.of(id).SetValue(functionAt(id), "count", state.Value{Type: "test/int", Bytes: []byte("1")}, time.Now())
+	p.of(id).States.SetValue(functionAt(id), "count", state.Value{Type: "test/int", Bytes: []byte("1")}, time.Now())
 }
 
 func (p *partitions) send(id string) {
@@ -133,7 +134,7 @@ func TestEachStatusHasItsList(t *testing.T) {
 		p.set(id)
 	}
 	p.send("stored")
-	p.of("paused").Pause(functionAt("paused"), "ann")
+	p.of("paused").Queues.Pause(functionAt("paused"), "ann")
 	p.commit()
 	p.send("known")
 	p.send("new")

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -72,11 +73,11 @@ func valueOf(argument []byte) (v control.Value, err error) {
 }
 
 // Timers lists the first delayed messages that an address has sent and that are not due, at most limit.
-func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (timers []control.Timer, err error) {
+func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (list []control.Timer, err error) {
 	var senders *state.Senders
 	if err := l.Ask(ctx, func(t Tasks) {
 		if of := t.Task(router.Partition(a.ID, l.Count)); of != nil {
-			senders = of.Senders()
+			senders = of.Timers.Senders()
 		}
 	}); err != nil {
 		return nil, err
@@ -84,9 +85,9 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 	if senders == nil {
 		return nil, control.ErrNotOwned
 	}
-	timers = []control.Timer{}
+	list = []control.Timer{}
 	err = senders.Scan(ctx, a.ID, func(key, value []byte) error {
-		if len(timers) >= limit {
+		if len(list) >= limit {
 			return errEnough
 		}
 		timer, err := state.ParseTimer(value)
@@ -94,7 +95,7 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 			return err
 		}
 		at, _, err := state.ParseTimerKey(key)
-		if err != nil || task.IsWaitingMessage(at, &timer) {
+		if err != nil || timers.IsWaitingMessage(at, &timer) {
 			return err
 		}
 		found, sender, err := timerOf(&timer)
@@ -102,13 +103,13 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 			return err
 		}
 		found.Due = time.UnixMilli(at)
-		timers = append(timers, found)
+		list = append(list, found)
 		return nil
 	})
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return timers, err
+	return list, err
 }
 
 // errEnough ends a scan early.

@@ -19,7 +19,7 @@ func (l *Addresses) inMemory(ctx context.Context, q control.AddressQuery, partit
 		if of == nil {
 			return
 		}
-		for a := range of.InMemory(q.Function) {
+		for a := range of.Queues.InMemory(q.Function) {
 			if !strings.HasPrefix(a.ID, q.Prefix) || q.After != nil && protocol.CompareAddresses(a, *q.After) <= 0 ||
 				last != nil && protocol.CompareAddresses(a, *last) > 0 {
 				continue

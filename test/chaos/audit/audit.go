@@ -16,6 +16,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/load"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 )
@@ -204,7 +205,7 @@ func (r *Report) collect(e *Evidence, found map[string]map[string][]byte, p int3
 		r.violate(RuleState, "partition %d: %v", p, err)
 		return
 	}
-	web, ofMap := task.IsWebRequest(&a), mapops.Owns([]byte(key))
+	web, ofMap := web.IsRequest(&a), mapops.Owns([]byte(key))
 	if task.IsReserved(a.Type) && !web && !ofMap {
 		if a.Type != control.LetterAddress(0).Type { // which tells what has become of dead letters
 			r.violate(RuleLeftover, "%s is paused: %s", a, name)
@@ -262,7 +263,7 @@ func isOfResult(key string) bool {
 		return false
 	}
 	a, name, err := state.ParseExpiryKey([]byte(key))
-	return err == nil && (task.IsWebRequest(&a) || a.Type.Name == TripFunction && (name == "ended" || name == "history"))
+	return err == nil && (web.IsRequest(&a) || a.Type.Name == TripFunction && (name == "ended" || name == "history"))
 }
 
 func (r *Report) checkSource(s Source, partition rows) {
