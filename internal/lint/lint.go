@@ -44,6 +44,7 @@ var rules = []rule{
 	{"pure-task", pureTask},
 	{"goroutines", goroutines},
 	{"narrow-interfaces", narrowInterfaces},
+	{"small-types", smallTypes},
 	{"nesting", nesting},
 	{"if-headers", ifHeaders},
 	{"package-names", packageNames},

@@ -57,10 +57,10 @@ var clockNames = []string{"Now", "Since", "Until", "After", "AfterFunc", "NewTim
 // impure are the imports that would let the outside into task.
 var impure = []string{"os", "net", "io", "sync", "math/rand", "crypto/rand", "context", "syscall"}
 
-// pureTask keeps task a state machine: what it decides depends on what it is given, and on nothing else.
+// pureTask keeps task and the packages below it a state machine: what it decides depends on what it is given, and on nothing else.
 func pureTask(t *tree) []Problem {
 	var problems []Problem
-	keep := func(p *pkg, f *file) bool { return p.dir == "internal/task" && !f.test }
+	keep := func(p *pkg, f *file) bool { return within(p.dir, "internal/task") && !f.test }
 	t.each(keep, func(_ *pkg, f *file, n ast.Node) {
 		report := func(what string) {
 			problems = append(problems, Problem{File: f.name, Line: t.line(n.Pos()),

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -55,6 +56,16 @@ var breaches = []breach{
 	{"task starts no goroutine", "internal/task/a.go",
 		"// Package task is.\npackage task\nfunc f() { go f() }\n", "pure-task", "goroutines"},
 	{"task has no files", "internal/task/a.go", "// Package task is.\npackage task\nimport _ \"os\"\n", "pure-task", "os"},
+	{"a part of task reads no clock", "internal/task/timers/a.go",
+		"// Package timers is.\npackage timers\nimport \"time\"\nvar t = time.Now()\n", "pure-task", "time.Now"},
+	{"a part of task is tested without task", "internal/task/timers/a_test.go",
+		"// Package timers is.\npackage timers_test\nimport _ \"" + modulePath + "/internal/task\"\n", "arrows", "without a Task"},
+	{"a part of task may import another", "internal/task/timers/a.go",
+		"// Package timers is.\npackage timers\nimport _ \"" + modulePath + "/internal/task/rows\"\n", "", ""},
+	{"a type may have 80 methods", "router/a.go", withMethods("router", "T", 80), "", ""},
+	{"a type may not have 81", "router/a.go", withMethods("router", "*T[K, V]", 81), "small-types", "router.T has 81 methods"},
+	{"a large type may not grow", "module/a.go", withMethods("module", "*reader", largeTypes["module.reader"]+1), "small-types", "a type of its own"},
+	{"the count of a large type falls with it", "module/a.go", withMethods("module", "*reader", 3), "small-types", "lower its count"},
 	{"goroutines are counted", "router/a.go", "// Package router is.\npackage router\nfunc f() { go f() }\n", "goroutines", "allows 0"},
 	{"goroutines of groups are counted", "router/a.go",
 		"// Package router is.\npackage router\nimport \"sync\"\nfunc f(g *sync.WaitGroup) { g.Go(func() {}) }\n", "goroutines", "router/a.go:4"},
@@ -97,6 +108,15 @@ var breaches = []breach{
 	{"a bound on the virtual clock", "router/a_test.go", timed("synctest.Test(t, testA)") + bounded, "", ""},
 	{"a bound that a test on the real clock shares", "router/a_test.go",
 		timed("synctest.Test(t, testA)") + bounded + "func TestB(t *testing.T) { testA(t) }\n", "real-time", "upper bound"},
+}
+
+// withMethods is a file with so many methods of one receiver.
+func withMethods(pkg, receiver string, n int) string {
+	code := "// Package " + pkg + " is.\npackage " + pkg + "\n"
+	for i := range n {
+		code += fmt.Sprintf("func (%s) m%d() {}\n", receiver, i)
+	}
+	return code
 }
 
 // timed is a file with one test.
