@@ -123,7 +123,8 @@ The lines of "tail --output json" can be sent as they are. Their timestamps are 
 	cmd.Flags().StringVar(&flags.valueType, "type", "", "type of the values; default: the topic's valueType in the module")
 	flags.schemas.add(cmd.Flags())
 	cmd.Flags().StringArrayVar(&flags.json, "json", nil, `record as JSON, {"key":"…","value":…}; can be repeated`)
-	cmd.Flags().StringVar(&flags.timestamp, "timestamp", "", "timestamp of the records that have none of their own; default: the time of sending")
+	cmd.Flags().StringVar(&flags.timestamp, "timestamp", "",
+		"timestamp of the records that have none of their own, also as a local time or like 2h for two hours ago; default: the time of sending")
 	cmd.Flags().DurationVar(&flags.timeout, "timeout", 30*time.Second, "how long to wait until a record is acknowledged")
 	return cmd
 }
@@ -132,7 +133,7 @@ func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string
 	if err := checkPairs(args); err != nil {
 		return err
 	}
-	timestamp, err := parseTimestamp(flags.timestamp)
+	timestamp, err := parseTimestamp(flags.timestamp, parseTimeFlag)
 	if err != nil && flags.timestamp != "" {
 		return cli.AsUsage(err)
 	}

@@ -20,7 +20,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/schemas"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -136,7 +138,7 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 	if in.Timestamp != nil {
 		text := string(*in.Timestamp)
 		_ = json.Unmarshal(*in.Timestamp, &text) // A number stays as it is written.
-		timestamp, err := parseTimestamp(text)
+		timestamp, err := parseTimestamp(text, protocol.ParseZonedTime)
 		if err != nil {
 			return inputRecord{}, fmt.Errorf("record %s: %w", s, err)
 		}
@@ -165,17 +167,24 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 	return t, nil
 }
 
-// parseTimestamp reads RFC 3339, or milliseconds since 1970.
-func parseTimestamp(text string) (time.Time, error) {
+// parseTimestamp reads milliseconds since 1970, or a time that parse knows.
+func parseTimestamp(text string, parse func(string) (time.Time, bool)) (time.Time, error) {
 	const lastYear = 2261 // The Kafka client counts nanoseconds in 64 bits.
-	at, err := time.Parse(time.RFC3339, text)
-	if millis, notNumber := strconv.ParseInt(text, 10, 64); notNumber == nil {
-		at, err = time.UnixMilli(millis), nil
+	at, ok := parse(text)
+	if millis, err := strconv.ParseInt(text, 10, 64); err == nil {
+		at, ok = time.UnixMilli(millis), true
 	}
-	if year := at.UTC().Year(); err != nil || year < 1970 || year > lastYear {
+	if year := at.UTC().Year(); !ok || year < 1970 || year > lastYear {
 		return time.Time{}, fmt.Errorf("the timestamp %q is no time from 1970 to %d: write it like 2026-03-01T09:30:00Z, or as milliseconds since 1970", text, lastYear)
 	}
 	return at, nil
+}
+
+// parseTimeFlag reads a time as the flags of other commands do.
+func parseTimeFlag(text string) (time.Time, bool) {
+	var flag cli.TimeFlag
+	err := flag.Set(text)
+	return flag.Time, err == nil
 }
 
 // parseTailed parses a line of tail --output json into a record with the original bytes and headers.

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -52,8 +53,9 @@ func testSentRecordsAreReadBackByTheirType(t *testing.T) {
 func TestRecordsAreSentWithTheirTimestamps(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 1})
-		clitest.Run(t, clitest.ExitOK, []string{"send", "-b", addr, "-t", "names", "--timestamp", "1990-01-01T10:00:00+01:00", "a=1",
-			"--json", `{"value":2,"timestamp":"1980-01-01T00:00:00.123Z"}`, "--json", `{"value":null,"timestamp":0}`})
+		clitest.Run(t, clitest.ExitOK, []string{"send", "-b", addr, "-t", "names",
+			"--timestamp", time.Date(1990, 1, 1, 9, 0, 0, 0, time.UTC).Local().Format(time.DateTime), "a=1",
+			"--json", `{"value":2,"timestamp":"1980-01-01 01:00:00.123+01"}`, "--json", `{"value":null,"timestamp":0}`})
 		out, _ := clitest.Run(t, clitest.ExitOK, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "3", "--output", "json"})
 		if !regexp.MustCompile(`(?s)1990-01-01T09:00:00.*1980-01-01T00:00:00\.123Z.*1970-01-01T00:00:00`).MatchString(out) {
 			t.Errorf("read %s", out)
@@ -96,7 +98,8 @@ func testRecordsThatCannotBeSentAreRefusedBeforeAnyIsSent(t *testing.T) {
 		{"no JSON", []string{"--json", "{"}, "record {"},
 		{"JSON without a value", []string{"--json", `{"key":"a"}`}, `want {"key":"…","value":…}`},
 		{"JSON with an unknown field", []string{"--json", `{"key":"a","value":1,"topic":"x"}`}, `unknown field "topic"`},
-		{"timestamp without a zone", []string{"--timestamp", "2020-01-01T09:00:00", "a=1"}, "write it like 2026-03-01T09:30:00Z"},
+		{"timestamp without a zone", []string{"--json", `{"value":1,"timestamp":"2020-01-01T09:00:00"}`}, "write it like 2026-03-01T09:30:00Z"},
+		{"timestamp too long ago", []string{"--timestamp", "36500d", "a=1"}, "no time from 1970 to 2261"},
 		{"timestamp in microseconds", []string{"--json", `{"key":"a","value":1,"timestamp":1700000000000000}`}, "no time from 1970 to 2261"},
 		{"two JSON objects", []string{"--json", `{"key":"a","value":1}{}`}, "more than one JSON object"},
 		{"unknown ingress", []string{"--ingress", "a/b", "a=1"}, "the module has no ingress a/b: it has greeter/names"},
