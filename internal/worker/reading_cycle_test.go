@@ -148,23 +148,39 @@ func TestByTimeRecordsBehindAFastTimestampAreNamed(t *testing.T) {
 
 // Records of another worker fill limits.pending behind the deadline, so the mailbox is never read to its end.
 func TestByTimeTimersLeaveACycleThatALimitHasJammed(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		const fillers = 200
-		s := (&checkedShop{reaches: withReplies, check: 3 * time.Second}).open(t, "  timersWait: 4s\n  limits: {pending: 20 KB, readBudget: 256 KB}\n")
-		at, id := time.Now().Add(-time.Hour), idIn(0, 2, 0)
-		s.putAt(at, "in", 0, id, "order")
-		s.putAt(at.Add(time.Second), "pay", 0, id, "pay")
-		s.up()
-		time.Sleep(time.Second)
-		e := protocol.Envelope{Target: functionAt(id), Invocation: protocol.AppendInvocation(nil, nil, command(strings.Repeat("x", 10_000)))}
-		for i := range int64(fillers) {
-			origin := task.Origin{Topic: "in", Partition: 1, Offset: i}
-			s.put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, origin.AppendTo(e))))
-			time.Sleep(5 * time.Millisecond)
-		}
-		s.says("timers no longer wait for their cycle")
-		s.await(fillers + 2)
-	})
+	for check, late := range map[time.Duration]bool{3 * time.Second: false, 20 * time.Second: true} {
+		virtual.Subtest(t, fmt.Sprint("a reply after ", check), func(t *testing.T) {
+			s := jamCycle(t, check)
+			if paid := s.wrong.Load() > 0; paid == late { // The id is none of a timely order.
+				t.Errorf("the deadline has found the order paid: %t", paid)
+			}
+			time.Sleep(time.Second)
+			if named := s.hasNote(control.NoteOutOfOrder, "from test/h to test/f"); named != late {
+				t.Errorf("the reply is called late: %t", named)
+			}
+		})
+	}
+}
+
+// jamCycle returns when the deadline has been released, and all messages are processed.
+func jamCycle(t *testing.T, check time.Duration) *checkedShop {
+	const fillers = 200
+	s := (&checkedShop{reaches: withReplies, check: check}).open(t, "  timersWait: 4s\n  limits: {pending: 20 KB, readBudget: 256 KB}\n")
+	at, id := time.Now().Add(-time.Hour), idIn(0, 2, 0)
+	s.putAt(at, "in", 0, id, "order")
+	s.putAt(at.Add(time.Second), "pay", 0, id, "pay")
+	s.up()
+	time.Sleep(time.Second)
+	e := protocol.Envelope{Target: functionAt(id), Invocation: protocol.AppendInvocation(nil, nil, command(strings.Repeat("x", 10_000)))}
+	for i := range int64(fillers) {
+		origin := task.Origin{Topic: "in", Partition: 1, Offset: i}
+		s.put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, origin.AppendTo(e))))
+		time.Sleep(5 * time.Millisecond)
+	}
+	s.says("timers no longer wait for their cycle")
+	time.Sleep(check) // await has less patience
+	s.await(fillers + 2)
+	return s
 }
 
 // The dead worker has no unread record, so only its timer tells the other one to wait.
