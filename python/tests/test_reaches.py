@@ -184,6 +184,10 @@ def test_a_topic_can_say_what_it_reaches():
         ("", "state, key = ctx.state, ID; ctx.send(customer, key, m, after=m.delay)"),
         ("", "a, key, b, c = 1, ID, m, m.order; same = also = key; ctx.send(customer, also, m)"),
         ("", "ctx.send(customer, (key := ID), await m.load() if key else [x for x in m.order if x])"),
+        ("", "ctx.send(customer, str(ID), m)"),
+        ("", 'ctx.send(customer, f"{ID}", m)'),
+        ("import typing", "key = typing.cast(str, ID); ctx.send(customer, str(key), m)"),
+        ("", "ctx.send(customer.name, ID, m)"),
         ("", "ctx.send(message=m, id=ID, to=customer)"),
         ("", "ctx.send(customer, ID, m, **m.options)"),
         ("", "ctx.send(customer, ID if m else ctx.id, m or 5, token=f'{m!r:>{m}}')"),
@@ -201,6 +205,21 @@ def test_only_another_id_makes_a_cycle_however_it_is_spelled(setup, body):
     assert reached(setup, body.replace("ID", "ctx.id")) == []
     for other in ("m.id", "ctx.id + 'x'", "ctx.id[1:]", "ctx.id.lower()", "(m.order or ctx.id)"):
         assert reached(setup, body.replace("ID", other)) == ["t/customer"], other
+
+
+@pytest.mark.parametrize("id", ["f'{ctx.id}-1'", "f'{ctx.id!r}'", "f'{ctx.id:>9}'", "str(int(ctx.id))", "(str if m else repr)(ctx.id)"])
+def test_a_text_that_is_made_of_the_id_may_be_another_id(id):
+    assert reached("", f"ctx.send(customer, {id}, m)") == ["t/customer"]
+
+
+def test_a_trace_that_is_given_up_is_named(caplog):
+    walk = "".join(f"m = m.{name}; " for name in "abcdefgh")
+    reached(function("tree", walk + "m.visit()") + function("declared", walk + "ctx.send(m.to, m.id, 1)", "sends_to=[]"), "pass")
+    assert caplog.messages == []
+    reached(function("maze", walk + "ctx.send(m.to, m.id, 1)"), "pass")
+    (warning,) = caplog.messages
+    assert "t/maze" in warning
+    assert "sends_to=" in warning
 
 
 def test_a_variable_that_changes_may_be_another_id():
@@ -250,7 +269,8 @@ def test_a_cycle_stands_before_the_functions_that_it_leads_to():
 def test_a_way_between_two_readers_of_a_topic_is_named_like_a_cycle():
     audit = function("audit", "ctx.send(audit, ctx.id, m, at=m.date)", "topic='payments'")
     (note,) = notes_on_cycles(app_of(audit, "ctx.forward(audit, 'x')"))
-    assert note.startswith("t/audit is in a cycle: its timers wait for the messages from t/customer,")
+    assert note.startswith("t/audit reads the topic payments and gets messages from another reader")
+    assert "ctx.forward" in note
 
 
 def test_a_workflow_answers_a_function_that_asks_for_its_result():

@@ -14,7 +14,7 @@ from functools import lru_cache
 from inspect import getattr_static
 from itertools import product
 from types import CodeType, FunctionType
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, cast
 
 from .walk import closure_of
 
@@ -67,10 +67,12 @@ class Dataflow:
         self.attributes: list[Path] = []  # all that the code reads
         self.assigned: defaultdict[Path, list[Path]] = defaultdict(list)
         self.constants: dict[int, object] = {}
+        self.gave_up = False
+        """Whether a value had too many origins, so that some of them were not traced."""
         self._known = known
         self._codes: dict[int, CodeType] = {}
         for function in functions:
-            self._read(function.__code__, {}, function.__globals__ | closure_of(function))
+            self._read(function.__code__, {}, {"str": str} | function.__globals__ | closure_of(function))
         self._calls_by_name: defaultdict[str, list[Call]] = defaultdict(list)
         for call in self.calls:
             callee = self.constant(call.callee)
@@ -101,7 +103,9 @@ class Dataflow:
         seen = set(waiting)
         while waiting:
             paths = waiting.pop()
-            earlier = self._earlier(paths) if len(seen) < _MOST_ORIGINS else []
+            earlier = self._earlier(paths)
+            if earlier and len(seen) >= _MOST_ORIGINS:
+                earlier, self.gave_up = [], True
             if not earlier:
                 yield paths
             waiting += [each for each in dict.fromkeys(earlier) if each not in seen]
@@ -235,8 +239,8 @@ class _Reader:
         elif each.opname == "UNPACK_SEQUENCE":
             items = _items(self._pop()[0], count)
             self._stack += items[::-1] if len(items) == count else [UNKNOWN] * count
-        else:
-            return False
+        else:  # As with str, f"{text}" is that text.
+            return each.opname == "FORMAT_SIMPLE" or (each.opname, count) == ("FORMAT_VALUE", 0)
         return True
 
     def _call(self, each: dis.Instruction) -> bool:
@@ -259,5 +263,11 @@ class _Reader:
 
     def _note_call(self, arguments: list[Value], keywords: dict[str, Value]) -> None:
         first, second = self._pop(2)
-        self._flow.calls += [Call(callee, arguments, keywords) for callee in _value(second or first)]
-        self._stack.append(UNKNOWN)
+        calls = [Call(callee, arguments, keywords) for callee in _value(second or first)]
+        self._flow.calls += calls
+        self._stack.append(arguments[-1] if len(calls) == 1 and self._returns_its_text(calls[0]) else UNKNOWN)
+
+    def _returns_its_text(self, call: Call) -> bool:
+        """Whether a call returns its last argument unchanged, if that is a text such as an id."""
+        callee, count = self._flow.constant(call.callee), len(call.arguments)
+        return not call.keywords and ((callee is str and count == 1) or (callee is cast and count == 2))

@@ -28,8 +28,12 @@ class Sends:
         self.reads_caller = self._reads("caller")
         """Whether it may keep its caller, or pass it on."""
         for call in self._flow.calls:
-            if any(callee.names[-1] in _METHODS for (callee,) in self._flow.origins((call.callee,))):
+            # Only a bare name can stand for a method of another name.
+            callees = self._flow.origins((call.callee,)) if len(call.callee.names) == 1 else [(call.callee,)]
+            if any(callee.names[-1] in _METHODS for (callee,) in callees):
                 self._read(call)
+        self.is_incomplete = self._flow.gave_up
+        """Whether the code may send in further ways."""
 
     def _reads(self, attribute: str) -> bool:
         paths = tuple(dict.fromkeys(each for each in self._flow.attributes if each.names[-1] == attribute))
@@ -55,7 +59,8 @@ class Sends:
                 self.to_computed = True
 
     def _name(self, path: Path) -> str | None:
-        value: Any = self._flow.constant(path)
+        owner = self._flow.constant(path._replace(names=path.names[:-1])) if path.names[-1] == "name" else None
+        value: Any = owner if issubclass(type(owner), Function) else self._flow.constant(path)
         if issubclass(type(value), Function):  # isinstance would wake a lazy object
             return str(value.name)
         return value if issubclass(type(value), str) else None
