@@ -15,15 +15,6 @@ type windowFunction[M, V any] struct {
 	store *windowStore
 }
 
-// A windowTimer asks for a result. A timer for an early result counts only while the window has its revision.
-type windowTimer struct {
-	windowKey
-	Revision int  `json:"revision"`
-	Final    bool `json:"final"`
-}
-
-var windowTimerType = JSON[windowTimer]("statefun.window/Timer")
-
 var (
 	errNoHeaders   = errors.New("the message has no timestamp: set Windows.Time, or let the ingress forward headers. In a test, use statefuntest.Forwarded")
 	errNoTimestamp = errors.New("the timestamp of the message is missing or after the year 9999: producers must write milliseconds")
@@ -33,8 +24,8 @@ var (
 )
 
 func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
-	if windowTimerType.Is(m) {
-		return f.fire(ctx, m)
+	if timerTypeOf(m) != nil {
+		return f.handleTimer(ctx, m)
 	}
 	message, millis, err := f.read(ctx, m)
 	if err != nil {
@@ -47,8 +38,12 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 	}
 	for _, key := range keys {
 		e := windows.find(key)
+		needsTimer := e == nil || e.Skipped
 		if e == nil {
 			e = windows.begin(ctx, key)
+		}
+		if needsTimer {
+			e.Skipped = false
 			// A delay counts from the arrival, so old messages too get the rest of their window to arrive.
 			rest := time.Duration(key.End-millis) * time.Millisecond
 			ctx.SendAfter(rest+f.Grace, ctx.Self(), windowTimerType.Of(windowTimer{key, e.Revision, true}))
@@ -107,8 +102,8 @@ func (f *windowFunction[M, V]) windowsAt(millis int64) (keys []windowKey) {
 
 // keysOf returns the windows that a message will need. A message that cannot be read fails in its own turn.
 func (f *windowFunction[M, V]) keysOf(ctx *Context, m Message) []windowKey {
-	if windowTimerType.Is(m) {
-		timer, _ := windowTimerType.From(m)
+	if timerType := timerTypeOf(m); timerType != nil {
+		timer, _ := timerType.From(m)
 		return []windowKey{timer.windowKey}
 	}
 	if _, millis, err := f.read(ctx, m); err == nil {
@@ -140,31 +135,4 @@ func (f *windowFunction[M, V]) add(e *windowEntry, message M) error {
 		return fmt.Errorf("save the value of a window: %w", notInvalid(err))
 	}
 	return nil
-}
-
-// fire gives the result that a timer asks for. There is none if the window has closed or was forgotten meanwhile.
-func (f *windowFunction[M, V]) fire(ctx *Context, m Message) error {
-	timer, err := windowTimerType.From(m)
-	if err != nil {
-		return err
-	}
-	windows, err := f.store.load(ctx, timer.windowKey)
-	if err != nil {
-		return err
-	}
-	e := windows.find(timer.windowKey)
-	if e == nil || !timer.Final && timer.Revision != e.Revision {
-		return nil
-	}
-	value, err := f.valueOf(e)
-	if err != nil {
-		return err
-	}
-	result := Window[V]{Start: time.UnixMilli(e.Start).UTC(), End: time.UnixMilli(e.End).UTC(), Value: value, Revision: e.Revision, Final: timer.Final}
-	e.Revision, e.Early = e.Revision+1, false
-	if timer.Final {
-		windows.close(ctx, *e)
-	}
-	windows.save(ctx) // This comes first, because Result may forget the instance.
-	return f.Result(ctx, result)
 }

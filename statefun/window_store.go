@@ -37,6 +37,7 @@ type windowEntry struct {
 	Revision int             `json:"revision"` // of the next result
 	Early    bool            `json:"early"`    // a timer for an early result waits
 	Value    json.RawMessage `json:"value"`
+	Skipped  bool            `json:"skipped,omitempty"` // the closing timer was skipped, so the value has had no final result
 }
 
 // A windowStore is the states of one function with windows.

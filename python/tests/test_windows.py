@@ -1,5 +1,6 @@
 """Windows by the time of the event. test/sdks compares them with those of the Go SDK."""
 
+import json
 import random
 from collections import Counter, defaultdict
 from contextlib import nullcontext
@@ -112,6 +113,37 @@ def test_early_results_follow_changes_at_most_once_in_their_time():
     kit.send(DRIVER, "ada", Fare(NOW))
     assert results(kit, 9 * MINUTE) == [], "the timer from before the close has counted"
     assert [each[2:] for each in results(kit, HOUR)] == [(4, 2, False), (4, 3, True)]
+
+
+def tell(kit, *names, final=True):
+    """Sends timers or a worker's notices for the window that starts now."""
+    start = int(NOW.timestamp()) * 1000
+    timer = json.dumps({"start": start, "end": start + 3_600_000, "revision": 0, "final": final}).encode()
+    kit.send_all(DRIVER, "ada", *(sf.Value(f"statefun.window/{name}", timer) for name in names))
+
+
+@pytest.mark.parametrize("notices", [["Skipped"], ["Skipped", "Dropped"]])
+def test_a_skipped_result_comes_with_a_replay_or_a_late_record(notices):
+    replayed, corrected = kits = TestKit(taxi()), TestKit(taxi())
+    for kit in kits:
+        kit.send(DRIVER, "ada", Fare(NOW))
+        tell(kit, *notices)
+        assert stored(kit) == ((0, 0, 1) if "Dropped" in notices else (1, 0, 0))
+    tell(replayed, "Timer", "Timer")
+    assert [each[2:] for each in results(replayed, SECOND)] == [(1, 0, True)]
+    corrected.send(DRIVER, "ada", Fare(NOW + 59 * MINUTE))
+    tell(corrected, "Dropped")
+    assert [each[2:] for each in results(corrected, 2 * MINUTE)] == [(2, 0, True)]
+    assert stored(replayed) == stored(corrected) == (0, 0, 1)
+
+
+def test_early_results_go_on_after_a_skipped_one():
+    kit = TestKit(taxi(early=10 * MINUTE))
+    kit.send(DRIVER, "ada", Fare(NOW))
+    tell(kit, "Skipped", "Dropped", final=False)
+    kit.deploy(taxi(early=MINUTE))  # The kit still has the first timer, so the second must be sooner.
+    kit.send(DRIVER, "ada", Fare(NOW))
+    assert [each[2:] for each in results(kit, MINUTE)] == [(2, 0, False)]
 
 
 def test_stored_windows_end_with_their_own_bounds():

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 )
 
 // Our own SDKs have a function with windows of a minute that begin every 25 s, and with early results
@@ -20,14 +21,23 @@ func noteAt(writtenAt, text string, offset int) []byte {
 		protocol.KafkaHeader{Key: protocol.IDKey, Value: fmt.Append(nil, offset)}, protocol.KafkaHeader{Key: protocol.SentKey, Value: []byte("1000")})
 }
 
-// playNotes sends random notes from around 1970 one by one, and their timers in any order. It returns all these messages.
+// playNotes sends random notes from around 1970 one by one, and their timers in any order. Notices
+// of a worker come before some timers. It returns all these messages.
 func playNotes(c *caller, f *function, random *rand.Rand) (played [][]byte) {
 	const notes = 30
 	for sent := 0; sent < notes || len(c.timers) > 0; {
 		if len(c.timers) > 0 && (sent == notes || random.IntN(4) > 0) {
 			i := random.IntN(len(c.timers))
 			played = append(played, protocol.AppendInvocation(nil, &c.target, c.timers[i]))
-			c.timers = slices.Delete(c.timers, i, i+1)
+			timer := protocol.Envelope{Invocation: played[len(played)-1]}
+			switch random.IntN(6) {
+			case 0, 1:
+				played[len(played)-1] = windowtimer.Notice(windowtimer.Skipped, timer)[0].Invocation
+			case 2:
+				played[len(played)-1] = windowtimer.Notice(windowtimer.Dropped, timer)[0].Invocation
+			default:
+				c.timers = slices.Delete(c.timers, i, i+1)
+			}
 		} else {
 			at := time.Unix(5*(random.Int64N(80)-40), -random.Int64N(2)).In(time.FixedZone("", 1800*random.IntN(3)))
 			text := []string{"forget", strings.Repeat("x", 9000), fmt.Sprint(sent, "é")}[min(random.IntN(15), 2)]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -30,6 +31,8 @@ func (l *Letters) Treat(ctx context.Context, at control.LetterPosition, by contr
 		if t.messages, err = l.messagesOf(ctx, letter); err != nil {
 			return done, err
 		}
+	} else if letter.Target != nil && letter.Egress == "" && l.Router.Known(letter.Target.Type) {
+		t.messages = windowtimer.Notice(windowtimer.Dropped, protocol.Envelope{Target: *letter.Target, Invocation: letter.Record.Value})
 	}
 	var entry *control.AuditEntry
 	if !by.DryRun {

@@ -18,11 +18,9 @@ from ..state import MapCell
 from ..types import Value
 from .bound import BoundWindow
 from .settings import Bounds
-from .stored import TIMER, Entry, Timer, read_entries, read_timer
+from .stored import TIMER, TIMER_READERS, Dropped, Entry, Timer, read_entries
 from .times import invalid_time, time_in, timestamp_of
 from .window import Window
-
-_TIMER = TIMER.encode()
 
 # The plain state has room for the windows of one message and so many more, within so many bytes of values.
 _SPARE_WINDOWS = 3
@@ -88,8 +86,8 @@ class WindowCall(Effects):
         bound, events = self._bound, []
         time_of, settings = bound.time_of, bound.settings
         for message in messages:
-            if message[1] == _TIMER:
-                value = read_timer(message[2])
+            if message[1] in TIMER_READERS:
+                value = TIMER_READERS[message[1]](message[2])
                 time, windows, self.has_timers = 0, [(value.start, value.end)], True
             else:
                 value = bound.decode(message)
@@ -124,16 +122,28 @@ class WindowCall(Effects):
     def _write(self, cell: MapCell, bounds: Bounds, entry: Entry | None) -> None:
         self._writes.setdefault(cell, {})[cell.keys.encode(bounds)] = None if entry is None else to_json(entry)
 
+    def _begin(self, bounds: Bounds) -> Entry:
+        """Opens a new window, or a closed one again."""
+        if closed := self._closed.pop(bounds, None):
+            self._write(self._bound.closed, bounds, None)
+        entry = self._open[bounds] = closed or Entry(*bounds, 0, False)
+        return entry
+
+    def _close(self, bounds: Bounds) -> None:
+        entry = self._open.pop(bounds)
+        if self._bound.settings.keep:
+            self._closed[bounds] = entry
+            self._write(self._bound.closed, bounds, entry)
+
     def add(self, event: _Event) -> None:
         """Adds a message to each of its windows."""
         message, decoded, time, windows = event
         bound, settings, timers = self._bound, self._bound.settings, []
         for bounds in windows:
             entry = self._open.get(bounds)
-            if entry is None:
-                entry = self._open[bounds] = self._closed.pop(bounds, Entry(*bounds))
-                if entry.revision:
-                    self._write(bound.closed, bounds, None)
+            if entry is None or entry.skipped:
+                entry = entry or self._begin(bounds)
+                entry.skipped = False
                 # A delay counts from the arrival, so old messages too get the rest of their window to arrive.
                 timers.append((Timer(*bounds, entry.revision, final=True), entry.end + settings.grace - time))
             if settings.early and not entry.early:
@@ -152,27 +162,40 @@ class WindowCall(Effects):
                 context.send(bound.name, self._id, Value(TIMER, to_json(timer)), after=delay * MILLISECOND)
 
     def _result(self, timer: Timer) -> Window[Any] | None:
-        """The result that a timer asks for. There is none if the window has closed or was forgotten meanwhile."""
+        """The result that a timer asks for. There is none for a notice, or if the window has had its result or was forgotten."""
         bound, bounds = self._bound, (timer.start, timer.end)
         entry = self._open.get(bounds)
+        if entry is None and timer.final and type(timer) is Timer and bounds in self._closed and self._closed[bounds].skipped:
+            entry = self._begin(bounds)  # Of two dead letters, one was dropped and this one is replayed.
         if entry is None or not (timer.final or timer.revision == entry.revision):
             return None
         if bounds in self._values:
             entry.value = bound.write_value(self._values.pop(bounds))
+        if type(timer) is not Timer:
+            self._take_notice(timer, entry)
+            return None
         start, end = EPOCH + entry.start * MILLISECOND, EPOCH + entry.end * MILLISECOND
         result = Window(start, end, bound.read_value(entry.value), entry.revision, timer.final)
         entry.revision, entry.early = entry.revision + 1, False
         if timer.final:
-            del self._open[bounds]
-            if bound.settings.keep:
-                self._closed[bounds] = entry
-                self._write(bound.closed, bounds, entry)
+            entry.skipped = False
+            self._close(bounds)
         return result
+
+    def _take_notice(self, notice: Timer, entry: Entry) -> None:
+        if type(notice) is Dropped:
+            if notice.final and entry.skipped:  # Otherwise a later message has set a new timer.
+                entry.early = False
+                self._close((entry.start, entry.end))
+        elif notice.final:  # The window must not expire while its dead letter can be replayed.
+            entry.skipped = True
+        else:
+            entry.early = False
 
     def _calls(self, events: list[_Event]) -> Iterator[Any]:
         """Goes through the batch, and yields what the program's function returns for each result."""
         for event in events:
-            if type(event[1]) is not Timer:
+            if not isinstance(event[1], Timer):
                 self.add(event)
             elif result := self._result(event[1]):
                 context: Context[Any] = Context(self._bound, self._id, self, event[0])

@@ -17,14 +17,15 @@ _ENTRY = "statefun.window/Entry"
 _ENTRIES = "statefun.window/Entries"
 
 
-class Entry(msgspec.Struct, gc=False):
+class Entry(msgspec.Struct, gc=False, omit_defaults=True):
     """A stored window. Its value stays encoded until a message needs it."""
 
     start: int
     end: int
-    revision: int = 0  # of the next result
-    early: bool = False  # whether a timer for an early result waits
+    revision: int  # of the next result
+    early: bool  # whether a timer for an early result waits
     value: msgspec.Raw = msgspec.Raw()
+    skipped: bool = False  # whether the closing timer was skipped, so that the value has had no final result
 
 
 class Timer(msgspec.Struct, gc=False):
@@ -36,8 +37,16 @@ class Timer(msgspec.Struct, gc=False):
     final: bool
 
 
+class Skipped(Timer, gc=False):
+    """The worker's notice that a timer has left its queue. Its dead letter may still be replayed."""
+
+
+class Dropped(Timer, gc=False):
+    """Follows Skipped when no replay can come any more."""
+
+
 read_entries = msgspec.json.Decoder(list[Entry]).decode
-read_timer = msgspec.json.Decoder(Timer).decode
+TIMER_READERS = {f"statefun.window/{cls.__name__}".encode(): msgspec.json.Decoder(cls).decode for cls in (Timer, Skipped, Dropped)}
 
 
 def layout_of(namespace: str, keep: int) -> Layout:
