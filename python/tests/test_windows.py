@@ -218,6 +218,25 @@ def test_a_time_that_chooses_no_window_names_its_field(time, record, text):
         TestKit(taxi(time=time)).produce("fares", record, key="ada")
 
 
+@pytest.mark.parametrize(("record", "path"), [({"meta": None}, "meta"), ({"meta": {"ms": None}}, "meta.ms")])
+def test_a_time_may_be_missing_behind_a_property_or_in_a_dict(record, path):
+    @dataclass
+    class Event:
+        meta: dict[str, int | None] | None
+
+        @property
+        def time(self):
+            return datetime.fromtimestamp(self.meta["ms"] / 1000, UTC)
+
+    @dataclass
+    class Count(Tips):
+        def add(self, event: Event) -> None:
+            self.cents += 1
+
+    with pytest.raises(sf.InvalidMessage, match=f"{path}: the time is missing"):
+        TestKit(taxi(Count, time=lambda event: event.time)).produce("fares", record, key="ada")
+
+
 @dataclass
 class Returning:
     def add(self, fare: Fare) -> Tips:

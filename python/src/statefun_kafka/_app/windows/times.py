@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from datetime import datetime
+from traceback import walk_tb
 from typing import Any
 
 from ..._codec.classes import fields_of
@@ -28,13 +29,13 @@ def time_in(time_of: TimeOf, message: Any) -> int:
     try:
         time = time_of(message)
     except (ValueError, OverflowError, OSError) as error:  # datetime.fromtimestamp raises each of them
-        raise invalid_time(time_of, message, f"cannot be read: {error}") from None
+        raise invalid_time(time_of, message, f"cannot be read: {error}", error) from None
     except LookupError as error:
-        raise invalid_time(time_of, message, f"is missing: {error}") from None
-    except (TypeError, AttributeError):
-        if message is not None and None not in _fields_read(time_of, message).values():
+        raise invalid_time(time_of, message, f"is missing: {error}", error) from None
+    except (TypeError, AttributeError) as error:
+        if message is not None and None not in _fields_read(time_of, message, error).values():
             raise  # A bug must not turn sound messages into dead letters.
-        time = None
+        raise invalid_time(time_of, message, "is missing", error) from None
     if time is None:
         raise invalid_time(time_of, message, "is missing")
     if not isinstance(time, datetime):
@@ -49,25 +50,27 @@ def time_in(time_of: TimeOf, message: Any) -> int:
         raise invalid_time(time_of, message, f"has no time zone: {advice}") from None
 
 
-def invalid_time(time_of: TimeOf | None, message: Any, cause: str) -> InvalidMessage:
+def invalid_time(time_of: TimeOf | None, message: Any, cause: str, error: Exception | None = None) -> InvalidMessage:
     """The error for a message whose time chooses no window."""
     if time_of is None:
         return InvalidMessage(f"the timestamp of the message {cause}")
-    fields = ", ".join(_fields_read(time_of, message))
+    fields = ", ".join(_fields_read(time_of, message, error))
     return InvalidMessage(f"{fields}: the time {cause}" if fields else f"the time of the message {cause}")
 
 
-def _fields_read(time_of: TimeOf, message: Any) -> dict[str, Any]:
-    """The values of the fields that the code of time= names, by their paths."""
-    code = getattr(time_of, "__code__", None)
+def _fields_read(time_of: TimeOf, message: Any, error: Exception | None) -> dict[str, Any]:
+    """The values of the fields that time= names, or a helper or property in which it has failed, by their paths."""
+    codes = [frame.f_code for frame, _ in walk_tb(error.__traceback__)][1:] if error else []
+    codes += [time_of.__code__] if hasattr(time_of, "__code__") else []
+    names = {name for code in codes for name in code.co_names + code.co_consts if isinstance(name, str)}
     # An attrgetter has no code, and tells its path only in its text.
-    return _fields_named(code.co_names if code else repr(time_of).replace("'", ".").split("."), message, "")
+    return _fields_named(names or repr(time_of).replace("'", ".").split("."), message, "")
 
 
 def _fields_named(names: Collection[str], value: Any, path: str) -> dict[str, Any]:
+    parts = value if isinstance(value, dict) else {each.name: getattr(value, each.name, None) for each in fields_of(value.__class__) or ()}
     found: dict[str, Any] = {}
-    for each in fields_of(value.__class__) or ():
-        if each.name in names:
-            part = getattr(value, each.name, None)
-            found |= _fields_named(names, part, f"{path}{each.name}.") or {path + each.name: part}
+    for name, part in parts.items():
+        if name in names:
+            found |= _fields_named(names, part, f"{path}{name}.") or {path + name: part}
     return found
