@@ -244,6 +244,26 @@ class Returning:
 
 
 @dataclass
+class Unannotated:
+    cents = 0
+
+    def add(self, fare: Fare) -> None:
+        self.cents += fare.tip
+
+
+def test_a_value_may_have_attributes_that_come_of_its_fields():
+    @dataclass
+    class Derived(Tips):
+        def __post_init__(self):
+            self.euros = self.cents / 100
+
+    kit = TestKit(taxi(Derived))
+    for _ in range(2):
+        kit.send(DRIVER, "ada", Fare(NOW))
+    assert [each[2] for each in results(kit, DAY)] == [2]
+
+
+@dataclass
 class Lossy(Tips):
     def add(self, fare: Fare) -> None:
         self.cents += fare.tip / 2
@@ -255,6 +275,7 @@ class Lossy(Tips):
         ({"time": lambda fare: fare.tip}, "must return a datetime"),
         ({"time": lambda fare: fare.payed_at}, "payed_at"),
         ({"value": Returning}, "returns a value"),
+        ({"value": Unannotated}, "Unannotated.cents is no field"),
         ({"value": Lossy}, "cannot be saved: Lossy.cents"),
     ],
 )

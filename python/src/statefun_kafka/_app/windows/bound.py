@@ -5,11 +5,13 @@ from __future__ import annotations
 import inspect
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, get_args, get_origin
 
 import msgspec
 
 from ..._codec.classes import fields_of
+from ..._codec.round_trips import difference
 from ..._codec.write import Unfit
 from ..functions import Bound
 from ..hints import hints_in, state_and_message
@@ -44,6 +46,7 @@ class BoundWindow(Bound):
         except Exception as error:
             raise TypeError(f"{cls.__name__} needs a default for each field, which a new window has: {error}") from error
         defaults = [(each.name, getattr(empty, each.name, None)) for each in fields_of(cls) or ()]
+        self._fields = {name for name, _ in defaults}
         self._special_dicts = [each for each in defaults if type(each[1]) in (defaultdict, Counter, OrderedDict)]
 
     def read_value(self, data: Any) -> Any:
@@ -53,13 +56,24 @@ class BoundWindow(Bound):
             setattr(value, name, dict_like(default, getattr(value, name)))
         return value
 
-    def write_value(self, value: Any) -> msgspec.Raw:
+    def write_value(self, value: Any, stored: msgspec.Raw) -> msgspec.Raw:
         """A value that would not come back as it is fails the call."""
         cell = self._value
         try:
-            return msgspec.Raw(cell.check.readable(value, cell.encode(value), cell.type.decode))
+            data = cell.check.readable(value, cell.encode(value), cell.type.decode)
+            if not self._fields.issuperset(getattr(value, "__dict__", ())):
+                self._check_attributes(value, self.read_value(stored) if stored else self.new_value(), self.read_value(data))
         except Unfit as fault:
             raise cell.refusal(fault) from None
+        return msgspec.Raw(data)
+
+    def _check_attributes(self, value: Any, before: Any, back: Any) -> None:
+        """Only fields are stored. Any other attribute that add has changed would last for one batch."""
+        for name, attribute in vars(value).items():
+            if name in self._fields or isinstance(getattr(type(value), name, None), cached_property):
+                continue
+            if all(difference(attribute, getattr(other, name, None)) for other in (before, back)):
+                raise Unfit(f".{name}", f"is no field, and would be lost: declare it in the class, as in {name}: TYPE = DEFAULT")
 
 
 def _class_of_value(call: Callable[..., Any], scope: Mapping[str, Any]) -> Any:

@@ -170,7 +170,7 @@ class WindowCall(Effects):
         if entry is None or not (timer.final or timer.revision == entry.revision):
             return None
         if bounds in self._values:
-            entry.value = bound.write_value(self._values.pop(bounds))
+            entry.value = bound.write_value(self._values.pop(bounds), entry.value)
         if type(timer) is not Timer:
             self._take_notice(timer, entry)
             return None
@@ -226,7 +226,8 @@ class WindowCall(Effects):
     def answer(self) -> bytes:
         bound = self._bound
         for bounds, value in self._values.items():
-            self._open[bounds].value = bound.write_value(value)
+            entry = self._open[bounds]
+            entry.value = bound.write_value(value, entry.value)
         recent = list(self._open.values())
         data = to_json(recent) if recent else None
         if data and (len(recent) > bound.settings.overlap + _SPARE_WINDOWS or len(data) > _RECENT_BYTES):
