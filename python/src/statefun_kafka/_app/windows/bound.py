@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, get_args, get_origin
 
 import msgspec
@@ -40,6 +40,7 @@ class BoundWindow(Bound):
         self.code.append(cls)
         self.settings, self.time_of, self.new_value = settings, time_of, cls
         self.recent, (self.open, self.closed) = layout.cells[0], layout.maps
+        self.key_of = lru_cache(maxsize=1024)(self.open.keys.encode)  # All ids have the same windows, and both maps the same keys.
         self._value = Cell(cls.__name__, cls, app.namespace)
         try:
             empty = cls()

@@ -102,7 +102,7 @@ class WindowCall(Effects):
 
     def look_up(self) -> Reads:
         """Takes the lacking windows from the maps, and returns those of which the request tells nothing."""
-        bound, keys = self._bound, {self._bound.open.keys.encode(bounds): bounds for bounds in self.lacking}
+        bound, keys = self._bound, {self._bound.key_of(bounds): bounds for bounds in self.lacking}
         reads: Reads = {}
         for cell in bound.maps:
             stored = self.states[cell.name]
@@ -120,7 +120,7 @@ class WindowCall(Effects):
         return reads
 
     def _write(self, cell: MapCell, bounds: Bounds, entry: Entry | None) -> None:
-        self._writes.setdefault(cell, {})[cell.keys.encode(bounds)] = None if entry is None else to_json(entry)
+        self._writes.setdefault(cell, {})[self._bound.key_of(bounds)] = None if entry is None else to_json(entry)
 
     def _begin(self, bounds: Bounds) -> Entry:
         """Opens a new window, or a closed one again."""
