@@ -142,13 +142,14 @@ func (s *Sender) Send(from int32, e protocol.Envelope, now time.Time) (byTopic b
 	return byTopic
 }
 
-// SendDelayed is Send for a delayed message whose time has come. See IsDelayed. Displaced is the
-// result of Task.Deliver, if the message has gone straight into its task.
-func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (byTopic, displaced bool) {
-	return s.send(sent{from: from, Envelope: e, delayed: true}, now)
+// SendDelayed is Send for a delayed message whose time has come. See IsDelayed. It reports whether
+// the message is now the last one in its queue, which a held or displaced message is not.
+func (s *Sender) SendDelayed(from int32, e protocol.Envelope, now time.Time) (isLast bool) {
+	_, isLast = s.send(sent{from: from, Envelope: e, delayed: true}, now)
+	return isLast
 }
 
-func (s *Sender) send(e sent, now time.Time) (byTopic, displaced bool) {
+func (s *Sender) send(e sent, now time.Time) (byTopic, isLast bool) {
 	to := Partition(e.Target.ID, s.Partitions)
 	e.at, e.timed = now, e.Time != 0 && now.UnixMilli()-e.Time > eventtime.Precision
 	r := s.receivers[to] // none to a partition that is being revoked or restored: it takes nothing in
@@ -157,14 +158,14 @@ func (s *Sender) send(e sent, now time.Time) (byTopic, displaced bool) {
 	}
 	switch {
 	case r != nil && (r.way == direct || to == e.from && (s.sortable == nil || e.delayed || !s.sortable(e.Envelope))):
-		displaced = r.task.Deliver(e.Envelope, now.UnixMilli())
+		isLast = !r.task.Deliver(e.Envelope, now.UnixMilli())
 	case r != nil && r.way == switching:
 		r.held = append(r.held, e)
 	default:
 		s.write(to, e)
 		return true, false
 	}
-	return false, displaced
+	return false, isLast
 }
 
 func (s *Sender) write(to int32, e sent) {

@@ -52,6 +52,10 @@ func testAMessageWaitsForThoseInTheTopic(t *testing.T, sender int32) {
 	if send("second") || receiver.Queues.Addresses() != 0 || !s.Holds(time.Now()) {
 		t.Error("the second message is not held")
 	}
+	timer := protocol.Envelope{Target: protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "f"}, ID: "second"}}
+	if sender != 0 && s.SendDelayed(sender, timer, time.Now()) { // A partition's own timers are not held.
+		t.Error("a held timer counts as the last message of its queue")
+	}
 	source.Pass(1)
 	s.Read(0)
 	if !s.Direct(0) || receiver.Queues.Addresses() != 1 {
@@ -59,5 +63,8 @@ func testAMessageWaitsForThoseInTheTopic(t *testing.T, sender int32) {
 	}
 	if send("third") || receiver.Queues.Addresses() != 2 || written != 1 {
 		t.Error("the third message does not go straight into the task")
+	}
+	if !s.SendDelayed(sender, timer, time.Now()) {
+		t.Error("a timer that has gone into its queue is not the last message there")
 	}
 }

@@ -88,8 +88,8 @@ func (w *runningWorker) wakeTask(p *partition, full bool) error {
 	}
 	due, err := p.task.Timers.TakeDue(now, timersAtOnce)
 	for _, e := range due {
-		if byTopic, displaced := w.messages.SendDelayed(p.id, e, w.now); byTopic || displaced {
-			continue // the message is not at the back of a queue
+		if isLast := w.messages.SendDelayed(p.id, e, w.now); !isLast {
+			continue
 		}
 		if to := w.partitions[router.Partition(e.Target.ID, w.plan.Partitions)]; to.task != nil {
 			if m := to.task.Queues.Hasten(e.Target, e.Time); m != nil {
