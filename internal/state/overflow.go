@@ -20,6 +20,7 @@ import (
 // The zero overflow never has a file. save and checkDisk are for the goroutine that writes.
 type overflow struct {
 	dir      string
+	inMemory bool // the file would count as memory, and could take a container beyond its limit
 	usage    func(dir string) (vfs.DiskUsage, error)
 	log      *slog.Logger
 	file     atomic.Pointer[rowFile]
@@ -51,6 +52,7 @@ var errLittleRoom = errors.New("the disk has too little free space")
 func (o *overflow) enable(options Options) {
 	if _, onDisk := options.FS.(privateFS); onDisk && options.CacheFile && runtime.GOOS != "windows" {
 		o.dir, o.usage, o.log = options.Dir, options.FS.GetDiskUsage, options.Logger
+		o.inMemory = onTmpfs(options.Dir)
 	}
 }
 
@@ -68,6 +70,9 @@ func (o *overflow) checkDisk(now time.Time) {
 }
 
 func (o *overflow) checkRoom() error {
+	if o.inMemory {
+		return fmt.Errorf("%w: the folder is on a tmpfs, whose space is memory", errLittleRoom)
+	}
 	disk, err := o.usage(o.dir)
 	if needed := leastFreeBytes + disk.TotalBytes/leastFreeShare; err == nil && disk.AvailBytes < needed {
 		return fmt.Errorf("%w: %d MiB, and the file needs %d MiB to stay free", errLittleRoom, disk.AvailBytes>>20, needed>>20)

@@ -26,7 +26,7 @@ func diskWith(free uint64) func(string) (vfs.DiskUsage, error) {
 // overflowing returns a store with the smallest row cache, on a disk that has room for its file.
 func overflowing(t *testing.T) *Store {
 	s := mustOpen(t, Options{Dir: t.TempDir(), ApplicationID: "app", CacheBytes: cacheShards * leastShardBytes, CacheFile: true})
-	s.cache.overflow.usage = diskWith(50 << 30)
+	s.cache.overflow.usage, s.cache.overflow.inMemory = diskWith(50<<30), false
 	s.cache.overflow.checkDisk(time.Now())
 	return s
 }
@@ -99,6 +99,16 @@ func TestTheCacheFileLeavesAFullDiskToPebble(t *testing.T) {
 		if model.exercise(t, c, r, 3000); (o.size() > 0) != step.hasFile || o.failures.Load() > 0 {
 			t.Errorf("step %d: %d failures, and a file of %d bytes", i, o.failures.Load(), o.size())
 		}
+	}
+}
+
+func TestAFolderInMemoryGetsNoCacheFile(t *testing.T) {
+	c := overflowing(t).cache
+	o := &c.overflow
+	o.inMemory = true
+	(&cacheModel{{}, {}}).exercise(t, c, rand.New(rand.NewPCG(1, 2)), 3000)
+	if !o.full || o.size() > 0 || o.failures.Load() > 0 {
+		t.Errorf("refused: %v, %d failures, and a file of %d bytes", o.full, o.failures.Load(), o.size())
 	}
 }
 
