@@ -101,24 +101,31 @@ func (l *limit) drainPipeline(now time.Time) {
 	l.tally.beginAfter(now)
 }
 
+// expectsPromptCalls reports whether the next message of the endpoint may find no backlog. That
+// holds for an idle function however long ago its last call was, or each call of a function that
+// is rarely used would wait behind the pipeline of another.
+func (e *Endpoint) expectsPromptCalls(now time.Time) bool {
+	return now.Before(e.promptUntil) || !e.called.IsZero() && e.Ready() == 0 && !e.isCanary()
+}
+
 // findAlone tells each endpoint whether it is Alone.
 func (d *Dispatcher) findAlone(now time.Time) {
 	prompt := 0
 	for _, e := range d.endpoints {
-		if now.Before(e.promptUntil) {
+		if e.expectsPromptCalls(now) {
 			prompt++
 		}
 	}
 	for _, e := range d.endpoints {
 		p := &e.limit.pipeline
-		p.alone = prompt == 0 || prompt == 1 && now.Before(e.promptUntil)
+		p.alone = prompt == 0 || prompt == 1 && e.expectsPromptCalls(now)
 		if !p.alone && p.before > 0 {
 			e.limit.drainPipeline(now)
 		}
 	}
 }
 
-// Alone reports whether all other functions have been idle of late, or have had backlogs. Only then
+// Alone reports whether all other functions have backlogs, or have never been called. Only then
 // may the worker trade latency for the throughput of this endpoint.
 func (e *Endpoint) Alone() bool { return e.limit.pipeline.alone }
 

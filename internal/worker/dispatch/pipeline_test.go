@@ -85,7 +85,16 @@ func TestAQuietFunctionDoesNotWaitBehindAPipeline(t *testing.T) {
 		t.Errorf("%d calls beside a quiet function", highest)
 	}
 	if _, highest := s.compute(perSecond, time.Second); highest < 512 {
-		t.Errorf("%d calls long after the last call of the quiet function", highest)
+		t.Errorf("%d calls long after the other function has got a backlog", highest)
+	}
+}
+
+func TestARarelyCalledFunctionDoesNotWaitBehindAPipeline(t *testing.T) {
+	s := newBusyServer(true)
+	s.call(t, s.quiet, 0)
+	s.now = s.now.Add(time.Hour)
+	if _, highest := s.compute(10_000, time.Second); highest > 2*FewestCalls || s.busy.Alone() {
+		t.Errorf("%d calls an hour after a call of the quiet function; alone: %v", highest, s.busy.Alone())
 	}
 }
 
