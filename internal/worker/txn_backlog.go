@@ -21,18 +21,27 @@ const (
 	// windowShare ends the wait after that part of limits.recordsPerSource, because only a cut makes
 	// room for more records of a source.
 	windowShare = 8
+
+	// longestQuietWait bounds how long the call of a function without a backlog waits for the young
+	// calls of another's backlog. Unbounded, each wait makes the commit, and so the next wait, longer.
+	longestQuietWait = 20 * time.Millisecond
 )
 
 // backlogCalls sums up the calls in the next transaction for as long as all of them are of a backlog.
 type backlogCalls struct {
-	urgent      bool // one call is not; the other fields are no longer kept then
+	urgent      bool // one call is not; the next three fields are no longer kept then
 	leastWaited time.Duration
 	messages    int
 	records     int // for egresses
+
+	quiet *dispatch.Endpoint // of the last call that had not waited, and behind which no address waited
 }
 
 // add notes a call that is about to be applied.
 func (b *backlogCalls) add(c *calls.Call) {
+	if c.Waited < dispatch.BacklogFrom && c.Endpoint().Ready() == 0 && c.FromTopic() {
+		b.quiet = c.Endpoint()
+	}
 	b.urgent = b.urgent || !mayCommitLater(c)
 	if b.urgent {
 		return
@@ -56,6 +65,15 @@ func (n *nextTransaction) hasOnlyBacklog() bool {
 	b := &n.backlog
 	return !b.urgent && b.messages > 0 && len(n.records) == b.records && len(n.web)+n.replies+n.swept == 0 &&
 		n.chains() == (chains{}) && !slices.ContainsFunc(n.tasks, func(t *task.Task) bool { return t.Queues.Copies() })
+}
+
+// waitForYoungCalls returns how long the cut waits at most for the young calls of chains or of a backlog.
+func (n *nextTransaction) waitForYoungCalls() time.Duration {
+	wait := max(shortestWait, 2*n.lastCommit)
+	if quiet := n.backlog.quiet; quiet != nil && quiet.Ready() == 0 && n.chains() == (chains{}) {
+		return min(wait, longestQuietWait)
+	}
+	return wait
 }
 
 // waitForBacklogUntil returns until when the cut waits for more calls of a backlog, or zero.

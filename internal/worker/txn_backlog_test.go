@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -40,6 +41,23 @@ func TestACutWaitsForABacklogOnlyIfNothingElseWaitsForTheCommit(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAQuietFunctionWaitsOnlyBrieflyForTheYoungCallsOfABacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w, _ := clock(t)
+		w.next.lastCommit = time.Second
+		expect := func(what string, want time.Duration) {
+			if got := w.next.waitForYoungCalls(); got != want {
+				t.Errorf("with %s, the cut waits %v, want %v", what, got, want)
+			}
+		}
+		expect("only a backlog", 2*time.Second)
+		w.next.backlog.quiet = &dispatch.Endpoint{}
+		expect("a quiet function", longestQuietWait)
+		w.beginChain()
+		expect("a chain", 2*time.Second)
+	})
 }
 
 // newBacklogLab returns a lab in which test/f has done the first third of its

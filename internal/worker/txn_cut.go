@@ -85,7 +85,7 @@ func (w *runningWorker) cutTime() time.Time {
 	case next.chains().waiting == 0 && !w.dispatcher.Backlog(): // a wait would spare no row, and no backlog needs large transactions
 		return interval
 	}
-	at := next.since.Add(max(shortestWait, 2*next.lastCommit))
+	at := next.since.Add(next.waitForYoungCalls())
 	at = earlier(at, w.dispatcher.Latest().Add(youngCall)) // after this time no call in flight is young
 	return laterOf(interval, at)
 }

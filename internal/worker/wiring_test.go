@@ -40,7 +40,7 @@ func testAWorkerIsMadeInOneGo(t *testing.T) {
 	defer w.owned.member.Leave(true)
 	defer close(w.background.done) // nobody answers the member in place of the loop
 	none := []string{
-		"loop.paused", // no function yet
+		"loop.paused", "loop.next.backlog.quiet", // no function yet
 		"loop.committing", "loop.stall.committing", "loop.writers.commit", "loop.standbys.now", "loop.differences", "loop.stuck.standing",
 		"loop.owned.groupErr", "loop.owned.sessionErr", "loop.stall.lastErr", "loop.shutdown.failure",
 	}
