@@ -248,14 +248,19 @@ func TestABundleIsOneRequest(t *testing.T) {
 	})
 }
 
-func TestNoRequestTakesAllCallsThatAreAllowed(t *testing.T) {
+func TestCallsAreDividedAmongRequestsOnlyWhileTheirEndpointIsAlone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		s := newServerAtFirstLimit(t)
 		allowed := s.dispatcher.Endpoints()[0].Limit()
+		s.call(s.beginMany("b", allowed)...)
+		s.parts(allowed)
+		s.requested(0, 1)
+		s.dispatcher.Answers = new(invoker.Bodies)
+		s.dispatcher.HandOut(time.Now(), nil) // finds that the endpoint is alone
 		s.call(s.beginMany("a", allowed)...)
 		for range allowed {
-			if call := s.next(); !call.Shared {
-				t.Errorf("the dispatcher is not told that %s has shared a request", call.Target)
+			if call := s.next(); !call.Shared || !call.Alone {
+				t.Errorf("%s has shared a request: %v; alone: %v", call.Target, call.Shared, call.Alone)
 			}
 		}
 		s.requested(0, 2)

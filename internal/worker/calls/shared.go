@@ -47,6 +47,7 @@ func (c *Calls) sendShared(request *invoker.Bundle, sent Bundle) {
 	if len(sent) == 0 {
 		return
 	}
+	request.Spread = sent[0].Alone
 	request.Send(sent[0].Context, func(outcomes []invoker.Outcome) {
 		answered := make(Bundle, 0, len(outcomes))
 		for _, o := range outcomes {

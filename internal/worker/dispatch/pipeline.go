@@ -129,8 +129,12 @@ func (d *Dispatcher) findAlone(now time.Time) {
 // may the worker trade latency for the throughput of this endpoint.
 func (e *Endpoint) Alone() bool { return e.limit.pipeline.alone }
 
-// CallsPerRequest is how many calls should share an HTTP request at most.
+// CallsPerRequest is how many calls should share an HTTP request at most. Beside a quiet function
+// the calls are not divided, because its calls would then find each process of the server busy.
 func (e *Endpoint) CallsPerRequest() int {
+	if !e.Alone() {
+		return largeRequest
+	}
 	l := &e.limit
 	return min(max(l.calls/requestsInFlight, smallRequest), max(l.pipeline.answeredIn(requestTime), largeRequest))
 }
