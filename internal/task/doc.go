@@ -50,6 +50,10 @@
 // without waiting for its address. A timer for a date in the past is held for the records from before
 // it was set, unless it is a tick (timers.Service.MarkTick).
 //
+// By arrival, a timer counts as one that can be cancelled if its sender has the receiver's id, and it has
+// a token or functions forget addresses (timers/bycount.go). In all modes, the worker takes no due
+// timers while its transaction is full.
+//
 // # Where to read on
 //
 //	When does a due timer fire?        timers/fire.go, and by time interleave.go

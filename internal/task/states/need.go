@@ -11,6 +11,9 @@ import (
 
 // This file has all that keeps a state beyond its date. ExpiryTime decides whether a call still sees
 // the state. Need, and after it a sweepRule, decide whether the state's rows may be deleted.
+//
+// The date itself moves with each write, and with each call if the state expires after calls (answer.go).
+// A value that was written without a known expiration has no date (expiry.go).
 
 // An ExpiryTime says which states have expired for a call.
 type ExpiryTime struct {
