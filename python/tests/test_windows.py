@@ -237,6 +237,15 @@ def test_a_time_may_be_missing_behind_a_property_or_in_a_dict(record, path):
         TestKit(taxi(Count, time=lambda event: event.time)).produce("fares", record, key="ada")
 
 
+def test_a_name_in_a_library_is_no_missing_field():
+    def library(row):
+        return row.paid_at
+
+    kit = TestKit(taxi(time=lambda fare: library(fare.tip)), keep_dead_letters=True)
+    with pytest.raises(AttributeError, match="paid_at"):
+        kit.send(DRIVER, "ada", Fare(None))
+
+
 @dataclass
 class Returning:
     def add(self, fare: Fare) -> Tips:

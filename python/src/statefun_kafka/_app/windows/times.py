@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from datetime import datetime
 from traceback import walk_tb
 from typing import Any
@@ -60,17 +60,31 @@ def invalid_time(time_of: TimeOf | None, message: Any, cause: str, error: Except
 
 def _fields_read(time_of: TimeOf, message: Any, error: Exception | None) -> dict[str, Any]:
     """The values of the fields that time= names, or a helper or property in which it has failed, by their paths."""
-    codes = [frame.f_code for frame, _ in walk_tb(error.__traceback__)][1:] if error else []
+    frames = [frame for frame, _ in walk_tb(error.__traceback__)][1:] if error else []
+    # Code that has not got the message, such as a library's, has the name of a field only by chance.
+    parts = {id(each) for each in _containers(message)} if frames else set()
+    codes = [frame.f_code for frame in frames if not parts.isdisjoint(map(id, frame.f_locals.values()))]
     codes += [time_of.__code__] if hasattr(time_of, "__code__") else []
     names = {name for code in codes for name in code.co_names + code.co_consts if isinstance(name, str)}
     # An attrgetter has no code, and tells its path only in its text.
     return _fields_named(names or repr(time_of).replace("'", ".").split("."), message, "")
 
 
+def _fields(value: Any) -> dict[str, Any]:
+    return value if isinstance(value, dict) else {each.name: getattr(value, each.name, None) for each in fields_of(value.__class__) or ()}
+
+
+def _containers(value: Any) -> Iterator[Any]:
+    """A value and all its parts, as far as they have fields."""
+    if fields := _fields(value):
+        yield value
+        for part in fields.values():
+            yield from _containers(part)
+
+
 def _fields_named(names: Collection[str], value: Any, path: str) -> dict[str, Any]:
-    parts = value if isinstance(value, dict) else {each.name: getattr(value, each.name, None) for each in fields_of(value.__class__) or ()}
     found: dict[str, Any] = {}
-    for name, part in parts.items():
+    for name, part in _fields(value).items():
         if name in names:
             found |= _fields_named(names, part, f"{path}{name}.") or {path + name: part}
     return found
