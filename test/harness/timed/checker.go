@@ -23,6 +23,9 @@ const fewestProven = 3
 type Checker struct {
 	// WholeApplication says that timers wait for the records of all functions. Only then must a relayed payment come before its timer.
 	WholeApplication bool
+	// MailboxRefused says that a worker has held messages back because the mailbox topic refused
+	// them. Timers do not wait for those, so only records that stay in their partition must come first.
+	MailboxRefused bool
 
 	mu      sync.Mutex
 	records []record // by the number of the event
@@ -101,7 +104,7 @@ func (c *Checker) Check() Report {
 	first, times := map[Case]result{}, map[Event]int{}
 	for _, r := range slices.Backward(c.results) {
 		first[r.Case] = r
-		if r.Case.Function == cancelling && len(r.Numbers) == 0 && c.allInTime(r.Case) {
+		if r.Case.Function == cancelling && len(r.Numbers) == 0 && c.allInTime(r.Case) && c.promised(cancelling) {
 			report.Overtaken = append(report.Overtaken, fmt.Sprintf("the timer of %s came although a record that was in time cancelled it", r.Case))
 		}
 		for _, n := range r.Numbers {
@@ -124,6 +127,9 @@ func (c *Checker) Check() Report {
 }
 
 func (c *Checker) promised(function statefun.TypeName) bool {
+	if c.MailboxRefused {
+		return function == coPartitioned
+	}
 	return function != relayed || c.WholeApplication
 }
 

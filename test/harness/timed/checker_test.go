@@ -44,3 +44,21 @@ func TestTheCheckerJudgesOnlyByWhatIsProven(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusingMailboxExcusesOnlyRecordsThatCross(t *testing.T) {
+	for _, a := range applications {
+		order := Case{Function: a.function, ID: "o", Due: 1000}
+		checker := Checker{WholeApplication: true}
+		for _, topic := range a.topics[:2] {
+			number := checker.expect(order)
+			checker.acknowledge(number, topic, time.UnixMilli(0), nil)
+			checker.results = append(checker.results, result{Case: order, Numbers: []int{number}, At: order.Due})
+		}
+		for _, refused := range []bool{false, true} {
+			checker.MailboxRefused = refused
+			if got, want := len(checker.Check().Overtaken) > 0, !refused || a.function == coPartitioned; got != want {
+				t.Errorf("%s, refused %v: overtaken is %v, want %v", a.function, refused, got, want)
+			}
+		}
+	}
+}
