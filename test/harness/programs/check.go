@@ -80,7 +80,8 @@ func (p *Program) IsReported(reports []Report) bool {
 }
 
 // Compare returns the first difference from the live results, unless it is reported: its message was
-// called late, or an earlier one that it depends on, whose time has moved a timer or an expiry.
+// called late, or an earlier one that it depends on, whose time has moved a timer or an expiry. A late
+// message gets a later time, so what stems from it may also take the place of an earlier message.
 func (p *Program) Compare(got Results, reports []Report) error {
 	done, affected := map[string]int{}, map[string]bool{}
 	for _, s := range p.live() {
@@ -89,7 +90,7 @@ func (p *Program) Compare(got Results, reports []Report) error {
 		affected[key] = affected[key] || slices.Contains(reports, Report{key, a.Slot})
 		switch i := done[key]; {
 		case i < len(got[key]) && got[key][i] == s.result:
-		case affected[key]:
+		case affected[key], i < len(got[key]) && p.stemsFromLate(got[key][i], reports):
 			return nil
 		default:
 			return fmt.Errorf("program %d (%s): %s differs at %s in slot %d:\n has %v\nlive %v", p.Seed, p.Kind, key, s.result, a.Slot, got[key], p.Results[key])
@@ -105,6 +106,20 @@ func (p *Program) Compare(got Results, reports []Report) error {
 		}
 	}
 	return nil
+}
+
+// stemsFromLate reports whether a message that was called late has led to that of a result.
+func (p *Program) stemsFromLate(result string, reports []Report) bool {
+	number, _ := parse(result)
+	for {
+		number = slices.IndexFunc(p.Acts, func(a Act) bool { return a.Next == number })
+		if number <= 0 {
+			return false
+		}
+		if a := p.Acts[number]; slices.Contains(reports, Report{a.At.String(), a.Slot}) {
+			return true
+		}
+	}
 }
 
 // CheckAfterRestarts is for runs whose reports are not complete. Nothing may be lost or doubled, and all
