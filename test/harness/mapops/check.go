@@ -36,7 +36,11 @@ func (r *Report) wrongf(format string, args ...any) {
 // Owns reports whether the row of a key is a head, an entry or a mark of the functions.
 func Owns(key []byte) bool {
 	a, _, err := state.ParseValueKey(key)
-	return err == nil && slices.Contains([]string{Namespace, state.EntryNamespace, state.MarkNamespace}, a.Type.Namespace)
+	if a.Type.Namespace == state.EntryNamespace || a.Type.Namespace == state.MarkNamespace {
+		m, _, damage := state.ParseEntryKey(key)
+		return damage != nil || m.Address.Type.Namespace == Namespace // Check reports a damaged key.
+	}
+	return err == nil && a.Type.Namespace == Namespace
 }
 
 // Check compares the results with the models, and then the application's rows, which are given by

@@ -47,6 +47,7 @@ func TestRowsThatWaitForTheSweepAreOnlyCounted(t *testing.T) {
 	r := checkAfter(func(e *evidence) {
 		cleared := state.NewMap(e.last.Address, "plain")
 		e.put(cleared, "b")
+		e.put(state.NewMap(protocol.Address{Type: protocol.TypeName{Namespace: "other", Name: "f"}, ID: "m0"}, "plain"), "b")
 		e.rows[string(cleared.MarkKey())] = state.AppendEntry(nil, state.Entry{})
 	})
 	if len(r.Wrong) > 0 || r.Operations != 4 || r.Entries != 2 || r.Unswept != 2 {
