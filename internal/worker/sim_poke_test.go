@@ -41,6 +41,15 @@ func (s *sim) poke() {
 			p.evict()
 		}
 	}
+	if g == nil || g.State != "Stable" {
+		return
+	}
+	for _, m := range g.Members {
+		if m.InstanceID != nil && !slices.ContainsFunc(s.processes, func(p *process) bool { return p.name == *m.InstanceID }) {
+			s.count("member evicted whose worker is gone for good")
+			s.removeMember(*m.InstanceID)
+		}
+	}
 }
 
 // memberOf is the id that the group has under the name of a worker, if any.
