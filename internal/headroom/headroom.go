@@ -15,10 +15,8 @@ import (
 const (
 	// least is the growth that is always allowed.
 	least = 32 << 20
-	// most bounds the growth, until half of the heap without usualCache is more.
-	most = 96 << 20
-	// usualCache is the default size of the store's cache.
-	usualCache = 64 << 20
+	// most bounds the growth, until half of the heap is more.
+	most = 128 << 20
 	// perScannedByte is the growth for each byte in which the collector looks for pointers, which is where its time goes.
 	perScannedByte = 4
 	// smallestHeap is the heap that Go reckons with while less is in use.
@@ -45,7 +43,6 @@ func adapt(before int) {
 
 // percent returns the value of GOGC for a heap.
 func percent(live, scanned uint64) int {
-	bound := max(most, (live-min(live, usualCache))/2)
-	growth := min(max(min(perScannedByte*scanned, live), live/2, least), bound)
+	growth := max(min(perScannedByte*scanned, live, most), live/2, least)
 	return int(100 * growth / max(live, smallestHeap))
 }

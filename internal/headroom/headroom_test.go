@@ -10,7 +10,7 @@ func TestTheHeapGrowsByWhatACollectionCosts(t *testing.T) {
 	for _, c := range []struct {
 		liveMiB, scannedMiB uint64
 		want                int
-	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {90, 50, 100}, {160, 100, 60}, {160, 22, 55}, {160, 1, 50}, {256, 100, 37}, {4000, 30, 49}} {
+	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {100, 50, 100}, {160, 100, 80}, {160, 30, 75}, {4000, 30, 50}} {
 		if got := percent(c.liveMiB<<20, c.scannedMiB<<20); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
@@ -38,7 +38,7 @@ func TestTheCollectorFollowsTheHeapUnlessGOGCIsSet(t *testing.T) {
 	}
 	t.Setenv("GOGC", "")
 	Manage()
-	cache := make([]byte, 150<<20)
+	cache := make([]byte, 200<<20)
 	reaches(50)
 	runtime.KeepAlive(cache)
 	reaches(800)
