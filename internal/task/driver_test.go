@@ -18,13 +18,14 @@ import (
 // A driver plays the worker of one task with small limits, and prints all that the task tells it. The
 // seed alone decides the trace. So where a task goes through a Go map, the driver gives it no choice.
 type driver struct {
-	t      *testing.T
-	out    io.Writer
-	random *rand.Rand
-	seed   uint64
-	now    int64
-	texts  int
-	ending bool // nothing new begins, and nothing fails
+	t       *testing.T
+	out     io.Writer
+	random  *rand.Rand
+	seed    uint64
+	now     int64
+	texts   int
+	backlog int  // for timers.Limits
+	ending  bool // nothing new begins, and nothing fails
 
 	store     *renamingDisk
 	topics    [3][][]protocol.Envelope // two of ingresses, and the mailbox
@@ -110,7 +111,7 @@ func (d *driver) restore() {
 	d.note("restore", d.held)
 	d.sources, d.ready, d.calls, d.commit, d.search, d.done, d.awaited = nil, nil, nil, nil, nil, d.done[:d.doneKept], NewAwaited()
 	small := limits{
-		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3},
+		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3, Backlog: d.backlog},
 		states: states.Limits{Swept: 3, SweptEntries: 2},
 
 		besideBytes: 800, searchedForOwn: 3, restored: 2, restoredBytes: 1000,

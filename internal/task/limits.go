@@ -31,7 +31,7 @@ type limits struct {
 }
 
 var defaultLimits = limits{
-	timers: timers.Limits{InMemory: 8192, Parked: 100_000, Indexed: 50_000, Skipped: 256},
+	timers: timers.Limits{InMemory: 8192, Parked: 100_000, Indexed: 50_000, Skipped: 256, Backlog: 8},
 	states: states.Limits{Swept: 256, SweptEntries: 2048},
 
 	restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, besideBytes: 4 << 20, searchedForOwn: 100_000,

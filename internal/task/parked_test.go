@@ -1,6 +1,7 @@
 package task
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -156,5 +157,36 @@ func TestTheMessagesBeyondTheSearchForOwnOnesAreCounted(t *testing.T) {
 	w.commit()
 	if own, left := must(w.task.OwnMessages(to)), w.task.Queues.Unsearched(to); own != 3 || left != 2 {
 		t.Errorf("%d are found, and %d are not searched", own, left)
+	}
+}
+
+func TestALateTimerCopiesNoBacklogIntoTheChangelog(t *testing.T) {
+	const records = 20
+	w, to, s := newMapWorld(t, 0), address("f/a"), NewSource("in", 0, [16]byte{1}, state.Progress{})
+	w.task.Rows.StartAt(1)
+	w.task.AddSource(s)
+	w.check(w.task.Ordering.UseGate(&w.gate, 2))
+	w.setTimer(to, 0, "", "first")
+	w.setTimer(to, time.Second, "", "second")
+	for offset := range int64(records) {
+		w.task.Arrive(s, offset, []protocol.Envelope{newMessage(to, nil, "r")}, w.now.UnixMilli())
+	}
+	w.now = w.now.Add(time.Hour)
+	w.fireDue()
+	w.commit()
+	if rows := len(w.kind(state.KindPending)); rows > 0 {
+		t.Errorf("%d pending rows", rows)
+	}
+	if got, want := strings.Join(w.answerAll(to), " "), strings.Repeat("r+", records-1)+"r first+second"; got != want {
+		t.Errorf("the calls are %q, want %q", got, want)
+	}
+}
+
+func TestAllIsDoneAlthoughTimersWaitBesideBacklogs(t *testing.T) {
+	for seed := range uint64(pinnedSeeds) {
+		d := newDriver(t, inArrivalMode, seed, io.Discard)
+		d.backlog = 2
+		d.restore()
+		d.run()
 	}
 }

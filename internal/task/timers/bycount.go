@@ -36,8 +36,8 @@ const mostApart = 16
 // park reports whether a timer has to wait for its address. So does one that cannot be cancelled, if it would overtake a parked one.
 func (f *firing) park(m *Timer) bool {
 	p, target := &f.byCount, m.Message.Target
-	cancellable := f.rules.ByCount && m.Sender == target.ID && (m.Token != "" || f.rules.Forgetting)
-	if !cancellable && len(p.listOf) == 0 {
+	waits := f.rules.ByCount && m.Sender == target.ID && (m.Token != "" || f.rules.Forgetting || f.isBehindBacklog(m))
+	if !waits && len(p.listOf) == 0 {
 		return false
 	}
 	if p.listOf[m.Ref] != nil {
@@ -46,7 +46,7 @@ func (f *firing) park(m *Timer) bool {
 	at, full, unfinished := p.lists[target], len(p.listOf) >= f.limits.Parked, f.order.Unfinished(target)
 	date, fired := f.late[target]
 	follows := fired && m.Ref.FireAt-date > eventtime.Precision
-	if at == nil && (!cancellable || full || unfinished == 0 && !follows) {
+	if at == nil && (!waits || full || unfinished == 0 && !follows) {
 		return false
 	}
 	if at == nil {
@@ -66,6 +66,15 @@ func (f *firing) park(m *Timer) bool {
 		f.left = 0
 	}
 	return true
+}
+
+// isBehindBacklog reports whether a late timer would join a long queue. There it would get a pending
+// row at the next cut, and so would each record before it: after a backlog is read, one transaction
+// would copy the whole read budget. A tick does join the queue, because a parked timer also waits for
+// the records that come meanwhile, and for a repeating timer these waits would add up.
+func (f *firing) isBehindBacklog(m *Timer) bool {
+	late := f.now-m.Ref.FireAt > eventtime.Precision
+	return late && f.limits.Backlog > 0 && !f.rules.ByTime && !f.ticks[m.Ref.Seq] && f.order.Unfinished(m.Message.Target) >= f.limits.Backlog
 }
 
 // CountsMessages reports whether any timer waits for Finished.

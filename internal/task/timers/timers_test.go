@@ -171,3 +171,27 @@ func TestAFailureOfTheStoreIsReported(t *testing.T) {
 		equal(t, fmt.Sprint("step ", i, " fails"), errors.Is(err, w.store.Err), true)
 	}
 }
+
+func TestOnlyALateTimerWaitsBesideTheBacklogOfItsAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*world, Ref)
+		parked bool
+	}{
+		"a backlog":     {func(*world, Ref) {}, true},
+		"a short queue": {func(w *world, _ Ref) { w.unfinished-- }, false},
+		"on time":       {func(w *world, ref Ref) { w.now = ref.FireAt }, false},
+		"a tick":        {(*world).MarkTick, false},
+		"by the clock":  {func(w *world, _ Ref) { w.rules = Rules{} }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld()
+			w.unfinished, w.limits.Backlog = 8, 8
+			c.change(w, w.set(self, 10, ""))
+			if c.parked {
+				w.fires(t)
+				w.finish(0)
+			}
+			w.fires(t, 10)
+		})
+	}
+}
