@@ -34,6 +34,8 @@ type backlogCalls struct {
 	messages    int
 	records     int // for egresses
 
+	fired int // timers that have joined their queues; unlike chains, they need no cut
+
 	quiet *dispatch.Endpoint // of the last call that had not waited, and behind which no address waited
 }
 
@@ -52,19 +54,21 @@ func (b *backlogCalls) add(c *calls.Call) {
 	b.messages, b.records = b.messages+c.Messages(), b.records+len(c.Records)
 }
 
-// mayCommitLater reports whether a call is for records of a backlog, and no further work waits for
-// its commit. With backlogOrder: time, the watermarks do.
+// mayCommitLater reports whether a call is for messages of a backlog, and no further work
+// waits for its commit. With backlogOrder: time, the watermarks do.
 func mayCommitLater(c *calls.Call) bool {
-	return c.Waited >= dispatch.BacklogFrom && c.Endpoint().Alone() && len(c.Effects.Messages)+len(c.Outbox) == 0 &&
-		c.FromTopic() && !c.CarriesDelayed() && !c.ByTime()
+	return c.Waited >= dispatch.BacklogFrom && c.Endpoint().Alone() && len(c.Effects.Messages)+len(c.Outbox) == 0 && !c.ByTime()
 }
 
 // hasOnlyBacklog reports whether the transaction has calls of a backlog, and nothing that somebody
 // waits for: no mailbox record, dead letter, request, sweep, or message that is on its way to disk.
 func (n *nextTransaction) hasOnlyBacklog() bool {
 	b := &n.backlog
-	return !b.urgent && b.messages > 0 && len(n.records) == b.records && len(n.web)+n.replies+n.swept == 0 &&
-		n.chains() == (chains{}) && !slices.ContainsFunc(n.tasks, func(t *task.Task) bool { return t.Queues.Copies() })
+	if b.urgent || b.messages == 0 || len(n.records) != b.records || len(n.web)+n.replies+n.swept > 0 {
+		return false
+	}
+	c := n.chains()
+	return c.done == 0 && c.waiting <= b.fired && !slices.ContainsFunc(n.tasks, func(t *task.Task) bool { return t.Queues.Copies() })
 }
 
 // waitForYoungCalls returns how long the cut waits at most for the young calls of chains or of a backlog.

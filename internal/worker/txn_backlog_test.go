@@ -28,6 +28,7 @@ func TestACutWaitsForABacklogOnlyIfNothingElseWaitsForTheCommit(t *testing.T) {
 		"an answer of a service": {func(w *runningWorker) { w.next.replies++ }, 0},
 		"a sweep":                {func(w *runningWorker) { w.next.swept++ }, 0},
 		"a chain":                {(*runningWorker).beginChain, 0},
+		"a timer in its queue":   {func(w *runningWorker) { w.beginChain(); w.next.backlog.fired++ }, longestBacklogWait},
 		"a small window":         {func(w *runningWorker) { w.next.limits.RecordsPerSource = 500 }, 0},
 		"the last call hangs":    {func(w *runningWorker) { w.fly(w.now.Add(-time.Second)) }, 0},
 	} {
