@@ -7,6 +7,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import attrgetter
+from typing import Any
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -235,6 +236,43 @@ def test_a_time_may_be_missing_behind_a_property_or_in_a_dict(record, path):
 
     with pytest.raises(sf.InvalidMessage, match=f"{path}: the time is missing"):
         TestKit(taxi(Count, time=lambda event: event.time)).produce("fares", record, key="ada")
+
+
+@dataclass(frozen=True)
+class Row:
+    data: dict[str, Any]
+
+    def get(self, key):
+        return self.data.get(key)
+
+
+@dataclass
+class Rows(Tips):
+    def add(self, row: Row) -> None:
+        self.cents += 1
+
+
+@pytest.mark.parametrize(
+    ("time", "data", "path"),
+    [
+        (lambda row: datetime.fromisoformat(row.data.get("at")), {}, "data.at"),
+        (lambda row: datetime.fromisoformat(row.get("at")), {"other": None}, "data.at"),
+        (lambda row: datetime.fromisoformat(row.get("at")), {"at": None}, "data.at"),
+        (lambda row: datetime.fromisoformat(row.data.get("at").replace("Z", "+00:00")), {}, "data.at"),
+        (lambda row: datetime.fromisoformat(row.data.get("meta", {}).get("at")), {}, "data.meta.at"),
+        (lambda row: datetime.fromtimestamp(row.data["stops"][0].get("ms") / 1000, UTC), {"stops": [{}]}, "data.stops.0.ms"),
+        (lambda row: row.data.get("at"), {}, "data.at"),
+    ],
+)
+def test_a_key_that_get_does_not_find_is_a_missing_time(time, data, path):
+    with pytest.raises(sf.InvalidMessage, match=f"^{path}: the time is missing"):
+        TestKit(taxi(Rows, time=time)).produce("fares", {"data": data}, key="ada")
+
+
+def test_a_bug_behind_get_makes_no_dead_letter():
+    kit = TestKit(taxi(Rows, time=lambda row: datetime.fromtimestamp(row.get("at"), row.data.get("zone", "UTC"))), keep_dead_letters=True)
+    with pytest.raises(TypeError, match="tzinfo"):
+        kit.produce("fares", {"data": {"at": 5, "other": None}}, key="ada")
 
 
 def test_a_name_in_a_library_is_no_missing_field():

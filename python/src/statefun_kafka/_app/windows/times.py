@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from copy import deepcopy
 from datetime import datetime
 from traceback import walk_tb
 from typing import Any
@@ -67,7 +69,42 @@ def _fields_read(time_of: TimeOf, message: Any, error: Exception | None) -> dict
     codes += [time_of.__code__] if hasattr(time_of, "__code__") else []
     names = {name for code in codes for name in code.co_names + code.co_consts if isinstance(name, str)}
     # An attrgetter has no code, and tells its path only in its text.
-    return _fields_named(names or repr(time_of).replace("'", ".").split("."), message, "")
+    named = _fields_named(names or repr(time_of).replace("'", ".").split("."), message, "")
+    absent = _absent_keys(time_of, message)
+    return {path: part for path, part in named.items() if not any(each.startswith(f"{path}.") for each in absent)} | dict.fromkeys(absent)
+
+
+def _absent_keys(time_of: TimeOf, message: Any) -> list[str]:
+    """The paths for which get of a dict gives None to time=. No error tells them, so time= runs again on a copy that notes them."""
+    absent: list[str] = []
+    with suppress(Exception):  # The error of the first run is the one that counts.
+        copies = {id(each): _WatchedDict(each, path, absent) for path, each in _dicts(message, "")}
+        memo: dict[int, Any] = dict(copies)  # With it, deepcopy puts these copies in the places of the dicts.
+        for each in copies.values():
+            each.update({key: deepcopy(part, memo) for key, part in each.items()})
+        if copies:
+            time_of(deepcopy(message, memo))
+    return absent
+
+
+class _WatchedDict(dict[Any, Any]):
+    def __init__(self, items: dict[Any, Any], path: str, absent: list[str]) -> None:
+        super().__init__(items)
+        self._path, self._absent = path, absent
+
+    def get(self, key: Any, default: Any = None, /) -> Any:
+        value, path = super().get(key, default), f"{self._path}{key}"
+        if value is None:
+            self._absent.append(path)
+        return _WatchedDict(value, f"{path}.", self._absent) if type(value) is dict else value  # as in get("a", {}).get("b")
+
+
+def _dicts(value: Any, path: str) -> Iterator[tuple[str, dict[Any, Any]]]:
+    """The dicts in a value, each with the beginning of the paths of its keys."""
+    if isinstance(value, dict):
+        yield path, value
+    for name, part in enumerate(value) if isinstance(value, list | tuple) else _fields(value).items():
+        yield from _dicts(part, f"{path}{name}.")
 
 
 def _fields(value: Any) -> dict[str, Any]:
