@@ -385,8 +385,8 @@ async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, to
 
 
 def _collect_seldom(handler: Handler) -> None:
-    """Suspended runs are many objects that live long. With Python's own setting, looking at them takes a fifth of a workflow's time."""
-    if isinstance(handler, App) and any(each.takes_batches for each in handler.functions()) and gc.get_threshold()[0] in (700, 2000):
+    """Suspended runs and the calls of a request are many living objects. Python's own setting looks at them too often."""
+    if isinstance(handler, App) and gc.get_threshold()[0] in (700, 2000):
         gc.set_threshold(20_000)
 
 
