@@ -162,38 +162,67 @@ def _read_usual_call(body: bytes) -> Call | None:
     states: dict[bytes, Stored | None] = {}
     messages: list[Message] = []
     while stop < end:
-        key, n, at = body[stop], body[stop + 1], stop + 2
-        if n > 127:
-            n, at = n - 128 + body[at] * 128, at + 1
-        stop, first = at + n, b""
-        if body[at] == 0x0A and (n := body[at + 1]) < 128:  # the name of a state, or the caller of a message
-            at += 2 + n
-            first = body[at - n : at]
-        if at == stop and key == 0x12:
+        at = stop
+        shape = _shapes.get(body[at : at + _SHAPE_KEY])
+        if (shape is None or not body.startswith(shape[0], at)) and (shape := _read_shape(body, at)) is None:
+            return None
+        head, is_state, first, typename, value_end, size = shape
+        stop, value_end = at + size, at + value_end
+        if typename is None:
             states[first] = None
-            continue
+        elif is_state:
+            states[first] = typename, body[at + len(head) : stop]
+        elif value_end == stop or body[value_end] == 0x22:
+            messages.append((first, typename, body[at + len(head) : value_end], body[value_end:stop], True))
+        else:
+            return None
+    return (function, id, states, messages) if stop == end else None
+
+
+_Shape = tuple[bytes, bool, bytes, bytes | None, int, int]
+"""The bytes of a state or a message before its value, and what they tell: whether it is a state; its name or its caller; its type name,
+if it has a value; where the value ends; and where the headers end."""
+
+# These bytes are only names and lengths, so most calls have shapes of earlier calls. A shape is found by its first bytes.
+_shapes: dict[bytes, _Shape] = {}
+_SHAPE_KEY = 16
+_MOST_SHAPES = 4096
+
+
+def _read_shape(body: bytes, begin: int) -> _Shape | None:
+    """Reads the shape of a usual state or message, and keeps it for later calls."""
+    key, n, at = body[begin], body[begin + 1], begin + 2
+    if n > 127:
+        n, at = n - 128 + body[at] * 128, at + 1
+    stop, first, typename, size = at + n, b"", None, 0
+    if body[at] == 0x0A and (n := body[at + 1]) < 128:
+        at += 2 + n
+        first = body[at - n : at]
+    if at != stop or key != 0x12:
         part, n, at = body[at], body[at + 1], at + 2
         if n > 127:
             n, at = n - 128 + body[at] * 128, at + 1
         if part != 0x12 or at + n != stop or body[at] != 0x0A or (n := body[at + 1]) > 127:
             return None
         at += 2 + n
-        typename, value = body[at - n : at], b""
+        typename = body[at - n : at]
         if body[at] != 0x10 or body[at + 1] != 1:
             return None
         at += 2
         if at < stop and body[at] == 0x1A:
-            n, at = body[at + 1], at + 2
-            if n > 127:
-                n, at = n - 128 + body[at] * 128, at + 1
-            value = body[at : (at := at + n)]
-        if key == 0x12 and at == stop:
-            states[first] = typename, value
-        elif key == 0x1A and (at == stop or (at + 1 < stop and body[at] == 0x22)):
-            messages.append((first, typename, value, body[at:stop], True))
-        else:
-            return None
-    return (function, id, states, messages) if stop == end else None
+            size, at = body[at + 1], at + 2
+            if size > 127:
+                size, at = size - 128 + body[at] * 128, at + 1
+    headers = stop - at - size
+    if stop > len(body) or not (key in (0x12, 0x1A) if headers == 0 else key == 0x1A and headers > 1):
+        return None
+    shape = body[begin:at], key == 0x12, first, typename, at + size - begin, stop - begin
+    # Callers differ too often. The shape of a message with an empty value would also match messages that have a value.
+    if key == 0x12 or (size and not first):
+        if len(_shapes) >= _MOST_SHAPES:
+            _shapes.clear()
+        _shapes[body[begin : begin + _SHAPE_KEY]] = shape
+    return shape
 
 
 def _read_any_call(body: bytes) -> Call:
