@@ -2,7 +2,14 @@
 
 from itertools import product
 
-from statefun_kafka._wire.maps import View, after, read_changes, read_view, write_changes, write_view
+from statefun_kafka._wire.maps import ALL, View, after, read_changes, read_view, write_changes, write_view
+
+
+def test_views_without_entries_come_back():
+    for covered, asked in product(([], [ALL]), (False, True)):
+        view = View({}, covered, asked)
+        read_view(write_view(view)).entries[b"written by an earlier call"] = b""
+        assert read_view(write_view(view)) == view
 
 
 def test_entries_of_each_size_come_back():

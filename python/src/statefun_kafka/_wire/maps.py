@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterable, Mapping
+from operator import itemgetter
 from typing import Any, NamedTuple
+
+import msgspec
 
 from .protobuf import field, fields, length
 
@@ -20,6 +24,16 @@ Span = tuple[bytes, bytes]
 """The keys from the first bound up to, but not including, the second."""
 
 ALL: Span = (b"", END)
+STOP = itemgetter(1)
+
+_EMPTY_MAP = b"\x12\x05\x0a\x00\x12\x01\xff"  # a view that covers ALL
+_ASKED = b"\x18\x01"
+
+
+def covers(spans: list[Span], key: bytes) -> bool:
+    """Whether one of the sorted spans has the key."""
+    at = bisect_right(spans, key, key=STOP)
+    return at < len(spans) and spans[at][0] <= key
 
 
 def after(key: bytes) -> bytes:
@@ -40,7 +54,7 @@ Reads = dict[bytes, dict[bytes | Scan, None]]
 """The keys and scans that a call asks for, by the name of the map, in order and without duplicates."""
 
 
-class View(NamedTuple):
+class View(msgspec.Struct, gc=False):
     """What a request tells of a map, as the map was before the call."""
 
     entries: dict[bytes, bytes]
@@ -49,6 +63,8 @@ class View(NamedTuple):
 
 
 def read_view(data: bytes) -> View:
+    if data == _EMPTY_MAP:
+        return View({}, [ALL])
     entries, covered, asked = {}, [], False
     at, end = 0, len(data)
     # Most entries and spans are short, so that each of their lengths is one byte.
@@ -63,7 +79,9 @@ def read_view(data: bytes) -> View:
         else:
             break
         at = stop
-    for key, content in _fields(data[at:]) if at < end else ():
+    if at == end or data[at:] == _ASKED:
+        return View(entries, covered, at < end)
+    for key, content in _fields(data[at:]):
         if key == 0x0A:
             parts = dict(_fields(content))
             entries[parts.get(0x0A, b"")] = parts[0x12]
@@ -81,7 +99,7 @@ def write_view(view: View) -> bytes:
 
 def write_changes(clear: bool, entries: Mapping[bytes, bytes | None]) -> bytes:
     """The map is cleared before the entries are written. None deletes an entry."""
-    return _entries(entries.items()) + _number(b"\x10", clear)
+    return _entries(entries.items()) + (b"\x10\x01" if clear else b"")
 
 
 def read_changes(data: bytes) -> tuple[bool, dict[bytes, bytes | None]]:

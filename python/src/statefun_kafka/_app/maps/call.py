@@ -53,7 +53,7 @@ class MapCall(Effects):
     __slots__ = ("_begun", "_bound", "_current", "_forgotten", "_has_asked", "_id", "_opened", "_wanted")
 
     def __init__(self, bound: Bound, id: str, states: dict[bytes, Stored | None]) -> None:
-        super().__init__(bound, states)
+        Effects.__init__(self, bound, states)
         self._bound, self._id = bound, id
         self._wanted: Reads = {}
         self._begun = 0  # how many messages
@@ -171,4 +171,4 @@ class MapCall(Effects):
         for entries in self._current.values():
             if data := entries.changes():
                 self.mutations += entries.cell.change(data)
-        return super().answer()
+        return Effects.answer(self)

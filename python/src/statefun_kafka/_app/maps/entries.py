@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from ..._codec.write import WRITE_ERRORS
-from ..._wire.maps import ALL, HIGHEST_LIMIT, Reads, Scan, View, write_changes
+from ..._wire.maps import ALL, HIGHEST_LIMIT, STOP, Reads, Scan, View, covers, write_changes
 from .keys import Keys
 from .sorted import Sorted
 
 if TYPE_CHECKING:
     from ..state import MapCell
-
-_STOP = itemgetter(1)
 
 
 class NotSent(BaseException):
@@ -75,10 +72,7 @@ class StoredEntries:
 
     def tells(self, key: bytes) -> bool:
         """Whether the call knows the entry, or knows that there is none."""
-        if key in self._known.values or key in self._written:
-            return True
-        at = bisect_right(self._covered, key, key=_STOP)
-        return at < len(self._covered) and self._covered[at][0] <= key
+        return key in self._known.values or key in self._written or covers(self._covered, key)
 
     def need(self, keys: Iterable[bytes]) -> None:
         """Ends the call unless it knows all these keys."""
@@ -87,9 +81,11 @@ class StoredEntries:
             raise self._ask(lacking)
 
     def has(self, key: bytes) -> bool:
-        if not self.tells(key):
-            raise self._ask([key])
-        return key in self._known.values
+        if key in self._known.values:
+            return True
+        if key in self._written or covers(self._covered, key):
+            return False
+        raise self._ask([key])
 
     def value(self, key: bytes) -> Any:
         """The value of an entry that the map is known to have."""
@@ -110,7 +106,7 @@ class StoredEntries:
         """The keys that a scan finds before it leaves the covered span in which it begins, and the scan for what is still needed."""
         start, stop, limit, reverse = scan
         keys = []
-        at = bisect_left(self._covered, stop, key=_STOP) if reverse else bisect_right(self._covered, start, key=_STOP)
+        at = bisect_left(self._covered, stop, key=STOP) if reverse else bisect_right(self._covered, start, key=STOP)
         if at < len(self._covered):
             low, high = self._covered[at]
             if low < stop if reverse else low <= start:

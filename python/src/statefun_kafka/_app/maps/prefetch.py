@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from types import NoneType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from ..._wire.maps import Reads, Scan
+from ..._wire.maps import Reads
 from ..._wire.protobuf import Message
 from ..context import Context
 from ..log import is_new_failure, log, shortened
@@ -72,8 +72,7 @@ def prefetched(bound: Bound, find: Finder, id: str, messages: list[Message], map
         except Exception:  # The call fails at this message, so no later one runs.
             break
         try:
-            for name, lacking in _lacking(find(_EarlyContext(bound, id, None, message), value) or {}, maps):
-                reads.setdefault(name, {})[lacking] = None
+            _add_lacking(reads, find(_EarlyContext(bound, id, None, message), value) or {}, maps)
         except (Exception, SystemExit) as error:
             if is_new_failure(f"prefetch of {bound.name}", type(error).__name__):
                 text = "the prefetch of %s failed, so its calls need more requests (repeats are hidden for up to a minute)"
@@ -81,7 +80,7 @@ def prefetched(bound: Bound, find: Finder, id: str, messages: list[Message], map
     return reads
 
 
-def _lacking(found: object, maps: Mapping[str, StoredEntries]) -> Iterator[tuple[bytes, bytes | Scan]]:
+def _add_lacking(reads: Reads, found: object, maps: Mapping[str, StoredEntries]) -> None:
     if type(found) is not dict and not isinstance(found, Mapping):
         raise TypeError(f"prefetch returns a {type(found).__name__}, and must return a dict: {_EXAMPLE}")
     for attribute, asked in found.items():
@@ -92,5 +91,5 @@ def _lacking(found: object, maps: Mapping[str, StoredEntries]) -> Iterator[tuple
         entries = maps[attribute]
         for each in [asked] if isinstance(asked, Range) else asked:
             lacking = entries.split(entries.keys.scan(each))[1] if isinstance(each, Range) else entries.keys.encode(each)
-            if isinstance(lacking, Scan) or (lacking is not None and not entries.tells(lacking)):
-                yield entries.cell.name, lacking
+            if lacking is not None and (type(lacking) is not bytes or not entries.tells(lacking)):
+                reads.setdefault(entries.cell.name, {})[lacking] = None
