@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic
 import msgspec
 
 from .._codec.write import Unfit, exact_json
-from .._wire.protobuf import Message, Stored, address, answer, field, header, length, read_address, typed_value, value_head
+from .._wire.protobuf import Message, Stored, address, answer, delayed_message, field, header, read_address, typed_value, value_head
 from .encoding import encode_message, json_for_registry, readable_tag
 from .features import FORGET, TOMBSTONE, TOMBSTONE_TYPE, TOMBSTONES, check_offer
 from .forgotten import ForgottenState
@@ -199,13 +199,7 @@ class Context(Generic[S]):
             raise ValueError("the token is empty")
         delay, due = _delay(after, at)
         content = self._value(message, receiver, headers, delay, due)
-        content = (
-            (b"\x08" + length(delay // 1000) if delay >= 1000 else b"")
-            + field(b"\x12", address(head, id))
-            + field(b"\x1a", content)
-            + (field(b"\x5a", token.encode()) if token else b"")
-        )
-        effects.delayed.append(field(b"\x1a", content))
+        effects.delayed.append(delayed_message(address(head, id), content, delay // 1000, token))
 
     def forward(self, to: Function[Any] | str, id: str) -> None:
         """Passes the message on as it came, with its headers, and the place of its record."""

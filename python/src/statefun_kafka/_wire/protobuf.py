@@ -394,6 +394,12 @@ def answer(mutations: list[bytes], messages: list[bytes], delayed: list[bytes], 
     return field(b"\xa2\x06", b"".join([*mutations, *messages, *delayed, *outputs]))
 
 
+def delayed_message(target: bytes, content: bytes, milliseconds: int, token: str | None = None) -> bytes:
+    """The field of an answer that sends a TypedValue to an encoded address after a delay."""
+    delay = b"\x08" + length(milliseconds) if milliseconds else b""
+    return field(b"\x1a", delay + field(b"\x12", target) + field(b"\x1a", content) + (text(b"\x5a", token) if token else b""))
+
+
 def missing_states(specs: list[bytes]) -> bytes:
     """A FromFunction that asks the worker for states."""
     return field(b"\xaa\x06", b"".join(specs))

@@ -7,19 +7,17 @@ from collections.abc import Coroutine, Iterator
 from typing import Any
 
 from ..._codec.write import to_json
-from ..._wire.maps import Reads, read_view, write_changes, write_wanted
-from ..._wire.protobuf import Message, Stored, missing_states
+from ..._wire.maps import Reads, covers, read_view, write_changes, write_wanted
+from ..._wire.protobuf import Message, Stored, address, delayed_message, missing_states
 from ..context import Context, Effects
 from ..features import MAP_STATE, check_offer
 from ..maps.call import is_sent_as_plain
-from ..maps.entries import StoredEntries
-from ..messages import EPOCH, MILLISECOND
+from ..messages import MessageInfo
 from ..state import MapCell
-from ..types import Value
 from .bound import BoundWindow
 from .settings import Bounds
-from .stored import TIMER, TIMER_READERS, Dropped, Entry, Timer, read_entries
-from .times import invalid_time, time_in, timestamp_of
+from .stored import TIMER_READERS, Dropped, Entry, Timer, read_entries, write_timer
+from .times import datetime_of, invalid_time, time_in, timestamp_of
 from .window import Window
 
 # The plain state has room for the windows of one message and so many more, within so many bytes of values.
@@ -102,20 +100,20 @@ class WindowCall(Effects):
 
     def look_up(self) -> Reads:
         """Takes the lacking windows from the maps, and returns those of which the request tells nothing."""
-        bound, keys = self._bound, {self._bound.key_of(bounds): bounds for bounds in self.lacking}
+        bound = self._bound
         reads: Reads = {}
         for cell in bound.maps:
             stored = self.states[cell.name]
-            entries = StoredEntries(cell, read_view(stored[1] if stored else b""), reads)
-            for key, bounds in keys.items():
-                if not entries.tells(key):
-                    reads.setdefault(cell.name, {})[key] = None
-                elif not entries.has(key):
-                    continue
+            view = read_view(stored[1] if stored else b"")
+            for bounds in self.lacking:
+                key = bound.key_of(bounds)
+                if key not in view.entries:
+                    if not covers(view.covered, key):
+                        reads.setdefault(cell.name, {})[key] = None
                 elif cell is bound.closed:
-                    self._closed[bounds] = entries.value(key)
+                    self._closed[bounds] = cell.read(view.entries[key])
                 else:
-                    self._open[bounds] = entries.value(key)
+                    self._open[bounds] = cell.read(view.entries[key])
                     self._write(cell, bounds, None)
         return reads
 
@@ -157,9 +155,9 @@ class WindowCall(Effects):
             if returned is not None and returned is not value:
                 raise TypeError(f"{type(value).__name__}.add returns a value, which would be lost: change self, and return None")
         if timers:
-            context: Context[Any] = Context(bound, self._id, self, message)
+            info, target = MessageInfo(bound.name, message[3]), address(bound.head, self._id)
             for timer, delay in timers:
-                context.send(bound.name, self._id, Value(TIMER, to_json(timer)), after=delay * MILLISECOND)
+                self.delayed.append(delayed_message(target, write_timer(timer) + info.next_message(delay * 1000), delay))
 
     def _result(self, timer: Timer) -> Window[Any] | None:
         """The result that a timer asks for. There is none for a notice, or if the window has had its result or was forgotten."""
@@ -174,8 +172,7 @@ class WindowCall(Effects):
         if type(timer) is not Timer:
             self._take_notice(timer, entry)
             return None
-        start, end = EPOCH + entry.start * MILLISECOND, EPOCH + entry.end * MILLISECOND
-        result = Window(start, end, bound.read_value(entry.value), entry.revision, timer.final)
+        result = Window(datetime_of(entry.start), datetime_of(entry.end), bound.read_value(entry.value), entry.revision, timer.final)
         entry.revision, entry.early = entry.revision + 1, False
         if timer.final:
             entry.skipped = False

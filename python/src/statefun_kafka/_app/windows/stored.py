@@ -7,12 +7,14 @@ from typing import Annotated
 
 import msgspec
 
+from ..._codec.write import to_json
+from ..._wire import protobuf
 from ..maps.map import Map
 from ..messages import MILLISECOND
 from ..state import Layout, State
 from .settings import Bounds
 
-TIMER = "statefun.window/Timer"
+_TIMER = protobuf.value_head("statefun.window/Timer")
 _ENTRY = "statefun.window/Entry"
 _ENTRIES = "statefun.window/Entries"
 
@@ -47,6 +49,11 @@ class Dropped(Timer, gc=False):
 
 read_entries = msgspec.json.Decoder(list[Entry]).decode
 TIMER_READERS = {f"statefun.window/{cls.__name__}".encode(): msgspec.json.Decoder(cls).decode for cls in (Timer, Skipped, Dropped)}
+
+
+def write_timer(timer: Timer) -> bytes:
+    """The timer as a TypedValue without headers."""
+    return _TIMER + protobuf.field(b"\x1a", to_json(timer))
 
 
 def layout_of(namespace: str, keep: int) -> Layout:

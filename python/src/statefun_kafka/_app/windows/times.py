@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from datetime import datetime
+from functools import lru_cache
 from traceback import walk_tb
 from typing import Any
 
@@ -14,6 +15,12 @@ from ..._codec.invalid import InvalidMessage
 from ..messages import EPOCH, FORWARD, MILLISECOND, MessageInfo
 
 TimeOf = Callable[[Any], datetime | None]
+
+
+@lru_cache(maxsize=1024)
+def datetime_of(bound: int) -> datetime:
+    """The start or the end of a window. All ids have the same windows."""
+    return EPOCH + bound * MILLISECOND
 
 
 def timestamp_of(function: str, metadata: bytes) -> int:
@@ -46,10 +53,11 @@ def time_in(time_of: TimeOf, message: Any) -> int:
             "declare the field as a datetime, or convert it, as with datetime.fromtimestamp(SECONDS, UTC)"
         )
     try:
-        return (time - EPOCH) // MILLISECOND
+        since = time - EPOCH
     except TypeError:
         advice = "let the producer write one, or add it in time=, as with .replace(tzinfo=UTC)"
         raise invalid_time(time_of, message, f"has no time zone: {advice}") from None
+    return (since.days * 86_400 + since.seconds) * 1000 + since.microseconds // 1000  # Dividing a timedelta is much slower.
 
 
 def invalid_time(time_of: TimeOf | None, message: Any, cause: str, error: Exception | None = None) -> InvalidMessage:
