@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import attrgetter
 from typing import Any
+from zlib import crc32
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -116,10 +117,10 @@ def test_early_results_follow_changes_at_most_once_in_their_time():
     assert [each[2:] for each in results(kit, HOUR)] == [(4, 2, False), (4, 3, True)]
 
 
-def tell(kit, *names, final=True):
+def tell(kit, *names, final=True, **fields):
     """Sends timers or a worker's notices for the window that starts now."""
     start = int(NOW.timestamp()) * 1000
-    timer = json.dumps({"start": start, "end": start + 3_600_000, "revision": 0, "final": final}).encode()
+    timer = json.dumps({"start": start, "end": start + 3_600_000, "revision": 0, "final": final} | fields).encode()
     kit.send_all(DRIVER, "ada", *(sf.Value(f"statefun.window/{name}", timer) for name in names))
 
 
@@ -136,6 +137,36 @@ def test_a_skipped_result_comes_with_a_replay_or_a_late_record(notices):
     tell(corrected, "Dropped")
     assert [each[2:] for each in results(corrected, 2 * MINUTE)] == [(2, 0, True)]
     assert stored(replayed) == stored(corrected) == (0, 0, 1)
+
+
+@pytest.mark.parametrize(("at_the_skip", "wanted"), [(b'{"cents":1}', [(2, 0, True)]), (b'{"cents":2}', [])])
+def test_a_record_behind_a_skipped_timer_gets_its_result(at_the_skip, wanted):
+    kit = TestKit(taxi())
+    kit.send_all(DRIVER, "ada", Fare(NOW), Fare(NOW))
+    tell(kit, "Skipped", "Dropped", checksum=crc32(at_the_skip))
+    assert [each[2:] for each in results(kit, 5 * SECOND)] == wanted
+    assert stored(kit) == (0, 0, 1)
+
+
+@pytest.mark.parametrize(("last", "wanted"), [("Timer", [(2, 0, True)]), ("Dropped", [])])
+def test_a_window_waits_for_its_last_dead_letter(last, wanted):
+    kit = TestKit(taxi(keep=timedelta()))
+    for _ in range(2):
+        kit.send(DRIVER, "ada", Fare(NOW))
+        tell(kit, "Skipped", "Skipped")  # A replay has failed too.
+    tell(kit, "Dropped", last)
+    assert [each[2:] for each in results(kit, SECOND)] == wanted
+    assert stored(kit) == (0, 0, 0)
+
+
+def test_a_missing_timer_is_set_for_the_whole_window():
+    kit = TestKit(taxi(grace=DAY))
+    kit.send(DRIVER, "ada", Fare(NOW))
+    kit.deploy(taxi(size=MINUTE))  # The kit still has the first timer, so the second must be sooner.
+    tell(kit, "Missing")
+    assert results(kit, HOUR + 4 * SECOND) == []
+    assert [each[2:] for each in results(kit, SECOND)] == [(1, 0, True)]
+    assert results(kit, DAY) == []
 
 
 def test_early_results_go_on_after_a_skipped_one():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Coroutine, Iterator
 from typing import Any
+from zlib import crc32
 
 from ..._codec.write import to_json
 from ..._wire.maps import Reads, covers, read_view, write_changes, write_wanted
@@ -16,7 +17,7 @@ from ..messages import MessageInfo
 from ..state import MapCell
 from .bound import BoundWindow
 from .settings import Bounds
-from .stored import TIMER_READERS, Dropped, Entry, Timer, read_entries, write_timer
+from .stored import TIMER_READERS, Entry, Missing, Skipped, Timer, read_entries, write_timer
 from .times import datetime_of, invalid_time, time_in, timestamp_of
 from .window import Window
 
@@ -86,7 +87,7 @@ class WindowCall(Effects):
         for message in messages:
             if message[1] in TIMER_READERS:
                 value = TIMER_READERS[message[1]](message[2])
-                time, windows, self.has_timers = 0, [(value.start, value.end)], True
+                time, windows, self.has_timers = 0, [] if type(value) is Missing else [(value.start, value.end)], True
             else:
                 value = bound.decode(message)
                 time = timestamp_of(bound.name, message[3]) if time_of is None else time_in(time_of, value)
@@ -140,7 +141,10 @@ class WindowCall(Effects):
         for bounds in windows:
             entry = self._open.get(bounds)
             if entry is None or entry.skipped:
-                entry = entry or self._begin(bounds)
+                if entry is None:
+                    entry = self._begin(bounds)
+                else:
+                    entry.replaced += 1
                 entry.skipped = False
                 # A delay counts from the arrival, so old messages too get the rest of their window to arrive.
                 timers.append((Timer(*bounds, entry.revision, final=True), entry.end + settings.grace - time))
@@ -155,46 +159,67 @@ class WindowCall(Effects):
             if returned is not None and returned is not value:
                 raise TypeError(f"{type(value).__name__}.add returns a value, which would be lost: change self, and return None")
         if timers:
-            info, target = MessageInfo(bound.name, message[3]), address(bound.head, self._id)
-            for timer, delay in timers:
-                self.delayed.append(delayed_message(target, write_timer(timer) + info.next_message(delay * 1000), delay))
+            self._set_timers(message, timers)
 
-    def _result(self, timer: Timer) -> Window[Any] | None:
+    def _set_timers(self, cause: Message, timers: list[tuple[Timer, int]]) -> None:
+        info, target = MessageInfo(self._bound.name, cause[3]), address(self._bound.head, self._id)
+        for timer, delay in timers:
+            self.delayed.append(delayed_message(target, write_timer(timer) + info.next_message(delay * 1000), delay))
+
+    def _set_again(self, message: Message, notice: Timer) -> None:
+        """Sets a timer that may be missing. It waits for the whole window, so that it is never ahead of a timer that does exist.
+
+        It changes no state, because an import may still be writing the states.
+        """
+        settings = self._bound.settings
+        self._set_timers(message, [(notice, notice.end - notice.start + settings.grace if notice.final else settings.early)])
+
+    def _result(self, message: Message, timer: Timer) -> Window[Any] | None:
         """The result that a timer asks for. There is none for a notice, or if the window has had its result or was forgotten."""
         bound, bounds = self._bound, (timer.start, timer.end)
         entry = self._open.get(bounds)
         if entry is None and timer.final and type(timer) is Timer and bounds in self._closed and self._closed[bounds].skipped:
-            entry = self._begin(bounds)  # Of two dead letters, one was dropped and this one is replayed.
+            entry = self._begin(bounds)  # The dropped dead letter was of an earlier result, and this one is replayed.
         if entry is None or not (timer.final or timer.revision == entry.revision):
             return None
         if bounds in self._values:
             entry.value = bound.write_value(self._values.pop(bounds), entry.value)
         if type(timer) is not Timer:
-            self._take_notice(timer, entry)
+            self._take_notice(message, timer, entry)
             return None
         result = Window(datetime_of(entry.start), datetime_of(entry.end), bound.read_value(entry.value), entry.revision, timer.final)
         entry.revision, entry.early = entry.revision + 1, False
         if timer.final:
-            entry.skipped = False
+            entry.skipped, entry.replaced = False, 0
             self._close(bounds)
         return result
 
-    def _take_notice(self, notice: Timer, entry: Entry) -> None:
-        if type(notice) is Dropped:
-            if notice.final and entry.skipped:  # Otherwise a later message has set a new timer.
-                entry.early = False
-                self._close((entry.start, entry.end))
-        elif notice.final:  # The window must not expire while its dead letter can be replayed.
-            entry.skipped = True
-        else:
+    def _take_notice(self, message: Message, notice: Timer, entry: Entry) -> None:
+        if isinstance(notice, Skipped):
+            self._note_skip(message, notice, entry)
+        elif notice.final and entry.replaced:  # One dead letter is dropped, but another one or a timer is left.
+            entry.replaced -= 1
+        elif notice.final and entry.skipped:
             entry.early = False
+            self._close((entry.start, entry.end))
+
+    def _note_skip(self, message: Message, notice: Skipped, entry: Entry) -> None:
+        if not notice.final:
+            entry.early = False
+        elif notice.checksum in (0, crc32(bytes(entry.value))):
+            entry.skipped = True  # The window must not expire while its dead letter can be replayed.
+        else:  # Messages that waited behind the timer have changed the value.
+            entry.skipped, entry.replaced = False, entry.replaced + 1
+            self._set_timers(message, [(Timer(entry.start, entry.end, entry.revision, final=True), self._bound.settings.grace)])
 
     def _calls(self, events: list[_Event]) -> Iterator[Any]:
         """Goes through the batch, and yields what the program's function returns for each result."""
         for event in events:
             if not isinstance(event[1], Timer):
                 self.add(event)
-            elif result := self._result(event[1]):
+            elif type(event[1]) is Missing:
+                self._set_again(event[0], event[1])
+            elif result := self._result(event[0], event[1]):
                 context: Context[Any] = Context(self._bound, self._id, self, event[0])
                 try:
                     yield self._bound.call(context, result)

@@ -28,6 +28,7 @@ class Entry(msgspec.Struct, gc=False, omit_defaults=True):
     early: bool  # whether a timer for an early result waits
     value: msgspec.Raw = msgspec.Raw()
     skipped: bool = False  # whether the closing timer was skipped, so that the value has had no final result
+    replaced: int = 0  # how many closing timers, besides the last, can still be replayed
 
 
 class Timer(msgspec.Struct, gc=False):
@@ -42,13 +43,19 @@ class Timer(msgspec.Struct, gc=False):
 class Skipped(Timer, gc=False):
     """The worker's notice that a timer has left its queue. Its dead letter may still be replayed."""
 
+    checksum: int = 0  # of the value at that time
+
 
 class Dropped(Timer, gc=False):
     """Follows Skipped when no replay can come any more."""
 
 
+class Missing(Timer, gc=False):
+    """The worker's notice that an operator has written the window, which may thus have no timer."""
+
+
 read_entries = msgspec.json.Decoder(list[Entry]).decode
-TIMER_READERS = {f"statefun.window/{cls.__name__}".encode(): msgspec.json.Decoder(cls).decode for cls in (Timer, Skipped, Dropped)}
+TIMER_READERS = {f"statefun.window/{c.__name__}".encode(): msgspec.json.Decoder(c).decode for c in (Timer, Skipped, Dropped, Missing)}
 
 
 def write_timer(timer: Timer) -> bytes:
