@@ -41,16 +41,18 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 		needsTimer := e == nil || e.Skipped
 		if e == nil {
 			e = windows.begin(ctx, key)
+		} else if e.Skipped {
+			e.Replaced++
 		}
 		if needsTimer {
 			e.Skipped = false
 			// A delay counts from the arrival, so old messages too get the rest of their window to arrive.
 			rest := time.Duration(key.End-millis) * time.Millisecond
-			ctx.SendAfter(rest+f.Grace, ctx.Self(), windowTimerType.Of(windowTimer{key, e.Revision, true}))
+			ctx.SendAfter(rest+f.Grace, ctx.Self(), windowTimerType.Of(windowTimer{windowKey: key, Revision: e.Revision, Final: true}))
 		}
 		if f.Early > 0 && !e.Early {
 			e.Early = true
-			ctx.SendAfter(f.Early, ctx.Self(), windowTimerType.Of(windowTimer{key, e.Revision, false}))
+			ctx.SendAfter(f.Early, ctx.Self(), windowTimerType.Of(windowTimer{windowKey: key, Revision: e.Revision}))
 		}
 		if err := f.add(e, message); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 )
 
 // A window is in one of three states, which the Python SDK reads and writes too. The newest open
@@ -14,9 +15,9 @@ import (
 // The other open windows are in a map, because old data can open any number of them. Neither state
 // expires, so no wait loses a result. Closed windows are in a map that expires.
 var (
-	windowEntryType = JSON[windowEntry]("statefun.window/Entry")
-	recentWindows   = ValueOf("recent_windows", JSON[[]windowEntry]("statefun.window/Entries"))
-	openWindows     = MapBy[windowKey]("open_windows", windowEntryType)
+	windowEntryType = JSON[windowEntry](windowtimer.EntryType)
+	recentWindows   = ValueOf(windowtimer.RecentState, JSON[[]windowEntry](windowtimer.RecentType))
+	openWindows     = MapBy[windowKey](windowtimer.OpenMap, windowEntryType)
 )
 
 // The plain state has room for the windows of one message and spareWindows more, within recentBytes of values.
@@ -37,7 +38,8 @@ type windowEntry struct {
 	Revision int             `json:"revision"` // of the next result
 	Early    bool            `json:"early"`    // a timer for an early result waits
 	Value    json.RawMessage `json:"value"`
-	Skipped  bool            `json:"skipped,omitempty"` // the closing timer was skipped, so the value has had no final result
+	Skipped  bool            `json:"skipped,omitempty"`  // the closing timer was skipped, so the value has had no final result
+	Replaced int             `json:"replaced,omitempty"` // how many closing timers, besides the last, can still be replayed
 }
 
 // A windowStore is the states of one function with windows.

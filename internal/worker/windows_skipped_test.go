@@ -8,22 +8,23 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
-// newSkippedWindow counts a record of the id ada, whose result fails until its timer has been skipped.
-func newSkippedWindow(t *testing.T, onFailure string) *lab {
-	var mended atomic.Bool
+// newWindowLab adds up numbers in the first second of 1970. A result fails if check does.
+func newWindowLab(t *testing.T, onFailure string, check func(sum int) error) *lab {
 	handler, err := statefun.NewHandler(statefun.Windows[int, int]{
 		Message: statefun.JSON[int]("test/command"),
 		Size:    time.Second, Grace: time.Second, Keep: 10 * time.Second,
 		Time: func(int) time.Time { return time.Unix(0, 0) },
 		Add:  func(sum *int, n int) error { *sum += n; return nil },
 		Result: func(ctx *statefun.Context, w statefun.Window[int]) error {
-			if !mended.Load() {
-				return errors.New("a bug")
+			if err := check(w.Value); err != nil {
+				return err
 			}
 			ctx.Egress("test/out", statefun.KafkaRecord{Topic: "out", Key: "ada", Value: fmt.Append(nil, w.Value)})
 			return nil
@@ -37,6 +38,24 @@ func newSkippedWindow(t *testing.T, onFailure string) *lab {
 	text := replaced("http://localhost:1/", server.URL+"\n  maxAttempts: 1\n  onFailure: "+onFailure)
 	l := newLab(t, setting{module: text, change: func(c *Config) { c.Functions = nil }}, nil)
 	l.up()
+	return l
+}
+
+var errResult = errors.New("a bug")
+
+func failUntil(mended *atomic.Bool) func(int) error {
+	return func(int) error {
+		if mended.Load() {
+			return nil
+		}
+		return errResult
+	}
+}
+
+// newSkippedWindow counts a record of the id ada, whose result fails until its timer has been skipped.
+func newSkippedWindow(t *testing.T, onFailure string) *lab {
+	var mended atomic.Bool
+	l := newWindowLab(t, onFailure, failUntil(&mended))
 	l.put("in", 0, "ada", "1")
 	l.says("call failed for good")
 	mended.Store(true)
@@ -70,5 +89,61 @@ func TestAWindowIsToldOfItsSkippedTimer(t *testing.T) {
 		l := newSkippedWindow(t, "skip")
 		l.put("in", 0, "ada", "10")
 		l.expect("ada", "10")
+	})
+}
+
+func TestARecordBehindASkippedTimerGetsItsResult(t *testing.T) {
+	for _, onFailure := range []string{"dead-letter", "skip"} {
+		virtual.Subtest(t, onFailure, func(t *testing.T) {
+			var fired atomic.Bool
+			l := newWindowLab(t, onFailure, func(sum int) error {
+				if sum > 1 {
+					return nil
+				}
+				fired.Store(true)
+				time.Sleep(3 * time.Second) // The next record arrives meanwhile.
+				return errResult
+			})
+			l.put("in", 0, "ada", "1")
+			l.until("the timer fires", fired.Load)
+			l.put("in", 0, "ada", "10")
+			l.expect("ada", "11")
+		})
+	}
+}
+
+func TestAWindowWaitsForItsLastDeadLetter(t *testing.T) {
+	for dropped := range 2 {
+		virtual.Subtest(t, fmt.Sprint(dropped), func(t *testing.T) {
+			var mended atomic.Bool
+			l := newWindowLab(t, "dead-letter", failUntil(&mended))
+			for n := range 2 {
+				l.put("in", 0, "ada", "1")
+				l.reaches(n+1, "the dead letters are", func() int { return len(l.letters(control.LetterQuery{})) })
+			}
+			letters := l.letters(control.LetterQuery{})
+			if _, err := l.worker.Control().DropLetter(t.Context(), letters[dropped].LetterPosition, control.Change{}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second) // longer than Keep
+			mended.Store(true)
+			if err := l.replay(letters[1-dropped].LetterPosition); err != nil {
+				t.Fatal(err)
+			}
+			l.expect("ada", "2")
+		})
+	}
+}
+
+func TestAWindowThatAnOperatorWritesCloses(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const entry = `{"start":0,"end":1000,"revision":0,"early":false,"value":7}`
+		l, recent := newWindowLab(t, "dead-letter", func(int) error { return nil }), []byte("["+entry+"]")
+		l.imports(control.Import{Values: []control.NewState{
+			{Address: functionAt("a"), Name: windowtimer.RecentState, Type: windowtimer.RecentType, Value: recent},
+			{Address: functionAt("b"), Name: windowtimer.OpenMap, Type: mapstate.Type("int,int", windowtimer.EntryType), Key: new("[0,1000]"), Value: []byte(entry)},
+		}}, 2)
+		l.operator("c", control.Change{Action: control.ActionSetState, State: windowtimer.RecentState, Type: windowtimer.RecentType, Value: recent})
+		l.expect("ada", "7", "7", "7")
 	})
 }

@@ -21,6 +21,16 @@ func noteAt(writtenAt, text string, offset int) []byte {
 		protocol.KafkaHeader{Key: protocol.IDKey, Value: fmt.Append(nil, offset)}, protocol.KafkaHeader{Key: protocol.SentKey, Value: []byte("1000")})
 }
 
+func skipNotice(c *caller, timer protocol.Envelope) []byte {
+	notices, _ := windowtimer.ForSkip(timer, func(state, key string) ([]byte, error) {
+		if key != "" {
+			return c.entries[state][key], nil
+		}
+		return c.states[state].Value, nil
+	}, time.Unix(1, 0))
+	return notices[0].Invocation
+}
+
 // playNotes sends random notes from around 1970 one by one, and their timers in any order. Notices
 // of a worker come before some timers. It returns all these messages.
 func playNotes(c *caller, f *function, random *rand.Rand) (played [][]byte) {
@@ -32,9 +42,9 @@ func playNotes(c *caller, f *function, random *rand.Rand) (played [][]byte) {
 			timer := protocol.Envelope{Invocation: played[len(played)-1]}
 			switch random.IntN(6) {
 			case 0, 1:
-				played[len(played)-1] = windowtimer.Notice(windowtimer.Skipped, timer)[0].Invocation
+				played[len(played)-1] = skipNotice(c, timer)
 			case 2:
-				played[len(played)-1] = windowtimer.Notice(windowtimer.Dropped, timer)[0].Invocation
+				played[len(played)-1] = windowtimer.ForDrop(timer, time.Unix(1, 0))[0].Invocation
 			default:
 				c.timers = slices.Delete(c.timers, i, i+1)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/statefile"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -131,6 +132,14 @@ func printRunningWorkflows(out io.Writer, r *statefile.Report) {
 		"functions fail, because their outcome is unknown. With an older SDK it waits for ever. To move runs as they are, use statefun-kafka backup and restore.")
 }
 
+// printOpenWindows says what becomes of windows without their timers.
+func printOpenWindows(out io.Writer, r *statefile.Report) {
+	if slices.ContainsFunc(r.States, func(s statefile.State) bool { return windowtimer.HasOpenWindows(s.State, s.Type) }) {
+		fmt.Fprintln(out, "\nwarning: the file has open windows, but no timers, waiting messages or read positions. After an import, each window waits for its whole\n"+
+			"length again, and a record that is read again counts twice. To move windows as they are, use statefun-kafka backup and restore.")
+	}
+}
+
 func printStateReport(out io.Writer, r *statefile.Report) error {
 	what := map[bool]string{true: "checked", false: r.Command + "ed"}[r.DryRun]
 	values := cli.Count(int(r.Values-r.Entries), "state")
@@ -155,6 +164,7 @@ func printStateReport(out io.Writer, r *statefile.Report) error {
 		printCount(out, r.Delayed, "delayed message comes", "delayed messages come", " with them")
 	}
 	printRunningWorkflows(out, r)
+	printOpenWindows(out, r)
 	printCount(out, r.Deleted, "key has no value any more: its state is", "keys have no value any more: their states are", " deleted")
 	printCount(out, r.Hidden, "record at the end of the topic is", "records at the end of the topic are",
 		" not read, because an earlier transaction is open: import the topic again when that has ended")

@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
@@ -258,10 +259,14 @@ func (i *importer) take(ctx context.Context, v *Value, line int) error {
 	switch misfit := v.checkOver(stored); {
 	case misfit != nil:
 		i.refuse(line, misfit)
+		return i.endIfFull(ctx)
 	case v.Key == nil:
 		i.write(ctx, v)
 	default:
 		i.writeEntry(ctx, v, stored)
+	}
+	for _, e := range windowtimer.ForWrite(v.Address, v.State, v.Type, v.Bytes, time.Now()) {
+		i.putPending(ctx, e)
 	}
 	return i.endIfFull(ctx)
 }

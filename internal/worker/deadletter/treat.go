@@ -32,7 +32,7 @@ func (l *Letters) Treat(ctx context.Context, at control.LetterPosition, by contr
 			return done, err
 		}
 	} else if letter.Target != nil && letter.Egress == "" && l.Router.Known(letter.Target.Type) {
-		t.messages = windowtimer.Notice(windowtimer.Dropped, protocol.Envelope{Target: *letter.Target, Invocation: letter.Record.Value})
+		t.messages = windowtimer.ForDrop(protocol.Envelope{Target: *letter.Target, Invocation: letter.Record.Value}, time.Now())
 	}
 	var entry *control.AuditEntry
 	if !by.DryRun {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -45,11 +44,10 @@ func (h *Handler) YieldToCancel(c *calls.Call, err error, now time.Time) bool {
 // dropped tells those who wait for a dropped message, or for its reply: web clients, windows and runs.
 func (h *Handler) dropped(t *task.Task, d *task.Dropped, deadLetter bool, now time.Time) {
 	t.Web.GiveUp(&d.Envelope, now)
-	h.Loop.Send(t.Partition, windowtimer.Notice(windowtimer.Skipped, d.Envelope))
+	h.tellWindow(t, d.Envelope, deadLetter, now)
 	fate := "is a dead letter"
 	if !deadLetter {
 		fate = "was skipped"
-		h.Loop.Send(t.Partition, windowtimer.Notice(windowtimer.Dropped, d.Envelope))
 	}
 	h.Loop.Send(t.Partition, notice.ForCaller(d.Envelope, fate, now))
 	if d.Origin != nil || !t.States.HasRun(d.Target) { // A record is a start or a signal.

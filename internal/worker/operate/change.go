@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -146,6 +147,7 @@ func (c *Control) mutate(t *task.Task, a protocol.Address, note string, changes 
 			t.States.DeleteValue(a, m.Name)
 		} else {
 			t.States.SetValue(a, m.Name, state.Value{Type: m.Type, Bytes: m.Value}, c.loop.Now())
+			c.notify(t, windowtimer.ForWrite(a, m.Name, m.Type, m.Value, c.loop.Now()))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/view"
 )
@@ -108,6 +109,7 @@ func (c *Control) writeEntry(t *task.Task, a protocol.Address, o *control.Change
 	if o.DryRun {
 		return nil
 	}
+	c.notify(t, windowtimer.ForWrite(a, o.State, o.Type, value, c.loop.Now()))
 	c.abandonCall(t, a)
 	c.recordChange(t, a, changeNote(string(o.Action), o.Caller), entryMutation(o.State, o.Type, o.Key, value))
 	if value != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapkey"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow/notice"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -152,6 +153,7 @@ func (i *importing) write(v *control.NewState, note string) error {
 	if t.Queues.Busy(v.Address) { // with a call that fails
 		i.c.abandonCall(t, v.Address)
 	}
+	i.c.notify(t, windowtimer.ForWrite(v.Address, v.Name, v.Type, v.Value, i.c.loop.Now()))
 	if v.Key == nil {
 		i.c.recordChange(t, v.Address, note, protocol.Mutation{Name: v.Name, Type: v.Type, Value: v.Value})
 		t.States.ImportValue(v.Address, v.Name, state.Value{Type: v.Type, Bytes: v.Value}, v.Expires)
