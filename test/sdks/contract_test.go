@@ -39,6 +39,7 @@ func TestOurSDKsKeepTheContract(t *testing.T) {
 			t.Run("deleting", func(t *testing.T) { deleting(t, f) })
 			t.Run("windows", func(t *testing.T) { sameWindows(t, servers[sdks.Own], f) })
 			t.Run("times of windows", func(t *testing.T) { timesOfWindows(t, f) })
+			t.Run("skipped timers of windows", func(t *testing.T) { skippedTimers(t, f) })
 			t.Run("JSON", func(t *testing.T) { readsJSON(t, name, f) })
 		})
 	}

@@ -1,6 +1,7 @@
 package sdks
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -21,12 +22,17 @@ func noteAt(writtenAt, text string, offset int) []byte {
 		protocol.KafkaHeader{Key: protocol.IDKey, Value: fmt.Append(nil, offset)}, protocol.KafkaHeader{Key: protocol.SentKey, Value: []byte("1000")})
 }
 
-func skipNotice(c *caller, timer protocol.Envelope) []byte {
+// skipNotice returns the notice for a skipped timer. With changed, the window had another value then.
+func skipNotice(c *caller, timer protocol.Envelope, changed bool) []byte {
 	notices, _ := windowtimer.ForSkip(timer, func(state, key string) ([]byte, error) {
+		value := c.states[state].Value
 		if key != "" {
-			return c.entries[state][key], nil
+			value = c.entries[state][key]
 		}
-		return c.states[state].Value, nil
+		if changed {
+			value = bytes.ReplaceAll(value, []byte(`"text":"`), []byte(`"text":"-`))
+		}
+		return value, nil
 	}, time.Unix(1, 0))
 	return notices[0].Invocation
 }
@@ -42,7 +48,7 @@ func playNotes(c *caller, f *function, random *rand.Rand) (played [][]byte) {
 			timer := protocol.Envelope{Invocation: played[len(played)-1]}
 			switch random.IntN(6) {
 			case 0, 1:
-				played[len(played)-1] = skipNotice(c, timer)
+				played[len(played)-1] = skipNotice(c, timer, random.IntN(3) == 0)
 			case 2:
 				played[len(played)-1] = windowtimer.ForDrop(timer, time.Unix(1, 0))[0].Invocation
 			default:
@@ -55,8 +61,35 @@ func playNotes(c *caller, f *function, random *rand.Rand) (played [][]byte) {
 			sent++
 		}
 		c.call(f, played[len(played)-1])
+		if len(played) == 20 {
+			played = append(played, playImport(c, f)...)
+		}
 	}
 	return played
+}
+
+// playImport sends and returns the notices of an import of the plain state.
+func playImport(c *caller, f *function) (played [][]byte) {
+	s := c.states[windowtimer.RecentState]
+	for _, notice := range windowtimer.ForWrite(c.target, windowtimer.RecentState, s.Type, s.Value, time.Unix(1, 0)) {
+		played = append(played, notice.Invocation)
+		c.call(f, notice.Invocation)
+	}
+	return played
+}
+
+// skippedTimers checks that an SDK has the worker's checksum, in the plain state and in the map.
+// With another checksum, a result that fails would be tried for ever.
+func skippedTimers(t *testing.T, f *function) {
+	for _, text := range []string{"<é>", strings.Repeat("<é>", 9000)} {
+		c := newCaller(t, "windows").call(f, noteAt(`"1970-01-01T00:00:20Z"`, text, 0))
+		timer, before := protocol.Envelope{Invocation: protocol.AppendInvocation(nil, &c.target, c.timers[0])}, len(c.timers)
+		for want, changed := range []bool{false, true} {
+			if got := len(c.call(f, skipNotice(c, timer, changed)).timers) - before; got != want {
+				t.Errorf("%d bytes, changed %t: %d new timers, want %d", len(text), changed, got, want)
+			}
+		}
+	}
 }
 
 // sameWindows gives messages to one server singly, and to others in turn as batches.
