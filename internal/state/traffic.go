@@ -10,8 +10,10 @@ import (
 const (
 	// mostDeferred is the number of flushes for which a compaction waits at most.
 	mostDeferred = 10
-	// deferFor is how long a compaction waits for the next flush.
-	deferFor = 3 * time.Second
+	// deferFor is how long a compaction waits for the next flush. At 15,000 rows a second, flushes
+	// are that far apart. Every deferStep it is checked whether reads have become frequent.
+	deferFor  = 10 * time.Second
+	deferStep = time.Second
 	// rowsPerRead is how many rows must be written for each read that reaches Pebble, or nothing is deferred.
 	rowsPerRead = 4
 	// readsPerScan is what a scan counts for: no filter of Pebble spares it a layer.
@@ -42,5 +44,5 @@ func (t *traffic) deferral() time.Duration {
 	if flushes == 0 || flushes >= mostDeferred || rows < replayRowsLimit/2 || t.reads.Load()*rowsPerRead > rows {
 		return 0
 	}
-	return deferFor - time.Since(*t.flushedAt.Load())
+	return min(deferFor-time.Since(*t.flushedAt.Load()), deferStep)
 }

@@ -50,3 +50,23 @@ func TestACompactionWaitsOnlyWhileManyRowsAreWrittenAndFewAreRead(t *testing.T) 
 		})
 	}
 }
+
+func TestACompactionWaitsForSlowFlushesUntilReadsBegin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &eagerDB{}
+		c := &compactions{db: db, traffic: &traffic{}}
+		c.open()
+		c.traffic.rows.Store(replayRowsLimit)
+		c.traffic.flushed()
+		c.TrySchedule()
+		time.Sleep(replayRowsLimit * time.Second / 20_000)
+		if db.begun.Load() {
+			t.Error("at 20,000 rows a second, the compaction does not wait for the next flush")
+		}
+		c.traffic.reads.Store(replayRowsLimit)
+		time.Sleep(deferStep)
+		if synctest.Wait(); !db.begun.Load() {
+			t.Error("the compaction waits in spite of many reads")
+		}
+	})
+}
