@@ -3,6 +3,7 @@ package docs
 import (
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -49,6 +50,9 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 		_, measured, _ := strings.Cut(find(t, "docs/reference/performance.md").prose, "\n"+source.title+"\n")
 		for i, name := range tableRow(t, readme, "| "+loop)[1:] {
 			system, shown := systems[strings.TrimSpace(name)], strings.TrimSpace(tableRow(t, readme, source.row)[i+1])
+			if shown == "" {
+				continue
+			}
 			if system == "" {
 				t.Fatalf("the README compares with %s, which was not measured", name)
 			}
@@ -69,6 +73,18 @@ func TestTheReadmeHasTheMeasuredRateOfPython(t *testing.T) {
 		_, shown, _ := strings.Cut(readme, words)
 		if got, want := firstFigure(t, shown), twoDigits(firstFigure(t, cell)); got != want {
 			t.Errorf("the README says %s %v, and docs/reference/performance.md has %v", words, got, want)
+		}
+	}
+}
+
+func TestTheReadmeHasTheMeasuredRatesBesideQuixStreams(t *testing.T) {
+	readme := find(t, "README.md").prose
+	systems, shown := tableRow(t, readme, "| Consumer loop"), tableRow(t, readme, "Python records/s")
+	measured := tableRow(t, find(t, "docs/reference/performance.md").prose, "totals of 200,000 ids")
+	for system, cell := range map[string]string{"statefun-kafka": measured[1], "Quix Streams": measured[2]} {
+		column := slices.IndexFunc(systems, func(name string) bool { return strings.TrimSpace(name) == system })
+		if want := twoDigits(firstFigure(t, cell)); column < 0 || firstFigure(t, shown[column]) != want {
+			t.Errorf("the README does not give %s the measured %v records a second", system, want)
 		}
 	}
 }
