@@ -70,8 +70,8 @@ func (f *firing) park(m *Timer) bool {
 
 // isBehindBacklog reports whether a late timer would join a long queue. There it would get a pending
 // row at the next cut, and so would each record before it: after a backlog is read, one transaction
-// would copy the whole read budget. A tick does join the queue, because a parked timer also waits for
-// the records that come meanwhile, and for a repeating timer these waits would add up.
+// would copy the whole read budget. A tick does join the queue unless its address has parked timers. A
+// parked timer also waits for the records that come meanwhile, and for ticks these waits add up.
 func (f *firing) isBehindBacklog(m *Timer) bool {
 	late := f.now-m.Ref.FireAt > eventtime.Precision
 	return late && f.limits.Backlog > 0 && !f.rules.ByTime && !f.ticks[m.Ref.Seq] && f.order.Unfinished(m.Message.Target) >= f.limits.Backlog
