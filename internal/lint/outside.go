@@ -106,7 +106,7 @@ var starts = map[string]int{
 	"internal/worker/commit":      1, // the opening of the producers, which Senders.Open waits for
 	"internal/worker/heldback":    1, // the check of the audit topic, which ends with its client at the latest
 	"internal/worker/operate":     1, // the timer that ends the wait of an import
-	"internal/kafka/cluster":      4, // the requests of CheckLayout, askEach, hedged and search, each of which waits for its own
+	"internal/kafka/cluster":      6, // CheckLayout, askEach, hedged, search and forgetSilentCoordinators wait for theirs; the last ends with its request
 	"internal/worker/calls":       3, // the goroutines of calls, which Calls.Wait waits for; the timer of a bundle; the wait for functions in process
 	"statefun":                    2, // the HTTP server, which Serve waits for; the calls of a bundle, which its request waits for
 	"internal/transfer/statefile": 1, // lines that are read ahead, until their context is done

@@ -16,6 +16,10 @@ var lookups = []kmsg.Key{
 	kmsg.DescribeCluster, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.ListGroups, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
 }
 
+// coordinatorReads change no data either, so they are given up as lookups are. But a healthy
+// coordinator may take its time for them, so they do not count for the latency of its broker.
+var coordinatorReads = []kmsg.Key{kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.DescribeTransactions}
+
 // mostQueued bounds the lookups on the connection of a slow broker. A broker answers in order, also
 // the requests whose callers have given up, so without a bound its answers would come ever later.
 // Further requests wait in the client, which drops them when their callers give up.
@@ -24,7 +28,7 @@ const mostQueued = 2
 // sizeBytes is the length of the size with which each request and each response begins.
 const sizeBytes = 4
 
-// conn is a connection that closes itself if it waits only for lookups, and its broker is silent.
+// conn is a connection that closes itself if its broker is silent, and all its requests may be given up.
 // It relies on the client writing each request with one call, and getting a response to each.
 type conn struct {
 	net.Conn
@@ -41,15 +45,16 @@ type conn struct {
 	changed sync.Cond   // a response has arrived, or the connection is closed
 	pending []request   // the requests without a response, the oldest first
 	since   time.Time   // since when the oldest of them is first in line
-	overdue *time.Timer // runs while that request is a lookup
+	overdue *time.Timer // runs while that request may be given up
 	dialed  time.Time   // when the dial began; zero after the first response
 	closed  error       // why the connection is closed
 }
 
 type request struct {
-	isLookup bool
-	isLogin  bool
-	sent     time.Time
+	isLookup  bool
+	isLogin   bool
+	mayGiveUp bool
+	sent      time.Time
 }
 
 func newConn(inner net.Conn, d *dialer, to *broker, dialed time.Time) *conn {
@@ -62,13 +67,18 @@ func newConn(inner net.Conn, d *dialer, to *broker, dialed time.Time) *conn {
 
 // Write sends one request.
 func (c *conn) Write(frame []byte) (int, error) {
-	isLookup := len(frame) >= sizeBytes+2 && slices.Contains(lookups, kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:])))
-	isLogin := isLookup && kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:])) == kmsg.SASLAuthenticate
+	key := kmsg.Key(-1)
+	if len(frame) >= sizeBytes+2 {
+		key = kmsg.Key(binary.BigEndian.Uint16(frame[sizeBytes:]))
+	}
+	isLookup := slices.Contains(lookups, key)
 	c.mu.Lock()
 	for isLookup && len(c.pending) >= mostQueued && c.awaitsOnlyLookups() && time.Since(c.pending[0].sent) > leastPatience {
 		c.changed.Wait()
 	}
-	c.pending = append(c.pending, request{isLookup, isLogin, time.Now()})
+	c.pending = append(c.pending, request{
+		isLookup: isLookup, isLogin: key == kmsg.SASLAuthenticate, mayGiveUp: isLookup || slices.Contains(coordinatorReads, key), sent: time.Now(),
+	})
 	if len(c.pending) == 1 {
 		c.watchFirst()
 	}
@@ -118,7 +128,7 @@ func (c *conn) answered() {
 
 func (c *conn) watchFirst() {
 	c.since = time.Now()
-	if c.closed == nil && len(c.pending) > 0 && c.pending[0].isLookup {
+	if c.closed == nil && len(c.pending) > 0 && c.pending[0].mayGiveUp {
 		c.overdue.Reset(c.broker.patience())
 	} else {
 		c.overdue.Stop()
@@ -136,7 +146,8 @@ func (c *conn) giveUpIfSilent() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.awaitsOnlyLookups() && c.since.Before(suspected) {
+	mustWait := slices.ContainsFunc(c.pending, func(r request) bool { return !r.mayGiveUp })
+	if len(c.pending) > 0 && !mustWait && c.since.Before(suspected) {
 		_ = c.close(silentError("read", c.broker.address)) // the client learns of it from Read
 	}
 }

@@ -11,8 +11,8 @@
 //	brokers.go  which brokers are silent; the clients of a cluster share that knowledge
 //	limit.go    a broker that limits the rate of new connections
 //
-// Only lookups are given up. A request that changes something, a fetch and a heartbeat always get
-// the client's whole time-out.
+// Only lookups and reads from a coordinator are given up. A request that changes something, a fetch
+// and a heartbeat always get the client's whole time-out.
 package dial
 
 import (
@@ -60,6 +60,29 @@ type dialer struct {
 
 	open                        context.Context // done when the client is closed, which ends its probes
 	dialTimeout, requestTimeout time.Duration
+}
+
+// dialerOf returns nil for a client that was opened without Brokers.Options.
+func dialerOf(client *kgo.Client) *dialer {
+	hooks, _ := client.OptValue(kgo.WithHooks).([]kgo.Hook)
+	for _, hook := range hooks {
+		if d, is := hook.(*dialer); is {
+			return d
+		}
+	}
+	return nil
+}
+
+// IsSilent reports whether the broker at an address of a client's cluster is known to be silent.
+func IsSilent(client *kgo.Client, address string) bool {
+	d := dialerOf(client)
+	if d == nil {
+		return false
+	}
+	d.brokers.mu.Lock()
+	defer d.brokers.mu.Unlock()
+	b := d.brokers.all[address]
+	return b != nil && b.silent
 }
 
 // OnNewClient implements kgo.HookNewClient. The client calls it before it dials.

@@ -14,11 +14,8 @@ const latencyCounts = 30 * time.Second
 // Latencies returns how long a lookup has lately taken at the quickest and at the slowest broker of a
 // client's cluster. Silent brokers do not count. Both times are 0 if nothing was measured.
 func Latencies(client *kgo.Client) (quickest, slowest time.Duration) {
-	hooks, _ := client.OptValue(kgo.WithHooks).([]kgo.Hook)
-	for _, hook := range hooks {
-		if d, is := hook.(*dialer); is {
-			return d.brokers.latencies()
-		}
+	if d := dialerOf(client); d != nil {
+		return d.brokers.latencies()
 	}
 	return 0, 0
 }
