@@ -50,7 +50,7 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 		_, measured, _ := strings.Cut(find(t, "docs/reference/performance.md").prose, "\n"+source.title+"\n")
 		for i, name := range tableRow(t, readme, "| "+loop)[1:] {
 			system, shown := systems[strings.TrimSpace(name)], strings.TrimSpace(tableRow(t, readme, source.row)[i+1])
-			if shown == "" {
+			if shown == "" && system == "" {
 				continue
 			}
 			if system == "" {
