@@ -129,7 +129,11 @@ func addressText(a protocol.Address) string { return a.Type.Name + "/" + a.ID }
 
 // message gives an envelope with a text; the caller is nil for what comes from an ingress.
 func newMessage(target protocol.Address, caller *protocol.Address, text string) protocol.Envelope {
-	argument := protocol.AppendTypedValue(nil, "t/text", []byte(text))
+	return newMessageOfType(target, caller, "t/text", text)
+}
+
+func newMessageOfType(target protocol.Address, caller *protocol.Address, typename, text string) protocol.Envelope {
+	argument := protocol.AppendTypedValue(nil, typename, []byte(text))
 	return protocol.Envelope{Target: target, Invocation: protocol.AppendInvocation(nil, caller, argument)}
 }
 

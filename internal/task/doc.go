@@ -51,7 +51,7 @@
 // it was set, unless it is a tick (timers.Service.MarkTick).
 //
 // By arrival, a timer counts as one that can be cancelled if its sender has the receiver's id, and it has
-// a token or functions forget addresses (timers/bycount.go). So does a late timer of that sender whose
+// a token or functions forget addresses (timers/bycount.go). So does the late timer of a window whose
 // address has a backlog, which spares the backlog its pending rows. In all modes, the worker takes no
 // due timers while its transaction is full.
 //

@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
@@ -138,7 +139,11 @@ func (d *driver) anyTimer(c *Call) timers.Delayed {
 	case d.oneIn(6):
 		return timers.Delayed{Cancel: true, Token: d.anyToken()}
 	}
-	m := newMessage(c.Target, &c.Target, d.text("timer"))
+	typename := "t/text"
+	if d.windows {
+		typename = windowtimer.Timer
+	}
+	m := newMessageOfType(c.Target, &c.Target, typename, d.text("timer"))
 	if d.oneIn(4) {
 		m = d.message(c.Target, d.anyAddress(), "timer")
 	}

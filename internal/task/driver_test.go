@@ -24,7 +24,7 @@ type driver struct {
 	seed    uint64
 	now     int64
 	texts   int
-	backlog int  // for timers.Limits
+	windows bool // its timers are those of windows
 	ending  bool // nothing new begins, and nothing fails
 
 	store     *renamingDisk
@@ -111,7 +111,7 @@ func (d *driver) restore() {
 	d.note("restore", d.held)
 	d.sources, d.ready, d.calls, d.commit, d.search, d.done, d.awaited = nil, nil, nil, nil, nil, d.done[:d.doneKept], NewAwaited()
 	small := limits{
-		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3, Backlog: d.backlog},
+		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3, Backlog: 2},
 		states: states.Limits{Swept: 3, SweptEntries: 2},
 
 		besideBytes: 800, searchedForOwn: 3, restored: 2, restoredBytes: 1000,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 )
@@ -160,14 +161,16 @@ func TestTheMessagesBeyondTheSearchForOwnOnesAreCounted(t *testing.T) {
 	}
 }
 
-func TestALateTimerCopiesNoBacklogIntoTheChangelog(t *testing.T) {
+func TestTheLateTimerOfAWindowCopiesNoBacklogIntoTheChangelog(t *testing.T) {
 	const records = 20
 	w, to, s := newMapWorld(t, 0), address("f/a"), NewSource("in", 0, [16]byte{1}, state.Progress{})
 	w.task.Rows.StartAt(1)
 	w.task.AddSource(s)
 	w.check(w.task.Ordering.UseGate(&w.gate, 2))
-	w.setTimer(to, 0, "", "first")
-	w.setTimer(to, time.Second, "", "second")
+	for i, text := range []string{"first", "second"} {
+		envelope := protocol.AppendEnvelope(nil, newMessageOfType(to, &to, windowtimer.Timer, text))
+		w.task.Timers.Add(w.now.Add(time.Duration(i)*time.Second).UnixMilli(), state.Timer{Sender: to.ID, Envelope: envelope})
+	}
 	for offset := range int64(records) {
 		w.task.Arrive(s, offset, []protocol.Envelope{newMessage(to, nil, "r")}, w.now.UnixMilli())
 	}
@@ -185,8 +188,7 @@ func TestALateTimerCopiesNoBacklogIntoTheChangelog(t *testing.T) {
 func TestAllIsDoneAlthoughTimersWaitBesideBacklogs(t *testing.T) {
 	for seed := range uint64(pinnedSeeds) {
 		d := newDriver(t, inArrivalMode, seed, io.Discard)
-		d.backlog = 2
-		d.restore()
+		d.windows = true
 		d.run()
 	}
 }

@@ -31,14 +31,25 @@ type timer struct {
 	Checksum uint32 `json:"checksum,omitempty"`
 }
 
-// timerIn takes no notice for a timer, so a notice that fails leads to no further one.
-func timerIn(message protocol.Envelope) (t timer, is bool) {
+// Is reports whether a message has the type of a window's timer.
+func Is(message protocol.Envelope) bool {
+	_, is := encodedTimerIn(message)
+	return is
+}
+
+func encodedTimerIn(message protocol.Envelope) (value []byte, is bool) {
 	_, argument, err := protocol.ParseInvocation(message.Invocation)
 	if err != nil {
-		return t, false
+		return nil, false
 	}
 	name, _, value, err := protocol.ParseTypedValue(argument)
-	is = err == nil && name == Timer && json.Unmarshal(value, &t) == nil
+	return value, err == nil && name == Timer
+}
+
+// timerIn takes no notice for a timer, so a notice that fails leads to no further one.
+func timerIn(message protocol.Envelope) (t timer, is bool) {
+	value, is := encodedTimerIn(message)
+	is = is && json.Unmarshal(value, &t) == nil
 	return t, is
 }
 

@@ -2,6 +2,7 @@ package timers
 
 import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 )
 
@@ -68,13 +69,15 @@ func (f *firing) park(m *Timer) bool {
 	return true
 }
 
-// isBehindBacklog reports whether a late timer would join a long queue. There it would get a pending
-// row at the next cut, and so would each record before it: after a backlog is read, one transaction
-// would copy the whole read budget. A tick does join the queue unless its address has parked timers. A
-// parked timer also waits for the records that come meanwhile, and for ticks these waits add up.
+// isBehindBacklog reports whether the late timer of a window would join a long queue. There it would
+// get a pending row at the next cut, and so would each record before it: after a backlog is read, one
+// transaction would copy the whole read budget. A parked timer also waits for the records that come
+// meanwhile. That would change the results of other programs, so their timers join the queue. So does
+// a tick, for which these waits would add up.
 func (f *firing) isBehindBacklog(m *Timer) bool {
 	late := f.now-m.Ref.FireAt > eventtime.Precision
-	return late && f.limits.Backlog > 0 && !f.rules.ByTime && !f.ticks[m.Ref.Seq] && f.order.Unfinished(m.Message.Target) >= f.limits.Backlog
+	return late && !f.rules.ByTime && !f.ticks[m.Ref.Seq] &&
+		f.order.Unfinished(m.Message.Target) >= f.limits.Backlog && windowtimer.Is(m.Message)
 }
 
 // CountsMessages reports whether any timer waits for Finished.

@@ -22,7 +22,7 @@ type Limits struct {
 	Parked   int // timers under each rule of parking, and ticks. Further timers fire, and cannot be cancelled any more
 	Indexed  int // timers in a sentIndex
 	Skipped  int // cancelled timers that Upcoming passes over
-	Backlog  int // messages of an address that count as a backlog, see isBehindBacklog; 0: no number does
+	Backlog  int // messages of an address that count as a backlog, see isBehindBacklog
 }
 
 // Service has the unfired timers of one partition.

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 )
 
 func TestAnEarlierMessageCancelsAParkedTimer(t *testing.T) {
@@ -172,21 +174,25 @@ func TestAFailureOfTheStoreIsReported(t *testing.T) {
 	}
 }
 
-func TestOnlyALateTimerWaitsBesideTheBacklogOfItsAddress(t *testing.T) {
+func TestOnlyTheLateTimerOfAWindowWaitsBesideTheBacklogOfItsAddress(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*world, Ref)
-		parked bool
+		typename string
+		change   func(*world, Ref)
+		parked   bool
 	}{
-		"a backlog":     {func(*world, Ref) {}, true},
-		"a short queue": {func(w *world, _ Ref) { w.unfinished-- }, false},
-		"on time":       {func(w *world, ref Ref) { w.now = ref.FireAt }, false},
-		"a tick":        {(*world).MarkTick, false},
-		"by the clock":  {func(w *world, _ Ref) { w.rules = Rules{} }, false},
+		"a backlog":     {windowtimer.Timer, func(*world, Ref) {}, true},
+		"no window":     {"t/text", func(*world, Ref) {}, false},
+		"a short queue": {windowtimer.Timer, func(w *world, _ Ref) { w.unfinished-- }, false},
+		"on time":       {windowtimer.Timer, func(w *world, ref Ref) { w.now = ref.FireAt }, false},
+		"a tick":        {windowtimer.Timer, (*world).MarkTick, false},
+		"by the clock":  {windowtimer.Timer, func(w *world, _ Ref) { w.rules = Rules{} }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld()
 			w.unfinished, w.limits.Backlog = 8, 8
-			c.change(w, w.set(self, 10, ""))
+			invocation := protocol.AppendInvocation(nil, &self, protocol.AppendTypedValue(nil, c.typename, []byte("10")))
+			envelope := protocol.AppendEnvelope(nil, protocol.Envelope{Target: self, Invocation: invocation})
+			c.change(w, must(w.Set(self.ID, &Delayed{Delay: 10 * time.Millisecond, Envelope: envelope}, time.UnixMilli(0))))
 			if c.parked {
 				w.fires(t)
 				w.finish(0)
