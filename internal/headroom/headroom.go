@@ -15,8 +15,10 @@ import (
 const (
 	// least is the growth that is always allowed.
 	least = 32 << 20
-	// most bounds the growth, until half of the heap is more.
-	most = 128 << 20
+	// most bounds the growth, until half of the heap without cacheBytes is more.
+	most = 80 << 20
+	// cacheBytes is the default size of the store's block cache, which a release keeps on the heap.
+	cacheBytes = 64 << 20
 	// perScannedByte is the growth for each byte in which the collector looks for pointers, which is where its time goes.
 	perScannedByte = 4
 	// smallestHeap is the heap that Go reckons with while less is in use.
@@ -43,6 +45,6 @@ func adapt(before int) {
 
 // percent returns the value of GOGC for a heap.
 func percent(live, scanned uint64) int {
-	growth := max(min(perScannedByte*scanned, live, most), live/2, least)
+	growth := max(min(perScannedByte*scanned, live, most), (live-min(live, cacheBytes))/2, least)
 	return int(100 * growth / max(live, smallestHeap))
 }

@@ -10,7 +10,7 @@ func TestTheHeapGrowsByWhatACollectionCosts(t *testing.T) {
 	for _, c := range []struct {
 		liveMiB, scannedMiB uint64
 		want                int
-	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {100, 50, 100}, {160, 100, 80}, {160, 30, 75}, {4000, 30, 50}} {
+	}{{0, 0, 800}, {8, 4, 400}, {32, 1, 100}, {64, 50, 100}, {100, 15, 60}, {160, 100, 50}, {320, 30, 40}, {4000, 30, 49}} {
 		if got := percent(c.liveMiB<<20, c.scannedMiB<<20); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
@@ -38,8 +38,8 @@ func TestTheCollectorFollowsTheHeapUnlessGOGCIsSet(t *testing.T) {
 	}
 	t.Setenv("GOGC", "")
 	Manage()
-	cache := make([]byte, 200<<20)
-	reaches(50)
+	cache := make([]byte, 330<<20)
+	reaches(40)
 	runtime.KeepAlive(cache)
 	reaches(800)
 }
