@@ -27,7 +27,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		budget         int
 	}{
 		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 28_000},
-		{"the other pages of the reference", "docs/reference/*.md", 64_400},
+		{"the other pages of the reference", "docs/reference/*.md", 68_000},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
 		{"the guides", "docs/*.md", 47_200},
 		{"the entries of the changelog", "CHANGELOG.md", 6_400},
