@@ -17,6 +17,12 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
+const metricsPage = "../../docs/reference/metrics.md"
+
+// The page is read before the tests begin. Otherwise Go would repeat all tests of this package
+// whenever the file has a new date. The tests of the page itself read it again, and so are repeated.
+var metricsText, errMetricsText = os.ReadFile(metricsPage)
+
 // known are the metrics of a worker, as docs/reference/metrics.md has them: a test compares that with what a worker registers.
 var known struct {
 	once sync.Once
@@ -28,7 +34,10 @@ var known struct {
 // from the values.
 func sum(t *testing.T, r prometheus.Gatherer, name string, pairs ...string) (total float64) {
 	t.Helper()
-	known.once.Do(func() { known.all = documented(t) })
+	if errMetricsText != nil {
+		t.Fatal(errMetricsText)
+	}
+	known.once.Do(func() { known.all = metricsIn(t, metricsText) })
 	d, is := known.all[name]
 	if !is || d.kind == "histogram" {
 		t.Fatalf("no worker has the counter or gauge %s", name)
