@@ -18,9 +18,11 @@ const (
 	rowsPerRead = 4
 	// readsPerScan is what a scan counts for: no filter of Pebble spares it a layer.
 	readsPerScan = 4
+	// mostOverfull is how many times its ideal size a level may have while compactions wait.
+	mostOverfull = 2
 )
 
-// traffic is what Pebble has been given to do since it last had nothing to compact.
+// traffic is what Pebble has been given to do since its compactions last caught up.
 type traffic struct {
 	rows, reads, flushes atomic.Int64
 	flushedAt            atomic.Pointer[time.Time]
@@ -31,11 +33,12 @@ func (t *traffic) flushed() {
 	t.flushes.Add(1)
 }
 
-// compacted begins to count anew.
-func (t *traffic) compacted() {
-	t.rows.Store(0)
-	t.reads.Store(0)
-	t.flushes.Store(0)
+// caughtUp begins to count anew, from the flushes that are still to be compacted. Half of the rows
+// and reads stay, because the next decision may come before any others do.
+func (t *traffic) caughtUp(flushes int64) {
+	t.rows.Add(-t.rows.Load() / 2)
+	t.reads.Add(-t.reads.Load() / 2)
+	t.flushes.Store(min(flushes, t.flushes.Load())) // the others are from before the start
 }
 
 // deferral returns for how long a compaction should wait for more flushes. It should not wait if that is not positive.

@@ -12,8 +12,11 @@ import (
 // eagerDB always has a compaction to run.
 type eagerDB struct {
 	pebble.DBForCompaction
-	begun atomic.Bool
+	begun   atomic.Bool
+	metrics pebble.Metrics
 }
+
+func (db *eagerDB) Metrics() *pebble.Metrics { return &db.metrics }
 
 func (*eagerDB) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
 	return true, pebble.WaitingCompaction{}
@@ -69,4 +72,35 @@ func TestACompactionWaitsForSlowFlushesUntilReadsBegin(t *testing.T) {
 			t.Error("the compaction waits in spite of many reads")
 		}
 	})
+}
+
+func TestACompactionWaitsAgainOnceLittleIsLeft(t *testing.T) {
+	for name, left := range map[string]struct {
+		layers int32
+		fill   float64
+		waits  bool
+	}{
+		"the flushes that came meanwhile": {3, 1.2, true},
+		"many flushes":                    {8, 1.2, false},
+		"an overfull level":               {3, 2.5, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			db := &eagerDB{}
+			c := &compactions{db: db, traffic: &traffic{}}
+			c.open()
+			for range mostDeferred {
+				c.traffic.rows.Add(replayRowsLimit / 3)
+				c.traffic.flushed()
+			}
+			_, running := c.TrySchedule()
+			db.metrics.Levels[0].Sublevels, db.metrics.Levels[5].FillFactor = left.layers, left.fill
+			if running.Done(); db.begun.Load() == left.waits {
+				t.Errorf("%s: the next compaction begins at once: %v", name, db.begun.Load())
+			}
+			time.Sleep(deferFor)
+			if synctest.Wait(); !db.begun.Load() {
+				t.Errorf("%s: the next compaction still waits although no flush follows", name)
+			}
+		})
+	}
 }
