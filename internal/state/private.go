@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -83,6 +84,18 @@ func (f privateFS) Lock(name string) (io.Closer, error) {
 	}
 	return f.FS.Lock(name)
 }
+
+// Stat is vfs.FS's. To count the bytes that it frees, Pebble asks for its old manifests and options
+// without their folder. Files in the working directory have nothing to do with them. Looking there
+// would also keep Go from using the result of a test in another clone.
+func (f privateFS) Stat(name string) (vfs.FileInfo, error) {
+	if withoutFolder.MatchString(name) {
+		return nil, &fs.PathError{Op: "stat", Path: name, Err: fs.ErrNotExist}
+	}
+	return f.FS.Stat(name)
+}
+
+var withoutFolder = regexp.MustCompile(`^(MANIFEST|OPTIONS)-\d{6,}$`)
 
 // Unwrap is vfs.FS's.
 func (f privateFS) Unwrap() vfs.FS { return f.FS }
