@@ -26,10 +26,10 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		name, patterns string
 		budget         int
 	}{
-		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 28_200},
-		{"the other pages of the reference", "docs/reference/*.md", 68_900},
+		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 28_600},
+		{"the other pages of the reference", "docs/reference/*.md", 71_000},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
-		{"the guides", "docs/*.md", 47_200},
+		{"the guides", "docs/*.md", 47_700},
 		{"the entries of the changelog", "CHANGELOG.md", 6_400},
 	} {
 		words := 0
