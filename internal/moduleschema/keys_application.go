@@ -13,8 +13,9 @@ var applicationKeys = []row{
 		"how long [delayed messages wait](time.md#timers-wait-for-earlier-records) for a partition of a topic that cannot be read. With " +
 			"`0s` they wait for no record, and fire by the clock. State then expires by the clock too"},
 	{"timersWaitFor", oneOf("function", "application"), "`function`",
-		"`function`: they wait for the topics that feed or reach their function. `application`: for all topics, and for [the functions in " +
-			"between](time.md#records-that-go-through-other-functions)"},
+		"which records a due timer waits for. `function`: those of the topics that feed or reach the timer's function. " +
+			"`application`: those of all topics, also while they pass through [other " +
+			"functions](time.md#records-that-go-through-other-functions)"},
 	{"backlogOrder", oneOf("arrival", "time"), "`arrival`",
 		"`time`: a backlog is processed [in the order of its timestamps](time.md#a-backlog-in-the-order-of-time). It does not go with " +
 			"`timersWait: 0s` or `timersWaitFor: application`"},
@@ -61,8 +62,9 @@ var limitKeys = []row{
 		"records that wait for [another cluster](#several-clusters), per worker. At the limit, ingresses wait"},
 	{"limits.outbox", size, "`64mb`", "bytes of these records, with the same effect"},
 	{"limits.stateCache", size, "`64mb`",
-		"memory for state that was read from disk, per worker. Up to as much again holds the states that were written last, and as much may go " +
-			"to [filters](limits.md#filters-of-keys) that spare new addresses the disk: 1.5 to 3 bytes a state"},
+		"memory for state that was read from disk, per worker. The same limit applies separately to the cache of recently written " +
+			"states, and to the [filters of keys](limits.md#filters-of-keys), which take 1.5 to 3 bytes a state. So the three " +
+			"together can take three times this size"},
 }
 
 var scheduleKeys = []row{

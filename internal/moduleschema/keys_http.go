@@ -68,7 +68,8 @@ var httpIngressKeys = []row{
 	{"functions[].read", listOf(text), "none",
 		"names of the states that `GET /shop/customer/c-7` [returns](../write/web-clients.md#read-state)"},
 	{"functions[].types", listOf(text), "none: every type, with a warning",
-		"message types that clients may send besides `valueType`. Others get 415, and PUT needs a key"},
+		"message types that clients may send besides `valueType`. Other types get status 415. With this list, a `PUT` needs an " +
+			"`Idempotency-Key`"},
 	{"functions[].headers functions[].query", listOf(text), "none",
 		"[headers and query parameters](http-ingress.md#headers-and-the-query) that reach the function"},
 	{"functions[].anonymous", boolean, "`false`",
@@ -106,6 +107,7 @@ var loginKeys = []row{
 	{"trust_cacerts client_cert client_key client_key_password", text, "none",
 		"files as in an endpoint's `transport`, for the token server only. They are read for each fetch"},
 	{"tokenFile", text, "none",
-		"file with a token that is fixed, or that another program keeps fresh. It excludes all keys of a client"},
+		"file with a token that is fixed, or that another program keeps fresh. It cannot be combined with the keys of an OAuth " +
+			"client, such as `tokenUrl`"},
 	{"header", text, "`Authorization`", "request header with the token. An HTTP egress must not have it in its `headers`"},
 }

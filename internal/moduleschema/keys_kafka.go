@@ -36,8 +36,8 @@ var ingressKeys = []row{
 	{"topics[].reaches", listOf(typeName), "none",
 		"functions to which the `targets` pass on what they read, directly or through other functions. Their timers wait for this topic too"},
 	{"backlogOrder", oneOf("arrival", "time"), "none",
-		"`time` sets that key for the whole [application](#application-statefun-kafkav1application), unless its document has one. Generated " +
-			"modules use it"},
+		"`time` sets `backlogOrder: time` for the whole [application](#application-statefun-kafkav1application). A `backlogOrder` " +
+			"in the application's own document wins. Generated modules use this key"},
 }
 
 var recordKeys = []row{
@@ -67,8 +67,8 @@ var egressKeys = []row{
 	{"address", text, "as for an ingress", "Kafka brokers: `HOST:PORT,…`"},
 	{"properties", listOf(textMap), "none", "list of `name: value` for the Kafka client"},
 	{"application", text, "none",
-		"in a generated module, [the id](#the-id) of the application if nothing else gives one. Without a Kafka ingress, `--brokers` then " +
-			"replaces `address`, unless an override gives that"},
+		"set by generated modules: [the id](#the-id) of the application, if nothing else gives one. If the module has this key " +
+			"and no Kafka ingress, `--brokers` replaces the `address` of this egress. An `address` from an override is kept"},
 	{"keyFormat", format("text", "long", "int", "hex", "base64", "uuid", "registry"), "`text`",
 		"`text`, `long`, `int`, `uuid`, `hex`, `base64` or `registry`: how [the key](formats.md#keys) is written"},
 	{"valueFormat", format("bytes", "registry"), "`bytes`",
