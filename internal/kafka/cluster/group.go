@@ -48,6 +48,7 @@ type Member struct {
 	Owns              []int32
 	ID                string // that the group has given to it when it joined
 	Rack              string // that it has joined with
+	Coordinator       int32  // the broker that has described it
 }
 
 // Owner is the member that has a partition; one without a name when none has it.
@@ -101,7 +102,7 @@ func (g *Group) describe(ctx context.Context) (live []Member, state string, err 
 			if _, unnamed := m.Assignment[""]; unnamed { // the development broker tells a topic by its id alone, and the group has but one
 				owns = maps.Keys(m.Assignment[""])
 			}
-			live = append(live, Member{name, nonce, hostOf(m.ClientHost), slices.Collect(owns), m.MemberID, orEmpty(m.RackID)})
+			live = append(live, Member{name, nonce, hostOf(m.ClientHost), slices.Collect(owns), m.MemberID, orEmpty(m.RackID), groups[g.Name].Coordinator.NodeID})
 		}
 		return live, groups[g.Name].State, g.describeError(err)
 	}
@@ -111,7 +112,7 @@ func (g *Group) describe(ctx context.Context) (live []Member, state string, err 
 	}
 	for _, m := range groups[g.Name].Members {
 		name, _ := ParseClientID(m.ClientID)
-		live = append(live, Member{name, toldNonce(m), hostOf(m.ClientHost), toldPartitions(m, g.Topic), m.MemberID, toldRack(m)})
+		live = append(live, Member{name, toldNonce(m), hostOf(m.ClientHost), toldPartitions(m, g.Topic), m.MemberID, toldRack(m), groups[g.Name].Coordinator.NodeID})
 	}
 	return live, groups[g.Name].State, g.describeError(err)
 }

@@ -57,16 +57,17 @@ func (w *Worker) CheckName(ctx context.Context, identity state.Identity, folder 
 	if w.Group.Consumer {
 		session = consumerSession
 	}
-	s := suspicion{until: time.Now().Add(session + time.Second)}
+	s := suspicion{until: time.Now().Add(session + time.Second), watch: sessionWatch{session: session}}
 	said := false
 	for {
+		asked := time.Now()
 		members, err := w.Group.Members(ctx)
-		copied := w.namesake(identity, folder, members)
+		holder, copied := w.namesake(identity, folder, members)
 		switch {
 		case errors.Is(err, kerr.GroupAuthorizationFailed):
 			return fmt.Errorf("%w: allow Describe on group %s", err, w.Group.Name)
 		case err == nil:
-			if over, err := s.judge(time.Now(), copied); over {
+			if over, err := s.judge(asked, holder, copied); over {
 				return err
 			}
 		}
@@ -82,44 +83,45 @@ func (w *Worker) CheckName(ctx context.Context, identity state.Identity, folder 
 
 // suspicion is what the group has said so far of a worker's name.
 type suspicion struct {
-	until time.Time // the session of a dead process is over then
+	until time.Time // ends the wait for a group that never tells whose member has the name
 	told  bool      // a live member of the name was told that never ran on the folder
+	watch sessionWatch
 }
 
 // judge says whether it is clear now, and with an error that the worker must not join. A rebalance does not clear
 // what was told before it, however long it lasts: the members may be draining their calls.
-func (s *suspicion) judge(now time.Time, copied error) (over bool, err error) {
+func (s *suspicion) judge(asked time.Time, holder cluster.Member, copied error) (over bool, err error) {
 	unknown := errors.Is(copied, errProcessUnknown)
 	s.told = s.told || copied != nil && !unknown
 	switch {
 	case copied == nil:
 		return true, nil
-	case now.Before(s.until), unknown && s.told:
-		return false, nil
-	case unknown:
-		return true, nil // should it be a copy, one of the two is fenced by the group
-	default:
+	case s.watch.outlived(holder, asked):
 		return true, copied
+	case s.told, asked.Before(s.until):
+		return false, nil
+	default:
+		return true, nil // should it be a copy, one of the two is fenced by the group
 	}
 }
 
 // errProcessUnknown says that the group has a member of this worker's name and does not report which process it is.
 var errProcessUnknown = errors.New("the group rebalances and does not report which process has this worker's name")
 
-// namesake is an error for a live member of this worker's name that never ran on its folder.
-func (w *Worker) namesake(identity state.Identity, folder string, members []cluster.Member) error {
+// namesake returns the member of this worker's name that never ran on its folder, with an error.
+func (w *Worker) namesake(identity state.Identity, folder string, members []cluster.Member) (cluster.Member, error) {
 	for _, m := range members {
 		switch {
 		case m.Name != w.Name || identity.Had(m.Nonce):
 		case m.Nonce == "":
-			return errProcessUnknown
+			return m, errProcessUnknown
 		default:
-			return fmt.Errorf("a live worker on host %s has the name %q, and its process never ran on the state folder %s: this folder is a copy of that worker's, "+
+			return m, fmt.Errorf("a live worker on host %s has the name %q, and its process never ran on the state folder %s: this folder is a copy of that worker's, "+
 				"or the name is used twice: start with an empty folder, which is restored from the changelog, and with a name of its own",
 				m.Host, w.Name, folder)
 		}
 	}
-	return nil
+	return cluster.Member{}, nil
 }
 
 // fence aborts the transactions of another worker.

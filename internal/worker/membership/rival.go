@@ -18,11 +18,10 @@ import (
 //
 // The answer alone proves no rival. A JoinGroup request that reaches the coordinator late, from this process or from a dead one, also takes the name, for a member
 // that never sends a heartbeat. The nonce tells a request of this process. It does not tell a dead process from a live one whose folder was copied, so the member
-// of another process must outlive a session. That time counts only while the group is stable and tells the nonce, because a rebalance keeps a silent member.
+// of another process must outlive a session.
 func (m *Member) findRival(ctx context.Context) error {
 	c := &m.config
-	var seen cluster.Member
-	var since time.Time
+	watch := sessionWatch{session: c.SessionTimeout}
 	for {
 		asked := time.Now()
 		holder, found := m.holderOfName(ctx)
@@ -35,9 +34,7 @@ func (m *Member) findRival(ctx context.Context) error {
 				c.Log.Warn("the name is free only after the session time-out", "error", err)
 			}
 			return nil
-		case holder.Nonce == "" || holder.Nonce != seen.Nonce || holder.ID != seen.ID:
-			seen, since = holder, time.Now()
-		case asked.Sub(since) > c.SessionTimeout+time.Second:
+		case watch.outlived(holder, asked):
 			return wording.Errorf("another worker has taken the name %q, on host %s: give each worker its own %s, and do not copy state folders: %w",
 				c.Name, holder.Host, wording.WorkerID, kerr.FencedInstanceID)
 		}
