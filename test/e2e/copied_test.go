@@ -14,7 +14,7 @@ func TestACopyOfALiveWorkersFolderIsRefused(t *testing.T) {
 	t.Parallel()
 	onEachBroker(t, func(t *testing.T, c *cluster) {
 		s := newScripted(t, c)
-		s.app.setSession(wait.Patience / 2) // the worker on the copy waits for so long before it ends
+		s.app.setSession(wait.Patience / 3) // The worker on the copy waits that long, and once more if the machine stalls.
 		w := s.app.startReady()
 		c.send(t, s.input("a", 0))
 		s.awaitProcessed(t, "a", 1)
