@@ -27,9 +27,9 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		budget         int
 	}{
 		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 28_600},
-		{"the other pages of the reference", "docs/reference/*.md", 71_000},
+		{"the other pages of the reference", "docs/reference/*.md", 73_400},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
-		{"the guides", "docs/*.md", 47_700},
+		{"the guides", "docs/*.md", 44_200},
 		{"the entries of the changelog", "CHANGELOG.md", 6_400},
 	} {
 		words := 0
