@@ -14,16 +14,20 @@ import (
 
 // The versions that users run: their workers go on beside later ones, and later ones read all that they have stored.
 const (
-	FirstRelease  = "093cce5"  // 0.1.0
-	SecondRelease = "3fec4ed"  // 0.2.0
-	ThirdRelease  = "44280b3"  // 0.3.0
-	FourthRelease = "26ccb5fd" // 0.4.0
-	FifthRelease  = "b76176f4" // 0.5.0
-	SixthRelease  = "9c67f0c6" // 0.6.0
+	FirstRelease   = "093cce5"  // 0.1.0
+	SecondRelease  = "3fec4ed"  // 0.2.0
+	ThirdRelease   = "44280b3"  // 0.3.0
+	FourthRelease  = "26ccb5fd" // 0.4.0
+	FifthRelease   = "b76176f4" // 0.5.0
+	SixthRelease   = "9c67f0c6" // 0.6.0
+	SeventhRelease = "b2f62281" // 0.7.0
 )
 
 // Releases are all released versions, the oldest first.
-var Releases = []string{FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease}
+var Releases = []string{
+	FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease,
+	SeventhRelease,
+}
 
 // LastRelease is the newest released version.
 func LastRelease() string { return Releases[len(Releases)-1] }
