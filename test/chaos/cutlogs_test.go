@@ -42,7 +42,7 @@ func TestRecordsThatAreLeftInACutLogAreDue(t *testing.T) {
 		}
 	}
 	// Nothing came: what is left in the log is missed, by name.
-	if lost := count(history.Check(l.due(g.Inputs, func(string, string) bool { return false }), nil), history.RuleLost); lost == 0 {
+	if lost := count(history.Check(l.due(g.Inputs, func(string, string) bool { return false }), history.Log{}), history.RuleLost); lost == 0 {
 		t.Error("the check does not miss the records that are left")
 	}
 }

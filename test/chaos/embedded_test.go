@@ -125,8 +125,8 @@ func TestTheCheckOfAppendsCatches(t *testing.T) {
 		"a record that was refused": {append(slices.Clone(roots), history.Entry{Address: "a/k000", Input: idOf(seed, refused)}),
 			history.RuleUnknown},
 	} {
-		report := history.Check(a.due(func(string, string) bool { return false }), test.entries)
-		sound := history.Check(a.due(func(string, string) bool { return false }), roots)
+		report := history.Check(a.due(func(string, string) bool { return false }), logOf(test.entries))
+		sound := history.Check(a.due(func(string, string) bool { return false }), logOf(roots))
 		if count(report, test.want) <= count(sound, test.want) {
 			t.Errorf("%s was not noticed", name)
 		}

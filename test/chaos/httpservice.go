@@ -209,7 +209,7 @@ func (r *run) checkService(list []history.Entry, f *figures) {
 func (e *entries) unanswered() (missing int, quiet time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, entry := range e.list {
+	for _, entry := range e.log.Entries() {
 		if load.Asks(entry) {
 			missing++
 		}

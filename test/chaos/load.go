@@ -93,7 +93,7 @@ type entries struct {
 	done   chan struct{}
 
 	mu   sync.Mutex
-	list []history.Entry
+	log  history.Log
 	got  map[delivery]history.Entry
 	last time.Time // when the last one came
 	err  error
@@ -151,7 +151,7 @@ func (e *entries) add(records []*kgo.Record) {
 			e.replies = append(e.replies, *is.Reply)
 			continue
 		}
-		e.list = append(e.list, is.Entry)
+		e.log.Add(is.Entry, r.Timestamp)
 		known := len(e.got)
 		e.got[delivery{is.Input, is.Address}] = is.Entry
 		if len(e.got) > known && e.progress != nil {
@@ -173,10 +173,10 @@ func (e *entries) close() {
 }
 
 // all is what was seen so far, in the order of arrival.
-func (e *entries) all() ([]history.Entry, error) {
+func (e *entries) all() (history.Log, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.list[:len(e.list):len(e.list)], e.err
+	return e.log, e.err
 }
 
 // count is how many inputs have an entry.

@@ -209,11 +209,11 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 	}
 	r.note("stopping all workers")
 	r.fleet.stopAll()
-	list, err := r.entries.all()
+	log, err := r.entries.all()
 	if err != nil {
 		return figures{}, err
 	}
-	f := r.checkHistory(list)
+	f, list := r.checkHistory(log), log.Entries()
 	f.CutOff, f.Probes = gone, len(r.probes)
 	r.checkStandstills(list, &f)
 	if f.Removed, f.Mistaken, err = r.fleet.removals(); err != nil {
@@ -299,8 +299,8 @@ func (r *run) dumpWorkers() {
 	})
 }
 
-func (r *run) checkHistory(list []history.Entry) figures {
-	report := history.Check(r.expected(), slices.Clone(list))
+func (r *run) checkHistory(log history.Log) figures {
+	report := history.Check(r.expected(), log)
 	for _, v := range report.Violations {
 		r.violate(string(v.Rule), "%s", v.Text)
 	}

@@ -144,8 +144,8 @@ func (r *run) awaitSink(ctx context.Context) bool {
 			r.fail(err)
 			return false
 		}
-		list, _ := r.entries.all() // an error of it is told by settle
-		missing := len(list) - len(r.deliveries.got)
+		log, _ := r.entries.all() // an error of it is told by settle
+		missing := log.Len() - len(r.deliveries.got)
 		if missing <= 0 {
 			r.note("the sink has it all %v later", time.Since(began).Round(time.Millisecond))
 			return true

@@ -269,19 +269,19 @@ func (r *crashRun) check() {
 type entries struct {
 	t      *testing.T
 	reader *reader.Reader
-	list   []history.Entry
+	list   history.Log
 	got    map[string]int // by input and address
 }
 
 func entryKey(input, address string) string { return input + "@" + address }
 
 func (e *entries) decode(records []*kgo.Record) {
-	for _, record := range records[len(e.list):] {
-		entry := history.Entry{Written: record.Timestamp.UnixMilli()}
+	for _, record := range records[e.list.Len():] {
+		var entry history.Entry
 		if err := json.Unmarshal(record.Value, &entry); err != nil {
 			e.t.Fatalf("an egress record is not an entry: %v: %q", err, record.Value)
 		}
-		e.list = append(e.list, entry)
+		e.list.Add(entry, record.Timestamp)
 		e.got[entryKey(entry.Input, entry.Address)]++
 	}
 }

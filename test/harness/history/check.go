@@ -28,8 +28,9 @@ const (
 // clockSlack is what two readings of one clock around a timer may disagree by: the timer counts in milliseconds.
 const clockSlack = 5 * time.Millisecond
 
-// cancelSlack is how long before its due time a cancellation must have been invoked to be held to its word; it covers
-// the time from the invocation of the function until its answer is applied. A call with a backlog may take longer, which Entry.Written shows.
+// cancelSlack is how long before its due time a cancellation must have been invoked to be held to its
+// word. It covers the time from the invocation of the function until its answer is applied. A call
+// with a backlog may take longer, which the time of its record shows.
 const cancelSlack = 5 * time.Second
 
 // Violation is one broken rule.
@@ -64,25 +65,25 @@ type checker struct {
 	inputs map[delivery]Input
 	// first is the first entry of each delivery, byID that of each input ID (parents have one target only).
 	first map[delivery]Entry
-	byID  map[string]Entry
+	byID  map[string]record
 	// lives are the entries of each address in the order of arrival.
 	lives map[string][]Entry
 }
 
-// Check holds entries, in the order in which a read_committed consumer got them, against the inputs.
-func Check(inputs []Input, entries []Entry) Report {
+// Check holds the entries of a log against the inputs.
+func Check(inputs []Input, log Log) Report {
 	c := checker{
-		report: Report{Entries: len(entries), Inputs: len(inputs)},
+		report: Report{Entries: log.Len(), Inputs: len(inputs)},
 		inputs: make(map[delivery]Input, len(inputs)),
-		first:  make(map[delivery]Entry, len(entries)),
-		byID:   make(map[string]Entry, len(entries)),
+		first:  make(map[delivery]Entry, log.Len()),
+		byID:   make(map[string]record, log.Len()),
 		lives:  map[string][]Entry{},
 	}
 	for _, in := range inputs {
 		c.inputs[delivery{in.ID, in.Address}] = in
 	}
-	for _, e := range entries {
-		c.collect(e)
+	for _, r := range log.records {
+		c.collect(r)
 	}
 	for _, in := range inputs {
 		c.checkInput(in)
@@ -95,7 +96,8 @@ func Check(inputs []Input, entries []Entry) Report {
 }
 
 // collect files one entry and finds strangers and doubles.
-func (c *checker) collect(e Entry) {
+func (c *checker) collect(r record) {
+	e := r.Entry
 	key := delivery{e.Input, e.Address}
 	if _, known := c.inputs[key]; !known {
 		c.report.violate(RuleUnknown, "%s wrote an entry for %s, which nobody sent there", e.Address, e.Input)
@@ -104,7 +106,7 @@ func (c *checker) collect(e Entry) {
 		c.report.violate(RuleDoubled, "%s processed %s twice, as number %d and as number %d", e.Address, e.Input, before.Seq, e.Seq)
 	} else {
 		c.first[key] = e
-		c.byID[e.Input] = e
+		c.byID[e.Input] = r
 	}
 	c.lives[e.Address] = append(c.lives[e.Address], e)
 }
@@ -121,13 +123,18 @@ func (c *checker) checkInput(in Input) {
 		}
 		return
 	case in.Canceller != "":
-		if !c.cancelledInTime(in, parent) {
+		cancel, done := c.byID[in.Canceller]
+		due := time.UnixMilli(parent.At).Add(in.Delay)
+		if !done || parent.At == 0 || !cancel.cancelsInTime(due) {
 			c.report.Undecided++
 			break
 		}
 		c.report.Cancelled++
 		if delivered {
-			c.report.violate(RuleCancelled, "%s was delivered to %s although %s cancelled it long before", in.ID, in.Address, in.Canceller)
+			c.report.violate(RuleCancelled, "%s was delivered to %s although %s cancelled it long before: "+
+				"it was set at %s, due at %s and delivered at %s; the cancellation was invoked at %s, and its record written at %s",
+				in.ID, in.Address, in.Canceller,
+				clock(time.UnixMilli(parent.At)), clock(due), clock(time.UnixMilli(e.At)), clock(time.UnixMilli(cancel.At)), clock(cancel.written))
 		}
 		return
 	case !delivered:
@@ -147,15 +154,12 @@ func (c *checker) checkInput(in Input) {
 	}
 }
 
-// cancelledInTime says whether the cancellation of in was processed so early that it must have worked.
-func (c *checker) cancelledInTime(in Input, parent Entry) bool {
-	cancel, done := c.byID[in.Canceller]
-	if !done || parent.At == 0 {
-		return false
-	}
-	due := time.UnixMilli(parent.At).Add(in.Delay)
-	return time.UnixMilli(cancel.At).Add(cancelSlack).Before(due) && time.UnixMilli(cancel.Written).Before(due)
+// cancelsInTime says whether the input of r was processed so early that its cancellation must have worked.
+func (r record) cancelsInTime(due time.Time) bool {
+	return time.UnixMilli(r.At).Add(cancelSlack).Before(due) && r.written.Before(due)
 }
+
+func clock(t time.Time) string { return t.UTC().Format("15:04:05.000Z") }
 
 // place is where a message stands among those of its sender.
 type place struct {

@@ -40,9 +40,17 @@ func renumber(entries []Entry) {
 	}
 }
 
+// logOf lets each entry be written at the time of its invocation.
+func logOf(entries []Entry) (log Log) {
+	for _, e := range entries {
+		log.Add(e, time.UnixMilli(e.At))
+	}
+	return log
+}
+
 func TestCheckAcceptsASoundRun(t *testing.T) {
 	inputs, entries := sound()
-	report := Check(inputs, entries)
+	report := Check(inputs, logOf(entries))
 	if len(report.Violations) != 0 {
 		t.Fatalf("violations in a sound run: %v", report.Violations)
 	}
@@ -137,7 +145,7 @@ func TestCheckCatches(t *testing.T) {
 	for _, test := range breaches {
 		t.Run(test.name, func(t *testing.T) {
 			inputs, entries := sound()
-			report := Check(inputs, test.plant(inputs, entries))
+			report := Check(inputs, logOf(test.plant(inputs, entries)))
 			caught := slices.ContainsFunc(report.Violations, func(v Violation) bool { return v.Rule == test.want })
 			if !caught {
 				t.Errorf("rule %q not reported; violations: %v", test.want, report.Violations)
@@ -146,22 +154,42 @@ func TestCheckCatches(t *testing.T) {
 	}
 }
 
+// delivering adds the delivery of d3, which is due at 120,000.
+func delivering(entries []Entry) []Entry {
+	entries = append(entries, Entry{Address: "b/1", Input: "d3", Sender: "a/1", SenderSeq: 1, Delayed: true, At: 120_500, Note: "s1"})
+	renumber(entries)
+	return entries
+}
+
 func TestCheckLeavesALateCancellationOpen(t *testing.T) {
-	for name, late := range map[string]func(*Entry){ // d3 is due at 120,000
-		"invoked 2 s before":         func(e *Entry) { e.At = 118_000 },
-		"in a call that ended after": func(e *Entry) { e.Written = 120_400 },
+	for name, late := range map[string]struct{ invoked, written int64 }{
+		"invoked 2 s before":         {118_000, 118_000},
+		"in a call that ended after": {100_020, 120_400},
 	} {
 		for _, delivered := range []bool{false, true} {
 			inputs, got := sound()
-			late(&got[2])
+			got[2].At = late.invoked
 			if delivered {
-				got = append(got, Entry{Address: "b/1", Input: "d3", Sender: "a/1", SenderSeq: 1, Delayed: true, At: 120_500, Note: "s1"})
-				renumber(got)
+				got = delivering(got)
 			}
-			report := Check(inputs, got)
+			log := logOf(got)
+			log.records[2].written = time.UnixMilli(late.written)
+			report := Check(inputs, log)
 			if len(report.Violations) != 0 || report.Undecided != 1 {
 				t.Errorf("%s, delivered=%v: %+v", name, delivered, report)
 			}
 		}
+	}
+}
+
+func TestAFailedCancellationIsReportedWithItsTimes(t *testing.T) {
+	inputs, got := sound()
+	log := logOf(delivering(got))
+	log.records[2].written = time.UnixMilli(119_999)
+	want := []Violation{{RuleCancelled, "d3 was delivered to b/1 although r2 cancelled it long before: " +
+		"it was set at 00:01:40.000Z, due at 00:02:00.000Z and delivered at 00:02:00.500Z; " +
+		"the cancellation was invoked at 00:01:40.020Z, and its record written at 00:01:59.999Z"}}
+	if got := Check(inputs, log).Violations; !slices.Equal(got, want) {
+		t.Errorf("violations: %v", got)
 	}
 }

@@ -32,8 +32,33 @@ type Entry struct {
 	Delayed bool `json:"delayed"`
 	// At is the clock of the function when it was invoked, in Unix milliseconds.
 	At int64 `json:"at"`
-	// Written is the timestamp of the entry's record, which is made after its call has ended; 0: not known.
-	Written int64 `json:"-"`
+}
+
+// Log has the entries in the order in which a read_committed consumer got them. Add is the only way
+// in, so Check gets no entry without the time of its record. That time is no field of Entry, because
+// entries are compared with their copies at sinks, services and web clients, which have no record.
+//
+// A copy of a Log stays as it is when the original grows.
+type Log struct{ records []record }
+
+type record struct {
+	Entry
+	written time.Time
+}
+
+// Add appends an entry with the timestamp of its record, which is made after its call has ended.
+func (l *Log) Add(e Entry, written time.Time) { l.records = append(l.records, record{e, written}) }
+
+// Len returns the number of entries.
+func (l *Log) Len() int { return len(l.records) }
+
+// Entries returns a copy of the entries.
+func (l *Log) Entries() []Entry {
+	all := make([]Entry, len(l.records))
+	for i, r := range l.records {
+		all[i] = r.Entry
+	}
+	return all
 }
 
 // Link adds one input to the chain of an address.

@@ -47,7 +47,7 @@ func TestANaiveRuntimePassesTheCheck(t *testing.T) {
 		run.advance(t, run.now.Add(time.Millisecond))
 	}
 	run.advance(t, run.now.Add(time.Minute))
-	report := history.Check(g.Inputs, run.entries)
+	report := history.Check(g.Inputs, logOf(run.entries))
 	if len(report.Violations) > 0 {
 		t.Fatalf("%d violations, first: %v", len(report.Violations), report.Violations[0])
 	}
@@ -55,9 +55,17 @@ func TestANaiveRuntimePassesTheCheck(t *testing.T) {
 		t.Errorf("the load proves little: %+v", report)
 	}
 	run.entries = slices.Delete(run.entries, 1000, 1001)
-	if report := history.Check(g.Inputs, run.entries); len(report.Violations) == 0 {
+	if report := history.Check(g.Inputs, logOf(run.entries)); len(report.Violations) == 0 {
 		t.Error("a missing entry was not noticed")
 	}
+}
+
+// logOf lets each entry be written at the time of its invocation.
+func logOf(entries []history.Entry) (log history.Log) {
+	for _, e := range entries {
+		log.Add(e, time.UnixMilli(e.At))
+	}
+	return log
 }
 
 // naive runs commands one after another in memory, on a clock of its own.
