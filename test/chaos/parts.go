@@ -55,7 +55,7 @@ func (s *suite) playAll(ctx context.Context) (r report, err error) {
 	var simulations []outcome
 	runs, err := s.play(ctx, all...)
 	if err == nil {
-		simulations, err = s.simulate(ctx)
+		simulations, err = s.simulate(ctx, first.Seed)
 	}
 	r = newReport(first, runs)
 	r.Simulations, r.Foreign = simulations, s.results.foreign
@@ -84,21 +84,27 @@ func checkoutVersion(ctx context.Context) (string, error) {
 	return version, nil
 }
 
-// simulationSeeds is how many simulations run on the virtual clock, and simulationBatch how many of them share a process.
+// simulationSeeds is how many simulations always have the same seeds, and simulationBatch how many share a process.
 const simulationSeeds, simulationBatch = 200, 20
 
-// simulate runs the engine's simulation, whose workers and brokers are in one process. The last batch is on the real clock, where work takes time.
-func (s *suite) simulate(ctx context.Context) (all []outcome, err error) {
-	var batches []string
-	for first := 1; first <= simulationSeeds; first += simulationBatch {
-		batches = append(batches, fmt.Sprintf("-sim.first %d -sim.runs %d", first, simulationBatch))
+// simulationBatches returns the flags of each batch. After the fixed seeds, one batch has new ones that
+// follow from the suite's seed. The last batch is on the real clock, where work takes time.
+func simulationBatches(seed uint64) (batches []string) {
+	from := func(first uint64) string { return fmt.Sprintf("-sim.first %d -sim.runs %d", first, simulationBatch) }
+	for first := uint64(1); first <= simulationSeeds; first += simulationBatch {
+		batches = append(batches, from(first))
 	}
+	return append(batches, from(simulationSeeds+seed), "-clock.real")
+}
+
+// simulate runs the engine's simulation, whose workers and brokers are in one process.
+func (s *suite) simulate(ctx context.Context, seed uint64) (all []outcome, err error) {
 	program := filepath.Join(s.dir, "worker.test")
 	build := exec.CommandContext(ctx, "go", "test", "-vet=off", "-tags", "synctests", "-c", "-o", program, "./internal/worker")
 	if out, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build the simulation: %w\n%s", err, out)
 	}
-	for i, flags := range append(batches, "-clock.real") {
+	for i, flags := range simulationBatches(seed) {
 		command := "go test -tags synctests ./internal/worker -run TestSimulation " + flags
 		o, err := s.once(ctx, "simulation "+flags, command, func() (outcome, error) {
 			return simulateBatch(ctx, program, flags, filepath.Join(s.dir, fmt.Sprintf("simulation-%d.log", i+1)))
