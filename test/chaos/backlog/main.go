@@ -3,7 +3,8 @@
 //
 // With kills and outages, each id must have the output that it has in the undisturbed run. With wrong
 // clocks the results may differ, but nothing may stall, be lost, or pass an earlier record of its
-// partition. Further runs read the histories of random programs, also beside a worker of 0.6.0.
+// partition. Further runs read the histories of random programs, also beside a worker of each release
+// from 0.6.0 on.
 package main
 
 import (
@@ -48,7 +49,7 @@ func main() {
 	flag.StringVar(&o.brokers, "brokers", "", "address of a broker; default: a Kafka of its own")
 	flag.StringVar(&o.order, "order", "time", "backlogOrder; with arrival, the run with faults fails")
 	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults, clocks, programs or mixed")
-	flag.StringVar(&o.earlier, "earlier", "", "the other program of the mixed run; default: 0.6.0, built from the history")
+	flag.StringVar(&o.earlier, "earlier", "", "the other program of the mixed run; default: each release from 0.6.0 on, built from the history")
 	flag.Parse()
 	o.seed = cmp.Or(o.seed, uint64(time.Now().UnixMilli()))
 	if err := o.play(); err != nil {
@@ -91,6 +92,9 @@ func (o *options) play() (err error) {
 }
 
 func (o *options) playTrial(ctx context.Context, t trial) error {
+	if t.mixed && o.earlier == "" {
+		return o.playBesideReleases(ctx, t)
+	}
 	if t.programs {
 		return o.playPrograms(ctx, t)
 	}

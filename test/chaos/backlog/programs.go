@@ -19,13 +19,23 @@ import (
 // programsOfAKind is how many random programs share the application of a run.
 const programsOfAKind = 50
 
-// playPrograms makes a run for each of the four kinds of random programs.
-func (o *options) playPrograms(ctx context.Context, t trial) (err error) {
-	if t.mixed && o.earlier == "" {
-		if o.earlier, err = process.BuildReleased(ctx, ".", process.SixthRelease); err != nil {
+// playBesideReleases plays the random programs beside each release that knows backlogOrder.
+func (o *options) playBesideReleases(ctx context.Context, t trial) (err error) {
+	for _, release := range process.ReleasesSince(process.SixthRelease) {
+		beside, named := *o, t
+		named.name += "-" + release
+		if beside.earlier, err = process.BuildReleased(ctx, ".", release); err != nil {
+			return err
+		}
+		if err := beside.playPrograms(ctx, named); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// playPrograms makes a run for each of the four kinds of random programs.
+func (o *options) playPrograms(ctx context.Context, t trial) error {
 	for i := range uint64(4) {
 		began, g := time.Now(), programs.NewGroup(o.seed+i, programsOfAKind)
 		if err := o.newRun(t).playGroup(ctx, g); err != nil {
