@@ -44,17 +44,21 @@ func paying(ctx context.Context, call *callOf, r *reply) error {
 	return echo(ctx, call, r)
 }
 
-// bulky is echo for the key K, and gives other keys a state that does not compress.
-func bulky(ctx context.Context, call *callOf, r *reply) error {
-	if call.target.ID == "K" {
-		return echo(ctx, call, r)
+// storing is echo for the key K, and gives other keys a state of a size that does not compress.
+func storing(size int) script {
+	return func(ctx context.Context, call *callOf, r *reply) error {
+		if call.target.ID == "K" {
+			return echo(ctx, call, r)
+		}
+		noise := make([]byte, size)
+		rand.Read(noise)
+		r.set("count", string(noise))
+		r.egress("test/out", "out", call.target.ID, "stored")
+		return nil
 	}
-	noise := make([]byte, 100<<10)
-	rand.Read(noise)
-	r.set("count", string(noise))
-	r.egress("test/out", "out", call.target.ID, "stored")
-	return nil
 }
+
+var bulky = storing(100 << 10)
 
 func TestAnOldCopyDoesNotFireATimerAgain(t *testing.T) {
 	t.Parallel()
@@ -200,7 +204,11 @@ func TestAnOldCopyLeavesTheDiskUnlessItIsTheLast(t *testing.T) {
 	}
 }
 
-// damageBlock stores a large state, damages it on disk, and runs the worker until it has read that.
+// blockState is the size of a state that just fills a block of the store. It is no larger, because Pebble
+// searches a damaged block for a flipped bit, which takes time by the square of its size.
+const blockState = 10 << 10
+
+// damageBlock stores a state of that size, damages it on disk, and runs the worker until it has read that.
 func (l *lab) damageBlock(id string) {
 	l.t.Helper()
 	for _, id := range []string{strings.ToUpper(id), id} { // opening the store reads the block of the first one
@@ -210,12 +218,12 @@ func (l *lab) damageBlock(id string) {
 	l.stop()
 	sizes, _ := l.tableFiles()
 	for path, size := range sizes {
-		if size > 100<<10 {
+		if size > blockState {
 			file, err := l.disk.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 			if err != nil {
 				l.t.Fatal(err)
 			}
-			file.WriteAt([]byte("damage"), size-50<<10)
+			file.WriteAt([]byte("damage"), size-blockState/2)
 			file.Sync()
 			file.Close()
 		}
@@ -226,7 +234,7 @@ func (l *lab) damageBlock(id string) {
 
 func TestADamagedStoreIsRestoredOnce(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := newLab(t, setting{partitions: 1}, bulky)
+		l := newLab(t, setting{partitions: 1}, storing(blockState))
 		l.served(1)
 		l.up()
 		l.damageBlock("first")
@@ -244,7 +252,7 @@ func TestADamagedStoreStaysIfTheChangelogIsNotWhole(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []string{"records", "changelog +changelog"} {
 		virtual.Subtest(t, lost, func(t *testing.T) {
-			l := newLab(t, setting{partitions: 1}, bulky)
+			l := newLab(t, setting{partitions: 1}, storing(blockState))
 			l.up()
 			l.damageBlock("first")
 			l.lose(lost)
