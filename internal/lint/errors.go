@@ -8,9 +8,12 @@ import (
 	"go/importer"
 	"go/types"
 	"io"
+	"iter"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +21,16 @@ import (
 // Error method is lost to errors.Is. The linter errorlint misses the Error method, a format that is
 // joined from several strings, and an error behind a width of *.
 func wrappedErrors(t *tree) []Problem {
-	exports, err := exportData(t)
+	// Types are costly, so only the packages that can break the rule get them.
+	calls := map[*pkg][]errorfCall{}
+	t.each(production, func(p *pkg, f *file, n ast.Node) {
+		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 1 {
+			if path, name := f.selected(call.Fun); path == "fmt" && name == "Errorf" {
+				calls[p] = append(calls[p], errorfCall{f, call})
+			}
+		}
+	})
+	exports, err := exportData(t.root, importsOf(maps.Keys(calls)))
 	if err != nil {
 		return []Problem{{File: "go.mod", Text: err.Error()}}
 	}
@@ -30,27 +42,26 @@ func wrappedErrors(t *tree) []Problem {
 	}
 	gc := importer.ForCompiler(t.fset, "gc", lookup)
 	var problems []Problem
-	for _, p := range t.packages {
-		info := typesOf(t, p, gc)
-		t.each(func(q *pkg, f *file) bool { return q == p && production(q, f) }, func(_ *pkg, f *file, n ast.Node) {
-			call, ok := n.(*ast.CallExpr)
-			if !ok {
-				return
-			}
-			for _, cause := range lostCauses(f, call, info) {
-				problems = append(problems, Problem{File: f.name, Line: t.line(cause.Pos()),
+	for p, found := range calls {
+		info := typesOf(t, p, found, gc)
+		for _, call := range found {
+			for _, cause := range lostCauses(call.syntax, info) {
+				problems = append(problems, Problem{File: call.file.name, Line: t.line(cause.Pos()),
 					Text: "an error goes into fmt.Errorf without %w: its cause is lost to errors.Is"})
 			}
-		})
+		}
 	}
 	return problems
 }
 
+// errorfCall is a call of fmt.Errorf that has arguments beside its format.
+type errorfCall struct {
+	file   *file
+	syntax *ast.CallExpr
+}
+
 // lostCauses are the error arguments of a fmt.Errorf call that another verb than %w prints.
-func lostCauses(f *file, call *ast.CallExpr, info *types.Info) []ast.Expr {
-	if path, name := f.selected(call.Fun); path != "fmt" || name != "Errorf" || len(call.Args) < 2 {
-		return nil
-	}
+func lostCauses(call *ast.CallExpr, info *types.Info) []ast.Expr {
 	format := info.Types[call.Args[0]].Value
 	if format == nil || format.Kind() != constant.String {
 		return nil
@@ -101,12 +112,13 @@ func isCause(e ast.Expr, info *types.Info) bool {
 }
 
 // typesOf checks the types of a package as far as it compiles; what does not is the compiler's to report.
-func typesOf(t *tree, p *pkg, from types.Importer) *types.Info {
+// Of the bodies of functions it reads only those with one of the calls.
+func typesOf(t *tree, p *pkg, calls []errorfCall, from types.Importer) *types.Info {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
 	var files []*ast.File
 	for _, f := range p.files {
 		if !f.test {
-			files = append(files, f.syntax)
+			files = append(files, withBodiesOf(calls, f.syntax))
 		}
 	}
 	config := types.Config{Importer: from, Error: func(error) {}}
@@ -116,17 +128,29 @@ func typesOf(t *tree, p *pkg, from types.Importer) *types.Info {
 	return info
 }
 
-// exportData asks the go command for the compiled form of everything that the module imports.
-func exportData(t *tree) (map[string]string, error) {
-	cmd := exec.Command("go", "list", "-e", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}")
-	packages := []string{"./..."}
-	if t.root == "" {
-		packages = imported(t)
+// withBodiesOf is a copy of a file in which only the functions with one of the calls have a body.
+func withBodiesOf(calls []errorfCall, syntax *ast.File) *ast.File {
+	short := *syntax
+	short.Decls = slices.Clone(syntax.Decls)
+	for i, d := range short.Decls {
+		inside := func(c errorfCall) bool { return d.Pos() <= c.syntax.Pos() && c.syntax.Pos() < d.End() }
+		if function, is := d.(*ast.FuncDecl); is && !slices.ContainsFunc(calls, inside) {
+			head := *function
+			head.Body = nil
+			short.Decls[i] = &head
+		}
 	}
+	return &short
+}
+
+// exportData asks the go command for the compiled form of packages, which it takes from the build
+// cache or compiles. Each such file also describes all that its package uses of others.
+func exportData(root string, packages []string) (map[string]string, error) {
 	if len(packages) == 0 {
 		return nil, nil
 	}
-	cmd.Dir, cmd.Args = t.root, append(cmd.Args, packages...)
+	cmd := exec.Command("go", "list", "-e", "-export", "-f", "{{.ImportPath}} {{.Export}}")
+	cmd.Dir, cmd.Args = root, append(cmd.Args, packages...)
 	out, err := cmd.Output()
 	if err != nil {
 		var exit *exec.ExitError
@@ -144,15 +168,18 @@ func exportData(t *tree) (map[string]string, error) {
 	return exports, nil
 }
 
-// imported are the imports of a tree that is not on disk.
-func imported(t *tree) []string {
-	var paths []string
-	for _, p := range t.packages {
+// importsOf lists what some packages import outside their tests.
+func importsOf(packages iter.Seq[*pkg]) []string {
+	paths := map[string]bool{}
+	for p := range packages {
 		for _, f := range p.files {
-			for _, target := range f.imports {
-				paths = append(paths, target)
+			if f.test {
+				continue
+			}
+			for _, spec := range f.syntax.Imports {
+				paths[strings.Trim(spec.Path.Value, `"`)] = true
 			}
 		}
 	}
-	return paths
+	return slices.Sorted(maps.Keys(paths))
 }

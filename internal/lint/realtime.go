@@ -68,15 +68,20 @@ func onVirtualClock(p *pkg) map[string]bool {
 			})
 		}
 	}
-	virtual, onMachine := map[string]bool{}, map[string]bool{}
+	usedBy := map[string][]string{}
+	for name, used := range uses {
+		for _, other := range used {
+			usedBy[other] = append(usedBy[other], name)
+		}
+	}
+	startsClock, virtual, onMachine := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	reach(usedBy, starter, startsClock)
 	for name := range uses {
 		if !strings.HasPrefix(name, "Test") {
 			continue
 		}
-		reached := map[string]bool{}
-		reach(uses, name, reached)
-		if reached[starter] {
-			maps.Copy(virtual, reached)
+		if startsClock[name] {
+			reach(uses, name, virtual)
 		} else {
 			reach(calls, name, onMachine)
 		}

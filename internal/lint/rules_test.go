@@ -94,6 +94,10 @@ var breaches = []breach{
 	{"a cause of a type of its own", "router/a.go",
 		"// Package router is.\npackage router\nimport (\n\"fmt\"\n\"io/fs\"\n)\nfunc f(e *fs.PathError) error { return fmt.Errorf(\"x: %v\", e) }\n",
 		"wrapped-errors", "without %w"},
+	{"a cause from a generic function of the package, in a method", "router/a.go",
+		"// Package router is.\npackage router\nimport \"fmt\"\ntype T struct{ e error }\nfunc same[V any](v V) V { return v }\n" +
+			"func (t T) f() error { return fmt.Errorf(\"x: %v\", same(t.e)) }\n",
+		"wrapped-errors", "without %w"},
 	{"a wrapped cause, beside a value", "router/a.go",
 		"// Package router is.\npackage router\nimport \"fmt\"\nfunc f(s string, e error) error { return fmt.Errorf(\"100%% %s: %w\", s, e) }\n", "", ""},
 	{"work left for later", "docs/a.md", "TO" + "DO: write\n", "leftovers", "file an issue"},

@@ -61,11 +61,12 @@ var (
 func ownSentences(t *tree) []Problem {
 	var problems []Problem
 	for _, p := range t.packages {
+		constants := textConstants(p)
 		for _, f := range p.files {
 			if !isEngine(p, f) || p.dir == "internal/lint" || textReaders[f.name] != "" {
 				continue
 			}
-			for _, at := range sentenceSearches(p, f) {
+			for _, at := range sentenceSearches(f, constants) {
 				problems = append(problems, Problem{File: f.name, Line: t.line(at),
 					Text: "searches in the wording of a message: use a field of the error, or enter a reader of foreign texts in internal/lint/sentences.go"})
 			}
@@ -74,8 +75,7 @@ func ownSentences(t *tree) []Problem {
 	return problems
 }
 
-func sentenceSearches(p *pkg, f *file) (found []token.Pos) {
-	constants := textConstants(p)
+func sentenceSearches(f *file, constants map[string]textValue) (found []token.Pos) {
 	for _, declaration := range f.syntax.Decls {
 		s := textScope{file: f, constants: constants, locals: map[string]textValue{}}
 		ast.Inspect(declaration, func(n ast.Node) bool {
