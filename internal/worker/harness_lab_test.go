@@ -43,6 +43,7 @@ type lab struct {
 	manual  *kgo.Client
 
 	worker  *Worker
+	life    *life
 	metrics *prometheus.Registry
 	network *network
 	wake    func() // ends a stall
@@ -138,7 +139,7 @@ func (l *lab) endWithTest() {
 func (l *lab) stall() (wake func()) {
 	l.network.freeze()
 	still := make(chan struct{})
-	post(l.worker, func(*runningWorker) { <-still })
+	l.life.post(func(*runningWorker) { <-still })
 	network := l.network
 	l.wake = sync.OnceFunc(func() {
 		close(still)
@@ -226,9 +227,8 @@ func (l *lab) start() {
 	if l.made != nil {
 		l.made(worker)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	l.worker, l.cancel, l.ended = worker, cancel, make(chan error, 1)
-	go func(ended chan error) { ended <- worker.Run(ctx) }(l.ended)
+	l.worker = worker
+	l.life, l.cancel, l.ended = launch(worker, discard())
 }
 
 // up starts a worker and waits until all its partitions run.
@@ -263,7 +263,7 @@ func (l *lab) kill() {
 	l.network.cut()
 	l.wake()
 	clone := l.crashed()
-	post(l.worker, func(w *runningWorker) { w.shutdown.fail(errKilled) })
+	l.life.post(func(w *runningWorker) { w.shutdown.fail(errKilled) })
 	l.cancel()
 	l.over()
 	l.disk = clone
@@ -335,24 +335,14 @@ func (l *lab) openTransactions() {
 // running is the worker with what it has found. It must have begun to work.
 func (l *lab) running() *runningWorker { return l.worker.running.Load() }
 
-// post hands f to the loop of a worker, which need not have begun.
-func post(w *Worker, f func(w *runningWorker)) {
-	run := func() { f(w.running.Load()) }
-	if r := w.running.Load(); r != nil {
-		r.background.post(run)
-	} else {
-		w.posts <- run
-	}
-}
-
 // loop runs f on the worker's loop and waits for it.
 func (l *lab) loop(f func(w *runningWorker)) {
 	l.t.Helper()
-	over := make(chan struct{})
-	post(l.worker, func(w *runningWorker) { f(w); close(over) })
-	select {
-	case <-over:
-	case <-time.After(patience):
+	turned, err := l.life.ask(patience, func(w *runningWorker) bool { f(w); return true })
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	if !turned {
 		l.t.Fatal("the loop does not turn")
 	}
 }

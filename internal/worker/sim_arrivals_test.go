@@ -147,21 +147,9 @@ func (s *sim) undelivered() string {
 		return ""
 	}
 	for _, p := range s.processes {
-		if !p.asked(func(w *runningWorker) bool { return w.outbox.Waiting() == 0 }) {
+		if empty, _ := p.asked(50*time.Millisecond, func(w *runningWorker) bool { return w.outbox.Waiting() == 0 }); !empty {
 			return "the outbox of " + p.name + " is not empty"
 		}
 	}
 	return ""
-}
-
-// asked puts a question to the loop of the process; one that does not turn has answered no.
-func (p *process) asked(question func(*runningWorker) bool) bool {
-	answer := make(chan bool, 1)
-	post(p.worker, func(w *runningWorker) { answer <- question(w) })
-	select {
-	case is := <-answer:
-		return is
-	case <-time.After(50 * time.Millisecond):
-		return false
-	}
 }
