@@ -68,11 +68,13 @@ func (s *kiosk) generate(env ...string) string {
 }
 
 // deploy starts a server, which gets all calls from now on.
-func (s *kiosk) deploy(sdk string, env ...string) {
+func (s *kiosk) deploy(sdk string, env ...string) { s.functions.use(s.serve(sdk, env...)) }
+
+func (s *kiosk) serve(sdk string, env ...string) *url.URL {
 	address := realkafka.FreeAddress(s.t)
 	_, port, _ := net.SplitHostPort(address)
 	startCommand(s.t, "functions", s.python(sdk, env, "serve", "--port", port)).awaitLine(s.t, "served at")
-	s.functions.use(&url.URL{Scheme: "http", Host: address})
+	return &url.URL{Scheme: "http", Host: address}
 }
 
 func (s *kiosk) send(topic, value string, keys int) {
@@ -96,9 +98,12 @@ func (s *kiosk) awaitStatus(w *worker, code int, part string) {
 
 func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 	t.Parallel()
-	for name, sdk := range map[string]string{"current": currentSDK, process.FifthRelease: releasedSDK(t), process.LastRelease(): sdkOf(t, process.LastRelease())} {
+	for _, name := range append([]string{"current"}, process.ReleasesSince(process.FifthRelease)...) {
 		t.Run(name, func(t *testing.T) {
-			s := newKiosk(t)
+			s, sdk := newKiosk(t), currentSDK
+			if name != "current" {
+				sdk = sdkOf(t, name)
+			}
 			s.deploy(sdk, "RELEASE=1")
 			s.generate("RELEASE=2")
 			w := s.startReady()

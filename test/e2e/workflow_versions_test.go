@@ -11,16 +11,19 @@ import (
 func TestARunWaitsForNewerCodeAndRefundsWhatItHasCharged(t *testing.T) {
 	t.Parallel()
 	const reached = "the run waits for newer code: it has reached version=2"
-	last := process.LastRelease()
-	lastSDK := sdkOf(t, last)
 	// The first package begins a run in journal format 3, the old one has the old code, and the final one ends the run.
-	for name, c := range map[string]struct{ worker, firstSDK, oldSDK, finalSDK, status string }{
+	type versions struct{ worker, firstSDK, oldSDK, finalSDK, status string }
+	cases := map[string]versions{
 		"current":         {"", currentSDK, currentSDK, currentSDK, reached},
 		"released worker": {process.FifthRelease, currentSDK, currentSDK, currentSDK, "the run waits for newer code"},
 		"released server": {"", currentSDK, releasedSDK(t), currentSDK, "upgrade the package statefun-kafka"},
-		"upgrade":         {"", lastSDK, currentSDK, currentSDK, reached},
-		"rollback":        {last, currentSDK, lastSDK, lastSDK, reached},
-	} {
+	}
+	for _, commit := range process.ReleasesSince(process.SixthRelease) {
+		sdk := sdkOf(t, commit)
+		cases["upgrade from "+commit] = versions{"", sdk, currentSDK, currentSDK, reached}
+		cases["rollback to "+commit] = versions{commit, currentSDK, sdk, sdk, reached}
+	}
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			s := newKiosk(t)
 			s.file = "testdata/fees.py"

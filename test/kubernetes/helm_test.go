@@ -23,7 +23,8 @@ func TestHelm(t *testing.T) {
 	c.run(t, "install", installAndOperate)
 	c.run(t, "interrupted", repeatAnInterruptedInstall)
 	c.run(t, "released-cart", upgradeTheReleasedCart)
-	for _, commit := range []string{process.SecondRelease, process.LastRelease()} { // the oldest chart and the newest
+	// The oldest chart lacks the most values, and users upgrade from the newer ones.
+	for _, commit := range append([]string{process.SecondRelease}, process.ReleasesSince(process.SixthRelease)...) {
 		c.run(t, "reuse-values-of-"+commit, func(n *namespace) { reuseValues(n, commit) })
 	}
 }
