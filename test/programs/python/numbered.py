@@ -36,9 +36,12 @@ def plans(sf: Any, fee: int, earlier: Any = (), **options: Any) -> Any:
     return app
 
 
+KIT_APP = plans(today, 0)  # It only tells a kit the types of the messages and states. The calls go to other servers.
+
+
 def payments(*servers: Any) -> list[Any]:
     """Each of the four calls of a run goes to the next server."""
-    kit, turns, made = TestKit(plans(today, 0)), cycle(servers), []
+    kit, turns, made = TestKit(KIT_APP), cycle(servers), []
     kit._run = next(turns).call
     kit.send("t/w", "x", "go")
     kit._run = next(turns).call
