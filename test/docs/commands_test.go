@@ -38,7 +38,7 @@ func (p *programs) wrong(c *command) string {
 	words := c.words
 	switch name := words[0]; {
 	case len(words) > 1 && name == "statefun-kafka" && (words[1] == "serve" || words[1] == "module" || words[1] == "check"):
-		return wrongForPython(p.t, words[1], words[2:])
+		return wrongForPython(words[1], words[2:])
 	case len(words) > 1 && (name == "statefun-kafka" || name == "bin/statefun-kafka"):
 		// All flags are parsed before the help is shown, and nothing runs.
 		return p.ask(statefunKafka(p.t), append([]string{words[1], "--help"}, words[2:]...)...)
@@ -66,20 +66,18 @@ func (p *programs) ask(program string, args ...string) string {
 	return answer
 }
 
-// usages are the answers of usageOf, by the folder.
-var usages = map[string]string{}
-
 // usageOf is what a program of this repository says of its flags, or what the compiler says of it. Unlike go build, go run keeps the program
-// in the build cache, so it is linked only after a change.
+// in the build cache, so it is linked only after a change. Tests that need the same program wait for the first one to link it.
 func usageOf(folder string) string {
-	if _, asked := usages[folder]; !asked {
-		cmd := exec.CommandContext(run.ctx, "go", "run", folder, "-h")
-		cmd.Dir = root
-		out, _ := cmd.CombinedOutput() // programs differ in the exit code of their help
-		usages[folder] = string(out)
-	}
-	return usages[folder]
+	usage, _ := askForUsage(folder) // programs differ in the exit code of their help
+	return string(usage)
 }
+
+var askForUsage = onceEach(func(folder string) ([]byte, error) {
+	cmd := exec.CommandContext(run.ctx, "go", "run", folder, "-h")
+	cmd.Dir = root
+	return cmd.CombinedOutput()
+})
 
 // flagLine is the line that package flag writes for a flag.
 var flagLine = regexp.MustCompile(`(?m)^  -(\S+)`)
@@ -139,12 +137,17 @@ func checkCommands(t *testing.T, atLeast int, chosen func(c *command) bool) {
 }
 
 func TestCommandsAreUnderstood(t *testing.T) {
+	t.Parallel()
 	checkCommands(t, 50, func(c *command) bool { return !hasGoRunFlags(c) })
 }
 
-func TestSlowFlagsOfGoRunAreUnderstood(t *testing.T) { checkCommands(t, 10, hasGoRunFlags) }
+func TestSlowFlagsOfGoRunAreUnderstood(t *testing.T) {
+	t.Parallel()
+	checkCommands(t, 10, hasGoRunFlags)
+}
 
 func TestAWrongCommandIsFound(t *testing.T) {
+	t.Parallel()
 	programs := newPrograms(t)
 	page := "```sh\nstatefun-kafka %s\n```\nand `go run ./examples/greeter-go %s`, or `make %s`."
 	for _, c := range commands(parse("docs/a.md", fmt.Sprintf(page, "topics --module m.yaml --topic a:1", "-addr 127.0.0.1:0", "build"))) {

@@ -7,6 +7,7 @@ import (
 )
 
 func TestSlowTheGuideToDjangoRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/django.md")
 	interpreter, err := sdks.WebLibraries(t.Context())
 	r.must(err)

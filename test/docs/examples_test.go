@@ -9,6 +9,7 @@ import (
 const examplesPage = "examples/README.md"
 
 func TestTheIndexHasEveryExample(t *testing.T) {
+	t.Parallel()
 	p := find(t, examplesPage)
 	for _, file := range tracked(t, "examples/*/*") {
 		if name := filepath.Base(filepath.Dir(file)); !strings.Contains(p.prose, name) {
@@ -18,6 +19,7 @@ func TestTheIndexHasEveryExample(t *testing.T) {
 }
 
 func TestTheShoppingCartRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, examplesPage), newReader(t)
 	// Records of two topics have no order, and the cart must not ask for tea before it is in stock.
 	r.after = map[string]func(){"shop-restock": func() { r.awaitAnswer("statefun-kafka state get shop/stock/tea available", `^10\n`) }}
@@ -25,6 +27,7 @@ func TestTheShoppingCartRunsAsWritten(t *testing.T) {
 }
 
 func TestTheBillingServiceRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, examplesPage), newReader(t)
 	r.activate()
 	r.after = map[string]func(){
@@ -37,10 +40,12 @@ func TestTheBillingServiceRunsAsWritten(t *testing.T) {
 }
 
 func TestTheGreeterRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	newReader(t).follow(find(t, examplesPage), section(t, find(t, examplesPage), "## greeter"))
 }
 
 func TestSlowTheCartOnTheOfficialSDKRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.linkPython("bin/venv")
 	r.holdTheCart()

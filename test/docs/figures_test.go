@@ -34,6 +34,7 @@ func tableRow(t *testing.T, text, start string) []string {
 
 // TestTheFiguresOfTheReadmeWereMeasured compares each row of the README's comparison with the table that it is rounded from.
 func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
+	t.Parallel()
 	const loop = "Consumer loop, one HTTP call per record"
 	readme := find(t, "README.md").prose
 	systems := map[string]string{
@@ -65,6 +66,7 @@ func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 }
 
 func TestTheReadmeHasTheMeasuredRateOfPython(t *testing.T) {
+	t.Parallel()
 	readme, measured := find(t, "README.md").prose, find(t, "docs/reference/performance.md").prose
 	for words, cell := range map[string]string{
 		"Python process handles": tableRow(t, measured, "[this project's]")[1],
@@ -78,6 +80,7 @@ func TestTheReadmeHasTheMeasuredRateOfPython(t *testing.T) {
 }
 
 func TestTheReadmeHasTheMeasuredRatesBesideQuixStreams(t *testing.T) {
+	t.Parallel()
 	readme := find(t, "README.md").prose
 	systems, shown := tableRow(t, readme, "| Consumer loop"), tableRow(t, readme, "Python records/s")
 	measured := tableRow(t, find(t, "docs/reference/performance.md").prose, "totals of 200,000 ids")

@@ -74,6 +74,7 @@ func filesOfArchive(archive fs.FS, folder string, ignored []string) (files []str
 }
 
 func TestAnArchiveIsListedWithoutWhatWasBuiltInIt(t *testing.T) {
+	t.Parallel()
 	got, err := filesOfArchive(fstest.MapFS{
 		".gitignore": {Data: []byte("/bin/\n*.test\n")}, "a/.gitignore": {Data: []byte("/target/\n")},
 		"bin/x": {}, "a/bin/x": {}, "a/x.test": {}, "a/target/x": {}, "target/x": {},

@@ -4,6 +4,7 @@ import "testing"
 
 // TestGuidesRunAsWritten follows the guides whose examples need nothing but the Python package.
 func TestGuidesRunAsWritten(t *testing.T) {
+	t.Parallel()
 	for name, titles := range map[string][]string{
 		"reference/functions": {"## Invalid messages"},
 		"reference/json":      {"## An example"},
@@ -14,6 +15,7 @@ func TestGuidesRunAsWritten(t *testing.T) {
 		"write/timers":        {"## Bill monthly in the customer's time zone"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p, r := readerOf(t, "docs/"+name+".md")
 			for _, title := range titles {
 				r.follow(p, section(t, p, title))
@@ -23,12 +25,14 @@ func TestGuidesRunAsWritten(t *testing.T) {
 }
 
 func TestTheShopOfSeveralFilesIsTestedAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := pythonReader(t)
 	p := find(t, "docs/write/testing.md")
 	r.follow(p, section(t, p, "## Web clients"))
 }
 
 func TestAScheduleRunsAndIsPausedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/timers.md")
 	r.follow(p, section(t, p, "## Schedules: cron jobs"), "statefun-kafka status")
 	r.awaitAnswer("statefun-kafka status", `shop/nightly .*T02:30:00`)
@@ -41,6 +45,7 @@ func TestAScheduleRunsAndIsPausedAsWritten(t *testing.T) {
 
 // TestAllKeysAreExportedAsWritten has no DuckDB, so it checks the stored texts on which the page's query relies.
 func TestAllKeysAreExportedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/state.md")
 	r.follow(p, section(t, p, "### A table that is always current"), "kafka-topics.sh ")
 	r.enter("statefun-kafka module customers.py --brokers 127.0.0.1:9092 > module.yaml")
@@ -51,6 +56,7 @@ func TestAllKeysAreExportedAsWritten(t *testing.T) {
 }
 
 func TestAStateExpiresAndIsErasedAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := readerOf(t, "docs/write/state.md")
 	r.enter(`python -c 'from profiles import *
 from statefun_kafka.testing import TestKit
@@ -65,6 +71,7 @@ for days in 29, 2:
 }
 
 func TestSlowFlatRowsOfDebeziumAreReadAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/debezium.md")
 	r.follow(p, section(t, p, "## Flat rows"))
 }

@@ -28,6 +28,7 @@ func isPointer(name string) bool {
 }
 
 func TestTheIndexHasEveryPage(t *testing.T) {
+	t.Parallel()
 	if !linked(find(t, "README.md"))[indexPage] {
 		t.Errorf("README.md does not link to %s", indexPage)
 	}
@@ -43,6 +44,7 @@ func TestTheIndexHasEveryPage(t *testing.T) {
 }
 
 func TestNoPageLinksToAPointer(t *testing.T) {
+	t.Parallel()
 	for _, p := range manual(t) {
 		for file := range linked(p) {
 			if isPointer(file) {
@@ -68,6 +70,7 @@ func printedByTheRelease(t *testing.T, release string) (names []string) {
 
 // doctor names this section in prose, where the tests of links do not see it.
 func TestTheSectionThatDoctorNamesExists(t *testing.T) {
+	t.Parallel()
 	if why := broken(top, "docs/operate/kafka.md#missing-transaction-markers"); why != "" {
 		t.Error(why)
 	}
@@ -75,6 +78,7 @@ func TestTheSectionThatDoctorNamesExists(t *testing.T) {
 
 // Installed workers and alerts go on naming the old places. Only for them does a pointer stay.
 func TestWhatReleasedVersionsPrintLeadsToAPage(t *testing.T) {
+	t.Parallel()
 	printed := map[string]bool{}
 	for _, release := range process.ReleasesSince(lastFlatRelease) {
 		for _, name := range printedByTheRelease(t, release) {

@@ -21,6 +21,7 @@ func countWords(t *testing.T, file string) int {
 
 // Each budget is a little above the size of its part. A page counts for the first part that has it.
 func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
+	t.Parallel()
 	counted := map[string]bool{}
 	for _, part := range []struct {
 		name, patterns string
@@ -49,6 +50,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 }
 
 func TestGuidesStayWithinTheWordLimit(t *testing.T) {
+	t.Parallel()
 	guides := tracked(t, "docs/write/*.md")
 	if len(guides) == 0 {
 		t.Fatal("docs/write has no guides")
@@ -61,6 +63,7 @@ func TestGuidesStayWithinTheWordLimit(t *testing.T) {
 }
 
 func TestGuidesBeginWithAnExample(t *testing.T) {
+	t.Parallel()
 	const maxWordsBefore = 250
 	for _, file := range tracked(t, "docs/write/*.md") {
 		p := find(t, file)

@@ -150,6 +150,7 @@ var statements = map[string][]statement{
 }
 
 func TestTheStatedLimitsAreThoseOfTheCode(t *testing.T) {
+	t.Parallel()
 	for path, list := range statements {
 		text := strings.Join(strings.Fields(find(t, path).prose), " ")
 		for _, s := range list {
@@ -162,6 +163,7 @@ func TestTheStatedLimitsAreThoseOfTheCode(t *testing.T) {
 
 // TestTheScriptGrantsEachRightThatThePageExplains is for those who run the script without reading the text below it.
 func TestTheScriptGrantsEachRightThatThePageExplains(t *testing.T) {
+	t.Parallel()
 	p := find(t, "docs/operate/kafka.md")
 	granted := strings.Fields(section(t, p, "## Rights")[0].text)
 	_, text, _ := strings.Cut(p.prose, "\n## Rights\n")

@@ -14,13 +14,15 @@ var (
 	link    = regexp.MustCompile(`\]\(([^()\s]+)\)`)
 	heading = regexp.MustCompile(`(?m)^#+ +(.+)$`)
 	code    = regexp.MustCompile("(?s)`[^`]+`")
+	// linkText is a whole link, with its text as the group.
+	linkText = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
 )
 
 // anchors are the names that GitHub gives to the headings of a page.
 func anchors(prose string) map[string]bool {
 	found := map[string]bool{}
 	for _, match := range heading.FindAllStringSubmatch(prose, -1) {
-		title := regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(match[1], "$1")
+		title := linkText.ReplaceAllString(match[1], "$1")
 		slug := strings.Map(func(r rune) rune {
 			switch {
 			case r == ' ':
@@ -57,40 +59,40 @@ func brokenLinks(p *page) (problems []string) {
 // broken says why a link leads nowhere; empty if it leads somewhere.
 func broken(p *page, target string) string {
 	file, anchor, _ := strings.Cut(target, "#")
-	prose := p.prose
 	if file != "" {
-		path := filepath.Join(root, filepath.Dir(p.path), file)
-		if _, err := os.Stat(path); err != nil {
+		path := filepath.Join(filepath.Dir(p.path), file)
+		_, err := os.Stat(filepath.Join(root, path))
+		if err != nil {
 			return "there is no such file"
 		}
 		if anchor == "" {
 			return ""
 		}
-		text, err := os.ReadFile(path)
-		if err != nil {
+		if p, err = readPage(path); err != nil {
 			return err.Error()
 		}
-		prose = parse(file, string(text)).prose
 	}
-	if !anchors(prose)[anchor] {
+	if !p.anchors()[anchor] {
 		return "the page has no such heading"
 	}
 	return ""
 }
 
 func TestLinksLeadSomewhere(t *testing.T) {
+	t.Parallel()
 	for _, file := range tracked(t, "*.md") { // also the pages beside the manual, which link to it
-		text, err := os.ReadFile(filepath.Join(root, file))
+		p, err := readPage(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, problem := range brokenLinks(parse(file, string(text))) {
+		for _, problem := range brokenLinks(p) {
 			t.Error(problem)
 		}
 	}
 }
 
 func TestABrokenLinkIsFound(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"# A page\n\nSee [limits](reference/limits.md#memory-and-requests).": "limits.md#memory-and-requests is broken: the page has no such heading",
 		"# A page\n\nSee [nothing](nothing.md).":                             "docs/a.md:3: the link to nothing.md is broken: there is no such file",
@@ -112,6 +114,7 @@ var top = &page{path: "README.md"}
 
 // TestPagesThatCodeNamesExist keeps errors and comments from sending their reader to a page that was renamed.
 func TestPagesThatCodeNamesExist(t *testing.T) {
+	t.Parallel()
 	for _, file := range tracked(t, "*.go", "*.yaml", "*.yml", "Makefile", "*.py", "*.json", "*.html", "*.md") {
 		if strings.HasPrefix(file, "internal/lint/") || strings.HasPrefix(file, "test/docs/") {
 			continue // their tests make pages up
@@ -147,6 +150,7 @@ func linked(pages ...*page) map[string]bool {
 
 // TestEveryPictureIsShown finds pictures that no reader comes to.
 func TestEveryPictureIsShown(t *testing.T) {
+	t.Parallel()
 	shown := linked(manual(t)...)
 	for _, file := range tracked(t, "docs/*.svg") {
 		if !shown[file] && !shown[filepath.Dir(file)] {

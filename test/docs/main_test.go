@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // run is what the tests of one run share.
@@ -13,7 +16,12 @@ var run struct {
 	folder string
 }
 
+// atOnce is how many tests run side by side. Each reader has its own folder, ports and notes of dev,
+// and what tests share is made once and never changed.
+const atOnce = 4
+
 func TestMain(m *testing.M) {
+	process.AtOnce(atOnce)
 	folder, err := os.MkdirTemp("", "statefun-docs-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "make a folder for the run:", err)
@@ -23,4 +31,13 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	_ = os.RemoveAll(folder)
 	os.Exit(code)
+}
+
+// onceEach is sync.OnceValues for each key. A caller waits for another one that has the same key.
+func onceEach[V any](compute func(key string) (V, error)) func(key string) (V, error) {
+	var known sync.Map
+	return func(key string) (V, error) {
+		once, _ := known.LoadOrStore(key, sync.OnceValues(func() (V, error) { return compute(key) }))
+		return once.(func() (V, error))()
+	}
 }

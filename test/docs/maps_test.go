@@ -5,6 +5,7 @@ import "testing"
 const mapsPage = "docs/write/maps.md"
 
 func TestSlowTheGuideToMapsRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, mapsPage)
 	r.follow(p, section(t, p, "## An example"))
 	r.follow(p, section(t, p, "## Test it"))
@@ -12,6 +13,7 @@ func TestSlowTheGuideToMapsRunsAsWritten(t *testing.T) {
 
 // The code from before the move is the guide's first example with a dict in place of its map.
 func TestSlowAStoredDictMovesIntoAMapAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := readerOf(t, mapsPage)
 	r.change("merchants.py", "sf.Map[str, int] = field(default_factory=sf.Map)", "dict[str, int] = field(default_factory=dict)")
 	r.enter("bin/statefun-kafka broker")

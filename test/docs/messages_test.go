@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -19,19 +20,31 @@ var (
 // sources is the text of all programs and packages, without tests.
 func sources(t *testing.T) string {
 	t.Helper()
+	text, err := readSources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+var readSources = sync.OnceValues(func() (string, error) {
+	files, err := allFiles()
+	if err != nil {
+		return "", err
+	}
 	var all strings.Builder
-	for _, file := range tracked(t, "*.go") {
-		if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") {
+	for _, file := range files {
+		if !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(root, file))
 		if err != nil {
-			t.Fatal(err)
+			return "", err
 		}
 		all.WriteString(joined.ReplaceAllString(string(text), ""))
 	}
-	return all.String()
-}
+	return all.String(), nil
+})
 
 // unknownMessages are the messages in the first column of the tables of a text that no program writes.
 func unknownMessages(text, source string) (unknown []string) {
@@ -58,6 +71,7 @@ func written(message, source string) bool {
 
 // TestMessagesOfTheManualAreWritten keeps operators from searching a log for a line that was worded anew.
 func TestMessagesOfTheManualAreWritten(t *testing.T) {
+	t.Parallel()
 	const title = "## Log lines"
 	_, text, found := strings.Cut(find(t, "docs/reference/problems.md").prose, title)
 	text, _, _ = strings.Cut(text, "\n## ")

@@ -48,6 +48,7 @@ func hasTest(folder, name string) bool {
 }
 
 func TestFilesAndTestsOfTheManualExist(t *testing.T) {
+	t.Parallel()
 	for _, p := range manual(t) {
 		for _, problem := range missingNames(p) {
 			t.Error(problem)
@@ -56,6 +57,7 @@ func TestFilesAndTestsOfTheManualExist(t *testing.T) {
 }
 
 func TestAMissingNameIsFound(t *testing.T) {
+	t.Parallel()
 	got := missingNames(parse("docs/a.md", "See `test/docs/links_test.go`, `test/docs/lost.go` and `go test ./test/docs -run TestLost`.\n"))
 	if len(got) != 2 || !strings.Contains(got[0], "lost.go") || !strings.Contains(got[1], "TestLost") {
 		t.Errorf("found %q", got)

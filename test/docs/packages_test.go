@@ -10,6 +10,7 @@ import (
 
 // TestTheArchitectureHasEveryPackage compares the drawing of the folders, and the table of packages, with what is there.
 func TestTheArchitectureHasEveryPackage(t *testing.T) {
+	t.Parallel()
 	listed := listedPackages(t)
 	there := map[string]bool{}
 	for _, file := range tracked(t) {
@@ -61,6 +62,7 @@ func listedPackages(t *testing.T) map[string]bool {
 
 // TestTheArchitectureHasEveryTopic looks for the topics that package topics names after the application.
 func TestTheArchitectureHasEveryTopic(t *testing.T) {
+	t.Parallel()
 	_, text, _ := strings.Cut(find(t, "docs/internals/architecture.md").prose, "\n| Topic |")
 	text, _, _ = strings.Cut(text, "\n\n")
 	named := regexp.MustCompile(`return [\w.]*pplicationID \+ "(-[a-z-]+)"`)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -23,6 +24,8 @@ type page struct {
 	path   string // from the root of the repository
 	prose  string // the text without its fenced blocks, which are empty lines here
 	blocks []block
+	// anchors are those of its headings. They are found once, because many links lead to one page.
+	anchors func() map[string]bool
 }
 
 // fence begins and ends a block.
@@ -51,36 +54,45 @@ func parse(path, text string) *page {
 		prose.WriteString("\n")
 	}
 	p.prose = prose.String()
+	p.anchors = sync.OnceValue(func() map[string]bool { return anchors(p.prose) })
 	return p
 }
+
+// readPage parses a file of the repository. All tests share the page, so none may change it.
+var readPage = onceEach(func(path string) (*page, error) {
+	text, err := os.ReadFile(filepath.Join(root, path))
+	return parse(path, string(text)), err
+})
 
 // manual is every page that users read.
 func manual(t *testing.T) []*page {
 	t.Helper()
-	var pages []*page
-	add := func(path string) {
-		text, err := os.ReadFile(filepath.Join(root, path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages = append(pages, parse(path, string(text)))
-	}
-	add("README.md")
-	add("CHANGELOG.md")
-	add("examples/README.md")
-	add("test/bench/README.md")
-	err := filepath.WalkDir(filepath.Join(root, "docs"), func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && filepath.Ext(path) == ".md" {
-			relative, _ := filepath.Rel(root, path)
-			add(relative)
-		}
-		return err
-	})
+	pages, err := readManual()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return pages
 }
+
+var readManual = sync.OnceValues(func() ([]*page, error) {
+	paths := []string{"README.md", "CHANGELOG.md", "examples/README.md", "test/bench/README.md"}
+	err := fs.WalkDir(os.DirFS(root), "docs", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && filepath.Ext(path) == ".md" {
+			paths = append(paths, path)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	pages := make([]*page, len(paths))
+	for i, path := range paths {
+		if pages[i], err = readPage(path); err != nil {
+			return nil, err
+		}
+	}
+	return pages, nil
+})
 
 // lineOf is the number of the line in which a position of a text lies.
 func lineOf(text string, position int) int { return strings.Count(text[:position], "\n") + 1 }

@@ -35,27 +35,28 @@ func (r *reader) save(b block) {
 }
 
 // pythonOfCheckout is an interpreter with pytest, and the variable with which it finds the Python package in this checkout.
-func pythonOfCheckout(t *testing.T) (interpreter, variable string) {
-	t.Helper()
-	interpreter, err := sdks.PythonTools(t.Context())
-	if err != nil {
-		t.Fatal(err)
+func pythonOfCheckout() (interpreter, variable string, err error) {
+	if interpreter, err = sdks.PythonTools(run.ctx); err != nil {
+		return "", "", err
 	}
 	source, err := filepath.Abs(filepath.Join(root, "python", "src"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return interpreter, "PYTHONPATH=" + source
+	return interpreter, "PYTHONPATH=" + source, err
 }
 
 // activate gives the reader the commands of an environment with the Python package and pytest, without the time that pip takes.
 func (r *reader) activate() {
 	r.t.Helper()
-	interpreter, variable := pythonOfCheckout(r.t)
+	interpreter, variable, err := pythonOfCheckout()
+	r.must(err)
 	r.scripts = r.t.TempDir()
 	r.environment = append(r.environment, variable, "PATH="+filepath.Join(r.folder, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+	// Only some pages install anyio, whose plugin nearly doubles the time that pytest takes to start.
+	r.environment = append(r.environment, "PYTEST_ADDOPTS=-p no:anyio")
 	r.useInterpreter(interpreter)
 }
+
+// withAnyio is for a page that installs a package which brings anyio and its plugin for pytest.
+func (r *reader) withAnyio() { r.environment = append(r.environment, "PYTEST_ADDOPTS=") }
 
 // useInterpreter lets the commands of the active environment run on an interpreter.
 func (r *reader) useInterpreter(interpreter string) {
@@ -77,8 +78,7 @@ func (r *reader) installAsWritten(p *page) {
 	r.must(os.Symlink(source, filepath.Join(r.folder, "python")))
 	wheels, err := sdks.Wheels(r.t.Context())
 	r.must(err)
-	// With cgo as in the other tests, Go has compiled everything already, and only links.
-	script := "export CGO_ENABLED=$(go env CGO_ENABLED)\n"
+	script := ""
 	for _, c := range commands(p) {
 		if beginsWithOneOf(&c, preparations) {
 			script += c.String() + "\n"
@@ -93,24 +93,29 @@ func (r *reader) installAsWritten(p *page) {
 	r.environment = append(r.environment, "PATH="+r.scripts) // so the runtime can only be that of the package
 }
 
-// pythonHelp has the help of each command of the Python package that was asked for.
-var pythonHelp = map[string]string{}
+// pythonHelp gives the help of a command of the Python package.
+var pythonHelp = onceEach(func(name string) (string, error) {
+	interpreter, variable, err := pythonOfCheckout()
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.CommandContext(run.ctx, interpreter, "-m", "statefun_kafka", name, "--help")
+	cmd.Env = append(os.Environ(), variable)
+	help, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%w: %s", err, help)
+	}
+	return strings.ReplaceAll(string(help), "]", " ]"), nil // so that a switch ends as a flag with a value does
+})
 
 // wrongForPython says why a command of the Python package would not understand its flags; empty if it would.
-func wrongForPython(t *testing.T, name string, arguments []string) string {
-	t.Helper()
-	if pythonHelp[name] == "" {
-		interpreter, variable := pythonOfCheckout(t)
-		cmd := exec.CommandContext(t.Context(), interpreter, "-m", "statefun_kafka", name, "--help")
-		cmd.Env = append(os.Environ(), variable)
-		help, err := cmd.CombinedOutput()
-		if err != nil {
-			return fmt.Sprintf("%v: %s", err, help)
-		}
-		pythonHelp[name] = strings.ReplaceAll(string(help), "]", " ]") // so that a switch ends as a flag with a value does
+func wrongForPython(name string, arguments []string) string {
+	help, err := pythonHelp(name)
+	if err != nil {
+		return err.Error()
 	}
 	for _, argument := range arguments {
-		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(pythonHelp[name], "["+flag+" ") {
+		if flag, _, _ := strings.Cut(argument, "="); strings.HasPrefix(flag, "-") && !strings.Contains(help, "["+flag+" ") {
 			return "unknown flag " + argument
 		}
 	}
@@ -119,6 +124,7 @@ func wrongForPython(t *testing.T, name string, arguments []string) string {
 
 // TestPagesInstallAsTheTestDoes is what lets the other tests leave the commands of pip out.
 func TestPagesInstallAsTheTestDoes(t *testing.T) {
+	t.Parallel()
 	for _, path := range []string{"README.md", "docs/start/quickstart.md"} {
 		if first := find(t, path).blocks; !strings.Contains(first[0].text+first[1].text+first[2].text, install+"\n") {
 			t.Errorf("%s does not begin with %s", path, install)
@@ -134,18 +140,21 @@ func (r *reader) followTheReadme(p *page) {
 }
 
 func TestTheReadmeRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.activate()
 	r.followTheReadme(find(t, "README.md"))
 }
 
 func TestSlowTheReadmeInstallsAndRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, "README.md"), newReader(t)
 	r.installAsWritten(p)
 	r.followTheReadme(p)
 }
 
 func TestThePythonQuickstartRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, "docs/start/quickstart.md"), newReader(t)
 	r.activate()
 	r.must(os.RemoveAll(filepath.Join(r.folder, "examples"))) // pytest would collect their tests too
@@ -203,16 +212,19 @@ func (r *reader) saveAll(p *page) {
 }
 
 func TestTheFirstStepsInPythonRunAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := pythonReader(t)
 	r.follow(p, section(t, p, "## First steps"))
 }
 
 func TestTheGeneratedModuleIsChangedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := pythonReader(t)
 	r.follow(p, section(t, p, "## Change the generated module"))
 }
 
 func TestPythonRunsInProductionAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := pythonReader(t)
 	r.enter("statefun-kafka broker")
 	r.enterAll(p, "## Production")
@@ -222,6 +234,7 @@ func TestPythonRunsInProductionAsWritten(t *testing.T) {
 }
 
 func TestTheOtherPythonProgramsWorkAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := pythonReader(t)
 	r.saveAll(find(t, "docs/write/state.md"))
 	r.saveAll(find(t, "docs/reference/python.md"))
@@ -237,6 +250,7 @@ print(callable(server.application))'`)
 // TestTheSagaIsBrokenAndRepairedUnderLoad follows the index of examples, and then saves a mistake and its repair while orders arrive. Each order
 // must have one result, and each article must be sold as often as it was in stock.
 func TestTheSagaIsBrokenAndRepairedUnderLoad(t *testing.T) {
+	t.Parallel()
 	const (
 		file                     = "examples/order-python/order.py"
 		articles, inStock, round = 40, 5, 100

@@ -8,6 +8,7 @@ import (
 )
 
 func TestTheReadmeIsShortAndBeginsWithItsCommands(t *testing.T) {
+	t.Parallel()
 	const screenLines, maxWords = 30, 1100
 	text, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
@@ -25,6 +26,7 @@ func TestTheReadmeIsShortAndBeginsWithItsCommands(t *testing.T) {
 }
 
 func TestTheWorkflowOfTheReadmeDoesWhatItSays(t *testing.T) {
+	t.Parallel()
 	_, r := readerOf(t, "README.md")
 	r.enter(`python -c 'from refunds import *
 from statefun_kafka.testing import TestKit

@@ -40,6 +40,7 @@ func firstColumn(text, head string) (names []string) {
 
 // TestTheTablesOfReasonsAreThoseOfTheCode lets an operator look up each value that a metric or status can show.
 func TestTheTablesOfReasonsAreThoseOfTheCode(t *testing.T) {
+	t.Parallel()
 	const (
 		metrics       = "docs/reference/metrics.md"
 		namesOfString = `\[\.\.\.\]string\{"none", "(.*)"\}`
@@ -63,6 +64,7 @@ func TestTheTablesOfReasonsAreThoseOfTheCode(t *testing.T) {
 
 // TestTheReasonsOfWaitingRequestsAreWritten lets an operator find on the page the text that status has printed.
 func TestTheReasonsOfWaitingRequestsAreWritten(t *testing.T) {
+	t.Parallel()
 	texts, source := firstColumn(find(t, "docs/operate/troubleshooting.md").prose, "| `status` says |"), sources(t)
 	if len(texts) < 9 {
 		t.Fatalf("the page has only these reasons for which requests wait: %q", texts)

@@ -13,12 +13,14 @@ import (
 )
 
 func TestTheRecipesRunAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, "docs/write/time-recipes.md"), newReader(t)
 	r.activate()
 	r.follow(p, p.blocks)
 }
 
 func TestSlowTheGuideToWindowsRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, "docs/write/windows.md"), newReader(t)
 	r.activate()
 	r.follow(p, p.blocks)
@@ -123,8 +125,10 @@ var backlogs = []struct {
 }
 
 func TestResultsThatDependOnTimeAreRightInABacklog(t *testing.T) {
+	t.Parallel()
 	for _, c := range backlogs {
 		t.Run(c.file, func(t *testing.T) {
+			t.Parallel()
 			r := newReader(t)
 			r.activate()
 			r.write("timed.py", timedPrograms)

@@ -12,6 +12,7 @@ import (
 const referencePage = "docs/reference/commands.md"
 
 func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(root, referencePage))
 	if err != nil {
 		t.Fatal(err)
@@ -34,6 +35,7 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 
 // The section on the Python package is written by hand, so it is compared with the names in the package's source.
 func TestTheReferenceHasTheCommandsOfThePythonPackage(t *testing.T) {
+	t.Parallel()
 	source, err := os.ReadFile(filepath.Join(root, "python/src/statefun_kafka/command.py"))
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ const compatibilityPage = "docs/reference/compatibility.md"
 
 // The other pages say what holds today, so that a new user reads nothing about old releases.
 func TestOnlyTwoPagesNameOldReleases(t *testing.T) {
+	t.Parallel()
 	var names []string
 	for _, row := range regexp.MustCompile("(?m)^\\| \\[?([\\d.]+)[^|]*\\| `(\\w+)` ").FindAllStringSubmatch(find(t, "CHANGELOG.md").prose, -1) {
 		names = append(names, regexp.QuoteMeta(row[1]), row[2])

@@ -145,9 +145,12 @@ func (r *reader) do(c *command) {
 		r.await(p, c, func() bool { return says("=") && strings.HasSuffix(r.printed, "\n") })
 		r.must(p.Signal(syscall.SIGINT))
 	}
-	if !p.AwaitEnd() {
-		p.Kill()
-		r.t.Fatalf("%s:%d: %s does not end:\n%s", c.page, c.line, c, p.Tail(20))
+	for before := ""; !p.AwaitEnd(); before = r.printed {
+		// Pytest computes for seconds, which a busy machine makes a minute. Each test that it reports is progress.
+		if says(); c.words[0] != "pytest" || r.printed == before {
+			p.Kill()
+			r.t.Fatalf("%s:%d: %s does not end:\n%s\n%s", c.page, c.line, c, r.printed, p.Tail(20))
+		}
 	}
 	if says(); p.Err() != nil {
 		r.t.Errorf("%s:%d: %s ends with %v:\n%s\n%s", c.page, c.line, c, p.Err(), r.printed, p.Tail(20))

@@ -18,17 +18,20 @@ func avroReader(t *testing.T) (*page, *reader) {
 }
 
 func TestTheAvroQuickstartRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := avroReader(t)
 	r.follow(p, section(t, p, "## Quickstart"))
 }
 
 func TestPythonUsesARegistryAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := avroReader(t)
 	r.follow(p, section(t, p, "## In Python"))
 }
 
 // TestPythonReadsAndWritesTheValuesOfSchemas holds what docs/reference/schemas.md#python-types says.
 func TestPythonReadsAndWritesTheValuesOfSchemas(t *testing.T) {
+	t.Parallel()
 	_, r := avroReader(t)
 	r.save(block{text: `# app.py
 from dataclasses import dataclass

@@ -15,6 +15,7 @@ import (
 const sdkPage = "docs/reference/sdk.md"
 
 func TestThePageForSDKAuthorsHasEveryReservedName(t *testing.T) {
+	t.Parallel()
 	page := find(t, sdkPage).prose
 	prefixes := strings.NewReplacer(`RESERVED + "`, `"statefun.kafka/`, `reservedPrefix + "`, `"statefun.kafka/`)
 	reserved, found := regexp.MustCompile(`"(statefun\.[a-z]+/[\w-]+)"`), 0
@@ -65,6 +66,7 @@ func rowsUnder(t *testing.T, p *page, title string) (rows [][]string) {
 }
 
 func TestSlowSDKAuthorsAreShownTheModuleAndTheListingOfPython(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, sdkPage)
 	blocks := section(t, p, "## The generated module")
 	r.follow(p, blocks)
@@ -72,6 +74,7 @@ func TestSlowSDKAuthorsAreShownTheModuleAndTheListingOfPython(t *testing.T) {
 }
 
 func TestSlowSDKAuthorsAreShownTheJSONOfPython(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, sdkPage)
 	var values, stored, fields []string
 	for _, row := range rowsUnder(t, p, "### Writing JSON") {

@@ -17,16 +17,19 @@ const (
 
 // TestAnotherServiceIsCalledAsWritten follows the page up to the receipt, which the bank gives only after a failure and two delays.
 func TestAnotherServiceIsCalledAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, servicesPage)
 	r.follow(p, section(t, p, "## An example"))
 }
 
 func TestAFunctionMakesItsOwnRequestsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, servicesPage)
 	r.follow(p, section(t, p, "## Make the request yourself"))
 }
 
 func TestTenantsGetSharesAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := readerOf(t, servicesPage)
 	r.enter(`python -c 'from invoices import *
 from statefun_kafka.testing import TestKit
@@ -38,6 +41,7 @@ print([sent.request.share for sent in kit.requests(bank)])'`)
 }
 
 func TestStatusSaysWhyRequestsWaitAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, servicesPage)
 	r.enter("statefun-kafka dev payments.py")
 	r.enter(`statefun-kafka send 'c-7={"id":"p-1","cents":500}'`)
@@ -51,6 +55,7 @@ func TestStatusSaysWhyRequestsWaitAsWritten(t *testing.T) {
 }
 
 func TestTheReasonsForWaitingAreThoseOfStatus(t *testing.T) {
+	t.Parallel()
 	const path = "docs/operate/troubleshooting.md"
 	_, text, _ := strings.Cut(find(t, path).prose, "\n| `status` says |")
 	text, _, _ = strings.Cut(text, "\n\n")
@@ -63,6 +68,7 @@ func TestTheReasonsForWaitingAreThoseOfStatus(t *testing.T) {
 }
 
 func TestWebClientsAreAnsweredAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, clientsPage)
 	// The settings let a client wait as long as a test does, so their dev takes the place of the first one.
 	r.enterAll(p, "## Settings")
@@ -84,6 +90,7 @@ print(paid.status, paid.text, lost.status)'`)
 }
 
 func TestSlowOtherSDKsCallAServiceAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, otherSDKsPage), newReader(t)
 	r.linkPython("bin/venv")
 	r.follow(p, section(t, p, "## Call a service"))
@@ -91,12 +98,14 @@ func TestSlowOtherSDKsCallAServiceAsWritten(t *testing.T) {
 
 // TestSlowAFunctionAsksABankItself is the same for the example whose function makes the requests.
 func TestSlowAFunctionAsksABankItself(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.linkPython("bin/venv")
 	r.follow(find(t, examplesPage), section(t, find(t, examplesPage), "## own-requests"))
 }
 
 func TestSlowOtherSDKsAnswerWebClientsAsWritten(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.linkPython("bin/venv")
 	r.change("examples/accounts-python/module.yaml", "  listen:", "  wait: 1m\n  listen:") // as long as a test waits
@@ -106,6 +115,7 @@ func TestSlowOtherSDKsAnswerWebClientsAsWritten(t *testing.T) {
 
 // TestPartsOfExamplesAreShownAsTheyAre compares the blocks that show a part of a file.
 func TestPartsOfExamplesAreShownAsTheyAre(t *testing.T) {
+	t.Parallel()
 	compared := 0
 	for _, part := range []struct {
 		page, title string

@@ -158,6 +158,7 @@ func ours(text string) bool {
 }
 
 func TestShellIsReadAsShellsReadIt(t *testing.T) {
+	t.Parallel()
 	got := shell("a 'b c'=\"d\" \\\n  e   # why\n\nf < g | h '\n' > i\n")
 	want := []command{
 		{line: 1, words: []string{"a", "b c=d", "e"}, alone: true, comment: "why"},

@@ -11,6 +11,7 @@ import (
 const shipPage = "docs/start/ship.md"
 
 func TestANewcomerShipsAfterFewWords(t *testing.T) {
+	t.Parallel()
 	const limit = 3500
 	words := 0
 	for _, file := range []string{"README.md", "docs/start/quickstart.md", shipPage} {
@@ -30,6 +31,7 @@ func TestANewcomerShipsAfterFewWords(t *testing.T) {
 
 // TestSlowTheCartIsShippedAsWritten follows the page up to Kubernetes, whose part test/chart checks.
 func TestSlowTheCartIsShippedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, shipPage), newReader(t)
 	r.activate()
 	for _, file := range tracked(t, "Dockerfile", "python", "charts", "examples/cart-python") {

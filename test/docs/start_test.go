@@ -44,6 +44,7 @@ func (r *reader) startUsedCluster() {
 }
 
 func TestSlowAProgramRunsOnAnExistingClusterAsWritten(t *testing.T) {
+	t.Parallel()
 	p := find(t, "docs/start/your-kafka.md")
 	latest := section(t, p, "### Start at the end of a topic")[0]
 	groupOffsets := section(t, p, "### Continue at the offsets of another consumer group")[0]
@@ -57,6 +58,7 @@ func TestSlowAProgramRunsOnAnExistingClusterAsWritten(t *testing.T) {
 		"latest":        {[]block{groupOffsets}, p.blocks[last].text},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			r := newReader(t)
 			r.activate()
 			r.startUsedCluster()
@@ -72,6 +74,7 @@ func TestSlowAProgramRunsOnAnExistingClusterAsWritten(t *testing.T) {
 }
 
 func TestSlowThePageForUsersOfOtherSystemsRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/start/coming-from.md")
 	// The output can be visible before the worker has learned of its commit.
 	r.after = map[string]func(){"-kafka tail ": func() { r.awaitAnswer("curl http://127.0.0.1:8080/shop/total/ada", `"cents"`) }}

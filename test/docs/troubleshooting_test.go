@@ -4,6 +4,7 @@ import "testing"
 
 // TestRunsThatDoNotGoOnAreFoundAsWritten has a run that has failed, and a signal that has gone to an id without a run.
 func TestRunsThatDoNotGoOnAreFoundAsWritten(t *testing.T) {
+	t.Parallel()
 	const runs = "statefun-kafka workflows --module module.yaml"
 	_, r := readerOf(t, "docs/write/workflows.md")
 	r.change("orders.py", `return f"paid {cents}"`, `raise sf.workflow.Failed("it is sold out")`)

@@ -20,6 +20,7 @@ var unpublished = regexp.MustCompile(strings.Join([]string{
 
 // TestNoFileNamesAnAddressAtWhichNothingIsPublished reads all files, because messages and the metadata of packages have readers too.
 func TestNoFileNamesAnAddressAtWhichNothingIsPublished(t *testing.T) {
+	t.Parallel()
 	for _, file := range tracked(t) {
 		if file == "test/docs/unpublished_test.go" {
 			continue
@@ -38,6 +39,7 @@ func TestNoFileNamesAnAddressAtWhichNothingIsPublished(t *testing.T) {
 }
 
 func TestAnUnpublishedAddressIsFound(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]bool{
 		`pip install "git+https://github.com/statefun-kafka/statefun-kafka#subdirectory=python"`: true,
 		"git clone git@github.com:statefun-kafka/statefun-kafka":                                 true,

@@ -59,6 +59,7 @@ func tampered(h hook) hook {
 const formType = "application/x-www-form-urlencoded"
 
 func TestGitHubsSignatureIsCheckedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/webhooks.md")
 	r.environment = append(r.environment, "GITHUB_SECRET="+webhookSecret)
 	r.follow(p, section(t, p, "## An example"))
@@ -92,6 +93,7 @@ def test_the_time_of_the_request_counts():
 `
 
 func TestStripesSignatureIsCheckedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/webhooks.md")
 	r.environment = append(r.environment, "STRIPE_SECRET="+webhookSecret)
 	r.follow(p, section(t, p, "## A signature with a time"))
@@ -169,6 +171,7 @@ spec:
 
 // TestTheSendersOfTheManualReachPythonFunctions has mocks that send and sign as the table of the page says.
 func TestTheSendersOfTheManualReachPythonFunctions(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.activate()
 	r.save(block{text: receivers})
@@ -203,6 +206,7 @@ func TestTheSendersOfTheManualReachPythonFunctions(t *testing.T) {
 
 // TestSlowTheOfficialSDKReadsAWholeRequest changes the example of web clients on the official SDK, which shows no headers of messages.
 func TestSlowTheOfficialSDKReadsAWholeRequest(t *testing.T) {
+	t.Parallel()
 	const program, module = "examples/accounts-python/accounts.py", "examples/accounts-python/module.yaml"
 	r := newReader(t)
 	r.linkPython("bin/venv")

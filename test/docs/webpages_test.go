@@ -4,6 +4,7 @@ import "testing"
 
 // Package console runs the guide's page in Chromium.
 func TestTheRunOfAWebPageIsReadAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/web-clients.md")
 	r.enterAll(p, "## Web pages")
 	const url = " http://127.0.0.1:8080/example/report/r-1"

@@ -6,6 +6,7 @@ const failedRunsPage = "docs/operate/workflows.md"
 
 // TestAWorkflowRunsAsWritten follows one order through the pages on writing, changing and cancelling.
 func TestAWorkflowRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, "docs/write/workflows.md")
 	r.follow(p, p.blocks)
 
@@ -24,6 +25,7 @@ func TestAWorkflowRunsAsWritten(t *testing.T) {
 }
 
 func TestAFailedRunIsFoundAndRetriedAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := readerOf(t, failedRunsPage)
 	r.enterAll(p, "## A run that fails")
 	r.awaitAnswer("statefun-kafka workflows list --state failed --since 12h", "r-1.*the step deliver failed in attempt 1: FileNotFoundError")
@@ -34,6 +36,7 @@ func TestAFailedRunIsFoundAndRetriedAsWritten(t *testing.T) {
 }
 
 func TestATickStartsARunAsWritten(t *testing.T) {
+	t.Parallel()
 	_, r := readerOf(t, "docs/reference/workflows.md")
 	r.enter(`python -c 'from nightly import *
 from statefun_kafka.testing import TestKit
@@ -44,8 +47,10 @@ print([(record.key, record.value) for record in kit.published("closed")])'`)
 }
 
 func TestTheAgentRunsAsWritten(t *testing.T) {
+	t.Parallel()
 	p, r := find(t, "docs/write/agents.md"), newReader(t)
 	r.activate()
+	r.withAnyio()
 	r.after = map[string]func(){"--topic to-approve": func() {
 		r.reload(r.background[1], "examples/agent-python/agent.py", "a support agent", "a friendly agent")
 	}}

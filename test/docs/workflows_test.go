@@ -78,6 +78,7 @@ async def order(wf: Workflow, place: Place) -> str:
 
 // The other tests of these commands have journals that were written by hand.
 func TestTheCommandsReadWhatWorkflowsHaveStored(t *testing.T) {
+	t.Parallel()
 	const command = "bin/statefun-kafka workflows "
 	r := newReader(t)
 	r.activate()
@@ -146,6 +147,7 @@ server.serve_forever()
 
 // The reply of the official SDK names no call, so it is matched by its order. That of the Go SDK names its call.
 func TestSlowFunctionsOfOtherSDKsAnswerTheCallsOfAWorkflow(t *testing.T) {
+	t.Parallel()
 	handler, err := statefun.NewHandler(statefun.Function{Type: "go/twice", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
 		word, err := statefun.String.From(m)
 		ctx.Reply(statefun.String.Of(word + word))

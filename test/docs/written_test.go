@@ -97,6 +97,7 @@ func (r *reader) compareLines(shown string) (compared int) {
 
 // TestAProductionWorkerRunsAndIsRescaledAsWritten has one broker, so its topics have one replica.
 func TestAProductionWorkerRunsAndIsRescaledAsWritten(t *testing.T) {
+	t.Parallel()
 	p := find(t, "docs/operate/deploy.md")
 	r := newReader(t)
 	r.do(&shell("statefun-kafka broker")[0])
@@ -128,6 +129,7 @@ func TestAProductionWorkerRunsAndIsRescaledAsWritten(t *testing.T) {
 
 // TestProgramsShownAreTheExamples compares the blocks that a page calls a file of examples/ with that file.
 func TestProgramsShownAreTheExamples(t *testing.T) {
+	t.Parallel()
 	compared := 0
 	for _, p := range manual(t) {
 		lines := strings.Split(p.prose, "\n")
