@@ -52,8 +52,6 @@ func TestSlowPipUpgradesToALaterCommit(t *testing.T) {
 func TestSlowAWheelFromTheSdistHasTheRuntime(t *testing.T) {
 	python, out, unpacked := offlinePython(t), t.TempDir(), t.TempDir()
 	version := run(t, python, "../../python/version.py")
-	// With cgo as in the other tests, Go has compiled everything already, and only links.
-	t.Setenv("CGO_ENABLED", run(t, "go", "env", "CGO_ENABLED"))
 	run(t, python, "-m", "uv", "build", "--no-cache", "--no-index", "--find-links", os.Getenv("PIP_FIND_LINKS"), "--python", python, "-o", out, "../../python")
 
 	name := filepath.Join(out, "statefun_kafka-"+strings.NewReplacer("-dev.", ".dev", "-rc.", "rc").Replace(version[1:]))
