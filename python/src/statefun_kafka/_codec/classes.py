@@ -150,6 +150,11 @@ def declares_map(annotation: Any) -> bool:
     return any(isinstance(each, type) and issubclass(each, MapBase) for each in classes)
 
 
+# Python compiles annotations that are texts each time, and each workflow asks for all classes of its
+# journal several times. A failure is not kept, so a name that is defined later is still found.
+_resolved_hints = lru_cache(maxsize=256)(get_type_hints)
+
+
 def hints_of(cls: Any) -> dict[str, Any]:
     """The annotations of the fields of a class, also of a NamedTuple or a TypedDict. Other things have none."""
     if not isinstance(cls, type):
@@ -160,7 +165,7 @@ def hints_of(cls: Any) -> dict[str, Any]:
     if fields is None and not is_typeddict(cls) and not issubclass(cls, tuple):
         return {}
     try:
-        hints = get_type_hints(cls)
+        hints = _resolved_hints(cls)
     except (NameError, TypeError):
         return {"": Unresolved}
-    return hints if fields is None else {each.name: hints.get(each.name, Any) for each in fields}
+    return dict(hints) if fields is None else {each.name: hints.get(each.name, Any) for each in fields}
