@@ -14,16 +14,24 @@ import (
 // leftOut are the tests of the package's source text, and those that need the official SDK.
 var leftOut = []string{"--ignore=tests/official", "--ignore=tests/test_public_names.py", "--ignore=tests/test_structure.py"}
 
-// withoutSlow deselects the tests that the release leaves out of make test. With them, this tier
-// would take more than five minutes.
-func withoutSlow(t *testing.T, tree string) (arguments []string) {
-	t.Helper()
-	list, err := os.ReadFile(filepath.Join(tree, "test/slow.txt"))
-	must(t, err)
-	for _, name := range regexp.MustCompile(`(?m)^tests/.*`).FindAllString(string(list), -1) {
-		arguments = append(arguments, "--deselect="+name)
-	}
-	return arguments
+// tooSlow are the beginnings of the ids of tests that start many processes, or try hundreds of
+// random cases. The list is not that of test/slow.txt, which only says when today's tests run.
+var tooSlow = []string{
+	"tests/test_command.py",
+	"tests/test_json.py::test_random_classes_read_their_values_in_every_spelling",
+	"tests/test_kit_refusals.py::test_the_kit_refuses_what_the_worker_refuses",
+	"tests/test_random_values.py",
+	"tests/test_workflow.py::test_a_queue_keeps_its_order_beyond_the_inbox",
+	"tests/test_workflow.py::test_branches_and_races_in_any_order_and_batches",
+	"tests/test_workflow.py::test_restart_keeps_the_journal_short_and_the_caller_waiting",
+	"tests/test_workflow_again.py::test_in_random_gathers_each_step_succeeds_once",
+	"tests/test_workflow_like_asyncio.py",
+	"tests/test_workflow_long_runs.py",
+	"tests/test_workflow_outages.py",
+	"tests/test_workflow_random.py",
+	"tests/test_workflow_stories.py::test_a_planted_change_of_the_format_fails_a_story",
+	"tests/test_workflow_stories.py::test_answers_with_the_cache_from_each_call_on",
+	"tests/test_workflow_values.py::test_a_value_comes_back_equal_or_is_refused_by_name",
 }
 
 var (
@@ -46,7 +54,16 @@ func pythonTests(t *testing.T, sdk string, only ...string) (o outcome) {
 		output(t, command(t, folder, "cp", "-R", target, name))
 	}
 	output(t, python(t, sdks.PythonTools, "", folder, "compileall", "-q", "src")) // Many tests start Python.
-	o.run(t, python(t, sdks.PythonTools, "", folder, pytest(t, slices.Concat(leftOut, withoutSlow(t, tree), only)...)...), pytestFailure)
+	arguments := slices.Concat(leftOut, only)
+	for _, beginning := range tooSlow {
+		arguments = append(arguments, "--deselect="+beginning)
+	}
+	if len(only) == 0 {
+		for _, file := range unchangedTests(t, os.DirFS(filepath.Join(folder, "tests")), os.DirFS(today(t, "python/tests"))) {
+			arguments = append(arguments, "--ignore=tests/"+file)
+		}
+	}
+	o.run(t, python(t, sdks.PythonTools, "", folder, pytest(t, arguments...)...), pytestFailure)
 	return o
 }
 
