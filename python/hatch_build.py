@@ -96,7 +96,9 @@ class RuntimeHook(BuildHookInterface[Any]):
             )
             return ""
         folder = self._temporary.name
-        command = ["go", "build", "-trimpath", "-buildvcs=false", "-ldflags", f"-s -w -X main.version={self._version}", "-o", folder]
+        # The compiler gets the flags of the Makefile, so Go's build cache has all packages after make demo.
+        compiler = ["-trimpath", "-gcflags=all=-dwarf=false"]
+        command = ["go", "build", *compiler, "-buildvcs=false", "-ldflags", f"-s -w -X main.version={self._version}", "-o", folder]
         # Static, without a C compiler, and apart from a Go workspace around it, unless the user says otherwise.
         environment = {"CGO_ENABLED": "0", "GOWORK": "off", **os.environ}
         subprocess.run([*command, "./cmd/statefun-kafka"], cwd=module, env=environment, stdout=sys.stderr, check=True)
