@@ -1,10 +1,12 @@
-// Package python runs the tests of this project's Python SDK with python3. Package sdks runs them with the oldest and the newest Python.
+// Package python runs the quick tests of this project's Python SDK with python3. Package sdks
+// runs all of them with the oldest and the newest Python.
 package python
 
 import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/tiers"
 )
 
 func TestOwnPythonSDK(t *testing.T) {
@@ -12,7 +14,12 @@ func TestOwnPythonSDK(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := sdks.Pytest(t.Context(), interpreter, "../../python", t.TempDir(), "--ignore", "tests/official"); err != nil {
+	table, err := tiers.Read("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	quick := append(table.PythonArguments("--deselect"), "--ignore", "tests/official")
+	if err := sdks.Pytest(t.Context(), interpreter, "../../python", t.TempDir(), quick...); err != nil {
 		t.Error(err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/tiers"
 )
 
 // quickJava are the flags of a Java that does not run for long.
@@ -77,8 +78,16 @@ func TestOwnPythonSDK(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	table, err := tiers.Read("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	oldest := []string{tools.OldestPython, "--ignore", "tests/official"}
+	if sdks.Python3IsTheOldest() { // make test runs the quick tests with it, and with the same packages
+		oldest = append(oldest, table.PythonArguments("--select")...)
+	}
 	for name, command := range map[string][]string{
-		"oldest Python": {tools.OldestPython, "--ignore", "tests/official"},
+		"oldest Python": oldest,
 		"newest Python": {tools.NewestPython, "--ignore", "tests/official"},
 		"official API":  {tools.BothSDKsPython, "tests/official"},
 	} {

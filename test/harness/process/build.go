@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -43,7 +44,11 @@ func Build(ctx context.Context, path string, flags ...string) (err error) {
 
 func build(ctx context.Context, path string, flags ...string) error {
 	args := append([]string{"build", "-o", path}, flags...)
-	if out, err := exec.CommandContext(ctx, "go", append(args, mainPackage)...).CombinedOutput(); err != nil {
+	cmd := exec.CommandContext(ctx, "go", append(args, mainPackage)...)
+	if slices.Contains(flags, "-race") {
+		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=1") // the Makefile turns it off
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the worker: %w\n%s", err, out)
 	}
 	return nil

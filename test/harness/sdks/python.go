@@ -104,6 +104,12 @@ func (i *installer) python3Version() (string, error) {
 	return version, nil
 }
 
+// Python3IsTheOldest says whether python3 has the oldest version that this project's SDK supports.
+func Python3IsTheOldest() bool {
+	version, err := askPython3()
+	return err == nil && string(version) == oldestPython
+}
+
 // askPython3 asks once, because dozens of tests want an interpreter, and each holds the lock meanwhile.
 var askPython3 = sync.OnceValues(func() ([]byte, error) {
 	return exec.Command("python3", "-c", "import sys; print('%d.%d' % sys.version_info[:2], end='')").Output()
