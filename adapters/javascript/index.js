@@ -1,21 +1,110 @@
-// Lets a server on the Apache Flink StateFun SDK take many calls in one HTTP request.
+// Lets a server on the Apache Flink StateFun SDK take many calls in one HTTP request, and tell
+// the worker why a function has failed.
+//
+// This package must not require the SDK: npm installs a folder as a link, from which Node does not
+// find the packages of the program.
 "use strict";
 
+const { AsyncLocalStorage } = require("node:async_hooks");
+const path = require("node:path");
 const { performance } = require("node:perf_hooks");
 const { setImmediate: turn } = require("node:timers/promises");
+const { fileURLToPath } = require("node:url");
+const { inspect, types } = require("node:util");
 const { CONTENT_TYPE, readCalls, answerHead } = require("./frames.js");
 
 // Functions that never wait keep the event loop busy. What is ready is written after about this many milliseconds of
 // them, so that the worker goes on with the first answers while the last functions run.
 const WRITE_AFTER = 4;
 
-const FAILED = Buffer.from("the function threw an error, which the SDK does not pass on");
+const FAILED = Buffer.from(
+  "the function is not bound, or threw an error that the SDK hides: bind it with bind() of statefun-calls",
+);
+
+// A worker looks for the file and line in the first 4 KiB of a text.
+const MAX_ERROR_CHARACTERS = 1000;
+
+/**
+ * The answer of the running call. The SDK gives a function nothing that leads to its request, and
+ * the address would not do: a retry can overlap with the call that it repeats.
+ * @type {AsyncLocalStorage<Answer>}
+ */
+const answers = new AsyncLocalStorage();
+
+// The storage slows down every promise of the process, so a program without bind does not use it.
+let anyBound = false;
 
 /**
  * @typedef {import("node:http").IncomingMessage} Request
  * @typedef {import("node:http").ServerResponse} Response
  * @typedef {import("./index").Functions} Functions
+ * @typedef {{ status: number, body: Uint8Array }} Answer
+ * @typedef {import("apache-flink-statefun").FunctionOpts} Spec
  */
+
+/** index.d.ts describes it. */
+class InvalidMessage extends Error {
+  name = "InvalidMessage";
+}
+
+/**
+ * Binds a function so that its errors are seen before the SDK drops them. index.d.ts describes it.
+ * @param {{ bind(spec: Spec): void }} statefun
+ * @param {Spec} spec
+ */
+function bind(statefun, { typename, specs, fn }) {
+  if (typeof fn !== "function") {
+    throw new TypeError(`${typename} has no function: give it as fn`);
+  }
+  anyBound = true;
+  statefun.bind({
+    typename,
+    specs,
+    async fn(context, message) {
+      const answer = answers.getStore(); // none behind the SDK's own handler
+      try {
+        await fn(context, message);
+      } catch (error) {
+        if (answer && error instanceof InvalidMessage) {
+          Object.assign(answer, { status: 422, body: Buffer.from(error.message) });
+        } else {
+          console.error("function %s failed for the id %j:", typename, context.self.id, error);
+          Object.assign(answer ?? {}, { body: Buffer.from(describe(error)) });
+        }
+        throw error; // so that the SDK drops the effects of the call
+      }
+    },
+  });
+}
+
+/**
+ * What a function has thrown, which need not be an Error, and where.
+ * @param {unknown} error
+ */
+function describe(error) {
+  if (!(error instanceof Error || types.isNativeError(error))) {
+    return inspect(error, { breakLength: Infinity }).slice(0, MAX_ERROR_CHARACTERS);
+  }
+  return `${error.name}: ${error.message}`.slice(0, MAX_ERROR_CHARACTERS) + placeOf(error);
+}
+
+/**
+ * The innermost line of the program's own code, in the form that workers keep when they shorten a
+ * text. It is empty if the stack has none.
+ * @param {Error} error
+ */
+function placeOf(error) {
+  const stack = String(error.stack).replace(error.message, ""); // which may quote another stack
+  const frames = stack.matchAll(/^ +at (?:async )?(?:(.+?) \()?(.+):(\d+):\d+\)?$/gm);
+  for (const [, name = "anonymous", source, line] of frames) {
+    const file = source.startsWith("file:///") ? fileURLToPath(source) : source;
+    if (path.isAbsolute(file) && file !== __filename && !file.split(path.sep).includes("node_modules")) {
+      const word = (/** @type {string} */ text) => text.replace(/[()\s]/g, "_");
+      return ` (${word(path.relative("", file)).slice(-120)}:${line} in ${word(name).slice(0, 80)})`;
+    }
+  }
+  return "";
+}
 
 /**
  * A request handler for Node's http server and for Express. index.d.ts describes it.
@@ -26,7 +115,11 @@ function manyCalls(statefun) {
     response.setHeader("Statefun-Calls", "1"); // tells the worker that it may send many calls in a request
     const [type] = (request.headers["content-type"] || "").split(";");
     if (type.trim().toLowerCase() !== CONTENT_TYPE) {
-      return statefun.handle(request, response);
+      const { status, body } = await call(statefun, request);
+      const answerType = status === 200 ? "application/octet-stream" : "text/plain; charset=utf-8";
+      response.writeHead(status, { "Content-Type": answerType, "Content-Length": body.length });
+      response.end(body);
+      return;
     }
     let calls;
     try {
@@ -68,7 +161,7 @@ async function run(statefun, calls, response) {
     const began = performance.now();
     for (const [number, message] of waiting.splice(0, atOnce)) {
       running.push(
-        call(statefun, message).then(({ status, body }) => {
+        call(statefun, [message]).then(({ status, body }) => {
           if (ready.length === 0) {
             setImmediate(write);
           }
@@ -86,19 +179,24 @@ async function run(statefun, calls, response) {
 /**
  * Gives the SDK a call as if it were a request of its own: its handle needs no more of a request and a response.
  * @param {Functions} statefun
- * @param {Buffer} message
+ * @param {Request | Buffer[]} request
  */
-async function call(statefun, message) {
-  const answer = { status: 500, body: /** @type {Uint8Array} */ (FAILED) };
-  await statefun.handle([message], {
+async function call(statefun, request) {
+  /** @type {Answer} */
+  const answer = { status: 500, body: FAILED };
+  const response = {
     writeHead: (/** @type {number} */ status) => {
-      answer.status = status;
+      if (status !== 500) {
+        answer.status = status; // The SDK answers 500 for an invalid message too.
+      }
     },
     end: (/** @type {Uint8Array | undefined} */ body) => {
       answer.body = body || answer.body;
     },
-  });
+  };
+  const handle = () => statefun.handle(request, response);
+  await (anyBound ? answers.run(answer, handle) : handle());
   return answer;
 }
 
-module.exports = { manyCalls };
+module.exports = { manyCalls, bind, InvalidMessage };

@@ -2,12 +2,16 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const { execFileSync } = require("node:child_process");
+const fs = require("node:fs");
 const http = require("node:http");
+const os = require("node:os");
+const path = require("node:path");
 const { afterEach, beforeEach, describe, it } = require("node:test");
 const express = require("express");
 const { StateFun, egressMessageBuilder } = require("apache-flink-statefun");
 const { Address, FromFunction, ToFunction, TypedValue } = require("apache-flink-statefun/dist/generated/request-reply_pb");
-const { manyCalls } = require("../index.js");
+const { InvalidMessage, bind, manyCalls } = require("../index.js");
 
 const BEGINNING = Buffer.from([0, 0x53, 0x46, 1]);
 const MANY = "application/x-statefun-calls";
@@ -77,16 +81,55 @@ const servers = {
   Express: (statefun) => http.createServer(express().post("/statefun", manyCalls(statefun))),
 };
 
+// What the function test/failing throws, by the text that it gets.
+const mistakes = {
+  error() {
+    throw new RangeError("no such plan");
+  },
+  library: () => StateFun.jsonType("test/json").deserialize(Buffer.from("{")),
+  long() {
+    throw new Error("€".repeat(10000));
+  },
+  object: () => Promise.reject({ code: 7 }),
+  nothing: () => Promise.reject(),
+  invalid() {
+    throw new InvalidMessage("cents: it is below zero");
+  },
+};
+
+// npm installs the path of a checkout as a link, and the checkout has no node_modules.
+it("loads where the SDK cannot be found", (t) => {
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), "statefun-calls-"));
+  t.after(() => fs.rmSync(folder, { recursive: true }));
+  for (const file of require("../package.json").files) {
+    fs.copyFileSync(path.join(__dirname, "..", file), path.join(folder, file));
+  }
+  execFileSync(process.execPath, ["--input-type=module", "-e", 'import { manyCalls } from "./index.js"'], { cwd: folder });
+});
+
+it("refuses to bind without a function", () => {
+  assert.throws(() => bind(new StateFun(), { typename: "test/none" }), /test\/none has no function/);
+});
+
+it("prints errors behind the SDK's own handler, which cannot answer 422", async (t) => {
+  const printed = t.mock.method(console, "error", () => {});
+  const statefun = new StateFun();
+  bind(statefun, { typename: "test/echo", fn: mistakes.invalid });
+  const writeHead = t.mock.fn();
+  await statefun.handler()([call("")], { writeHead, end() {} });
+  assert.deepEqual([writeHead.mock.calls[0].arguments[0], printed.mock.callCount()], [500, 1]);
+});
+
 for (const [name, create] of Object.entries(servers)) {
   describe(name, () => {
-    let server, agent, begun, release, waited;
+    let statefun, server, agent, begun, release, waited;
 
     beforeEach(async () => {
       begun = [];
       const released = new Promise((resolve) => (release = resolve));
       let ended;
       waited = new Promise((resolve) => (ended = resolve)); // a function that was held back has ended
-      const statefun = new StateFun();
+      statefun = new StateFun();
       const write = (context, text) =>
         context.send(egressMessageBuilder({ typename: "test/out", value: text, valueType: StateFun.stringType() }));
       statefun.bind({
@@ -163,6 +206,56 @@ for (const [name, create] of Object.entries(servers)) {
       const got = await ask([[1, call("throw")], [2, call("a")], [3, call("a", "unknown")], [4, Buffer.from([255])]]);
       assert.deepEqual([1, 2, 3, 4].map((n) => got.get(n)[0]), [500, 200, 500, 500]);
       assert.match(got.get(1)[1].toString(), /threw an error/);
+    });
+
+    it("prints what a function throws, and tells the worker", async (t) => {
+      const printed = t.mock.method(console, "error", () => {});
+      bind(statefun, { typename: "test/failing", fn: (_, message) => mistakes[message.asString()]() });
+      for (const [mistake, status, text] of [
+        ["error", 500, /^RangeError: no such plan \(\S*servers.test.js:\d+ in Object.error\)$/],
+        ["library", 500, /^SyntaxError: .* \(\S*servers.test.js:\d+ in Object.library\)$/],
+        ["long", 500, /^Error: €{900,1000} \(\S+ in Object.long\)$/],
+        ["object", 500, /^{ code: 7 }$/],
+        ["nothing", 500, /^undefined$/],
+        ["invalid", 422, /^cents: it is below zero$/],
+      ]) {
+        printed.mock.resetCalls();
+        const plain = await post(call(mistake, "failing"), PLAIN);
+        const many = (await ask([[1, call(mistake, "failing")]])).get(1);
+        assert.deepEqual([plain.statusCode, many[0]], [status, status], mistake);
+        assert.match(await textFrom(plain), text);
+        assert.match(many[1].toString(), text);
+        assert.equal(printed.mock.callCount(), status === 500 ? 2 : 0, mistake);
+      }
+    });
+
+    it("keeps the errors of overlapping calls of one address apart", async (t) => {
+      t.mock.method(console, "error", () => {});
+      let arrived = 0;
+      let meet;
+      const met = new Promise((resolve) => (meet = resolve));
+      bind(statefun, {
+        typename: "test/failing",
+        async fn(_, message) {
+          if (++arrived === 3) {
+            meet();
+          }
+          await met;
+          mistakes[message.asString()]?.();
+        },
+      });
+      const got = await ask([[1, call("error", "failing")], [2, call("invalid", "failing")], [3, call("good", "failing")]]);
+      assert.deepEqual([1, 2, 3].map((n) => got.get(n)[0]), [500, 422, 200]);
+    });
+
+    it("names bind where the SDK hides an error", async () => {
+      assert.match(await textFrom(await post(call("throw"), PLAIN)), /bind\(\) of statefun-calls/);
+    });
+
+    it("answers a plain call of a function that the SDK's bind has bound", async () => {
+      const response = await post(call("a"), PLAIN);
+      assert.deepEqual([response.statusCode, response.headers["content-type"]], [200, PLAIN]);
+      assert.equal(textOf(Buffer.concat(await response.toArray())), "a");
     });
 
     it("runs nothing of a malformed request", async () => {
