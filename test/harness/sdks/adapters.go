@@ -68,6 +68,15 @@ func Adapters(ctx context.Context, sources string) (tools AdapterTools, err erro
 	return tools, err
 }
 
+// NodeModules installs only the folder AdapterTools.NodeModules, which has TypeScript and the SDK.
+func NodeModules(ctx context.Context, sources string) (folder string, err error) {
+	err = withInstaller(ctx, "sdks", sources, func(i *installer) error {
+		folder, err = i.adapterModules()
+		return err
+	})
+	return folder, err
+}
+
 // adapter is a file or folder of the adapters.
 func (i *installer) adapter(path ...string) string {
 	return filepath.Join(append([]string{i.sources, "..", "..", "..", "adapters"}, path...)...)
