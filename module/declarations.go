@@ -64,6 +64,13 @@ func (r *reader) keepDeployed() {
 	}
 }
 
+// isDeployed tells whether a key is meant to differ from the code. What dev replaces counts as an
+// override.
+func (m *Module) isDeployed(part, key string) bool {
+	replaced := func(r Registry) bool { return r.Development && part == partRegistry+r.ID }
+	return slices.Contains(m.deployed, partKey{part, key}) || slices.ContainsFunc(m.Registries, replaced)
+}
+
 // Differences compares the module with the declarations that a server of the endpoint has listed,
 // and returns a sentence for each of the first ten differences. It leaves out the keys that an
 // override or a placeholder gives, and shows only the origin of a URL.
@@ -97,7 +104,7 @@ func (m *Module) partDifferences(part string, candidates []map[string]any, code 
 	for _, own := range slices.Backward(candidates) {
 		found = nil
 		for _, key := range slices.Sorted(maps.Keys(code)) {
-			if !slices.Contains(m.deployed, partKey{part, key}) && !sameSetting(key, own[key], code[key]) {
+			if !m.isDeployed(part, key) && !sameSetting(key, own[key], code[key]) {
 				found = append(found, fmt.Sprintf("%s: %.50s is %s in the module and %s in the code", part, key, m.showSetting(own[key]), m.showSetting(code[key])))
 			}
 		}
