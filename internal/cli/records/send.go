@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -164,7 +165,7 @@ func runSend(ctx context.Context, p *cli.Program, flags sendFlags, args []string
 		return err
 	}
 	// A signal ends the reading of records. Records that the client has by then are still flushed, up to their timeout.
-	s := &sender{cl: cl, to: to, preview: newPreview(ctx, to, p.Log), timestamp: timestamp, timeout: flags.timeout}
+	s := &sender{cl: cl, to: to, log: p.Log, preview: newPreview(ctx, to, p.Log), timestamp: timestamp, timeout: flags.timeout}
 	err = s.sendAll(ctx, p, records)
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), flags.timeout+flushSlack)
 	defer cancel()
@@ -269,9 +270,11 @@ var errRefused = errors.New("a record was refused")
 type sender struct {
 	cl        *kgo.Client
 	to        target
+	log       *slog.Logger
 	preview   *preview
-	timestamp time.Time // for the records without one; zero means the time of sending
+	timestamp givenTime // for the records without one; zero means the time of sending
 	timeout   time.Duration
+	ofSeconds sync.Once // the warning of a timestamp that looks like seconds
 
 	mu           sync.Mutex // guards the fields below, which the client's callbacks write
 	acknowledged int
@@ -369,7 +372,14 @@ func (s *sender) send(ctx context.Context, t inputRecord) error {
 		return errRefused
 	}
 	s.preview.look(r, t.key)
-	r.Timestamp = cmp.Or(t.timestamp, s.timestamp)
+	given := cmp.Or(t.timestamp, s.timestamp)
+	r.Timestamp = given.at
+	if given.likeSeconds { // It is no error, because tests of windows use small numbers on purpose.
+		s.ofSeconds.Do(func() {
+			s.log.Warn("a timestamp is read as milliseconds since 1970: if it is in seconds, append 000",
+				"timestamp", given.at.UnixMilli(), "means", given.at.UTC().Format(time.RFC3339))
+		})
+	}
 	// The client's own timeout counts from the record's timestamp, and so would refuse an old record at once.
 	delivering, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	s.cl.Produce(delivering, r, func(r *kgo.Record, err error) {

@@ -36,7 +36,7 @@ type inputRecord struct {
 	// noKey marks a record without a key, and tombstone a record without a value.
 	noKey, tombstone bool
 	headers          []kgo.RecordHeader
-	timestamp        time.Time // zero if the record has none of its own
+	timestamp        givenTime // zero if the record has none of its own
 	// keyBytes and valueBytes are sent as they are, in place of key and value.
 	keyBytes, valueBytes []byte
 	// fromTail marks a line that tail has printed.
@@ -167,17 +167,25 @@ func parseJSON(s, valueType string) (inputRecord, error) {
 	return t, nil
 }
 
+// A givenTime is the timestamp of a record as a user gives it.
+type givenTime struct {
+	at time.Time
+	// likeSeconds marks a number that means 1973 at the latest, and would be a usual time in seconds.
+	likeSeconds bool
+}
+
 // parseTimestamp reads milliseconds since 1970, or a time that parse knows.
-func parseTimestamp(text string, parse func(string) (time.Time, bool)) (time.Time, error) {
+func parseTimestamp(text string, parse func(string) (time.Time, bool)) (givenTime, error) {
 	const lastYear = 2261 // The Kafka client counts nanoseconds in 64 bits.
 	at, ok := parse(text)
-	if millis, err := strconv.ParseInt(text, 10, 64); err == nil {
+	millis, err := strconv.ParseInt(text, 10, 64)
+	if err == nil {
 		at, ok = time.UnixMilli(millis), true
 	}
 	if year := at.UTC().Year(); !ok || year < 1970 || year > lastYear {
-		return time.Time{}, fmt.Errorf("the timestamp %q is no time from 1970 to %d: write it like 2026-03-01T09:30:00Z, or as milliseconds since 1970", text, lastYear)
+		return givenTime{}, fmt.Errorf("the timestamp %q is no time from 1970 to %d: write it like 2026-03-01T09:30:00Z, or as milliseconds since 1970", text, lastYear)
 	}
-	return at, nil
+	return givenTime{at: at, likeSeconds: 0 < millis && millis < 1e11}, nil
 }
 
 // parseTimeFlag reads a time as the flags of other commands do.

@@ -63,6 +63,29 @@ func TestRecordsAreSentWithTheirTimestamps(t *testing.T) {
 	})
 }
 
+func TestSendWarnsOnceOfTimestampsThatLookLikeSeconds(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 1})
+		for _, c := range []struct {
+			flag, lines string
+			warnings    int
+		}{
+			{"", `{"value":1,"timestamp":1000}` + "\n" + `{"value":2,"timestamp":2000}`, 1},
+			{"1772357400", "a=1\nb=2", 1},
+			{"1772357400000", "a=1\nb=2", 0},
+			{"1970-01-02T00:00:00Z", "a=1\n" + `{"value":2,"timestamp":0}`, 0},
+		} {
+			out, log := clitest.Run(t, clitest.ExitOK, []string{"send", "-b", addr, "-t", "names", "--timestamp", c.flag}, clitest.WithInput(c.lines))
+			if strings.Count(log, "if it is in seconds") != c.warnings || out != "sent 2 records to topic names at "+addr+"\n" {
+				t.Errorf("%+v: it prints %q and logs %q", c, out, log)
+			}
+		}
+		// A test of windows may mean its small numbers.
+		out, _ := clitest.Run(t, clitest.ExitOK, []string{"tail", "-b", addr, "-t", "names", "--from-start", "--max", "1", "--output", "json"})
+		clitest.Has(t, out, "1970-01-01T00:00:01")
+	})
+}
+
 func TestNullInJSONIsNoValueAndNoKey(t *testing.T) {
 	virtual.Test(t, testNullInJSONIsNoValueAndNoKey)
 }
