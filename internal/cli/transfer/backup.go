@@ -66,10 +66,40 @@ func runTransfer(
 			WorkDir: flags.workDir, Logger: p.Log, Progress: progress,
 		})
 	}, func(out io.Writer, r *rescale.Report) error { return printBackup(p, out, r) })
-	if err == nil && len(report.Obstacles) > 0 {
+	if err != nil {
+		return err
+	}
+	for _, topic := range unevenlyRead(report) {
+		p.Log.Warn("several ingresses had read different records of a topic: resend what any ingress of your module lacks, "+
+			"but the other ingresses count those records twice", "topic", topic)
+	}
+	if len(report.Obstacles) > 0 {
 		return cli.ErrReported
 	}
-	return err
+	return nil
+}
+
+// unevenlyRead returns the recreated topics for which no resend is right for all their ingresses.
+func unevenlyRead(r *rescale.Report) []string {
+	// The list of positions ends with the last partition that has a row.
+	positions := func(name string) []int64 {
+		all := r.Begun[name]
+		for len(all) > 0 && all[len(all)-1] == 0 {
+			all = all[:len(all)-1]
+		}
+		return all
+	}
+	first, uneven := map[string]string{}, map[string]bool{}
+	for name := range r.Begun {
+		topic := name[strings.LastIndexByte(name, ':')+1:] // Further ingresses have INGRESS-ID:topic.
+		other, seen := first[topic]
+		if !seen {
+			first[topic] = name
+		} else if !slices.Equal(positions(name), positions(other)) || !slices.Equal(r.Finished[name], r.Finished[other]) {
+			uneven[topic] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(uneven))
 }
 
 func printBackup(p *cli.Program, out io.Writer, r *rescale.Report) error {

@@ -91,3 +91,47 @@ func testRecordsThatAreResentAfterARestoreCountOnce(t *testing.T) {
 	stop()
 	f.check()
 }
+
+func TestRestoreWarnsOnlyOfIngressesThatHadReadDifferentRecords(t *testing.T) {
+	for name, lags := range map[string]bool{"one ingress lags": true, "both have read all": false} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) { restoreTwoIngresses(t, lags) })
+		})
+	}
+}
+
+func restoreTwoIngresses(t *testing.T, lags bool) {
+	f := newFlock(t)
+	f.text += `---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: t/second
+  address: BROKER
+  consumerGroupId: app
+  startupPosition: {type: earliest}
+  topics: [{topic: in, valueType: io.statefun.types/string, targets: [t/g]}]
+`
+	lost, invoke, outputs := make(chan struct{}), f.invoke, 2
+	if lags {
+		outputs = 1
+		f.invoke = func(ctx context.Context, request []byte) ([]byte, error) {
+			if bytes.Contains(request, []byte("\x12\x01g")) { // the name in the called address
+				<-lost
+			}
+			return invoke(ctx, request)
+		}
+	}
+	stop := f.start(1)
+	f.send("a", "note")
+	wait.Until(t, "the output", func() bool { return len(f.heard()) == outputs })
+	path, _ := f.backup(1)
+	close(lost)
+	stop()
+	f.loseCluster()
+	for _, format := range []string{"text", "json"} {
+		out, log := clitest.Run(t, clitest.ExitOK, []string{"restore", "--module", f.module(1), "--dry-run", "--output", format, path})
+		if strings.Contains(log, "the other ingresses count those records twice") != lags || format == "json" && !json.Valid([]byte(out)) {
+			t.Errorf("it prints %s and logs %s", out, log)
+		}
+	}
+}
