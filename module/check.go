@@ -17,7 +17,7 @@ func (r *reader) check() {
 	whole := r.whole()
 	clean := len(r.problems) == 0
 	if len(r.module.Ingresses)+len(r.module.HTTPIngresses)+len(r.module.Schedules) == 0 && !r.lostIngresses {
-		r.report(whole, "no ingress is declared: the application would read nothing", r.add("an ingress", kindIngress))
+		r.report(whole, "no ingress is declared: the application would read nothing", orInProgram(r.module, r.add("an ingress", kindIngress)))
 	}
 	if len(r.module.Endpoints) == 0 && !r.lostEndpoints {
 		r.report(whole, "no endpoint is declared: there is no function to call", r.add("a function", kindEndpointV2))
@@ -46,6 +46,14 @@ func (r *reader) add(part, kind string) string {
 		return "declare " + part + " in the program, or load a module with a document of kind " + kind
 	}
 	return "add a document of kind " + kind
+}
+
+// orInProgram extends the hint for a missing ingress: a generated module is changed in its program.
+func orInProgram(m *Module, hint string) string {
+	if m.isGenerated() {
+		return "this module is generated from a program: in Python, give a function topic=, web= or cron=; or " + hint
+	}
+	return hint
 }
 
 // whole is the position of what is missing: the first file, or the program.

@@ -59,9 +59,13 @@ func (r *reader) noteDeployed(part string, o *object) {
 
 // keepDeployed gives a generated module what noteDeployed has found.
 func (r *reader) keepDeployed() {
-	if slices.ContainsFunc(r.module.Endpoints, func(e Endpoint) bool { return e.Wiring != "" }) {
+	if r.module.isGenerated() {
 		r.module.deployed = r.deployed
 	}
+}
+
+func (m *Module) isGenerated() bool {
+	return slices.ContainsFunc(m.Endpoints, func(e Endpoint) bool { return e.Wiring != "" })
 }
 
 // isDeployed tells whether a key is meant to differ from the code. What dev replaces counts as an

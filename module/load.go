@@ -61,6 +61,11 @@ func (r *reader) readAll(paths []string) {
 		}
 	}
 	r.readDocuments()
+	for i, p := range r.problems {
+		if strings.HasSuffix(p.File, ".py") { // The name alone refuses nothing: a module may have any.
+			r.problems[i].Hint = "a Python program is no module: give it to dev, serve or module, without --module"
+		}
+	}
 	wrong := len(r.problems) > 0 // in whatever document: its kind may be what is wrong
 	r.lostEndpoints, r.lostIngresses, r.lostRegistries = wrong, wrong, wrong
 }

@@ -66,6 +66,20 @@ func TestWrongUsageEndsWithTwoAndPointsToTheHelp(t *testing.T) {
 	}
 }
 
+func TestOnlyAPythonProgramIsNotTakenForAModule(t *testing.T) {
+	t.Parallel()
+	program, other := clitest.WriteText(t, "greeter.py", ""), clitest.WriteText(t, "greeter.conf", "")
+	for _, args := range [][]string{{program}, {"run", program}, {"dev", program}, {"run", program + ":app"}} {
+		_, stderr := clitest.Run(t, clitest.ExitUsage, args)
+		clitest.Has(t, stderr, "statefun-kafka dev "+program, "serve")
+	}
+	if _, stderr := clitest.Run(t, clitest.ExitUsage, []string{"send", program}); strings.Contains(stderr, "--module") {
+		t.Error(stderr)
+	}
+	_, stderr := clitest.Run(t, clitest.ExitUsage, []string{"run", other})
+	clitest.Has(t, stderr, "--module "+other)
+}
+
 func TestHelpOfEveryCommandHasExamples(t *testing.T) {
 	t.Parallel()
 	out, _ := clitest.Run(t, clitest.ExitOK, []string{"--help"})

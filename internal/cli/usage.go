@@ -48,6 +48,9 @@ func checkCommandLine(root *cobra.Command, args []string) (*cobra.Command, error
 func unknownCommand(root *cobra.Command, args []string) error {
 	i := slices.IndexFunc(args, func(a string) bool { return !strings.HasPrefix(a, "-") })
 	name := args[max(i, 0)]
+	if isPython(name) {
+		return fmt.Errorf("%s is not a command: %s", name, adviceForPython(name))
+	}
 	if LooksLikeModule(name) {
 		return fmt.Errorf("%s is not a command: give a module with --module, as in statefun-kafka run --module %s", name, name)
 	}
@@ -61,11 +64,23 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	return fmt.Errorf("unknown command %q", name)
 }
 
-// LooksLikeModule reports whether an argument names an existing file or has the suffix of a YAML file.
+// isPython reports whether an argument names a Python program, as app.py and app.py:shop do.
+func isPython(arg string) bool {
+	suffix, _, _ := strings.Cut(filepath.Ext(arg), ":")
+	return suffix == ".py"
+}
+
+// adviceForPython names the package, because this program has none of these commands by itself.
+func adviceForPython(file string) string {
+	return fmt.Sprintf("a Python program runs with the Python package's statefun-kafka dev %s, and in production with its commands serve and module", file)
+}
+
+// LooksLikeModule reports whether an argument has the suffix of a YAML file, or names an existing
+// file that is no Python program.
 func LooksLikeModule(arg string) bool {
 	ext := filepath.Ext(arg)
 	_, err := os.Stat(arg)
-	return err == nil || ext == ".yaml" || ext == ".yml"
+	return err == nil && !isPython(arg) || ext == ".yaml" || ext == ".yml"
 }
 
 // NoArgs is cobra.NoArgs with advice for a user who has left out --module.
@@ -73,6 +88,8 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 0:
 		return nil
+	case cmd.Flags().Lookup("module") != nil && isPython(args[0]):
+		return fmt.Errorf("%s takes no arguments: %s", cmd.Name(), adviceForPython(args[0]))
 	case cmd.Flags().Lookup("module") != nil && LooksLikeModule(args[0]):
 		return fmt.Errorf("%s takes no arguments: give the module with --module %s", cmd.Name(), args[0])
 	}
