@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable
-from types import NoneType
+from types import AsyncGeneratorType, GeneratorType, NoneType
 from typing import TYPE_CHECKING, Any, Generic
 
 from .._codec.invalid import REFUSALS, WrongType, bug_behind, short, unreadable
@@ -35,6 +35,7 @@ Reply = TypeVar("Reply", contravariant=True)
 
 _TICK = b"statefun.schedule/Tick"
 _BYTES_REMEDY = "set val_json_bytes and ser_json_bytes of the model to 'base64', or to 'utf8' to keep the text"
+_NO_YIELD = "so its code would never run: use ctx.publish(…) in place of yield"
 
 
 class Accepted(Generic[Reply]):
@@ -93,6 +94,11 @@ class Bound:
         self.inputs = inputs
         topics = inputs.topics
         self.is_async = inspect.iscoroutinefunction(inspect.unwrap(call))  # a decorator may hide it
+        # A decorator may run a generator, so only the outermost function counts. One around an
+        # async def may be a generator that can be awaited.
+        if not self.is_async and (inspect.isgeneratorfunction(call) or inspect.isasyncgenfunction(call)):
+            raise TypeError(f"it has a yield, {_NO_YIELD}")
+        self._has_named_result = False
         self.layout = layout
         self.code: list[object] = [call, *taken, layout and layout.cls]  # where the search for the functions that it names begins
         self.specs = self.layout.specs if self.layout else {}
@@ -142,9 +148,28 @@ class Bound:
         names = ", ".join(sorted({name.decode() for name in self.takes}))
         raise WrongType(f"{self.name} takes no message of the type {short(typename.decode(errors='replace'))}, but {names}")
 
+    def drop_result(self, result: object, *, is_awaited: bool = False) -> None:
+        """Gets what the function has returned, unless that is None. A function may do its work and
+        return a value too, so the call fails only if the work is still to be done."""
+        if not is_awaited and inspect.isawaitable(result):
+            raise TypeError(f"{self.name} returns something to wait for: declare it with async def")
+        if _is_unused_generator(result):
+            raise TypeError(f"{self.name} returns a generator, {_NO_YIELD}")
+        if not self._has_named_result:
+            self._has_named_result = True
+            advice = "await it" if inspect.isawaitable(result) else "pass it to ctx.publish(…) or ctx.reply(…), or return None"
+            log.warning("%s returns a value of the type %s, which is dropped: %s", self.name, type(result).__name__, advice)
+
     def answer(self, id: str, states: dict[bytes, Stored | None], messages: list[Message]) -> bytes:
         """Answers a call, if takes_batches says so."""
         raise NotImplementedError
+
+
+def _is_unused_generator(value: object) -> bool:
+    if isinstance(value, GeneratorType):
+        return inspect.getgeneratorstate(value) == inspect.GEN_CREATED
+    # Python 3.11 tells of an async generator only whether it has ended.
+    return isinstance(value, AsyncGeneratorType) and value.ag_frame is not None
 
 
 def _or_none(read: Read) -> Read:

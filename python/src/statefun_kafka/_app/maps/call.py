@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Coroutine
 from typing import Any
 
@@ -100,8 +99,8 @@ class MapCall(Effects):
                 finally:
                     context._effects = None
                 self._settle()
-                if result is not None and inspect.isawaitable(result):
-                    raise TypeError(f"{bound.name} returns something to wait for: declare it with async def")
+                if result is not None:
+                    bound.drop_result(result)
             return self.answer()
         except _ENDINGS:
             if not self._wanted:
@@ -118,8 +117,9 @@ class MapCall(Effects):
                 context: Context[Any] = Context(bound, self._id, self, message)
                 try:
                     result = bound.call(context, bound.decode(message))
-                    if result is not None:  # of a decorator that waits itself
-                        await result
+                    # A decorator that waits itself returns None.
+                    if result is not None and (result := await result) is not None:
+                        bound.drop_result(result, is_awaited=True)
                 except SystemExit as error:
                     raise RuntimeError(f"{bound.name} called sys.exit({error.code})") from error
                 finally:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Coroutine, Iterator
 from typing import Any
 from zlib import crc32
@@ -228,15 +227,16 @@ class WindowCall(Effects):
 
     def run(self, events: list[_Event]) -> bytes:
         for returned in self._calls(events):
-            if returned is not None and inspect.isawaitable(returned):
-                raise TypeError(f"{self._bound.name} returns something to wait for: declare it with async def")
+            if returned is not None:
+                self._bound.drop_result(returned)
         return self.answer()
 
     async def run_async(self, events: list[_Event]) -> bytes:
         try:
             for returned in self._calls(events):
-                if returned is not None:  # of a decorator that waits itself
-                    await returned
+                # A decorator that waits itself returns None.
+                if returned is not None and (result := await returned) is not None:
+                    self._bound.drop_result(result, is_awaited=True)
         except SystemExit as error:
             raise _exited(self._bound, error) from error
         return self.answer()
