@@ -19,6 +19,7 @@ from .._codec.round_trips import Check, difference, hidden
 from .._codec.write import WRITE_ERRORS, Unfit, parts, refuse_lost_numbers, to_json, unwritable
 from .._wire.maps import ALL, CHANGES, MAP, VIEW, View, read_view
 from .._wire.protobuf import Nest, Stored, field, state_spec, text, value_head
+from .attributes import Attributes
 from .maps.entries import NotSent, StoredEntries
 from .maps.keys import DeclaredKeys
 from .maps.map import Map
@@ -79,6 +80,7 @@ class Cell:
             raise TypeError(f"the state {attribute} cannot be stored: {error}") from error
         self.check = Check(stored)
         self._is_json = self.type.encode is to_json
+        self._attributes = Attributes(stored) if is_record(stored) and stored.__dictoffset__ else None
         # Values of this class come back as they are, if they can be written at all.
         self.exact = stored if self.type in SIMPLE.get(stored, ()) else None
         self.optional = len(present) < len(members(annotation))
@@ -147,6 +149,10 @@ class Cell:
         except WRITE_ERRORS as error:
             raise self.refusal(unwritable(value, error)) from error
 
+    def _note_attributes(self, attributes: Attributes, value: Any, stored: bytes | None, data: bytes) -> None:
+        if type(value) is attributes.cls and len(value.__dict__) != attributes.usual and attributes.need_look(value):
+            attributes.warn_of_lost(value, self.read, [data] if stored is None else [data, stored])
+
     def rounded(self, value: Any) -> Any:
         """The value that has to come back. Whoever declares a float of 32 bits asks for the nearest one."""
         return FLOAT.decode(self.encode(value)) if self.type is FLOAT and isinstance(value, float) else value
@@ -159,6 +165,8 @@ class Cell:
         if value is None and not self._stores_null:
             return None
         data = self.encode(value)
+        if self._attributes:
+            self._note_attributes(self._attributes, value, stored, data)
         if stored is None and data == self.default and self.check.difference(value, self.first) is None:
             return None
         try:
@@ -239,6 +247,8 @@ class MapCell(Cell):
         data = self.encode(value)
         if type(value) is self.exact:
             return data
+        if self._attributes:
+            self._note_attributes(self._attributes, value, stored, data)
         try:
             if data == stored and self.check.plain and self._is_json:
                 refuse_lost_numbers(value, data)
@@ -289,6 +299,7 @@ class Layout:
             or any(cell.optional and each.factory for cell, each in zip(self.cells, stored, strict=True))
         )
         self._can_wait = not self._may_differ and can_wait(cls)
+        self._attributes = Attributes(cls) if cls.__dictoffset__ else None
 
     def load(self, states: dict[bytes, Stored | None], lazily: bool = False, maps: dict[str, Any] | None = None) -> Any:
         """The object with the values that came with the call. With lazily, a large value is read at its first use."""
@@ -325,9 +336,12 @@ class Layout:
 
     def changes(self, state: Any, states: dict[bytes, Stored | None]) -> list[bytes]:
         """What has to be written. A state that the next call would not get as it is now is an error."""
-        changes = []
-        after = dict(states) if self._may_differ else None
-        for cell in self.cells if type(state) is self.cls else self._used_cells(state, states):
+        changes, attributes, is_read = [], self._attributes, type(state) is self.cls
+        # Asking for __dict__ would read the large fields that still wait.
+        if attributes and ((is_read and len(state.__dict__) == attributes.usual) or not attributes.need_look(state)):
+            attributes = None
+        after = dict(states) if self._may_differ or attributes else None
+        for cell in self.cells if is_read else self._used_cells(state, states):
             value, stored = getattr(state, cell.attribute), states[cell.name]
             data: bytes | None
             if type(value) is cell.exact:
@@ -345,8 +359,15 @@ class Layout:
             if after is not None:
                 after[cell.name] = None if data is None else (cell.typename, data)
         if after is not None:
-            self._compare(state, states, after)
+            if self._may_differ:
+                self._compare(state, states, after)
+            if attributes:
+                attributes.warn_of_lost(state, self._load_apart, [after, states])
         return changes
+
+    def _load_apart(self, states: dict[bytes, Stored | None]) -> Any:
+        """The object of a call with these stored values. Nothing comes of changes to its maps."""
+        return self.load(states, maps={cell.attribute: cell.as_sent(states[cell.name]) for cell in self.maps})
 
     def _used_cells(self, state: Any, states: dict[bytes, Stored | None]) -> list[Cell]:
         """The fields that can have changed, of a state that has another class than the declared one."""
@@ -383,8 +404,7 @@ class Layout:
     def _differs(self, state: Any, states: dict[bytes, Stored | None], name: str, maps: dict[str, Any] | None = None) -> bool:
         """Whether a call with these stored values would get another value of the field. By default, its maps are as they came."""
         try:
-            maps = maps or {cell.attribute: cell.as_sent(states[cell.name]) for cell in self.maps}
-            return _differ(state, self.load(states, maps=maps), name)
+            return _differ(state, self.load(states, maps=maps) if maps else self._load_apart(states), name)
         except (Exception, NotSent):  # the class does not take them
             return True
 
