@@ -14,7 +14,7 @@ from .._codec.read import Reader
 from .._codec.round_trips import Check
 from .._codec.write import Unfit, exact_json, to_json, with_class_names, with_sorted_sets
 from .messages import Answer, Request, tag_reader
-from .types import Value, json_type, message_types
+from .types import Value, as_message, json_type, message_types
 
 if TYPE_CHECKING:
     from .app import App, Bound
@@ -31,7 +31,12 @@ def encode_message(message: Any, app: App, receiver: Bound | None) -> bytes:
     try:
         if receiver is None or cls in _UNCHECKED:
             return app._encode(message)
-        kind = _types_of(cls, app.namespace)[0]
+        try:
+            kind = _types_of(cls, app.namespace)[0]
+        except TypeError:
+            if (simple := as_message(message)) is message:
+                raise
+            return app._encode(simple)
         try:
             return kind.typed(_readable(message))
         except Unfit:
@@ -55,7 +60,7 @@ def _readable(value: Any) -> bytes:
             return data
     except Exception:  # the steps below say what is wrong
         pass
-    return check.readable(value, exact_json(value, sorts=False), decode)
+    return check.readable(value, exact_json(value, sorts=False, is_read_back=True), decode)
 
 
 def readable_json(value: Any) -> bytes:
@@ -69,7 +74,7 @@ def readable_json(value: Any) -> bytes:
 def _readable_for(receiver: Bound, name: bytes, message: Any) -> bytes:
     """Asks the receiver's own decoder, which is slower and reads more, and which may be for another class of the same type name."""
     cls: Any = type(message)
-    data = exact_json(message, sorts=False)
+    data = exact_json(message, sorts=False, is_read_back=True)
     if name not in receiver.takes:  # a workflow reads a reply with the class of its step
         return readable_json(message) if receiver.takes_batches else data
 
@@ -91,7 +96,7 @@ def json_for_registry(value: Any) -> bytes:
 def _readable_tag(tag: Any, read: Callable[[bytes], Any]) -> bytes:
     """JSON from which read makes the object again. It has the names of classes only if they are needed."""
     cls: Any = type(tag)
-    check, data = _reading(cls)[0], exact_json(tag, sorts=False)
+    check, data = _reading(cls)[0], exact_json(tag, sorts=False, is_read_back=True)
     try:
         return check.readable(tag, data, read)
     except Unfit:

@@ -16,7 +16,7 @@ import msgspec
 from .._codec.classes import Field, fields_of, has_hooks, is_constant, is_model
 from .._codec.invalid import InvalidMessage
 from .._codec.round_trips import Check, difference, hidden
-from .._codec.write import WRITE_ERRORS, Unfit, parts, refuse_lost_numbers, to_json, unwritable
+from .._codec.write import WRITE_ERRORS, Unfit, parts, refuse_lost_numbers, to_state_json, unwritable
 from .._wire.maps import ALL, CHANGES, MAP, VIEW, View, read_view
 from .._wire.protobuf import Nest, Stored, field, state_spec, text, value_head
 from .attributes import Attributes
@@ -79,7 +79,7 @@ class Cell:
         except TypeError as error:
             raise TypeError(f"the state {attribute} cannot be stored: {error}") from error
         self.check = Check(stored)
-        self._is_json = self.type.encode is to_json
+        self._is_json = self.type.encode is to_state_json
         self._attributes = Attributes(stored) if is_record(stored) and stored.__dictoffset__ else None
         # Values of this class come back as they are, if they can be written at all.
         self.exact = stored if self.type in SIMPLE.get(stored, ()) else None

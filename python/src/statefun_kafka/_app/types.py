@@ -16,7 +16,8 @@ import msgspec
 
 from .._codec.classes import MAP_IS_NO_VALUE, TYPENAME, declares_map
 from .._codec.defaults import filling
-from .._codec.write import exact_json, to_json
+from .._codec.libraries import as_simple
+from .._codec.write import exact_json, to_json, to_state_json
 from .._wire.protobuf import field, fields, value_head
 
 C = TypeVar("C", bound=type)
@@ -155,6 +156,13 @@ def is_record(annotation: Any) -> bool:
     )
 
 
+def as_message(value: Any) -> Any:
+    """The value as it is sent: an object of a subclass of str, int or float has its base type."""
+    if not isinstance(value, (str, int, float)) or type(value) in SIMPLE or is_record(type(value)):
+        return value
+    return as_simple(value)
+
+
 def message_types(annotation: Any, namespace: str) -> tuple[Type, ...]:
     """How messages of a Python type may come; the first is how they are sent."""
     if annotation in SIMPLE:
@@ -178,7 +186,7 @@ def state_type(annotation: Any, namespace: str, name: str | None) -> Type:
             return _like(simple, annotation)
     if annotation is bytes:
         return Type(name or f"{namespace}/bytes", lambda value: value if type(value) is bytes else bytes(memoryview(value)), bytes)
-    return Type(name or f"{namespace}/json", to_json, json_reader(annotation))
+    return Type(name or f"{namespace}/json", to_state_json, json_reader(annotation))
 
 
 def _like(kind: Type, annotation: Any) -> Type:

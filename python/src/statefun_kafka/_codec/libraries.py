@@ -112,6 +112,14 @@ def as_base(value: Any) -> Any:
     return plain
 
 
+def as_simple(value: str | int | float) -> str | int | float:
+    """An object of a subclass as one of its base type. It asks no method of the subclass, whose
+    __str__ may give a name in place of the value."""
+    if isinstance(value, str):
+        return str.__str__(value)
+    return int.__int__(value) if isinstance(value, int) else float.__float__(value)
+
+
 def _inexact(value: Any, cls: type) -> Inexact:
     return Inexact(f"is a {name_of(type(value))} that no {cls.__name__} holds exactly: round or convert it yourself")
 

@@ -19,7 +19,7 @@ import msgspec
 from .classes import MAP_IS_NO_VALUE, MapBase, declared, fields_of, hints_of, is_model
 from .defaults import filler
 from .invalid import short
-from .libraries import Inexact, as_base
+from .libraries import Inexact, as_base, as_simple
 from .sets import rank
 
 
@@ -59,32 +59,46 @@ to_round_trip_json = msgspec.json.Encoder(enc_hook=partial(_unknown_to_json, rou
 """The same with the value of a pydantic.Json field as the text that the field reads."""
 
 
-def _subclass_to_json(value: Any) -> Any:
-    """Also writes the subclasses that a step's result keeps, such as the Timestamp of pandas."""
-    if not isinstance(value, date | timedelta | Decimal):
-        return _unknown_to_json(value)
-    try:
-        return as_base(value)
-    except Inexact as inexact:
-        raise ValueError(f"it {inexact}") from None
+def _with_subclasses_of(*bases: type) -> Callable[[Any], bytes]:
+    """Like to_json, but it writes the subclasses of these scalars as their base types.
+
+    to_json itself must go on refusing them: journals then take another form, which keeps its bytes.
+    """
+
+    def hook(value: Any) -> Any:
+        if type(value) is bool or not isinstance(value, bases) or hasattr(value, "model_dump_json"):
+            return _unknown_to_json(value)
+        try:
+            return as_simple(value) if isinstance(value, str | int | float) else as_base(value)
+        except Inexact as inexact:
+            raise ValueError(f"it {inexact}") from None
+
+    return msgspec.json.Encoder(enc_hook=hook).encode
 
 
-_to_json_with_subclasses = msgspec.json.Encoder(enc_hook=_subclass_to_json).encode
+_OF_STEPS = (date, timedelta, Decimal)  # A step's result keeps these, as the Timestamp of pandas.
+
+# JSON that the application itself reads back refuses a subclass of str, as the releases do.
+to_state_json = _with_subclasses_of(int, float)
+_to_json_for_reading = _with_subclasses_of(*_OF_STEPS, int, float)
+_to_json_with_subclasses = _with_subclasses_of(*_OF_STEPS, int, float, str)
+_to_json_of_steps = _with_subclasses_of(*_OF_STEPS)
 
 WRITE_ERRORS = (TypeError, ValueError, OverflowError, RecursionError)
 """What encoders raise over a value."""
 
 
-def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True) -> bytes:
+def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True, is_read_back: bool = False) -> bytes:
     """JSON of a value, the same for equal objects. It refuses inf and nan, or writes them as "Infinity" and "NaN".
 
     JSON that is still to be amended must have the members of a set in the set's own order, so it needs sorts=False.
     """
     fill, has_sets = _needs(value.__class__)
+    encode = _to_json_for_reading if is_read_back else _to_json_with_subclasses
     try:
-        data = _to_json_with_subclasses(fill(value) if fill else value)
+        data = encode(fill(value) if fill else value)
     except WRITE_ERRORS as error:
-        raise unwritable(value, error) from error
+        raise unwritable(value, error, encode) from error
     if data.find(b"null") >= 0 and _may_have_lost_numbers(value, data):
         amended = _amended(value, data, _lost_number_as_text if numbers_as_texts else _refuse_lost_number)
         data = amended if numbers_as_texts else data
@@ -118,13 +132,13 @@ def parts(value: Any) -> list[tuple[str, Any]]:
     return [(f".{each.name}", getattr(value, each.name, None)) for each in fields_of(type(value)) or ()]  # type: ignore[arg-type]
 
 
-def unwritable(value: Any, error: Exception) -> Unfit:
+def unwritable(value: Any, error: Exception, encode: Callable[[Any], bytes] = _to_json_for_reading) -> Unfit:
     """Finds the part of a value over which the encoder has failed."""
     if isinstance(error, RecursionError):
         return Unfit("", "is nested too deeply, or contains itself")
     path = ""
     for _ in range(_DEEPEST):
-        found = next(((step, each) for step, each in parts(value) if each is not msgspec.UNSET and not _is_writable(each)), None)
+        found = next(((step, each) for step, each in parts(value) if each is not msgspec.UNSET and not _is_writable(each, encode)), None)
         if found is None:
             break
         path, value = path + found[0], found[1]
@@ -135,12 +149,17 @@ def unwritable(value: Any, error: Exception) -> Unfit:
 _DEEPEST = 16
 
 
-def _is_writable(value: Any) -> bool:
+def _is_writable(value: Any, encode: Callable[[Any], bytes]) -> bool:
     try:
-        _to_json_with_subclasses(value)
+        encode(value)
     except WRITE_ERRORS:
         return False
     return True
+
+
+def needs_base_types(value: Any) -> bool:
+    """Whether the value has no JSON, unless subclasses of str, int and float lose their class."""
+    return not _is_writable(value, _to_json_of_steps)
 
 
 Amend = Callable[[Any, Any], Any]
@@ -196,6 +215,8 @@ def _computed(model: Any) -> dict[str, str]:
 def _model_to_builtins(value: Any) -> Any:
     if hasattr(value, "model_dump"):
         return value.model_dump(warnings=False)
+    if isinstance(value, float):
+        return as_simple(value)
     return list(value) if isinstance(value, deque) else None
 
 

@@ -15,7 +15,7 @@ from .._app.app import App, Bound, Function
 from .._app.log import is_new_failure, log
 from .._app.messages import Answer
 from .._app.state import Layout
-from .._app.types import members, message_types
+from .._app.types import as_message, members, message_types
 from ..workflow._address.replies import ACCEPTED, FAILED, OUTCOME, STATE, TOO_MANY_CALLERS, Purpose
 from ..workflow._definition import Definition
 from ..workflow._format.failures import error_for_client
@@ -174,7 +174,7 @@ class RunOperations:
 
     def _check(self, message: object, role: str, names: set[str]) -> None:
         """The workflow goes by the type alone, so it would take a start in the place of a signal."""
-        typename = message_types(message.__class__, self._client.app.namespace)[0].name
+        typename = message_types(as_message(message).__class__, self._client.app.namespace)[0].name
         if typename not in names:
             raise TypeError(f"{typename} is no {role} of {self._definition.name}, which takes {', '.join(sorted(names)) or 'none'}")
 

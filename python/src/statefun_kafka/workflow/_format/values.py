@@ -16,12 +16,12 @@ from ..._app.app import decoders, read_message
 from ..._app.encoding import readable_json
 from ..._app.log import is_new_failure, log
 from ..._app.messages import Answer
-from ..._app.types import SIMPLE, Value, is_record, members, message_types
+from ..._app.types import SIMPLE, Value, as_message, is_record, members, message_types
 from ..._codec.classes import is_model
 from ..._codec.invalid import REFUSALS, InvalidMessage, short
 from ..._codec.kept import Keeper
 from ..._codec.read import Reader
-from ..._codec.write import WRITE_ERRORS, Unfit, to_json
+from ..._codec.write import WRITE_ERRORS, Unfit, needs_base_types, to_json
 from .._messages import Done, Failure, Misfit
 from . import limits
 from .checksums import digest_of
@@ -210,6 +210,7 @@ def _as_message(value: Any, namespace: str, came: bytes | None) -> Packed:
 
     If that would change the value, the bytes that came are kept.
     """
+    value = as_message(value)
     cls: Any = type(value)
     if cls is Value:
         return Packed(value.typename, data=value.data)
@@ -222,6 +223,8 @@ def _as_message(value: Any, namespace: str, came: bytes | None) -> Packed:
     try:
         data = to_json(value)
     except WRITE_ERRORS:
+        if came is not None and needs_base_types(value):  # A validator has made a subclass.
+            return Packed(kind.name, data=came)
         data = b""
     try:
         if data != came and cls is not Answer:

@@ -19,6 +19,7 @@ from ..._app.functions import Accepted
 from ..._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
 from ..._app.service import Service
 from ..._app.steps import StepFunction
+from ..._app.types import as_message
 from ..._wire.protobuf import function_head
 from .._cpython.discarded import warn_if_discarded
 from .._definition import Code, Definition, SameSteps
@@ -121,7 +122,7 @@ class Workflow:
         function = to.name if isinstance(to, Function) else str(to)
         if kinds.returned and not isinstance(self._app._functions.get(function_head(function)), Definition | None):
             raise TypeError(f"{kinds.label} cannot be a message, and so no reply of the plain function {function}: use a dataclass")
-        again = again or (function, id) in run.failed_callees
+        again, message = again or (function, id) in run.failed_callees, as_message(message)
         effect = None if run.recorder.replaying and not run.recorder.resends else partial(self._call, to, id, message, again)
         step = run.begin(StepName("call", f"{function}/{id}", name_of(message.__class__)), kinds, message, effect, (function, id))
         if cancel:
@@ -158,6 +159,7 @@ class Workflow:
 
     def send(self, to: Target[M] | str, id: str, message: M) -> None:
         """Sends a message, and does not wait for a reply."""
+        message = as_message(message)
         cls: Any = message.__class__
         name = StepName("send", f"{to.name if isinstance(to, Function) else to}/{id}", name_of(cls))
         self._run.begin(name, None, message, lambda ctx, tag: ctx.send(to, id, message, headers={CALL: tag}))
