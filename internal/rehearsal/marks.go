@@ -23,9 +23,16 @@ var sdkMarks = []string{
 // the steps of a workflow whose own code is the same.
 const versionsMark = httprequest.Type + ".json.versions"
 
+// childVersionMark ends the place of the version in a parent's start of a child, whose type is the
+// user's. It too changes although the parent's own code is the same.
+const childVersionMark = ":headers." + workflow.VersionHeader
+
 // isSDKMark reports whether a place is a mark that only one side has. A mark whose value changes is
-// a difference, because that value comes from the user's code. The exception is versionsMark.
+// a difference, because that value comes from the user's code. The exceptions are the versions.
 func isSDKMark(p place, before any, now []any) bool {
+	if strings.HasSuffix(p.inType, childVersionMark) {
+		return true
+	}
 	if p.inType == versionsMark {
 		return strings.Contains(p.where, "/step.") // The body of another request is the user's.
 	}

@@ -14,6 +14,8 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		attempt = `,"records":[{"egress":"a/step.pay","type":"statefun.http/Request","value":{"json":{%s}}}]`
 		request = `,"records":[{"egress":"a/bank","type":"statefun.http/Request","value":{"json":{%s}}}]`
 		answer  = `,"records":[{"egress":"a/out","type":"statefun.http/Answer","value":{"headers":{%s}}}]`
+		start   = `,"messages":[{"function":"a/child","id":"c","type":"a/Refund","value":{},"headers":[{"key":"statefun.workflow/call","value":"1"}%s]}]`
+		version = `,{"key":"statefun.workflow/version","value":"%d"}`
 	)
 	for name, c := range map[string]struct {
 		effect, one, other string
@@ -28,6 +30,9 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		"a raised version":           {attempt, `"versions":5`, `"versions":7`, 0, 1},
 		"a request of the user":      {request, ``, `"versions":7`, 1, 0},
 		"the answer for a client":    {answer, ``, `"statefun-run-state":"cancelled"`, 0, 1},
+		"the start of a child":       {start, ``, fmt.Sprintf(version, 2), 0, 1},
+		"a raised child":             {start, fmt.Sprintf(version, 2), fmt.Sprintf(version, 3), 0, 1},
+		"a header of the user":       {start, ``, `,{"key":"version","value":"2"}`, 1, 0},
 		"a field of the start":       {journal, `"start":{"value":{}}`, `"start":{"value":{"suspends":true}}`, 1, 0},
 		"a state of the user":        {own, ``, `"suspends":true`, 1, 0},
 	} {

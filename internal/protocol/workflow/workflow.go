@@ -43,6 +43,9 @@ const (
 	ReplyHeader = "statefun.workflow/reply-to"
 )
 
+// VersionHeader is on a start, and has the numbered version that its sender knows of the workflow.
+const VersionHeader = "statefun.workflow/version"
+
 // The states of a run that has ended.
 const (
 	Done      = "done"

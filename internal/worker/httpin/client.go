@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
@@ -28,7 +29,7 @@ const (
 	statusPurpose = "status"
 	// versionHeader has the numbered version that the client knows of a workflow, which gets it as versionKey.
 	versionHeader = "Statefun-Workflow-Version"
-	versionKey    = "statefun.workflow/version"
+	versionKey    = workflow.VersionHeader
 	// idHeader has the hash of the id that the client means. The id itself may be too long for a header.
 	idHeader = "Statefun-Id-Sha256"
 	// readableHeader lists the states that a read has looked for, so that a client can tell a state

@@ -36,6 +36,7 @@ UNREAD_KEY = RESERVED + "unread-key"  # in place of KEY, if the registry has ref
 CALL = "statefun.workflow/call"
 REPLY_TO = "statefun.workflow/reply-to"
 WAITING = "statefun.workflow/waiting"
+VERSION = "statefun.workflow/version"  # of a start: the numbered version that its sender knows
 FIRED = "statefun.workflow/fired"  # the worker tells when a timer of a workflow was due, and when it fired
 _HIDDEN = (RESERVED, "statefun.workflow/")
 

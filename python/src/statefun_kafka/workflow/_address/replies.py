@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from ..._app.messages import REPLY_TO, Answer
+from ..._app.messages import VERSION as VERSION
 from ..._app.types import Value
 from ..._codec.invalid import InvalidMessage
 from ..._codec.write import to_json
@@ -17,7 +18,6 @@ from .._messages import Done, Failure
 from .call import WEB, Call
 
 PURPOSE = "statefun.workflow/client"  # the header in which the worker passes on a Purpose
-VERSION = "statefun.workflow/version"  # the header in which it passes on the numbered version that a start is for
 _REFUSED = "statefun.workflow/refused"  # makes the worker keep the message as a dead letter, unless its web client still waits
 
 # This HTTP header tells a typed client the answers of the SDK from the result of a run.

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from ..._app.app import Function, Target
 from ..._app.context import Context
 from ..._app.functions import Accepted
-from ..._app.messages import CALL, EPOCH, MILLISECOND, WAITING, Answer, Headers, Request
+from ..._app.messages import CALL, EPOCH, MILLISECOND, VERSION, WAITING, Answer, Headers, Request
 from ..._app.service import Service
 from ..._app.steps import StepFunction
 from ..._app.types import as_message
@@ -144,7 +144,14 @@ class Workflow:
 
     def _call(self, to: Target[Any] | str, id: str, message: Any, again: bool, ctx: Context[Any], tag: str) -> None:
         waiting = f"{self._run.recorder.journal.waiting} {self._run.recorder.definition.address(self.id)}"[-_CHAIN:]
-        ctx.send(to, id, message, headers={CALL: tag, WAITING: waiting, AGAIN: ""} if again else {CALL: tag, WAITING: waiting})
+        self._send(ctx, to, id, message, {CALL: tag, WAITING: waiting, AGAIN: ""} if again else {CALL: tag, WAITING: waiting})
+
+    def _send(self, ctx: Context[Any], to: Target[Any] | str, id: str, message: Any, headers: dict[str, str]) -> None:
+        """A start names the version of its workflow, because an older server would drop new fields."""
+        called = self._app._functions.get(to.head if isinstance(to, Function) else function_head(str(to)))
+        if isinstance(called, Definition) and called.is_numbered_start(message):
+            headers[VERSION] = str(called.version)
+        ctx.send(to, id, message, headers=headers)
 
     def run(self, step: StepFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]:
         """Runs a function with @app.step after the commit, and gives its result. After its last attempt, it raises Failed."""
@@ -162,7 +169,7 @@ class Workflow:
         message = as_message(message)
         cls: Any = message.__class__
         name = StepName("send", f"{to.name if isinstance(to, Function) else to}/{id}", name_of(cls))
-        self._run.begin(name, None, message, lambda ctx, tag: ctx.send(to, id, message, headers={CALL: tag}))
+        self._run.begin(name, None, message, lambda ctx, tag: self._send(ctx, to, id, message, {CALL: tag}))
 
     def request(self, service: Service | str, request: Request) -> Step[Answer]:
         """Has the worker ask a service, and gives the answer. Without a key, the request gets one of its own."""
