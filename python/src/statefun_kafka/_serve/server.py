@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import gc
 import re
 import socket
 from collections.abc import Callable
@@ -23,6 +22,7 @@ from .._app.messages import Busy
 from .._app.steps import drain_for
 from .._wire.frames import CONTENT_TYPE, MAX_BYTES, Outcome, read_calls
 from .calls import Handler, ManyCalls, begin, can_stream, common_headers, stream, stuck_steps, unstarted
+from .garbage import Collector
 from .heads import Head, Refused, read_head
 from .stop import stop_on_signal
 from .tokens import CHALLENGE, REFUSAL, TokenFile, Tokens
@@ -185,6 +185,8 @@ class Connection(asyncio.Protocol):
         self._busy, self._begun, self._chunks = True, False, head.chunks
         self._closing = self._closing or not head.keep
         offer.set(head.features)  # The tasks and callbacks of this request get a copy.
+        if head.method == "POST" and self._server.collector:
+            self._server.collector.note_call()
         if head.method != "POST":
             names = ", ".join(self._server.names) if self._server.tokens is None else "they need a token"
             text = f"The worker calls these functions with POST: {names}\n".encode()
@@ -321,7 +323,7 @@ class Server:
         self.names: list[str] = getattr(handler, "names", list)()
         self.headers = b"".join(b"%b: %b\r\n" % header for header in common_headers(handler))
         self._watch = self.loop.call_later(_IDLE, self._look)
-        _collect_seldom(handler)
+        self.collector = Collector(self.loop, self._busy) if isinstance(handler, App) else None
 
     def connection(self) -> Connection:
         """Makes the protocol of a new connection."""
@@ -353,6 +355,8 @@ class Server:
                     await self._left.wait()
                 if steps:  # Their workers have gone, but a step should not end in the middle of its effects.
                     await asyncio.wait([each.task for each in steps.values()])
+        if self.collector:
+            self.collector.cancel()
         if busy := self._busy() or len(steps):
             log.warning("the calls of %d requests are cut off after %g seconds, and the worker repeats them: raise --drain", busy, drain)
 
@@ -382,12 +386,6 @@ async def run(handler: Handler, listener: socket.socket, stop: asyncio.Event, to
     await stop.wait()
     listening.close()
     await server.close(drain)
-
-
-def _collect_seldom(handler: Handler) -> None:
-    """Suspended runs and the calls of a request are many living objects. Python's own setting looks at them too often."""
-    if isinstance(handler, App) and gc.get_threshold()[0] in (700, 2000):
-        gc.set_threshold(20_000)
 
 
 def serve(
