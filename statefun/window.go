@@ -40,7 +40,9 @@ type Windows[M, V any] struct {
 	Early time.Duration
 	// Add adds a message to the value of a window. It must not change the message.
 	Add func(value *V, message M) error
-	// Result is called with each result.
+	// Result is called with each result. The answers to its requests are dropped, and the failed ones
+	// logged. The replies of functions of the same [Handler] are dropped too, unless they have the
+	// type Message.
 	Result func(ctx *Context, window Window[V]) error
 }
 
@@ -73,7 +75,14 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 	}
 	f := &windowFunction[M, V]{Windows: w}
 	f.store = newWindowStore(w.Keep, w.overlap(), f.keysOf)
-	return Function{Type: name, States: []State{recentWindows, openWindows, f.store.closed}, Invoke: f.invoke}
+	recent := windowMark{recentWindows, w.Message.name}
+	return Function{Type: name, States: []State{recent, openWindows, f.store.closed}, Invoke: f.invoke}
+}
+
+// A windowMark tells a Handler that a function is one of Windows, in the way of a refusal.
+type windowMark struct {
+	State
+	takes TypeName
 }
 
 // A refusal takes a wrong declaration to Function.check. A private field of Function would break

@@ -4,15 +4,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
 )
 
 // A windowFunction handles the messages and the timers of Windows whose settings are complete.
 type windowFunction[M, V any] struct {
 	Windows[M, V]
-	store *windowStore
+	store      *windowStore
+	namedReply sync.Once
 }
 
 var (
@@ -26,6 +30,9 @@ var (
 func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 	if timerTypeOf(m) != nil {
 		return f.handleTimer(ctx, m)
+	}
+	if !f.Message.Is(m) && f.drops(ctx, m) {
+		return nil
 	}
 	message, millis, err := f.read(ctx, m)
 	if err != nil {
@@ -60,6 +67,33 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 	}
 	windows.save(ctx)
 	return nil
+}
+
+// drops reports whether a message of another type than Message is a response or a reply. No code is
+// there for those, and as invalid messages they would stop the instance.
+func (f *windowFunction[M, V]) drops(ctx *Context, m Message) bool {
+	caller, present := ctx.Caller()
+	if !present && AnswerType.Is(m) {
+		if answer, _ := AnswerType.From(m); answer.Status < 200 || answer.Status > 299 {
+			ctx.call.logger.Warn("a request of a window has failed", "window", ctx.Self().String(), "status", answer.Status, "error", answer.Error)
+		}
+		return true
+	}
+	if mark, _ := m.Header(workflow.ReplyHeader); !present || string(mark) != workflow.ReplyToWindow {
+		return false
+	}
+	f.namedReply.Do(func() {
+		ctx.call.logger.Warn("a window drops replies: to read them, send from an ordinary function", "window", ctx.Self().Type, "from", caller.Type)
+	})
+	return true
+}
+
+// isWindowWithout reports whether a function is one of Windows that does not take a type. A reply
+// then needs a mark, because only its sender knows that it is one. A window must not drop any other
+// message of an unknown type, because the next deployment may bring the type.
+func (h *Handler) isWindowWithout(function protocol.TypeName, typename TypeName) bool {
+	b := h.find(function)
+	return b != nil && b.windowOf != "" && b.windowOf != typename
 }
 
 // read returns a message with its time in milliseconds since 1970.

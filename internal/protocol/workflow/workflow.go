@@ -43,6 +43,9 @@ const (
 	ReplyHeader = "statefun.workflow/reply-to"
 )
 
+// ReplyToWindow is the value of ReplyHeader in a reply to a window that does not take its type.
+const ReplyToWindow = "window"
+
 // VersionHeader is on a start, and has the numbered version that its sender knows of the workflow.
 const VersionHeader = "statefun.workflow/version"
 

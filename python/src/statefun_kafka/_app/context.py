@@ -236,6 +236,8 @@ class Context(Generic[S]):
         value = self._value(message, receiver, headers)
         if _CALL in self._from[3] and (step := self.message._reserved(CALL)):
             value += header(REPLY_TO, step.encode())
+        elif receiver is not None:
+            value += receiver.mark_of_reply(value)
         effects.messages.append(field(b"\x12", field(b"\x0a", caller) + field(b"\x12", value)))
 
     def publish(

@@ -148,6 +148,10 @@ class Bound:
         names = ", ".join(sorted({name.decode() for name in self.takes}))
         raise WrongType(f"{self.name} takes no message of the type {short(typename.decode(errors='replace'))}, but {names}")
 
+    def mark_of_reply(self, value: bytes) -> bytes:
+        """The header that a reply to this function needs, if any. The value is a TypedValue."""
+        return b""
+
     def drop_result(self, result: object, *, is_awaited: bool = False) -> None:
         """Gets what the function has returned, unless that is None. A function may do its work and
         return a value too, so the call fails only if the work is still to be done."""

@@ -35,6 +35,7 @@ UNREAD_KEY = RESERVED + "unread-key"  # in place of KEY, if the registry has ref
 # A workflow names the step in each message that it sends, and a reply names that step again. A call also names who waits for its reply.
 CALL = "statefun.workflow/call"
 REPLY_TO = "statefun.workflow/reply-to"
+TO_WINDOW = "window"  # the value of REPLY_TO in a reply to a window that does not take its type
 WAITING = "statefun.workflow/waiting"
 VERSION = "statefun.workflow/version"  # of a start: the numbered version that its sender knows
 FIRED = "statefun.workflow/fired"  # the worker tells when a timer of a workflow was due, and when it fired

@@ -13,10 +13,13 @@ import msgspec
 from ..._codec.classes import fields_of
 from ..._codec.round_trips import difference
 from ..._codec.write import Unfit
-from ..._wire.protobuf import function_head
+from ..._wire.protobuf import Message, function_head, header, read_address, value_head
+from ..answers import read_answer
 from ..functions import Bound
 from ..hints import hints_in, state_and_message
 from ..inputs import Inputs
+from ..log import is_new_failure, log
+from ..messages import REPLY_TO, TO_WINDOW, MessageInfo
 from ..state import Cell, dict_like
 from ..types import is_record, members
 from .settings import Settings
@@ -26,6 +29,8 @@ from .window import Window
 
 if TYPE_CHECKING:
     from ..app import App
+
+_ANSWER = b"statefun.http/Answer"
 
 
 class BoundWindow(Bound):
@@ -51,6 +56,34 @@ class BoundWindow(Bound):
         defaults = [(each.name, getattr(empty, each.name, None)) for each in fields_of(cls) or ()]
         self._fields = {name for name, _ in defaults}
         self._special_dicts = [each for each in defaults if type(each[1]) in (defaultdict, Counter, OrderedDict)]
+        self._heads_taken = tuple(value_head(name.decode()) for name in self.takes)
+        self._has_named_reply = False
+
+    def mark_of_reply(self, value: bytes) -> bytes:
+        """Only the replier knows that a message is a reply. A window must not drop any other message
+        of an unknown type, because the next deployment may bring the type."""
+        return b"" if self.takes_values or value.startswith(self._heads_taken) else header(REPLY_TO, TO_WINDOW.encode())
+
+    def drops(self, id: str, message: Message) -> bool:
+        """Whether a message of a type that add does not name is a response or a reply. No code is there
+        for those, and as invalid messages they would stop the address."""
+        caller, typename, value, headers, _ = message
+        if typename == _ANSWER and not caller:
+            answer = read_answer(value)
+            cause = f"status {answer.status}" if answer.status else answer.error
+            if not 200 <= (answer.status or 0) < 300 and is_new_failure(f"requests of {self.name}", f"{cause}"):
+                log.warning(
+                    "a request of the window %s for %r has failed (repeats are hidden for up to a minute): %s", self.name, id, cause
+                )
+            return True
+        if self.takes_values or not caller or MessageInfo(self.name, headers)._reserved(REPLY_TO) != TO_WINDOW:
+            return False
+        if not self._has_named_reply:
+            self._has_named_reply = True
+            log.warning(
+                "the window %s drops the replies of %s: to read them, send from an ordinary function", self.name, read_address(caller)[0]
+            )
+        return True
 
     def read_value(self, data: Any) -> Any:
         """As in a state, a dict gets the class of its default."""

@@ -87,6 +87,8 @@ class WindowCall(Effects):
             if message[1] in TIMER_READERS:
                 value = TIMER_READERS[message[1]](message[2])
                 time, windows, self.has_timers = 0, [] if type(value) is Missing else [(value.start, value.end)], True
+            elif message[1] not in bound.takes and bound.drops(self._id, message):
+                continue
             else:
                 value = bound.decode(message)
                 time = timestamp_of(bound.name, message[3]) if time_of is None else time_in(time_of, value)

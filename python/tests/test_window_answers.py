@@ -1,0 +1,102 @@
+"""A window has no code for responses and replies, so they must not stop its address."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+
+HOUR = timedelta(hours=1)
+
+
+def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None]) -> None:
+    @dataclass
+    class Count:
+        n: int = 0
+
+        def add(self, message: takes) -> None:
+            self.n += 1
+
+    @app.window(name, size=HOUR)
+    def window(ctx: sf.Context, window: sf.Window[Count]) -> None:
+        ctx.publish(name, window.value.n)
+        then(ctx, window.value.n)
+
+
+def counts(kit: TestKit, name: str = "visits") -> list[int]:
+    return [each.json() for each in kit.published(name)]
+
+
+def visit(kit: TestKit) -> None:
+    kit.send("t/visits", "home", "visit")
+    kit.advance(2 * HOUR)
+
+
+def posting(takes: Any) -> TestKit:
+    app = sf.App("t")
+    store = app.service("store", url="http://store")
+    counting(app, "visits", takes, lambda ctx, n: ctx.request(store, sf.Request(json=n)))
+    return TestKit(app)
+
+
+@pytest.mark.parametrize("takes", [str, sf.Value])
+def test_responses_are_dropped_and_the_failed_ones_logged(takes: Any, caplog: pytest.LogCaptureFixture) -> None:
+    kit = posting(takes)
+    for answer in sf.Answer(status=204), sf.Answer(status=503, text="secret"), sf.Answer(error="timeout"):
+        visit(kit)
+        kit.answer(kit.requests("store")[-1], answer)
+    kit.advance(2 * HOUR)
+    assert counts(kit) == [1, 1, 1]
+    failed = "a request of the window t/visits for 'home' has failed (repeats are hidden for up to a minute): "
+    assert caplog.messages == [failed + "status 503", failed + "timeout"]
+
+
+def test_a_window_that_names_responses_adds_them() -> None:
+    kit = posting(str | sf.Answer)
+    visit(kit)
+    kit.answer(kit.requests("store")[-1], sf.Answer(status=200))
+    kit.advance(2 * HOUR)
+    assert counts(kit) == [1, 1]
+
+
+def replying(reply: Any) -> TestKit:
+    app = sf.App("t")
+    counting(app, "visits", str, lambda ctx, n: ctx.send("t/store", ctx.id, n))
+
+    @app.function
+    def store(ctx: sf.Context, n: int) -> None:
+        ctx.reply(reply)
+
+    return TestKit(app)
+
+
+@pytest.mark.parametrize("reply", [True, sf.Answer(status=200)])
+def test_replies_are_dropped_with_one_warning(reply: Any, caplog: pytest.LogCaptureFixture) -> None:
+    kit = replying(reply)
+    visit(kit)
+    visit(kit)
+    assert counts(kit) == [1, 1]
+    assert caplog.text.count("the window t/visits drops the replies of t/store") == 1
+
+
+def test_a_reply_of_the_type_of_add_counts() -> None:
+    kit = replying("carried over")
+    visit(kit)
+    kit.advance(HOUR)
+    assert len(counts(kit)) > 1
+
+
+def test_a_second_stage_counts_its_messages_and_loses_none_of_an_unknown_type() -> None:
+    app = sf.App("t")
+    counting(app, "visits", str, lambda ctx, n: ctx.send("t/totals", "all", n))
+    counting(app, "totals", int, lambda ctx, n: None)
+    kit = TestKit(app)
+    visit(kit)
+    kit.advance(2 * HOUR)
+    assert counts(kit, "totals") == [1]
+    with pytest.raises(sf.InvalidMessage, match="takes no message of the type"):
+        kit.send("t/totals", "all", "of a newer sender", sender=sf.Address("t/visits", "home"))

@@ -1,0 +1,85 @@
+package statefun_test
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
+)
+
+var fareStore = statefun.TypeName("taxi/store").At("all")
+
+// sendingFares returns a harness whose window sends each result to a function that replies.
+func sendingFares(t *testing.T, results *[]string, reply statefun.TypedValue) *statefuntest.Harness {
+	t.Helper()
+	w := countingFares(results)
+	note := w.Result
+	w.Result = func(ctx *statefun.Context, window statefun.Window[int]) error {
+		ctx.Send(fareStore, statefun.String.Of("result"))
+		return note(ctx, window)
+	}
+	store := statefun.Function{Type: fareStore.Type, Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+		ctx.Reply(reply)
+		return nil
+	}}
+	return statefuntest.New(t, w.Function(driverAda.Type), store)
+}
+
+func TestAWindowDropsResponsesAndReplies(t *testing.T) {
+	var results []string
+	h := sendingFares(t, &results, statefun.String.Of("stored"))
+	for _, began := range []string{`"2020-01-01T09:30:00Z"`, `"2020-01-01T10:30:00Z"`} {
+		h.Send(driverAda, fareAt(began))
+		h.Advance(time.Hour)
+		h.Send(driverAda, statefun.AnswerType.Of(statefun.Answer{Status: 200}))
+	}
+	if want := []string{"9-10: 1 #0", "10-11: 1 #0"}; !slices.Equal(results, want) {
+		t.Errorf("got %q, want %q", results, want)
+	}
+}
+
+func TestAWindowAddsAReplyOfItsOwnType(t *testing.T) {
+	var results []string
+	h := sendingFares(t, &results, fareAt(`"2020-01-01T10:30:00Z"`))
+	h.Send(driverAda, fareAt(`"2020-01-01T09:30:00Z"`))
+	h.Advance(61 * time.Minute)
+	if want := []string{"9-10: 1 #0", "10-11: 1 #0"}; !slices.Equal(results, want) {
+		t.Errorf("got %q, want %q", results, want)
+	}
+}
+
+func TestAWindowLosesNoOtherMessageOfAFunction(t *testing.T) {
+	newer := statefun.Function{Type: fareStore.Type, Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+		ctx.Send(driverAda, statefun.Encoded("taxi/Refund", []byte("{}")))
+		return nil
+	}}
+	h := statefuntest.New(t, countingFares(nil).Function(driverAda.Type), newer)
+	err := h.Try(fareStore, statefun.String.Of("go"))
+	if _, is := errors.AsType[*statefun.InvalidMessageError](err); !is {
+		t.Errorf("got %v, want an invalid message", err)
+	}
+}
+
+func TestAWindowLogsTheResponsesThatHaveFailed(t *testing.T) {
+	// A response needs none of the window's states.
+	h, err := statefun.NewHandler(statefun.Function{Type: driverAda.Type, Invoke: countingFares(nil).Function(driverAda.Type).Invoke})
+	if err != nil {
+		t.Fatal(err)
+	}
+	target := protocol.Address{Type: protocol.TypeName{Namespace: "taxi", Name: "driver"}, ID: "ada"}
+	for answer, want := range map[string]string{`{"status":204}`: "", `{"status":503}`: "status=503", `{"error":"timeout"}`: "error=timeout"} {
+		var lines strings.Builder
+		h.Logger = slog.New(slog.NewTextHandler(&lines, nil))
+		response := protocol.AppendInvocation(nil, nil, protocol.AppendTypedValue(nil, "statefun.http/Answer", []byte(answer)))
+		_, err := h.Invoke(t.Context(), protocol.AppendToFunction(nil, target, nil, [][]byte{response}))
+		if got := lines.String(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %v and the log %q, want %q", answer, err, got, want)
+		}
+	}
+}
