@@ -211,7 +211,6 @@ MOMENT = datetime(2026, 1, 31, 10, tzinfo=UTC)
         (list[Decimal], [0.1], r"\[0\] would change from float to Decimal"),
         (list[int], [None], r"\[0\] could not be read again"),
         (list[str], ["a", "\ud800"], r"\[1\] cannot be written"),
-        (list[str], [Text("a")], r"\[0\] cannot be written: JSON has no Text"),
         (dict[str, Any], {"a": deque()}, r"\['a'\] cannot be written: JSON has no deque"),
         (Job, Job(1, (1, 2)), r"\.work would change from tuple to list"),
         (Entity, Entity(1, {2}), r"\.data would change from set to list"),

@@ -50,6 +50,7 @@ def test_a_record_has_the_base_type(value: Any, written: str) -> None:
 @pytest.mark.parametrize(
     ("annotation", "value", "back"),
     [
+        (list[str], [Name("a")], ["a"]),
         (list[int], [Cents(2)], [2]),
         (dict[int, float], {Cents(2): Ratio(0.5)}, {2: 0.5}),
         (set[int], {Cents(2)}, {2}),

@@ -60,7 +60,7 @@ def _readable(value: Any) -> bytes:
             return data
     except Exception:  # the steps below say what is wrong
         pass
-    return check.readable(value, exact_json(value, sorts=False, is_read_back=True), decode)
+    return check.readable(value, exact_json(value, sorts=False), decode)
 
 
 def readable_json(value: Any) -> bytes:
@@ -74,7 +74,7 @@ def readable_json(value: Any) -> bytes:
 def _readable_for(receiver: Bound, name: bytes, message: Any) -> bytes:
     """Asks the receiver's own decoder, which is slower and reads more, and which may be for another class of the same type name."""
     cls: Any = type(message)
-    data = exact_json(message, sorts=False, is_read_back=True)
+    data = exact_json(message, sorts=False)
     if name not in receiver.takes:  # a workflow reads a reply with the class of its step
         return readable_json(message) if receiver.takes_batches else data
 
@@ -96,7 +96,7 @@ def json_for_registry(value: Any) -> bytes:
 def _readable_tag(tag: Any, read: Callable[[bytes], Any]) -> bytes:
     """JSON from which read makes the object again. It has the names of classes only if they are needed."""
     cls: Any = type(tag)
-    check, data = _reading(cls)[0], exact_json(tag, sorts=False, is_read_back=True)
+    check, data = _reading(cls)[0], exact_json(tag, sorts=False)
     try:
         return check.readable(tag, data, read)
     except Unfit:

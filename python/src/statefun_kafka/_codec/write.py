@@ -77,28 +77,26 @@ def _with_subclasses_of(*bases: type) -> Callable[[Any], bytes]:
 
 
 _OF_STEPS = (date, timedelta, Decimal)  # A step's result keeps these, as the Timestamp of pandas.
+_SIMPLE = (str, int, float)
 
-# JSON that the application itself reads back refuses a subclass of str, as the releases do.
-to_state_json = _with_subclasses_of(int, float)
-_to_json_for_reading = _with_subclasses_of(*_OF_STEPS, int, float)
-_to_json_with_subclasses = _with_subclasses_of(*_OF_STEPS, int, float, str)
+to_state_json = _with_subclasses_of(*_SIMPLE)
+_to_json_with_subclasses = _with_subclasses_of(*_OF_STEPS, *_SIMPLE)
 _to_json_of_steps = _with_subclasses_of(*_OF_STEPS)
 
 WRITE_ERRORS = (TypeError, ValueError, OverflowError, RecursionError)
 """What encoders raise over a value."""
 
 
-def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True, is_read_back: bool = False) -> bytes:
+def exact_json(value: Any, *, numbers_as_texts: bool = False, sorts: bool = True) -> bytes:
     """JSON of a value, the same for equal objects. It refuses inf and nan, or writes them as "Infinity" and "NaN".
 
     JSON that is still to be amended must have the members of a set in the set's own order, so it needs sorts=False.
     """
     fill, has_sets = _needs(value.__class__)
-    encode = _to_json_for_reading if is_read_back else _to_json_with_subclasses
     try:
-        data = encode(fill(value) if fill else value)
+        data = _to_json_with_subclasses(fill(value) if fill else value)
     except WRITE_ERRORS as error:
-        raise unwritable(value, error, encode) from error
+        raise unwritable(value, error) from error
     if data.find(b"null") >= 0 and _may_have_lost_numbers(value, data):
         amended = _amended(value, data, _lost_number_as_text if numbers_as_texts else _refuse_lost_number)
         data = amended if numbers_as_texts else data
@@ -132,13 +130,13 @@ def parts(value: Any) -> list[tuple[str, Any]]:
     return [(f".{each.name}", getattr(value, each.name, None)) for each in fields_of(type(value)) or ()]  # type: ignore[arg-type]
 
 
-def unwritable(value: Any, error: Exception, encode: Callable[[Any], bytes] = _to_json_for_reading) -> Unfit:
+def unwritable(value: Any, error: Exception) -> Unfit:
     """Finds the part of a value over which the encoder has failed."""
     if isinstance(error, RecursionError):
         return Unfit("", "is nested too deeply, or contains itself")
     path = ""
     for _ in range(_DEEPEST):
-        found = next(((step, each) for step, each in parts(value) if each is not msgspec.UNSET and not _is_writable(each, encode)), None)
+        found = next(((step, each) for step, each in parts(value) if each is not msgspec.UNSET and not _is_writable(each)), None)
         if found is None:
             break
         path, value = path + found[0], found[1]
@@ -149,9 +147,9 @@ def unwritable(value: Any, error: Exception, encode: Callable[[Any], bytes] = _t
 _DEEPEST = 16
 
 
-def _is_writable(value: Any, encode: Callable[[Any], bytes]) -> bool:
+def _is_writable(value: Any) -> bool:
     try:
-        encode(value)
+        _to_json_with_subclasses(value)
     except WRITE_ERRORS:
         return False
     return True
@@ -159,7 +157,11 @@ def _is_writable(value: Any, encode: Callable[[Any], bytes]) -> bool:
 
 def needs_base_types(value: Any) -> bool:
     """Whether the value has no JSON, unless subclasses of str, int and float lose their class."""
-    return not _is_writable(value, _to_json_of_steps)
+    try:
+        _to_json_of_steps(value)
+    except WRITE_ERRORS:
+        return True
+    return False
 
 
 Amend = Callable[[Any, Any], Any]
