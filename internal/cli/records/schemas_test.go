@@ -184,15 +184,16 @@ func testDevHasARegistryThatCommandsFind(t *testing.T) {
 }
 
 func TestDevChecksSchemasBeforeItStarts(t *testing.T) {
-	t.Parallel()
-	path := clitest.WriteModule(t, clitest.Greeter, "127.0.0.1:1")
-	for want, flag := range map[string]string{
-		"want SUBJECT=FILE": "order.avsc", "must end in .avsc": "a=order.txt", "no such file": "a=missing.avsc",
-		"not valid as PROTOBUF": "a=" + clitest.WriteText(t, "order.proto", orderSchema),
-	} {
-		_, stderr := clitest.Run(t, clitest.ExitUsage, clitest.DevArgs(t, path, "--schema", flag))
-		clitest.Has(t, stderr, want)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		path := clitest.WriteModule(t, clitest.Greeter, "127.0.0.1:1")
+		for want, flag := range map[string]string{
+			"want SUBJECT=FILE": "order.avsc", "must end in .avsc": "a=order.txt", "no such file": "a=missing.avsc",
+			"not valid as PROTOBUF": "a=" + clitest.WriteText(t, "order.proto", orderSchema),
+		} {
+			_, stderr := clitest.Run(t, clitest.ExitUsage, clitest.DevArgs(t, path, "--schema", flag))
+			clitest.Has(t, stderr, want)
+		}
+	})
 }
 
 func TestDoctorAsksTheRegistry(t *testing.T) {

@@ -231,9 +231,10 @@ func testTailThatMissesRecordsAtItsTimeOutFails(t *testing.T) {
 }
 
 func TestTailWithoutATopicNamesThoseOfTheModule(t *testing.T) {
-	t.Parallel()
-	_, stderr := clitest.Run(t, clitest.ExitUsage, []string{"tail", "-m", clitest.WriteModule(t, clitest.Greeter, "127.0.0.1:1")})
-	clitest.Has(t, stderr, "names (ingress), greeter-dead-letter (dead-letter)")
+	virtual.Test(t, func(t *testing.T) {
+		_, stderr := clitest.Run(t, clitest.ExitUsage, []string{"tail", "-m", clitest.WriteModule(t, clitest.Greeter, "127.0.0.1:1")})
+		clitest.Has(t, stderr, "names (ingress), greeter-dead-letter (dead-letter)")
+	})
 }
 
 func TestStandardInputThatFailsIsAnError(t *testing.T) {

@@ -27,13 +27,14 @@ func (f *flock) command(code int, args ...string) (out, err string) {
 }
 
 func TestRescaleWantsToKnowWhatToDo(t *testing.T) {
-	t.Parallel()
-	for _, args := range [][]string{
-		{"rescale", "--module", "x.yaml"}, {"rescale", "--partitions", "-1"}, {"rescale", "--abort", "--partitions", "3"},
-		{"rescale", "--abort", "--delete-old"}, {"rescale", "--partitions", "3", "--output", "xml"},
-	} {
-		clitest.Run(t, clitest.ExitUsage, args)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		for _, args := range [][]string{
+			{"rescale", "--module", "x.yaml"}, {"rescale", "--partitions", "-1"}, {"rescale", "--abort", "--partitions", "3"},
+			{"rescale", "--abort", "--delete-old"}, {"rescale", "--partitions", "3", "--output", "xml"},
+		} {
+			clitest.Run(t, clitest.ExitUsage, args)
+		}
+	})
 }
 
 func TestARunningApplicationIsNotRescaled(t *testing.T) {

@@ -30,36 +30,37 @@ func runsOfAnExport() (lines string) {
 }
 
 func TestRunsAreGroupedByWhatTheyWaitFor(t *testing.T) {
-	t.Parallel()
-	lines := clitest.WithInput(runsOfAnExport())
-	out, _ := clitest.Run(t, clitest.ExitOK, []string{"workflows", "-"}, lines)
-	clitest.HasInOrder(t, out, "WAITS FOR\n", "t/f", "running", "order", " 30 ", "t/f/o29", "call t/card Charge, timeout\n",
-		"order_1", "'t/f/a b'", `"receive \x1b[2J"`, "done", " 2 ", "t/f/e2\n")
-	if strings.Count(out, "\n") != 4 {
-		t.Errorf("want three groups:\n%s", out)
-	}
-	out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-", "--limit", "1", "--output", "json"}, lines)
-	if got, want := fmt.Sprint(clitest.Document(t, out)), "map[groups:[map[example:o29 function:t/f oldest:2026-01-01T10:00:11Z runs:30 state:running version:order "+
-		"waits:[call t/card Charge timeout]]] otherRuns:3 states:64 unreadable:0]"; got != want {
-		t.Errorf("the document is\n%s, want\n%s", got, want)
-	}
-	out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-", "--function", "t/card"}, lines)
-	clitest.Has(t, out, "no run of a workflow in 1 state")
+	virtual.Test(t, func(t *testing.T) {
+		lines := clitest.WithInput(runsOfAnExport())
+		out, _ := clitest.Run(t, clitest.ExitOK, []string{"workflows", "-"}, lines)
+		clitest.HasInOrder(t, out, "WAITS FOR\n", "t/f", "running", "order", " 30 ", "t/f/o29", "call t/card Charge, timeout\n",
+			"order_1", "'t/f/a b'", `"receive \x1b[2J"`, "done", " 2 ", "t/f/e2\n")
+		if strings.Count(out, "\n") != 4 {
+			t.Errorf("want three groups:\n%s", out)
+		}
+		out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-", "--limit", "1", "--output", "json"}, lines)
+		if got, want := fmt.Sprint(clitest.Document(t, out)), "map[groups:[map[example:o29 function:t/f oldest:2026-01-01T10:00:11Z runs:30 state:running version:order "+
+			"waits:[call t/card Charge timeout]]] otherRuns:3 states:64 unreadable:0]"; got != want {
+			t.Errorf("the document is\n%s, want\n%s", got, want)
+		}
+		out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-", "--function", "t/card"}, lines)
+		clitest.Has(t, out, "no run of a workflow in 1 state")
 
-	expired := strings.Replace(exported("t/f", "x", "ended", workflow.EndedType, `{"state":"done"}`), `"value"`, `"expires":1000,"value"`, 1)
-	out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-"}, clitest.WithInput(expired))
-	clitest.Has(t, out, "no run of a workflow")
+		expired := strings.Replace(exported("t/f", "x", "ended", workflow.EndedType, `{"state":"done"}`), `"value"`, `"expires":1000,"value"`, 1)
+		out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-"}, clitest.WithInput(expired))
+		clitest.Has(t, out, "no run of a workflow")
 
-	newer := exported("t/f", "n", "journal", workflow.JournalType, `{"format":4}`)
-	out, _ = clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-", "--limit", "1"}, clitest.WithInput(runsOfAnExport()+newer))
-	clitest.Has(t, out, "Not shown: 3 runs", "t/f/n: the journal has format 4")
-	out, said := clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-"}, clitest.WithInput(runsOfAnExport()+`{"function":`))
-	if clitest.Has(t, said, "line 65"); out != "" {
-		t.Errorf("of a file that breaks off, it prints %s", out)
-	}
-	for _, args := range [][]string{{}, {"module.yaml"}, {"cancle", "t/f/a"}, {"-", "--module", "module.yaml"}, {"missing.jsonl"}} {
-		clitest.Run(t, clitest.ExitUsage, append([]string{"workflows"}, args...))
-	}
+		newer := exported("t/f", "n", "journal", workflow.JournalType, `{"format":4}`)
+		out, _ = clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-", "--limit", "1"}, clitest.WithInput(runsOfAnExport()+newer))
+		clitest.Has(t, out, "Not shown: 3 runs", "t/f/n: the journal has format 4")
+		out, said := clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-"}, clitest.WithInput(runsOfAnExport()+`{"function":`))
+		if clitest.Has(t, said, "line 65"); out != "" {
+			t.Errorf("of a file that breaks off, it prints %s", out)
+		}
+		for _, args := range [][]string{{}, {"module.yaml"}, {"cancle", "t/f/a"}, {"-", "--module", "module.yaml"}, {"missing.jsonl"}} {
+			clitest.Run(t, clitest.ExitUsage, append([]string{"workflows"}, args...))
+		}
+	})
 }
 
 func TestRunsAreReadFromTheChangelog(t *testing.T) {
