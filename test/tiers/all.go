@@ -14,16 +14,17 @@ var ciTiers = []string{"test", "race", "programs", "released", "kafka", "sdks", 
 // computes. Such a test passes however little time it gets. A test with a socket or a process meets
 // the time-outs of the product, so its package must not be listed here.
 func survivesStarvation(p testPackage) bool {
-	return within(p.folder, "internal/worker", "internal/admin/adminapi", "internal/admin/console", "internal/admin/operations",
-		"internal/cli/admin", "internal/cli/records", "internal/cli/serve", "internal/cli/transfer")
+	if within(p.folder, "internal/worker") {
+		return !within(p.folder, "internal/worker/calls", "internal/worker/httpin", "internal/worker/httpout")
+	}
+	return within(p.folder, "internal/admin/adminapi", "internal/admin/console", "internal/admin/operations",
+		"internal/cli/records", "internal/cli/serve", "internal/cli/transfer")
 }
 
-// runOthers runs all tiers of CI but the first, and stops after a tier that has failed. The tiers
+// runOthers runs all tiers of CI but the first, also after one of them has failed. The tiers
 // with brokers wait half of the time. So most of the race tier runs beside them, at the lowest
 // priority, and the rest of it runs in the end.
 func (r runner) runOthers(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	race, _ := findTier("race")
 
 	var output bytes.Buffer // printed in one piece, after the other tiers
@@ -43,26 +44,18 @@ func (r runner) runOthers(ctx context.Context) error {
 		times = append(times, took)
 		return err
 	}
-	var err error
+	var errs []error
 	for _, name := range ciTiers[2:] {
 		t, _ := findTier(name)
-		if err = run(r, t); err != nil {
-			cancel()
-			break
-		}
+		errs = append(errs, run(r, t))
 	}
-	if err == nil {
-		err = run(r.only(func(p testPackage) bool { return !survivesStarvation(p) }), race)
-	}
+	errs = append(errs, run(r.only(func(p testPackage) bool { return !survivesStarvation(p) }), race))
 	<-ended
-	if ctx.Err() == nil {
-		fmt.Fprintf(r.out, "== test-race, in the background\n%s", &output)
-		backgroundTime.name += ", in the background"
-		times, err = append(times, backgroundTime), errors.Join(err, backgroundErr)
-	}
+	fmt.Fprintf(r.out, "== test-race, in the background\n%s", &output)
+	backgroundTime.name += ", in the background"
 	fmt.Fprintln(r.out, timesHeading)
-	for _, t := range times {
-		fmt.Fprintln(r.out, t, map[bool]string{false: "passed", true: "FAILED"}[t.failed])
+	for _, t := range append(times, backgroundTime) {
+		fmt.Fprintln(r.out, t)
 	}
-	return err
+	return errors.Join(append(errs, backgroundErr)...)
 }

@@ -28,7 +28,7 @@ func main() {
 }
 
 func run() error {
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
 	dry := flag.Bool("n", false, "print the commands of go test, and run none")
 	only := flag.String("only", "", `run only the packages in this folder; "engine" stands for all packages of the product`)

@@ -72,7 +72,7 @@ func (r runner) run(ctx context.Context, t tier) (result tierTime, err error) {
 		})
 	}
 	all.Wait()
-	result.wall, result.failed = time.Since(began), err != nil
+	result.wall = time.Since(began)
 	if r.dry {
 		return result, nil
 	}
@@ -82,17 +82,24 @@ func (r runner) run(ctx context.Context, t tier) (result tierTime, err error) {
 func (r runner) command(ctx context.Context, t tier, c *command, timesFile string) *exec.Cmd {
 	// make lint vets all packages with their tests. A wait in a test notices a hang by itself, so
 	// the time-out is only the last resort.
-	words := slices.Concat([]string{"go", "test", "-vet=off", "-timeout=60m", "-exec", timed}, r.flags, c.arguments(t))
+	words := []string{"go", "test", "-vet=off", "-timeout=60m"}
 	if r.lowPriority {
-		words = append([]string{"nice", "-n", "19"}, words...)
+		words = []string{"nice", "-n", "19", "go", "test", "-vet=off", "-timeout=3h"}
 	}
+	// With -exec, Go keeps no result. So it prints only the wall time of a package that it may cache.
+	if !c.engine || slices.Contains(r.flags, "-count=1") {
+		words = append(words, "-exec", timed)
+	}
+	words = slices.Concat(words, r.flags, c.arguments(t))
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
+	// go test passes no signal on to its tests, so the whole group gets it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = 10 * time.Second // an orphan of a test may keep the output open
 	cmd.Dir, cmd.Stdout, cmd.Stderr = filepath.Join(r.root, c.module), r.out, r.out
 	// Only the set-up of a tier downloads anything, so a slow registry can fail no test.
 	cmd.Env = append(cmd.Environ(), "GOPROXY=off", "GOSUMDB=off", "PIP_NO_INDEX=1", offline.Variable+"=1", timesVariable+"="+timesFile)
-	if t.race {
+	if slices.Contains(words, "-race") {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 	}
 	return cmd

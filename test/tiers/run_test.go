@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,7 +24,10 @@ import (
 
 func ran(t *testing.T) {
 	fmt.Println("ran", t.Name())
-	if folder, _ := os.Getwd(); os.Getenv("FAIL") != "" && strings.HasSuffix(folder, os.Getenv("FAIL")) {
+	if os.Getenv("FAIL") == "" {
+		return
+	}
+	if folder, _ := os.Getwd(); strings.HasSuffix(folder, os.Getenv("FAIL")) {
 		t.Error("planted")
 	}
 }
@@ -116,6 +121,33 @@ func TestAFailureInAnyTierFailsThemAll(t *testing.T) {
 		if failed := failing != ""; (err != nil) != failed || strings.Contains(out.text.String(), "planted") != failed {
 			t.Errorf("with a failure in %q, the tiers have ended with %v:\n%s", failing, err, &out.text)
 		}
+	}
+}
+
+func TestAnInterruptedRunHasNotPassed(t *testing.T) {
+	r, err := smallCheckout(t, "[race programs released kafka sdks deploy]\n./...\n", "internal/worker", "invoker")
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r.out = &output{}
+	if err := r.runOthers(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("the tiers have ended with %v, want their interruption", err)
+	}
+}
+
+func TestGoCachesOnlyTheResultsOfTheEngine(t *testing.T) {
+	r, err := smallCheckout(t, "[test]\n./...\n", "engine", "test/a")
+	must(t, err)
+	var out *output
+	for range 2 {
+		out = &output{}
+		r.out = out
+		_, err := r.run(t.Context(), allTiers[0])
+		must(t, err)
+	}
+	cached := regexp.MustCompile(`(\S+)\s+\(cached\)`).FindAllStringSubmatch(out.text.String(), -1)
+	if len(cached) != 1 || cached[0][1] != "example.org/m/engine" {
+		t.Errorf("the second run has printed:\n%s", &out.text)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 const timesVariable = "STATEFUN_TEST_TIMES"
 
-// timed is the command with which go test runs the tests of a package. It appends their times to a
-// file. The text is part of the key in Go's cache of results, so a variable names that file.
+// timed is the command with which go test runs the tests of a package. It appends their times to
+// the file that timesVariable names.
 const timed = `bash -c 'TIMEFORMAT="%R %U %S $PWD"; { time "$0" "$@" 2>&3 3>&-; } 3>&2 2>>"$` + timesVariable + `"'`
 
 // A tierTime is how long a tier, or a package in it, has taken. The CPU time includes that of all
@@ -20,7 +20,6 @@ const timed = `bash -c 'TIMEFORMAT="%R %U %S $PWD"; { time "$0" "$@" 2>&3 3>&-; 
 type tierTime struct {
 	name      string
 	wall, cpu time.Duration
-	failed    bool
 }
 
 func (t tierTime) String() string {
@@ -36,21 +35,21 @@ func printPackages(out io.Writer, root string, written io.Reader, whole tierTime
 		return fmt.Errorf("read the times of packages: %w", err)
 	}
 	var packages []tierTime
-	building := whole.cpu
+	rest := whole.cpu
 	for line := range strings.Lines(string(text)) {
 		p, ok := parseTimes(strings.TrimSuffix(line, "\n"), root)
 		if !ok {
 			fmt.Fprint(out, line) // the shell says so if a signal has ended a test
 			continue
 		}
-		packages, building = append(packages, p), building-p.cpu
+		packages, rest = append(packages, p), rest-p.cpu
 	}
 	slices.SortStableFunc(packages, func(a, b tierTime) int { return cmp.Compare(b.cpu, a.cpu) })
 	fmt.Fprintf(out, "\n%s\n", timesHeading)
 	for _, p := range packages {
 		fmt.Fprintln(out, p)
 	}
-	fmt.Fprintf(out, "%15.1f  compiling and linking the tests\n", building.Seconds())
+	fmt.Fprintf(out, "%15.1f  the rest: compiling, linking, and packages that Go may cache\n", rest.Seconds())
 	whole.name = "the tier " + whole.name
 	fmt.Fprintf(out, "%s\n\n", whole)
 	return nil
