@@ -12,6 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // onBoth runs a test on the development broker and on Kafka, with a topic of that name.
@@ -60,6 +61,11 @@ func ended(t *testing.T, address, topic string) (*proxy.Proxy, *cluster.Client) 
 			t.Fatal(err)
 		}
 	}
+	// Kafka answers EndTxn before it writes the marker.
+	wait.Until(t, "the marker of the aborted transaction", func() bool {
+		stable, err := kadm.NewClient(producer).ListCommittedOffsets(t.Context(), topic)
+		return err == nil && stable[topic][0].Offset == 6
+	})
 	p := proxy.Start(t, address)
 	client, err := kgo.NewClient(kgo.SeedBrokers(p.Addr()))
 	if err != nil {
