@@ -22,7 +22,7 @@ func survivesStarvation(p testPackage) bool {
 }
 
 // runOthers runs all tiers of CI but the first, also after one of them has failed. The tiers
-// with brokers wait half of the time. So most of the race tier runs beside them, at the lowest
+// with brokers often wait. So most of the race tier runs beside them, at the lowest
 // priority, and the rest of it runs in the end.
 func (r runner) runOthers(ctx context.Context) error {
 	race, _ := findTier("race")
