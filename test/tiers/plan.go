@@ -20,7 +20,7 @@ type tier struct {
 	packages int    // how many packages a command runs at once; 0 leaves that to Go
 }
 
-// allTiers has two commands at once where one of them starts programs, and so waits half of the time.
+// allTiers has two commands at once where one of them starts programs, and so often waits.
 var allTiers = []tier{
 	{name: "test", brokers: "embedded", commands: 2},
 	{name: "race", race: true, commands: 1},
