@@ -7,7 +7,7 @@ var endpointKeys = []row{
 	{"maxNumBatchRequests", integer, "`1000`", "messages in a call; 0 or less: 10,000"},
 	{"maxAttempts", atLeast(0), "`0`", "attempts for a call; 0: as many as fit into its time"},
 	{"onFailure", oneOf("retry", "dead-letter", "skip"), "`retry`",
-		"what happens to the messages of a [failed call](#when-a-call-fails)"},
+		"what happens to the messages of a [failed call](functions.md#when-a-call-fails)"},
 	{"wiring", text, "none",
 		"in a generated module, a digest by which workers notice that [module and code differ](#when-module-and-code-differ)"},
 	{"canary", nested, "none", "a [new version](../change/canary.md) that gets the calls of some ids"},

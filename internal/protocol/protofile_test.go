@@ -99,7 +99,7 @@ func noteSetFields(m protoreflect.Message, isSet map[protoreflect.FullName]bool)
 }
 
 func TestTheProtoFileGivesTheBytesOfTheWorker(t *testing.T) {
-	compiler := protocompile.Compiler{Resolver: &protocompile.SourceResolver{ImportPaths: []string{"../../docs/reference"}}}
+	compiler := protocompile.Compiler{Resolver: &protocompile.SourceResolver{ImportPaths: []string{"../../docs/internals"}}}
 	files, err := compiler.Compile(t.Context(), "sdk.proto")
 	if err != nil {
 		t.Fatal(err)

@@ -13,8 +13,8 @@ var benchCommand = regexp.MustCompile("make bench[ `\n]|go run \\./test/bench [^
 // TestTheCommandsOfTheManualMeasureWhatItSays keeps pages from citing make bench for scenarios that it does not run.
 func TestTheCommandsOfTheManualMeasureWhatItSays(t *testing.T) {
 	for page, claimed := range map[string]string{
-		"docs/reference/guarantees.md": "ten-all,storm",
-		"test/bench/README.md":         "promises-all,drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python,saga-all,steps-all,map-all,distinct-restart",
+		"docs/internals/recovery.md": "ten-all,storm",
+		"test/bench/README.md":       "promises-all,drain,distinct,hops,latency-200,latency-2000,waiting-all,failover-all,ten-all,sdks-python,saga-all,steps-all,map-all,distinct-restart",
 	} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-const compatibilityPage = "docs/reference/compatibility.md"
+const compatibilityPage = "docs/releases/compatibility.md"
 
 // The other pages say what holds today, so that a new user reads nothing about old releases.
 func TestOnlyTwoPagesNameOldReleases(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-const sdkPage = "docs/reference/sdk.md"
+const sdkPage = "docs/internals/sdk.md"
 
 func TestThePageForSDKAuthorsHasEveryReservedName(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestThePageForSDKAuthorsHasEveryReservedName(t *testing.T) {
 		for _, name := range reserved.FindAllStringSubmatch(prefixes.Replace(string(source)), -1) {
 			found++
 			if !strings.Contains(page, "`"+name[1]+"`") {
-				t.Errorf("%s uses %s, which docs/reference/sdk.md lacks", file, name[1])
+				t.Errorf("%s uses %s, which docs/internals/sdk.md lacks", file, name[1])
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // contractNamespace is the same for all SDKs here, so that their effects can be equal.
 const contractNamespace = "contract"
 
-// TestOurSDKsKeepTheContract checks the rules of docs/reference/sdk.md on the servers of this project's SDKs.
+// TestOurSDKsKeepTheContract checks the rules of docs/internals/sdk.md on the servers of this project's SDKs.
 func TestOurSDKsKeepTheContract(t *testing.T) {
 	t.Parallel()
 	programs := programsOf(t)

@@ -21,7 +21,7 @@
 //	relay TYPE ID                                  pass the message on as it came, if it came from an ingress
 //	copy TEXT                                      write a text with the headers and the timestamp of the message
 //
-// Our own SDKs also keep the contract of docs/reference/sdk.md, which contract_test.go checks without a broker:
+// Our own SDKs also keep the contract of docs/internals/sdk.md, which contract_test.go checks without a broker:
 //
 //	id · time                                      show those of the message
 //	at MS TYPE ID SCRIPT                           send a script for the date that is so long after the message's time

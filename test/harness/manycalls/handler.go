@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// Type is the content type of a request with many calls, as docs/reference/many-calls.md has it.
+// Type is the content type of a request with many calls, as docs/internals/many-calls.md has it.
 const Type = "application/x-statefun-calls"
 
 // Handler gives each call of a request to a handler of plain calls, all at once. If one of them ends its connection, that of the request

@@ -9,7 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
-// contract runs the commands of docs/reference/sdk.md, which only this project's SDKs have.
+// contract runs the commands of docs/internals/sdk.md, which only this project's SDKs have.
 func (f *function) contract(ctx *statefun.Context, command string, words []string) error {
 	at, _ := ctx.MessageTime()
 	switch command {

@@ -107,7 +107,7 @@ def headers(ctx, command, words):
 
 
 def contract(ctx, command, words):
-    """Runs the commands of docs/reference/sdk.md, which only this project's SDKs have."""
+    """Runs the commands of docs/internals/sdk.md, which only this project's SDKs have."""
     if command == "id":
         ctx.publish(TOPIC, f"id={ctx.message.id}")
     elif command == "time":
