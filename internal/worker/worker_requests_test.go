@@ -12,7 +12,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
-// The figures are those of docs/reference/brokers.md.
+// The figures are those of docs/internals/calls.md.
 func TestAWorkerWithoutTimersAsksLittleBesideItsCommits(t *testing.T) {
 	const seconds, perSecond = 20, 10
 	for interval, most := range map[string]struct{ commits, lookupsForTwo int64 }{

@@ -68,6 +68,16 @@ func printedByTheRelease(t *testing.T, release string) (names []string) {
 	return pageName.FindAllString(goComment.ReplaceAllString(string(out), ""), -1)
 }
 
+// Users read the comments of an installed SDK, and those of released SDKs name these pages.
+func TestThePagesThatReleasedSDKsNameLeadToTheContract(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"sdk.md", "many-calls.md"} {
+		if !linked(find(t, "docs/reference/"+name))["docs/internals/"+name] {
+			t.Errorf("docs/reference/%s does not link to docs/internals/%[1]s", name)
+		}
+	}
+}
+
 // doctor names this section in prose, where the tests of links do not see it.
 func TestTheSectionThatDoctorNamesExists(t *testing.T) {
 	t.Parallel()

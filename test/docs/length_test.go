@@ -11,7 +11,8 @@ import (
 const maxGuideWords = 1800
 
 // detailPages have the mechanisms and rare cases that change nothing in what a user writes, sets or does.
-const detailPages = "docs/internals/time.md docs/internals/calls.md docs/internals/memory.md docs/internals/recovery.md"
+const detailPages = "docs/internals/time.md docs/internals/calls.md docs/internals/memory.md docs/internals/recovery.md " +
+	"docs/internals/runs.md docs/internals/decoding.md docs/internals/rehearsals.md docs/internals/measurements.md"
 
 func countWords(t *testing.T, file string) int {
 	t.Helper()
@@ -30,11 +31,11 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		name, patterns string
 		budget         int
 	}{
-		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 27_900},
-		{"the other pages of the reference", "docs/reference/*.md", 61_500},
+		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 27_400},
+		{"the other pages of the reference", "docs/reference/*.md", 52_600},
 		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_500},
-		{"the notes on older releases", "docs/releases/*.md", 2_300},
-		{"the details behind the reference", detailPages, 4_900},
+		{"the notes on older releases", "docs/releases/*.md", 2_500},
+		{"the details behind the reference", detailPages, 12_750},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
 		{"the guides", "docs/*.md", 44_200},
 		{"the entries of the changelog", "CHANGELOG.md", 6_400},
