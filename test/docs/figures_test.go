@@ -3,7 +3,6 @@ package docs
 import (
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -35,59 +34,29 @@ func tableRow(t *testing.T, text, start string) []string {
 // TestTheFiguresOfTheReadmeWereMeasured compares each row of the README's comparison with the table that it is rounded from.
 func TestTheFiguresOfTheReadmeWereMeasured(t *testing.T) {
 	t.Parallel()
-	const loop = "Consumer loop, one HTTP call per record"
-	readme := find(t, "README.md").prose
-	systems := map[string]string{
-		loop: "bare loop", "Kafka Streams": "Kafka Streams", "Flink StateFun": "Apache Flink StateFun", "Restate": "[Restate",
-		"statefun-kafka": "**statefun-kafka**",
+	readme, measured := find(t, "README.md").prose, find(t, "docs/reference/performance.md").prose
+	besideStreams := func(title string) []string {
+		_, table, _ := strings.Cut(measured, "\n"+title+"\n")
+		return []string{tableRow(t, table, "**statefun-kafka**")[1], tableRow(t, table, "Kafka Streams")[1]}
 	}
 	for _, source := range []struct {
-		row, title string
+		row, rival string
+		cells      []string // ours, then the rival's
 		round      func(float64) float64
 	}{
-		{"Records/s", "## Throughput", twoDigits},
-		{"Median latency", "## Latency", math.Round},
+		{"Python, totals of 1,000 keys", "Quix Streams", tableRow(t, measured, "totals of 1,000 ids")[1:], twoDigits},
+		{"Python, totals of 200,000 keys", "Quix Streams", tableRow(t, measured, "totals of 200,000 ids")[1:], twoDigits},
+		{"Go, counts of 10,000 keys", "Kafka Streams", besideStreams("## Throughput"), twoDigits},
+		{"Go, median latency", "Kafka Streams", besideStreams("## Latency"), math.Round},
 	} {
-		_, measured, _ := strings.Cut(find(t, "docs/reference/performance.md").prose, "\n"+source.title+"\n")
-		for i, name := range tableRow(t, readme, "| "+loop)[1:] {
-			system, shown := systems[strings.TrimSpace(name)], strings.TrimSpace(tableRow(t, readme, source.row)[i+1])
-			if shown == "" && system == "" {
-				continue
-			}
-			if system == "" {
-				t.Fatalf("the README compares with %s, which was not measured", name)
-			}
-			cell := strings.TrimSpace(tableRow(t, measured, system)[1])
-			if want := source.round(firstFigure(t, cell)); firstFigure(t, shown) != want {
-				t.Errorf("%s of %s: the README has %s, and docs/reference/performance.md has %v", source.row, system, shown, want)
-			}
+		shown := tableRow(t, readme, source.row)[1:]
+		if !strings.Contains(shown[1], source.rival) {
+			t.Errorf("%s: the README compares with %q, but %s was measured", source.row, shown[1], source.rival)
 		}
-	}
-}
-
-func TestTheReadmeHasTheMeasuredRateOfPython(t *testing.T) {
-	t.Parallel()
-	readme, measured := find(t, "README.md").prose, find(t, "docs/reference/performance.md").prose
-	for words, cell := range map[string]string{
-		"Python process handles": tableRow(t, measured, "[this project's]")[1],
-		"Go handles":             tableRow(t, measured, "**statefun-kafka**")[2], // the column of new ids
-	} {
-		_, shown, _ := strings.Cut(readme, words)
-		if got, want := firstFigure(t, shown), twoDigits(firstFigure(t, cell)); got != want {
-			t.Errorf("the README says %s %v, and docs/reference/performance.md has %v", words, got, want)
-		}
-	}
-}
-
-func TestTheReadmeHasTheMeasuredRatesBesideQuixStreams(t *testing.T) {
-	t.Parallel()
-	readme := find(t, "README.md").prose
-	systems, shown := tableRow(t, readme, "| Consumer loop"), tableRow(t, readme, "Python records/s")
-	measured := tableRow(t, find(t, "docs/reference/performance.md").prose, "totals of 200,000 ids")
-	for system, cell := range map[string]string{"statefun-kafka": measured[1], "Quix Streams": measured[2]} {
-		column := slices.IndexFunc(systems, func(name string) bool { return strings.TrimSpace(name) == system })
-		if want := twoDigits(firstFigure(t, cell)); column < 0 || firstFigure(t, shown[column]) != want {
-			t.Errorf("the README does not give %s the measured %v records a second", system, want)
+		for i, cell := range shown {
+			if want := source.round(firstFigure(t, source.cells[i])); firstFigure(t, cell) != want {
+				t.Errorf("%s: the README has %q, and docs/reference/performance.md has %v", source.row, cell, want)
+			}
 		}
 	}
 }
