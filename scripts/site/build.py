@@ -14,6 +14,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+import api
+import search
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 DOCS = ROOT / "docs"
@@ -23,21 +26,15 @@ OTHER_PAGES = {
     ROOT / "CHANGELOG.md": "changelog.md",
     ROOT / "CONTRIBUTING.md": "contributing.md",
     ROOT / "SECURITY.md": "vulnerabilities.md",
+    ROOT / "adapters/javascript/README.md": "javascript.md",
     ROOT / "charts/statefun-kafka/README.md": "chart.md",
     ROOT / "examples/README.md": "examples.md",
     ROOT / "test/bench/README.md": "benchmark.md",
 }
 
-# The modules of the API, each with the public names that mkdocstrings does not find by its __all__.
-API = {
-    "statefun_kafka": ["statefun_kafka.asgi.asgi"],
-    "statefun_kafka.workflow": [],
-    "statefun_kafka.client": [],
-    "statefun_kafka.testing": ["statefun_kafka.testing.local.LocalWorker"],
-}
-
 NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
 LINK = re.compile(r"\[((?:[^\[\]]|\[[^\[\]]*\])+)\]\(([\w./-]+)(#[^)]*)?\)")
+NOT_ON_SITE = re.compile(r"(?s)<!-- not on the site -->.*?\n\n")
 CODE_BLOCK = re.compile(r"(?ms)(^ *```.*?^ *```$)")
 
 
@@ -68,22 +65,16 @@ def adapt_prose(page: Path, text: str, source_url: str) -> str:
 
 
 def adapt_page(page: Path, source_url: str) -> str:
-    parts = CODE_BLOCK.split(page.read_text(encoding="utf-8"))
+    parts = CODE_BLOCK.split(NOT_ON_SITE.sub("", page.read_text(encoding="utf-8")))
     text = "".join(part if i % 2 else adapt_prose(page, part, source_url) for i, part in enumerate(parts))
     return NOT_SEARCHED + text if text.startswith(("# This page has moved", "# Changelog\n")) else text
-
-
-def api_page(module: str) -> str:
-    """Returns a page that the search leaves out, because its many short entries would outrank the guides."""
-    further = "".join(f"\n::: {name}\n    options: {{show_root_heading: true}}\n" for name in API[module])
-    return f"{NOT_SEARCHED}# {module}\n\n::: {module}\n{further}"
 
 
 def menu(index: str) -> list[object]:
     entries: list[object] = ["README.md"]
     for section in index.split("\n## ")[1:]:
         entries.append({section.splitlines()[0]: [{title: file} for title, file, _ in LINK.findall(section)]})
-    entries.insert(-1, {"Python API": [f"api/{module}.md" for module in API]})
+    entries.insert(-1, {"Python API": [f"api/{module}.md" for module in api.TASKS]})
     return entries
 
 
@@ -94,8 +85,8 @@ def stage(folder: Path, source_url: str) -> None:
     for page in [*DOCS.rglob("*.md"), *OTHER_PAGES]:
         (pages / str(site_path(page))).write_text(adapt_page(page, source_url), encoding="utf-8")
     (pages / "api").mkdir()
-    for module in API:
-        (pages / f"api/{module}.md").write_text(api_page(module))
+    for module in api.TASKS:
+        (pages / f"api/{module}.md").write_text(api.page(module))
     shutil.copy(HERE / "tables.css", pages)
     shutil.copy(HERE / "docstrings.py", folder)
     nav = json.dumps(menu(adapt_page(DOCS / "README.md", source_url)))
@@ -114,6 +105,7 @@ def main() -> None:
         environment = os.environ | {"PYTHON_SOURCE": str(ROOT / "python/src")}
         if subprocess.call([sys.executable, "-m", "zensical", "build", "--strict"], cwd=folder, env=environment) != 0:
             sys.exit("the site was not built: mend what Zensical reports above")
+        search.adapt(Path(folder) / "site", (DOCS / "README.md").read_text(encoding="utf-8"))
         if arguments.site.exists():
             shutil.rmtree(arguments.site)
         shutil.copytree(Path(folder) / "site", arguments.site)

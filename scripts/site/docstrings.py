@@ -13,7 +13,9 @@ class Docstrings(griffe.Extension):
             obj.docstring.value = re.sub(r"(?m)^::$", "", obj.docstring.value).replace("::\n", ":\n")
 
     def on_attribute(self, *, attr: griffe.Attribute, **_: Any) -> None:
-        """Gives each method that AsyncTestKit wraps a link to the original."""
+        """Hides what constructors assign, and gives each method that AsyncTestKit wraps a link to the original."""
+        if attr.labels == {"instance-attribute"}:
+            attr.value = None
         if wrapped := re.fullmatch(r"_(awaited|block|plain)\((TestKit\.\w+)\)", str(attr.value)):
             usage = {"awaited": ", with `await`", "block": ", with `async with`", "plain": ""}[wrapped[1]]
             attr.docstring = griffe.Docstring(f"Like [`{wrapped[2]}`][statefun_kafka.testing.{wrapped[2]}]{usage}.", parent=attr)

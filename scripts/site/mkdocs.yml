@@ -21,9 +21,11 @@ plugins:
             extensions: [docstrings.py]
             separate_signature: true
             show_labels: false
-            filters: ["!^_", "!^next_message$"]
+            members_order: source
+            group_by_category: false
+            show_root_full_path: false
             inherited_members: true
-            merge_init_into_class: true
+            show_overloads: false
             show_if_no_docstring: true
             show_signature_annotations: true
             show_source: false

@@ -6,6 +6,9 @@ import (
 	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -28,7 +31,10 @@ func TestTheSiteOfTheManual(t *testing.T) {
 	server := httptest.NewServer(http.FileServer(http.Dir(folder)))
 	t.Cleanup(server.Close)
 	t.Run("pages fit a phone", func(t *testing.T) { readManual(open(t, server.URL)) })
-	t.Run("common terms are found", func(t *testing.T) { searchManual(open(t, server.URL)) })
+	t.Run("pages have only what users need", func(t *testing.T) { checkSelection(open(t, server.URL)) })
+	t.Run("common terms are found", func(t *testing.T) { searchSections(openSearch(t, server.URL)) })
+	t.Run("newcomers find a useful page", func(t *testing.T) { searchAsNewcomer(openSearch(t, server.URL)) })
+	t.Run("pages for contributors come last", func(t *testing.T) { searchInternals(openSearch(t, server.URL)) })
 }
 
 func readManual(b *browser) {
@@ -48,30 +54,122 @@ func readManual(b *browser) {
 	}
 }
 
+func checkSelection(b *browser) {
+	for _, page := range []struct{ name, wanted, unwanted string }{
+		{"index", "remembers state for each Kafka key", "make docs"},
+		{"api/statefun_kafka", "(?s)Declare functions.*Handle a message.*forward.*Serve functions", "names_mistakes|passed_on|ToFunction|Effects|MapBase"},
+	} {
+		b.do(chromedp.Navigate(b.site + "/" + page.name + ".html"))
+		text := ask(b, chromedp.Evaluate[string]("document.querySelector('article').textContent"))
+		if !regexp.MustCompile(page.wanted).MatchString(text) {
+			b.t.Errorf("%s lacks %q", page.name, page.wanted)
+		}
+		if found := regexp.MustCompile(page.unwanted).FindString(text); found != "" {
+			b.t.Errorf("%s shows %q", page.name, found)
+		}
+	}
+}
+
 // searchDialog finds the search, which Zensical keeps in a shadow DOM.
 const searchDialog = "[...document.body.children].find(element => element.shadowRoot).shadowRoot"
 
-func searchManual(b *browser) {
+func openSearch(t *testing.T, site string) *browser {
+	t.Helper()
+	b := open(t, site)
 	b.do(chromedp.Navigate(b.site + "/"))
 	b.until("!!" + searchDialog + ".querySelector('input')")
 	b.do(chromedp.Evaluate[chromedp.Void]("document.querySelector('.md-search__button').click()"))
 	b.until("!" + searchDialog + ".textContent.includes('Loading search')")
-	search := func(term string) {
+	return b
+}
+
+// searchFor returns the links of the first results. The term must have a result.
+func searchFor(b *browser, term string) []string {
+	const results = "[..." + searchDialog + ".querySelectorAll('ol a')]"
+	enter := func(text string) {
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
 			const input = %s.querySelector('input')
 			input.value = %q
 			input.dispatchEvent(new Event('input', {bubbles: true}))
-		}`, searchDialog, term)))
+		}`, searchDialog, text)))
 	}
-	for term, section := range map[string]string{
+	enter(term)
+	b.until(fmt.Sprintf("/* %s */ %s.length > 0", term, results))
+	links := ask(b, chromedp.Evaluate[[]string](results+".map(link => link.pathname + link.hash)"))
+	enter("qqqqqq") // so that the next term cannot pass on these results
+	b.until(results + ".length === 0")
+	return links
+}
+
+// missedTerms describes the terms for which none of the first three links matches the term's pattern.
+func missedTerms(b *browser, patterns map[string]string) (missed []string) {
+	for term, pattern := range patterns {
+		links := searchFor(b, term)
+		if first := links[:min(3, len(links))]; !slices.ContainsFunc(first, regexp.MustCompile(pattern).MatchString) {
+			missed = append(missed, fmt.Sprintf("%q finds %v, want %s", term, first, pattern))
+		}
+	}
+	return missed
+}
+
+func searchSections(b *browser) {
+	for _, miss := range missedTerms(b, map[string]string{
 		"TTL": "#state-ttl", "DLQ": "#poison-pills", "poison pill": "#poison-pills", "event time": "#event-time",
 		"sliding window": "/write/windows", "repartition": "#filter-repartition", "global table": "#what-is-missing",
 		"interactive queries": "#interactive-queries", "schema evolution": "#schema-evolution", "Faust": "/start/coming-from",
-	} {
-		results := "[..." + searchDialog + ".querySelectorAll('ol a')]"
-		search(term)
-		b.until(fmt.Sprintf("/* %s */ %s.slice(0, 3).some(link => link.href.includes(%q))", term, results, section))
-		search("qqqqqq") // so that the next term cannot pass on these results
-		b.until(results + ".length === 0")
+		"ctx.send": "Context.send$", "sf.Topic": "kafka.Topic$",
+	}) {
+		b.t.Error(miss)
+	}
+}
+
+func searchAsNewcomer(b *browser) {
+	const wanted = 25
+	useful := map[string]string{
+		"ctx.publish":     "Context.publish$",
+		"ctx.state":       "Context.state$|write/state",
+		"wf.sleep":        "Workflow.sleep$",
+		"unit test":       "write/testing",
+		"connection pool": "reference/python",
+		"TypeScript":      "#accounts-typescript",
+		"install":         "start/install",
+		"timer":           "write/timers",
+		"cron":            "write/timers",
+		"retry":           "#when-a-call-fails|operate/troubleshooting|write/python.html#errors",
+		"dead letter":     "#dead-letter",
+		"exactly once":    "reference/guarantees|start/concepts",
+		"join":            "write/time-recipes",
+		"deduplicate":     "write/time-recipes",
+		"Avro":            "write/schema-registry",
+		"SASL":            "start/your-kafka|operate/security|reference/logins",
+		"ACL":             "operate/kafka",
+		"Helm":            "operate/kubernetes|chart.html",
+		"Docker":          "start/ship|start/install",
+		"Prometheus":      "operate/monitor|reference/metrics",
+		"scaling":         "operate/deploy|operate/kubernetes",
+		"backup":          "operate/backup",
+		"rate limit":      "write/call-another-service",
+		"headers":         "python.html#.*headers|functions.html#headers",
+		"saga":            "write/workflows|#order-python",
+		"Temporal":        "start/coming-from",
+		"Flask":           "write/fastapi",
+		"debugger":        "write/python",
+		"blocking":        "write/python|functions.html#rules",
+		"latency":         "reference/performance",
+	}
+	missed := missedTerms(b, useful)
+	b.t.Logf("%d of %d terms find a useful page\n%s", len(useful)-len(missed), len(useful), strings.Join(missed, "\n"))
+	if len(useful)-len(missed) < wanted {
+		b.t.Errorf("fewer than %d terms find a useful page", wanted)
+	}
+}
+
+// Zensical would put the contributors' section first, because its title has both words.
+func searchInternals(b *browser) {
+	links := searchFor(b, "Redpanda differ")
+	forContributors := regexp.MustCompile(`^/(internals/|contributing|benchmark)`).MatchString
+	first := slices.IndexFunc(links, forContributors)
+	if first <= 0 || slices.ContainsFunc(links[first:], func(link string) bool { return !forContributors(link) }) {
+		b.t.Errorf("the results are %v, want pages for users and then pages for contributors", links)
 	}
 }
