@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -13,7 +13,7 @@ from statefun_kafka.testing import TestKit
 HOUR = timedelta(hours=1)
 
 
-def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None]) -> None:
+def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None], time: Any = None) -> None:
     @dataclass
     class Count:
         n: int = 0
@@ -21,7 +21,7 @@ def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int
         def add(self, message: takes) -> None:
             self.n += 1
 
-    @app.window(name, size=HOUR)
+    @app.window(name, size=HOUR, time=time)
     def window(ctx: sf.Context, window: sf.Window[Count]) -> None:
         ctx.publish(name, window.value.n)
         then(ctx, window.value.n)
@@ -36,16 +36,15 @@ def visit(kit: TestKit) -> None:
     kit.advance(2 * HOUR)
 
 
-def posting(takes: Any) -> TestKit:
+def posting(takes: Any, time: Any = None) -> TestKit:
     app = sf.App("t")
     store = app.service("store", url="http://store")
-    counting(app, "visits", takes, lambda ctx, n: ctx.request(store, sf.Request(json=n)))
+    counting(app, "visits", takes, lambda ctx, n: ctx.request(store, sf.Request(json=n)), time)
     return TestKit(app)
 
 
-@pytest.mark.parametrize("takes", [str, sf.Value])
-def test_responses_are_dropped_and_the_failed_ones_logged(takes: Any, caplog: pytest.LogCaptureFixture) -> None:
-    kit = posting(takes)
+def test_responses_are_dropped_and_the_failed_ones_logged(caplog: pytest.LogCaptureFixture) -> None:
+    kit = posting(str)
     for answer in sf.Answer(status=204), sf.Answer(status=503, text="secret"), sf.Answer(error="timeout"):
         visit(kit)
         kit.answer(kit.requests("store")[-1], answer)
@@ -55,12 +54,24 @@ def test_responses_are_dropped_and_the_failed_ones_logged(takes: Any, caplog: py
     assert caplog.messages == [failed + "status 503", failed + "timeout"]
 
 
-def test_a_window_that_names_responses_adds_them() -> None:
-    kit = posting(str | sf.Answer)
+@pytest.mark.parametrize(("takes", "warnings"), [(str | sf.Answer, 0), (sf.Value | sf.Answer, 0), (sf.Value, 1), (str | sf.Value, 1)])
+def test_a_window_that_takes_responses_adds_them(takes: Any, warnings: int, caplog: pytest.LogCaptureFixture) -> None:
+    kit = posting(takes)
     visit(kit)
+    for _ in range(2):
+        kit.answer(kit.requests("store")[-1], sf.Answer(status=200))
+        kit.advance(2 * HOUR)
+    assert counts(kit) == [1, 1, 1]
+    assert caplog.text.count("the window t/visits adds the responses to its own requests") == warnings
+
+
+def test_a_window_that_takes_any_type_drops_a_response_without_a_time() -> None:
+    kit = posting(sf.Value, lambda value: datetime.fromtimestamp(int(value.data), UTC))
+    kit.send("t/visits", "home", sf.Value("t/bytes", b"60"))
+    kit.advance(2 * HOUR)
     kit.answer(kit.requests("store")[-1], sf.Answer(status=200))
     kit.advance(2 * HOUR)
-    assert counts(kit) == [1, 1]
+    assert counts(kit) == [1]
 
 
 def replying(reply: Any) -> TestKit:
