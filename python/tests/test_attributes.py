@@ -3,9 +3,11 @@
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import timedelta
 from functools import cached_property
-from typing import Any
+from typing import Any, ClassVar
 
+import msgspec
 import pytest
 
 import statefun_kafka as sf
@@ -42,6 +44,24 @@ class Indexed:
         self.index, self.lock = [self.calls], threading.Lock()
         if self.calls:
             self.is_known = True
+
+
+@dataclass
+class Nested:
+    calls: int = 0
+    lines: list[Line] = field(default_factory=list)
+    carts: dict[str, Cart] = field(default_factory=dict)
+    entries: sf.Map[str, Cart] = field(default_factory=sf.Map)
+    indexed: list[Indexed] = field(default_factory=list)
+
+
+class Struct(msgspec.Struct, dict=True):
+    calls: int = 0
+
+
+def misspelt() -> Line:
+    vars(line := Line())["cnts"] = 1
+    return line
 
 
 def play(cls: Any, change: Callable[[Any], object], calls: int = 3) -> None:
@@ -82,6 +102,10 @@ def set_beside_a_large_field(state: Any) -> None:
         (Cart, set_beside_a_large_field, "Cart.totl"),
         (Lines, lambda state: setattr(state, "totl", 1), "Lines.totl"),
         (Lines, set_on_entry, "Line.cnts"),
+        (Nested, lambda state: state.lines.append(misspelt()), "Line.cnts"),
+        (Nested, lambda state: state.carts.update(a=Cart(last=misspelt())), "Line.cnts"),
+        (Nested, lambda state: state.entries.update({"a": Cart(last=misspelt())}), "Line.cnts"),
+        (Struct, lambda state: setattr(state, "totl", 1), "Struct.totl"),
         (Indexed, lambda state: state.index.append(7), "Indexed.index"),
     ],
 )
@@ -110,3 +134,47 @@ def test_a_class_that_makes_attributes_is_seldom_made_for_their_sake() -> None:
 
     play(Counted, lambda state: None, calls=150)
     assert made.count(140) == 2  # to check the call that has stored it, and for the next call
+
+
+def test_what_an_inner_class_makes_itself_gets_no_warning(caplog: pytest.LogCaptureFixture) -> None:
+    play(Nested, lambda state: state.indexed.append(Indexed(state.calls)))
+    assert not caplog.messages
+
+
+def test_large_values_are_seldom_walked(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    def change(state: Nested) -> None:
+        state.carts["a"] = Cart(note="x" * 100_000, last=Line() if state.calls == 1 else misspelt())
+
+    monkeypatch.setattr("statefun_kafka._app.attributes._DEEP_SAMPLE", 20)
+    play(Nested, change, calls=5)
+    assert not caplog.messages
+    play(Nested, change, calls=20)
+    assert "Line.cnts is set" in caplog.text
+
+
+@dataclass
+class Shared:
+    calls: int = 0
+    lines: list[Line] = field(default_factory=list)
+    items = []  # noqa: RUF012
+    PRICES = {"tea": 3}  # noqa: RUF012
+    cache: ClassVar[dict[str, int]] = {}
+
+    def add(self, message: str) -> None:
+        self.lines.append(misspelt())
+
+
+def test_an_empty_collection_without_an_annotation_gets_a_warning(caplog: pytest.LogCaptureFixture) -> None:
+    play(Shared, lambda state: None)
+    (warning,) = caplog.messages
+    assert warning.startswith("Shared.items has no annotation, so it is no field: all ids share it")
+
+
+def test_the_value_of_a_window_gets_the_same_warnings(caplog: pytest.LogCaptureFixture) -> None:
+    app = sf.App("t")
+
+    @app.window(size=timedelta(hours=1))
+    def lines(ctx: sf.Context, window: sf.Window[Shared]) -> None: ...
+
+    TestKit(app).send(lines, "a", "go")
+    assert [each.split()[0] for each in caplog.messages] == ["Shared.items", "Line.cnts"]
