@@ -5,6 +5,7 @@ import gc
 import selectors
 import socket
 import sys
+import time
 import weakref
 from collections.abc import Callable, Iterator
 
@@ -70,10 +71,21 @@ def test_garbage_is_freed_also_if_it_was_held_over_an_await(seconds: float) -> N
     play(run())
 
 
-def collections(monkeypatch: pytest.MonkeyPatch, busy: float, idle: float = 0) -> list[int]:
-    """The generations that the server collects during one call and after it."""
+def collections(monkeypatch: pytest.MonkeyPatch, busy: float, idle: float = 0, scan: float = 0, garbage: float = 0) -> list[int]:
+    """The generations that the server collects during one call and after it.
+
+    A full collection takes the seconds of scan, and those of garbage unless it follows another one.
+    """
     app, generations = sf.App("test"), []
-    monkeypatch.setattr(gc, "collect", generations.append)
+    spent: list[float] = []
+
+    def collect(generation: int) -> None:
+        if generation == 2:
+            spent.append(scan if generations[-1:] == [2] else scan + garbage)
+        generations.append(generation)
+
+    monkeypatch.setattr(gc, "collect", collect)
+    monkeypatch.setattr(time, "thread_time", lambda: sum(spent))
 
     @app.function
     async def talk(ctx: sf.Context, message: str) -> None:
@@ -91,6 +103,16 @@ def collections(monkeypatch: pytest.MonkeyPatch, busy: float, idle: float = 0) -
 def test_a_large_heap_is_seldom_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "getallocatedblocks", lambda: 10_000_000)
     assert collections(monkeypatch, busy=20).count(2) == 1
+
+
+def test_a_heap_that_the_count_of_objects_misses_is_seldom_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "getallocatedblocks", lambda: 0)
+    assert collections(monkeypatch, busy=15, scan=0.3).count(2) == 3  # one of them to measure
+
+
+def test_much_garbage_puts_off_no_collection(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "getallocatedblocks", lambda: 0)
+    assert collections(monkeypatch, busy=15, scan=0.01, garbage=0.3).count(2) >= 14
 
 
 def test_an_idle_server_stops_collecting(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import sys
+import time
 from collections.abc import Callable
 
 _THRESHOLD = 20_000
@@ -18,6 +19,10 @@ _OLDEST = len(_PAUSES) - 1
 # A full collection looks at all that lives, so its pause is at least so many seconds for each
 # object. Its duration would be no measure, because that grows with the garbage too.
 _PAUSE_PER_OBJECT = 1e-5
+
+# The count misses the members of long lists, and all objects under PYTHONMALLOC=malloc. So the look
+# at what lives is also held to this share of the time.
+_MOST_SHARE = 0.03
 
 
 class Collector:
@@ -33,6 +38,7 @@ class Collector:
         self._loop, self._is_busy = loop, is_busy
         self._due = [loop.time() + pause for pause in _PAUSES]
         self._timer: asyncio.TimerHandle | None = None
+        self._scan_time = 0.0  # the seconds of a full collection that finds nothing
         self._has_calls = False  # since the last look
         self._is_idle = True  # Otherwise the next look comes soon.
 
@@ -64,6 +70,19 @@ class Collector:
             self._timer = self._loop.call_at(self._due[_OLDEST], self._look)
 
     def _collect(self, generation: int) -> None:
-        gc.collect(generation)
-        least = sys.getallocatedblocks() * _PAUSE_PER_OBJECT if generation == _OLDEST else 0.0
-        self._due[generation] = self._loop.time() + max(_PAUSES[generation], least)
+        took, pause = _timed_collection(generation), _PAUSES[generation]
+        if generation == _OLDEST:
+            pause = max(pause, sys.getallocatedblocks() * _PAUSE_PER_OBJECT)
+            if took > pause * _MOST_SHARE:
+                # Only a collection without garbage tells what the living objects cost.
+                if not took / 2 <= self._scan_time <= took * 2:
+                    self._scan_time = _timed_collection(generation)
+                pause = max(pause, self._scan_time / _MOST_SHARE)
+        self._due[generation] = self._loop.time() + pause
+
+
+def _timed_collection(generation: int) -> float:
+    """The seconds of processor time, which a busy machine does not stretch."""
+    began = time.thread_time()
+    gc.collect(generation)
+    return time.thread_time() - began
