@@ -38,6 +38,21 @@ def is_new_failure(function: str, text: str) -> bool:
     return failures.is_new(function, text, time.monotonic())
 
 
+class _Advice(str):
+    """Tells a note of the SDK from those of the program, which may have data that is only for its log."""
+
+
+def advise(error: BaseException, advice: str) -> None:
+    """Adds a note to an exception of the program, which the worker gets too. The class stays, because tests expect it."""
+    if not advice_in(error):
+        vars(error).setdefault("__notes__", []).append(_Advice(advice))  # add_note fails for a frozen dataclass
+
+
+def advice_in(error: BaseException) -> str:
+    """What advise has added, or an empty text."""
+    return next((each for each in vars(error).get("__notes__", ()) if isinstance(each, _Advice)), "")
+
+
 _OTHERS = (str(Path(__file__).parents[1]), importlib.__file__, "<frozen")
 
 
