@@ -21,6 +21,18 @@ const FAILED = Buffer.from(
   "the function is not bound, or threw an error that the SDK hides: bind it with bind() of statefun-calls",
 );
 
+const UNWRITABLE = Buffer.from(
+  "the function has ended, but the SDK cannot write its effects: check its delays, and that each serializer returns a Buffer",
+);
+
+// A worker retries a call many times a second, which would bury the rest of the log. Texts may
+// differ for each id, so their number is limited too.
+const HIDE_REPEATS_FOR = 60_000;
+const MOST_PRINTED = 10;
+
+// Causes can form a circle.
+const MOST_CAUSES = 3;
+
 // A worker looks for the file and line in the first 4 KiB of a text.
 const MAX_ERROR_CHARACTERS = 1000;
 
@@ -56,7 +68,11 @@ function bind(statefun, { typename, specs, fn }) {
   if (typeof fn !== "function") {
     throw new TypeError(`${typename} has no function: give it as fn`);
   }
+  if (types.isGeneratorFunction(fn)) {
+    throw new TypeError(`${typename} is a generator, so its code would never run: use context.send in place of yield`);
+  }
   anyBound = true;
+  const isNew = newFailures();
   statefun.bind({
     typename,
     specs,
@@ -64,12 +80,18 @@ function bind(statefun, { typename, specs, fn }) {
       const answer = answers.getStore(); // none behind the SDK's own handler
       try {
         await fn(context, message);
+        if (answer) {
+          answer.body = UNWRITABLE; // stays only if the SDK fails after all
+        }
       } catch (error) {
         if (answer && error instanceof InvalidMessage) {
           Object.assign(answer, { status: 422, body: Buffer.from(error.message) });
         } else {
-          console.error("function %s failed for the id %j:", typename, context.self.id, error);
-          Object.assign(answer ?? {}, { body: Buffer.from(describe(error)) });
+          const text = describe(error);
+          if (isNew(text)) {
+            console.error("function %s failed for the id %j (repeats are hidden for up to a minute):", typename, context.self.id, error);
+          }
+          Object.assign(answer ?? {}, { body: Buffer.from(text) });
         }
         throw error; // so that the SDK drops the effects of the call
       }
@@ -77,15 +99,56 @@ function bind(statefun, { typename, specs, fn }) {
   });
 }
 
+/** Returns a function that tells whether a failure with this text is to be printed. */
+function newFailures() {
+  const seen = new Set();
+  let end = -Infinity;
+  return (/** @type {string} */ text) => {
+    if (performance.now() >= end) {
+      seen.clear();
+      end = performance.now() + HIDE_REPEATS_FOR;
+    }
+    if (seen.has(text) || seen.size >= MOST_PRINTED) {
+      return false;
+    }
+    seen.add(text);
+    return true;
+  };
+}
+
 /**
- * What a function has thrown, which need not be an Error, and where.
+ * What a function has thrown, which need not be an Error, and where. It is one line, because the
+ * worker's tables show only the first.
  * @param {unknown} error
  */
 function describe(error) {
-  if (!(error instanceof Error || types.isNativeError(error))) {
-    return inspect(error, { breakLength: Infinity }).slice(0, MAX_ERROR_CHARACTERS);
+  const text = withCauses(error, MOST_CAUSES).replace(/\s+/g, " ").slice(0, MAX_ERROR_CHARACTERS);
+  return isError(error) ? text + placeOf(error) : text;
+}
+
+/**
+ * Node's own errors often say nothing themselves: "fetch failed" has a cause, and a refused
+ * connection is an AggregateError without a message.
+ * @param {unknown} error
+ * @param {number} most
+ * @returns {string}
+ */
+function withCauses(error, most) {
+  if (!isError(error)) {
+    return inspect(error, { breakLength: Infinity });
   }
-  return `${error.name}: ${error.message}`.slice(0, MAX_ERROR_CHARACTERS) + placeOf(error);
+  const name = error.name === "Error" ? error.constructor.name : error.name; // A subclass inherits the name.
+  const cause = error instanceof AggregateError ? error.errors[0] : error.cause;
+  // Another object as a cause can be a whole request, with its secrets.
+  return [name, error.message, most > 0 && isError(cause) && withCauses(cause, most - 1)].filter(Boolean).join(": ");
+}
+
+/**
+ * @param {unknown} value
+ * @returns {value is Error}
+ */
+function isError(value) {
+  return value instanceof Error || types.isNativeError(value);
 }
 
 /**

@@ -9,7 +9,7 @@ const os = require("node:os");
 const path = require("node:path");
 const { afterEach, beforeEach, describe, it } = require("node:test");
 const express = require("express");
-const { StateFun, egressMessageBuilder } = require("apache-flink-statefun");
+const { StateFun, egressMessageBuilder, messageBuilder } = require("apache-flink-statefun");
 const { Address, FromFunction, ToFunction, TypedValue } = require("apache-flink-statefun/dist/generated/request-reply_pb");
 const { InvalidMessage, bind, manyCalls } = require("../index.js");
 
@@ -90,6 +90,16 @@ const mistakes = {
   long() {
     throw new Error("€".repeat(10000));
   },
+  caused() {
+    throw new TypeError("fetch failed", { cause: new AggregateError([new Error("refused", { cause: { token: 1 } })]) });
+  },
+  circle() {
+    const error = new Error("again");
+    throw Object.assign(error, { cause: error });
+  },
+  lines() {
+    throw new (class NoPlan extends Error {})("\nfirst\n  second");
+  },
   object: () => Promise.reject({ code: 7 }),
   nothing: () => Promise.reject(),
   invalid() {
@@ -109,6 +119,27 @@ it("loads where the SDK cannot be found", (t) => {
 
 it("refuses to bind without a function", () => {
   assert.throws(() => bind(new StateFun(), { typename: "test/none" }), /test\/none has no function/);
+});
+
+it("refuses to bind a generator", () => {
+  for (const fn of [function* () {}, async function* () {}]) {
+    assert.throws(() => bind(new StateFun(), { typename: "test/lazy", fn }), /test\/lazy is a generator/);
+  }
+});
+
+it("prints ten failures of a function in a minute", async (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const printed = t.mock.method(console, "error", () => {});
+  const statefun = new StateFun();
+  bind(statefun, { typename: "test/echo", fn: (_, message) => Promise.reject(message.asString()) });
+  for (const expected of [10, 20]) {
+    for (let n = 0; n < 15; n++) {
+      await statefun.handler()([call(`${n}`)], { writeHead() {}, end() {} });
+    }
+    assert.equal(printed.mock.callCount(), expected);
+    now += 60_000;
+  }
 });
 
 it("prints errors behind the SDK's own handler, which cannot answer 422", async (t) => {
@@ -209,12 +240,16 @@ for (const [name, create] of Object.entries(servers)) {
     });
 
     it("prints what a function throws, and tells the worker", async (t) => {
+      t.mock.method(performance, "now", () => 0);
       const printed = t.mock.method(console, "error", () => {});
       bind(statefun, { typename: "test/failing", fn: (_, message) => mistakes[message.asString()]() });
       for (const [mistake, status, text] of [
         ["error", 500, /^RangeError: no such plan \(\S*servers.test.js:\d+ in Object.error\)$/],
         ["library", 500, /^SyntaxError: .* \(\S*servers.test.js:\d+ in Object.library\)$/],
         ["long", 500, /^Error: €{900,1000} \(\S+ in Object.long\)$/],
+        ["caused", 500, /^TypeError: fetch failed: AggregateError: Error: refused \(\S+ in Object.caused\)$/],
+        ["circle", 500, /^(Error: again:? ){4}\(/],
+        ["lines", 500, /^NoPlan: first second \(\S+ in Object.lines\)$/],
         ["object", 500, /^{ code: 7 }$/],
         ["nothing", 500, /^undefined$/],
         ["invalid", 422, /^cents: it is below zero$/],
@@ -225,7 +260,7 @@ for (const [name, create] of Object.entries(servers)) {
         assert.deepEqual([plain.statusCode, many[0]], [status, status], mistake);
         assert.match(await textFrom(plain), text);
         assert.match(many[1].toString(), text);
-        assert.equal(printed.mock.callCount(), status === 500 ? 2 : 0, mistake);
+        assert.equal(printed.mock.callCount(), status === 500 ? 1 : 0, mistake);
       }
     });
 
@@ -246,6 +281,14 @@ for (const [name, create] of Object.entries(servers)) {
       });
       const got = await ask([[1, call("error", "failing")], [2, call("invalid", "failing")], [3, call("good", "failing")]]);
       assert.deepEqual([1, 2, 3].map((n) => got.get(n)[0]), [500, 422, 200]);
+    });
+
+    it("says so if the SDK fails after the function", async () => {
+      const message = messageBuilder({ typename: "test/echo", id: "a", value: "a", valueType: StateFun.stringType() });
+      bind(statefun, { typename: "test/failing", fn: (context) => context.sendAfter(1e30, message) });
+      const response = await post(call("a", "failing"), PLAIN);
+      assert.equal(response.statusCode, 500);
+      assert.match(await textFrom(response), /the SDK cannot write its effects/);
     });
 
     it("names bind where the SDK hides an error", async () => {
